@@ -16,9 +16,10 @@
 //! |---|---|
 //! | `cli` | the command line of the `veritar` program |
 //! | `backup` | backups of Swarm, UCP / MKE and DTR / MSR, with their TLS client |
+//! | `parity` | PAR2 files: a verification that finds damage reports whether they can mend it |
 //! | `object-store` | [`Archive::at_url`]: archives in S3, Google Cloud Storage and Azure, and on web servers |
 //!
-//! `cli` is on by default and includes `backup`; a library needs neither: `veritar = { version = "0.1", default-features = false }`.
+//! `cli` is on by default and includes `backup` and `parity`; a library needs none: `veritar = { version = "0.1", default-features = false }`.
 
 // Shared terms, without logic of their own.
 #[doc(hidden)]
@@ -66,6 +67,9 @@ pub mod extraction;
 pub mod probe;
 #[doc(hidden)]
 pub mod place;
+#[cfg(feature = "parity")]
+#[doc(hidden)]
+pub mod parity;
 #[doc(hidden)]
 pub mod rule;
 #[doc(hidden)]

@@ -35,6 +35,7 @@ const MODULES: &[&str] = &[
     "extraction",
     "probe",
     "place",
+    "parity",
     "rule",
     "error",
     "verify",

@@ -25,7 +25,7 @@ pub use archive::{
 };
 pub(crate) use blobs::first;
 pub use blobs::{Blob, RegistryBlobs, TaggedImage};
-pub use receipt::{CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, SecretId, VerifiedBytes};
+pub use receipt::{CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use rehearsal::{RehearsalReport, RehearsedArchive, Restored, Step};
 pub use series::{Decision, SeriesDecisions, SeriesId};
 

@@ -61,6 +61,14 @@ pub struct Receipt {
     /// Compression and encryption.
     #[serde(default)]
     pub sealed: Option<EncodingInfo>,
+    /// The first bytes of an archive that is encrypted with OpenPGP, in base64: all before the first byte of ciphertext. These are the
+    /// session-key packets and the start of the encrypted packet, without which nothing can be decrypted. Only the file beside the archive has
+    /// them, because passphrases can be tried on them as on the archive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encryption_header: Option<String>,
+    /// The PAR2 files of the archive, if any were requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redundancy: Option<Redundancy>,
     /// The bytes that were verified.
     #[serde(default, deserialize_with = "if_known")]
     pub verified: Option<VerifiedBytes>,
@@ -126,6 +134,21 @@ pub struct LockInfo {
     #[serde(default)]
     #[schemars(with = "Option<String>")]
     pub until: Option<Timestamp>,
+}
+
+/// The PAR2 files beside an archive. They are written after the receipt, so they are missing if the run ended before.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Redundancy {
+    /// The requested size of the recovery data, in percent of the archive.
+    pub percent: u8,
+    /// Size of a block.
+    pub block_bytes: u64,
+    /// Blocks of the archive.
+    pub blocks: usize,
+    /// How many damaged blocks can be replaced.
+    pub recovery_blocks: usize,
+    /// Their file names.
+    pub files: Vec<String>,
 }
 
 /// Compression and encryption of the archive.

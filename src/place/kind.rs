@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::io;
 use std::path::Path;
 
-use super::{ArchivePath, records};
+use super::{ArchivePath, par2_base, records};
 use crate::code;
 use crate::envelope::{SqlProgram, detect_sql_dump, is_database, is_postgres_dump, is_sqlite, mangled, sniff};
 use crate::tar::{BLOCK_BYTES, RawHeader};
@@ -29,7 +29,7 @@ const SNAPSHOT_DIGEST_BYTES: u64 = 32;
 pub enum FileKind {
     /// A backup, whole or not.
     Backup,
-    /// About backups: a list of checksums, a report, a log.
+    /// About backups: a list of checksums, a report, a log, a PAR2 file.
     Record,
     /// Nothing that veritar knows.
     Other,
@@ -54,7 +54,7 @@ pub fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
     // Some programs write an empty object for each folder.
     let is_folder_mark = path.file().is_none() && !name.contains('.') && path.bytes() == Some(0);
     // Reports of other programs are no archives, and those of veritar count only if they are named themselves.
-    let is_record = records::is_record(path) || file_name == records::POSTGRES_MANIFEST;
+    let is_record = records::is_record(path) || file_name == records::POSTGRES_MANIFEST || par2_base(&name).is_some();
     if is_folder_mark || is_record || is_log(file_name) || name.ends_with(".json") {
         return Some(FileKind::Record);
     }

@@ -12,14 +12,16 @@ use std::fmt;
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::source::{ObjectUrl, SourceReader};
+use crate::source::{ObjectUrl, ReadAt, SizedFile, SourceReader};
 use crate::text::escaped;
 
 pub use file_version::{add_times, add_times_if_there, file_version};
 pub use folder_checksums::FolderChecksums;
 pub use kind::{FileKind, kind_by_content, kind_by_name, kind_of};
+pub use record_names::par2_base;
 pub use stored_object::StoredObject;
 
 /// Where an archive is, or a folder of archives.
@@ -130,6 +132,15 @@ impl ArchivePath {
             Self::StandardInput => Box::new(io::stdin()),
             Self::File(path) => Box::new(File::open(path)?),
             Self::Object(object) => Box::new(SourceReader(object.url.object()?.open().source)),
+        })
+    }
+
+    /// All of the content, to be read in any order. Unreadable sectors of a file read as zeros.
+    pub fn read_at(&self) -> io::Result<Box<dyn ReadAt>> {
+        Ok(match self {
+            Self::StandardInput => return Err(io::Error::other("standard input can be read only once")),
+            Self::File(path) => Box::new(SizedFile::tolerant(path)?),
+            Self::Object(object) => Box::new(Arc::new(object.url.object()?)),
         })
     }
 

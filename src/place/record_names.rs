@@ -14,9 +14,11 @@ pub(super) enum RecordKind {
     Signatures,
 }
 
+pub(super) const RECEIPT_SUFFIX: &str = ".manifest.json";
+
 /// Suffixes that are added to the archive's name.
 pub(super) const SUFFIXES: [(&str, RecordKind); 4] = [
-    (".manifest.json", RecordKind::Receipt),
+    (RECEIPT_SUFFIX, RecordKind::Receipt),
     (".sha256", RecordKind::Checksums(Scope::Archive)),
     (".sig", RecordKind::Signatures),
     (".asc", RecordKind::Signatures),
@@ -59,6 +61,19 @@ fn checksums(name: &str) -> Option<(RecordKind, &str)> {
     let is_list = has_algorithm && (is_text || algorithm != word)
         || LISTS.contains(&word) && (is_text || word.starts_with("checksum"));
     is_list.then_some((RecordKind::Checksums(Scope::Folder), ""))
+}
+
+/// BASE of the PAR2 files `BASE.par2` and `BASE.vol0+1.par2`. Older programs write `vol0-1`.
+pub fn par2_base(name: &str) -> Option<&str> {
+    let (base, _) = name.rsplit_once('.').filter(|(_, suffix)| suffix.eq_ignore_ascii_case("par2"))?;
+    let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
+    let is_volume = |part: &str| {
+        let numbers = part.split_at_checked(3).filter(|(word, _)| word.eq_ignore_ascii_case("vol"));
+        numbers
+            .and_then(|(_, numbers)| numbers.split_once(['+', '-']))
+            .is_some_and(|(first, count)| is_number(first) && is_number(count))
+    };
+    Some(base.rsplit_once('.').filter(|(_, part)| is_volume(part)).map_or(base, |(base, _)| base))
 }
 
 /// The checksum files of a folder that do not have the usual names.
@@ -136,6 +151,15 @@ mod tests {
         for name in ["sha256", "hash", "notes.txt", "A.tar", "A.tar.gz", "sums", "resume.txt", "", "."] {
             assert_eq!(described(name), None, "{name}");
         }
+    }
+
+    #[test]
+    fn par2_files_are_known_by_their_names() {
+        for name in ["a.tar.par2", "a.tar.PAR2", "a.tar.vol000+100.par2", "a.tar.vol7-14.par2", "a.tar.VOL0+1.PAR2"] {
+            assert_eq!(par2_base(name), Some("a.tar"), "{name}");
+        }
+        assert_eq!(par2_base("a.volume.par2"), Some("a.volume"));
+        assert_eq!(["par2", "a.par2.tar", "a.vol0+1"].map(par2_base), [None; 3]);
     }
 
     #[test]

@@ -5,10 +5,14 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+
 pub use super::record_names::RECORD_BYTES;
-use super::record_names::{FOLDER_CHECKSUMS, RecordKind, SUFFIXES, described};
+use super::record_names::{FOLDER_CHECKSUMS, RECEIPT_SUFFIX, RecordKind, SUFFIXES, described, par2_base};
 use super::{ArchivePath, FolderChecksums};
 use crate::compare::{ChecksumList, Record, Scope};
+use crate::document::Receipt;
 use crate::probe::checksums::BackupPart;
 
 /// Maximum size of a signature file. A larger `NAME.asc` may be a copy of the archive in ASCII armor.
@@ -45,15 +49,17 @@ fn files(archive: &ArchivePath, lists: Option<&FolderChecksums>) -> Vec<(Archive
     suffixes.chain([folder]).chain(unusual).filter_map(|(path, kind)| Some((path?, kind))).collect()
 }
 
-/// The paths without the receipts and checksum files of others among them, which `FOLDER/*` stands for, too.
+/// The paths without the receipts, checksum files and PAR2 files of others among them, which `FOLDER/*` stands for, too.
 pub fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &ArchivePath> {
     let folder = |path: &ArchivePath| path.with_file_name("x");
-    let archives: BTreeSet<&ArchivePath> = paths.iter().filter(|path| paths.len() > 1 && !is_record(path)).collect();
+    let is_par2 = |path: &ArchivePath| path.file_name().and_then(par2_base).is_some();
+    let archives: BTreeSet<&ArchivePath> =
+        paths.iter().filter(|path| paths.len() > 1 && !is_record(path) && !is_par2(path)).collect();
     let folders: BTreeSet<Option<ArchivePath>> = archives.iter().map(|archive| folder(archive)).collect();
     paths.iter().filter(move |path| match path.file_name().and_then(described) {
         Some((RecordKind::Checksums(_), _)) => !folders.contains(&folder(path)),
         Some((_, archive)) => !path.with_file_name(archive).is_some_and(|archive| archives.contains(&archive)),
-        None => true,
+        None => !is_par2(path) || !folders.contains(&folder(path)),
     })
 }
 
@@ -73,6 +79,17 @@ pub fn is_record(path: &ArchivePath) -> bool {
 /// Reads all records beside `archive` and, if it is a symbolic link, beside its target.
 pub fn beside(archive: &ArchivePath, certificates: &[Vec<u8>], lists: &FolderChecksums) -> Vec<Record> {
     read_files(archive, certificates, Some(lists), |_| true)
+}
+
+/// The receipt beside `archive`, if there is one that can be read.
+pub fn receipt(archive: &ArchivePath) -> Option<Receipt> {
+    let (_, json) = archive.with_suffix(RECEIPT_SUFFIX)?.read_if_there(RECORD_BYTES).ok()??;
+    Receipt::parse(&json).ok()
+}
+
+/// The first bytes of an encrypted archive, from the receipt beside it: see [`Receipt::encryption_header`].
+pub fn recorded_start(archive: &ArchivePath) -> Option<Vec<u8>> {
+    BASE64_STANDARD.decode(receipt(archive)?.encryption_header?).ok()
 }
 
 /// Reads only the detached signatures.

@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use super::checksum::StoredChecksum;
 use super::error::explained;
 use super::store::{Object, runtime};
-use crate::source::{BufferPool, CHUNK_BYTES, ChunkStream};
+use crate::source::{BufferPool, CHUNK_BYTES, ChunkStream, ReadAt};
 
 /// The first range of an object: small ones take one request.
 const FIRST_RANGE_BYTES: u64 = 256 << 10;
@@ -148,6 +148,30 @@ impl ChunkStream for ObjectStream {
             Some(checksum) => checksum.check(),
             None => Ok(()),
         }
+    }
+}
+
+impl ReadAt for Arc<Object> {
+    fn size(&self) -> u64 {
+        self.bytes()
+    }
+
+    fn read_inside(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        if !self.has_ranges {
+            return Err(io::Error::other(
+                "the server cannot send parts of files; download the archive and the files beside it",
+            ));
+        }
+        let pool = BufferPool::new(CHUNK_BYTES.min(buffer.len()));
+        let (end, mut rest) = (offset + buffer.len() as u64, buffer);
+        let request = |start: u64| PendingRange::start(self, &pool, start..end.min(start + MAX_RANGE_BYTES));
+        let starts = (offset..end).step_by(usize::try_from(MAX_RANGE_BYTES).unwrap_or(usize::MAX));
+        for mut range in starts.map(request).collect::<io::Result<Vec<_>>>()? {
+            while let Some(bytes) = range.chunks.blocking_recv().transpose()? {
+                io::Write::write_all(&mut rest, &bytes)?;
+            }
+        }
+        if rest.is_empty() { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::io::{self, Write};
 
 use super::{ObjectInfo, ObjectLock, split_scheme};
-use crate::source::OpenFile;
+use crate::source::{OpenFile, ReadAt};
 
 /// Where an object is. This build has no object stores, so there is no value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,6 +78,16 @@ impl ObjectUrl {
 impl Object {
     /// Nobody can call it, either.
     pub fn open(self) -> OpenFile {
+        match self.0 {}
+    }
+}
+
+impl ReadAt for std::sync::Arc<Object> {
+    fn size(&self) -> u64 {
+        match self.0 {}
+    }
+
+    fn read_inside(&self, _offset: u64, _buffer: &mut [u8]) -> io::Result<()> {
         match self.0 {}
     }
 }
