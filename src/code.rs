@@ -140,6 +140,14 @@ codes! {
         "recorded digest cannot be read",
         "the receipt or checksum file beside the archive is damaged or unreadable, so bit rot was not excluded",
         "check the file's permissions and content, and write it again if it is damaged";
+    SOURCE_REPAIRABLE = "source/repairable", Warning, Inconclusive,
+        "the PAR2 files beside the archive suffice",
+        "they have a recovery block for each damaged block, so the original archive can be computed from them and the damaged file",
+        "run `veritar repair ARCHIVE --to FILE`; keep the damaged file and the PAR2 files until the new one has passed";
+    SOURCE_NOT_REPAIRABLE = "source/not-repairable", Warning, Inconclusive,
+        "the PAR2 files beside the archive do not suffice",
+        "more blocks are damaged than they can replace, they are damaged themselves, or they were written after the damage",
+        "look for another copy of the archive or of the PAR2 files; without one, `veritar repair ARCHIVE --to FILE` saves what can still be read";
     SOURCE_CHANGED = "source/changed", Error, Inconclusive,
         "folder is in use",
         "a program writes to the folder, so its files may not fit each other, and problems may come from that alone",

@@ -15,6 +15,8 @@ mod objects;
 mod options;
 mod outcome;
 mod reader;
+#[cfg(feature = "parity")]
+mod recovery;
 mod registry;
 mod relaxed;
 mod secret_members;
@@ -46,6 +48,7 @@ use crate::envelope::Format;
 use crate::error::Error;
 use crate::finding::{CappedFindings, Finding, Severity, sort_by_location};
 use crate::location::Location;
+use crate::place::ArchivePath;
 use crate::rule::{AppliedRuleSet, Evaluation, RuleEvaluator, RuleSelection, RuleSet, catalog};
 use crate::secret::SecretProvider;
 use folder::PackedFolder;
@@ -142,6 +145,8 @@ struct ReadArchive {
     beside: Vec<Finding>,
     /// Why the folder that was read may be a mixture.
     in_use: Option<String>,
+    /// Where the archive file is, if it is no stream.
+    place: Option<ArchivePath>,
 }
 
 /// Reads an archive together with what lies beside it and belongs to it, or a folder that is a backup.
@@ -174,7 +179,7 @@ fn read(
         let (beside, has_unread_log) = beside::add_members(evaluator, &path, &options.read).map_err(input_error)?;
         (archive.beside, archive.has_write_ahead_log) = (beside, archive.has_write_ahead_log || has_unread_log);
     }
-    Ok(archive)
+    Ok(ReadArchive { place: Some(path), ..archive })
 }
 
 fn read_alone(
@@ -241,6 +246,7 @@ pub fn verify_inside(
     secrets: &mut dyn SecretProvider,
 ) -> Result<Vec<Outcome>, Error> {
     let archive = if inside.is_empty() { archive } else { archive.with_neighbours(&options.read)? };
+    let mut place = archive.place.clone();
     let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
     let mut innermost = innermost.map(|archive| read(archive, options, secrets, false));
     // If an outer archive could not be read, that is why the inner one ended early: its error comes first.
@@ -256,7 +262,7 @@ pub fn verify_inside(
             innermost.has_write_ahead_log = content.has_write_ahead_log;
         }
         let verified = content.map(|content| Verified { inventory: content.inventory, ..Verified::default() });
-        let archive = ReadArchive { outcome, verified, file_name, ..ReadArchive::default() };
+        let archive = ReadArchive { outcome, verified, file_name, place: place.take(), ..ReadArchive::default() };
         outcomes.push(archive.conclude(options));
         if !is_member_read {
             return Ok(outcomes);
@@ -269,8 +275,17 @@ pub fn verify_inside(
 impl ReadArchive {
     /// Judges the archive.
     fn conclude(self, options: &VerifyOptions) -> Outcome {
-        let Self { outcome: mut read, verified, file_name, modified, manifest, has_write_ahead_log, beside, in_use } =
-            self;
+        let Self {
+            outcome: mut read,
+            verified,
+            file_name,
+            modified,
+            manifest,
+            has_write_ahead_log,
+            beside,
+            in_use,
+            place,
+        } = self;
         let Verified { evaluator, mut inventory, mut secrets, content, blobs, members: _ } =
             verified.unwrap_or_default();
         secrets.encrypted = read.summary.is_some() && read.is_encrypted();
@@ -367,6 +382,12 @@ impl ReadArchive {
         if let Some(message) = in_use {
             folder::set_in_use(&mut outcome, message);
         }
+        #[cfg(feature = "parity")]
+        if let Some(place) = place {
+            recovery::add_finding(&mut outcome, &place, options);
+        }
+        #[cfg(not(feature = "parity"))]
+        drop(place);
         outcome
     }
 }
