@@ -23,6 +23,9 @@ pub enum BackupError {
     /// The archive could not be written or published.
     #[error(transparent)]
     Publish(#[from] PublishError),
+    /// The archive is published, but its PAR2 files could not be written.
+    #[error("its PAR2 files are incomplete: {0}")]
+    Parity(#[source] PublishError),
     /// The archive could not be verified.
     #[error(transparent)]
     Verify(crate::error::Error),

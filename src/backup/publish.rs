@@ -22,6 +22,7 @@ mod names;
 mod keep;
 mod retention;
 mod receipts;
+mod parity;
 mod error;
 mod writer;
 

@@ -3,25 +3,30 @@
 //! It is the receipt of a published archive, and the report next to a failed one.
 
 mod earlier;
+mod encryption_header;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::time::SystemTime;
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
 
 use super::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
 use super::publish::{MAX_RECEIPT_BYTES, WrittenArchive};
 use super::run::{CommandRun, ExitStatus};
 use super::{BackupError, CommandRecord, Inspection, ProductFormat, ProductReport};
-use crate::document::{CommandInfo, EncodingInfo, LockInfo, Overall, Receipt, VerifiedBytes};
+use crate::document::{CommandInfo, EncodingInfo, LockInfo, Overall, Receipt, Redundancy, VerifiedBytes};
 use crate::finding::Severity;
+use crate::parity::{Layout, Percent};
 use crate::report;
 use crate::source::ObjectLock;
 use crate::text::{escaped_message, escaped_short, hex};
 use crate::verify::{Outcome, Verdict};
 
 pub(super) use earlier::EarlierBackups;
+use encryption_header::encryption_header;
 
 /// Lines of stderr kept for a successful command. Of a failed one, all are kept.
 const MAX_STDERR_LINES: usize = 20;
@@ -90,6 +95,22 @@ impl Receipt {
             let locked = format!("until {end} ({})", lock.mode);
             self.add_fact("locked", locked);
         }
+    }
+
+    /// Notes the PAR2 files that are to be written. As long as they are missing, [`status`](super::status) fails.
+    pub(super) fn set_redundancy(&mut self, percent: Percent) {
+        let layout = Layout::new(&self.archive, self.bytes, percent);
+        let Layout { block_bytes, blocks, recovery_blocks, .. } = layout;
+        let files = vec![layout.index_name(), layout.volume_name()];
+        self.redundancy = Some(Redundancy { percent: percent.get(), block_bytes, blocks, recovery_blocks, files });
+    }
+
+    /// The receipt for the file beside the archive. Others go to logs and monitors, which must not get anything to try passphrases on.
+    pub(super) fn to_stored_json(&self, written: &WrittenArchive) -> Vec<u8> {
+        let encryption_header = encryption_header(written.start()).map(|header| BASE64_STANDARD.encode(header));
+        let mut stored = self.clone();
+        stored.encryption_header = encryption_header;
+        stored.to_json()
     }
 
     /// Adds a warning, unless it is there already.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::exit::CliError;
 use super::output;
 use crate::digest::HashAlgorithms;
+use crate::parity::Percent;
 use crate::text::{DURATION_HELP, parse_duration};
 
 /// A number, optionally with K, M, G or T.
@@ -59,3 +60,11 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
 
 /// Length of a date. Anything longer is a time and needs a time zone.
 const DATE_CHARACTERS: usize = 10;
+
+/// The size of PAR2 recovery data. `none` replaces the setting of a file.
+pub(super) fn redundancy(text: &str) -> Result<Option<Percent>, String> {
+    match text {
+        "none" | "0" | "0%" => Ok(None),
+        _ => text.parse().map(Some).map_err(|()| "use a whole percentage from 1% to 100%, or none".to_owned()),
+    }
+}

@@ -63,6 +63,7 @@ mod openpgp_packets;
 mod openpgp_signatures;
 mod packers;
 mod packaging;
+mod parity;
 mod passphrase_files;
 mod other_formats;
 mod others;

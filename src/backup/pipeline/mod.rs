@@ -1,7 +1,7 @@
 //! Runs a backup of any [`Product`], from the first lookup to the published archive.
 //!
 //! ```text
-//! inspect ─► lock folder, check space ─► product ─► encoder ─┬─► file ─► fsync, read back, rename, receipt ─► delete expired
+//! inspect ─► lock folder, check space ─► product ─► encoder ─┬─► file ─► fsync, read back, rename, receipt ─► PAR2 ─► delete expired
 //!                                                            └─► verifier ─► verdict ─┘
 //! ```
 //! The archive is published only if the product, the encoder, the file and the verdict are all good. There is always a
@@ -26,6 +26,7 @@ use super::series::BackupSecrets;
 use super::{BackupError, CommandRecord, Context, Inspection, PlannedStep, Product, ProductFormat, series};
 use crate::digest::HashAlgorithms;
 use crate::document::{EncodingInfo, Receipt, SeriesId, VerifiedBytes};
+use crate::parity::{Layout, Percent};
 use crate::secret::SecretProvider;
 use crate::source::ObjectLock;
 use crate::text::{escaped_path, escaped_short};
@@ -60,6 +61,8 @@ pub struct BackupOptions {
     pub read_back: bool,
     /// Protection of the archive and its receipt in a store. Ignored for a folder on a disk.
     pub object_lock: Option<ObjectLock>,
+    /// The size of the PAR2 recovery data that is written beside the archive.
+    pub redundancy: Option<Percent>,
     /// Which older archives are kept.
     pub retention: Retention,
     /// What to do with a failed archive.
@@ -391,9 +394,11 @@ fn run(
     }
     result.receipt.add_report(&product.clean_up(context, result.published.is_some()));
     result.errors.extend(context.take_errors());
-    if result.published.is_some() {
+    if let Some(published) = &result.published {
+        result.errors.extend(write_parity(folder, &name, published, options, context).err());
         return;
     }
+    result.receipt.redundancy = None;
     result.finish_receipt(context);
     let report = result.receipt.to_json();
     let is_unencrypted = *format == ProductFormat::OpenPgp
@@ -411,6 +416,21 @@ fn run(
         Ok(file) => result.failed_file = file,
         Err(error) => result.errors.push(error.into()),
     }
+}
+
+fn write_parity(
+    folder: &TargetFolder,
+    name: &str,
+    archive: &PublishedArchive,
+    options: &BackupOptions,
+    context: &Context,
+) -> Result<(), BackupError> {
+    let Some(percent) = options.redundancy else { return Ok(()) };
+    context.notify(&format!("writing PAR2 files with {percent} redundancy"));
+    let layout = Layout::new(name, archive.bytes, percent);
+    let written =
+        folder.write_parity(archive, &layout, options.object_lock, options.verify.read.threads, &context.stop);
+    written.map_err(|error| context.check_stop().err().unwrap_or(BackupError::Parity(error)))
 }
 
 /// Deletes older archives, after the files of this run have been synced. Failures are warnings, because they do not affect
@@ -506,15 +526,16 @@ fn publish(
 ) {
     result.receipt.read_back = options.read_back;
     result.receipt.set_object_lock(options.object_lock);
+    options.redundancy.into_iter().for_each(|percent| result.receipt.set_redundancy(percent));
     result.finish_receipt(context);
     let read_back = if options.read_back { ReadBack::Digests } else { ReadBack::No };
-    match archive.publish(written, &result.receipt.to_json(), read_back) {
+    match archive.publish(written.clone(), &result.receipt.to_stored_json(&written), read_back) {
         Ok(published) => {
             if let Some(lock) = options.object_lock {
                 let receipt = &mut result.receipt;
                 let locked = archive.lock(lock, &mut |end| {
                     receipt.set_locked_until(end);
-                    receipt.to_json()
+                    receipt.to_stored_json(&written)
                 });
                 result.errors.extend(locked.err().map(BackupError::from));
             }

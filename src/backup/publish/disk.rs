@@ -8,7 +8,7 @@ use std::sync::Arc;
 use rustix::fs::{AtFlags, Mode};
 
 use super::dir::{self, Dir};
-use super::files::{FileState, Files};
+use super::files::{FileState, Files, WriteContent};
 use super::partial::{PartialFile, create_partial, partial_name};
 use super::writeback::Writeback;
 use super::writer::Output;
@@ -18,6 +18,7 @@ use super::{
 };
 use crate::digest::HashAlgorithms;
 use crate::document::Receipt;
+use crate::source::{ReadAt, SizedFile};
 
 impl Files for Dir {
     fn path(&self) -> &Path {
@@ -48,6 +49,15 @@ impl Files for Dir {
         let mut bytes = Vec::new();
         self.open_file(name)?.take(limit).read_to_end(&mut bytes)?;
         Ok(bytes)
+    }
+
+    fn read_at(&self, name: &str) -> io::Result<Box<dyn ReadAt>> {
+        Ok(Box::new(SizedFile::new(self.open_file(name)?)?))
+    }
+
+    fn write_large(&self, name: &str, write: WriteContent<'_>) -> Result<(), PublishError> {
+        PartialFile::write_with(self, name, write)?.publish()?;
+        self.sync()
     }
 
     fn write_new(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError> {

@@ -1,12 +1,13 @@
 //! A folder of files with names, on a disk or in an object store: all that publishing, retention and the results of audits need of it.
 
 use std::fmt::Debug;
-use std::io;
+use std::io::{self, Seek, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{ArchiveWriter, PendingArchive, PublishError};
 use crate::digest::HashAlgorithms;
+use crate::source::{ObjectLock, ReadAt};
 
 /// What has a name in the folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,6 +18,14 @@ pub(crate) enum FileState {
     /// A directory, a link or the like.
     Other,
 }
+
+/// A file that is written in any order.
+pub(crate) trait SeekableWrite: Write + Seek + Send {}
+
+impl<T: Write + Seek + Send> SeekableWrite for T {}
+
+/// Writes the content of a file.
+pub(crate) type WriteContent<'a> = &'a mut dyn FnMut(&mut dyn SeekableWrite) -> io::Result<()>;
 
 pub(crate) trait Files: Debug + Send + Sync {
     /// The path or URL of the folder.
@@ -41,6 +50,17 @@ pub(crate) trait Files: Debug + Send + Sync {
 
     /// The first `limit` bytes of a file.
     fn read(&self, name: &str, limit: u64) -> io::Result<Vec<u8>>;
+
+    /// Opens a file of any size.
+    fn read_at(&self, name: &str) -> io::Result<Box<dyn ReadAt>>;
+
+    /// Writes a file of any size that does not exist yet. It gets its name only if `write` succeeds.
+    fn write_large(&self, name: &str, write: WriteContent<'_>) -> Result<(), PublishError>;
+
+    /// Locks an object against deletion. A disk has no such locks.
+    fn protect(&self, _name: &str, _lock: ObjectLock) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Writes a small file that does not exist yet. Its content is unlike that of any other run.
     fn write_new(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError>;

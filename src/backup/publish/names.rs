@@ -6,6 +6,7 @@ use std::hash::BuildHasher as _;
 
 use super::PublishError;
 use crate::backup::naming::{hostname, sanitize};
+use crate::place::par2_base;
 
 /// The folder's lock file.
 pub(super) const LOCK: &str = ".veritar.lock";
@@ -59,6 +60,12 @@ pub(super) fn receipt(archive: &str) -> String {
 /// The archive of a receipt.
 pub(super) fn archive_of(receipt: &str) -> Option<&str> {
     receipt.strip_suffix(RECEIPT_SUFFIX).filter(|name| check(name).is_ok())
+}
+
+/// The PAR2 files that a receipt names. A changed receipt cannot make other files those of its archive.
+pub(super) fn parity(receipt: &Receipt) -> impl Iterator<Item = &String> {
+    let files = receipt.redundancy.iter().flat_map(|redundancy| &redundancy.files);
+    files.filter(|file| par2_base(file) == Some(&receipt.archive))
 }
 
 /// An object that reserves a name in a store while the archive is uploaded.

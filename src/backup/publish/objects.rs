@@ -6,24 +6,27 @@
 use std::collections::BTreeMap;
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
-use std::io;
+use std::io::{self, Seek as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::Timestamp;
 
-use super::files::{FileState, Files};
+use super::files::{FileState, Files, WriteContent};
 use super::writer::Output;
 use super::{
     ArchiveWriter, Leftover, PendingArchive, PublishError, PublishedArchive, ReadBack, Unpublished, WrittenArchive,
     check_receipt, compare, keep_report, names,
 };
 use crate::digest::HashAlgorithms;
-use crate::source::{ObjectInfo, ObjectLock, ObjectUrl, SourceReader, Upload};
+use crate::source::{CHUNK_BYTES, ObjectInfo, ObjectLock, ObjectUrl, ReadAt, SourceReader, Upload};
 use crate::text::escaped_path;
 
 /// After this time, the run that reserved a name has ended.
 const MAX_UPLOAD_SECONDS: i64 = 7 * 86_400;
+
+/// A larger file that is written in any order waits for its upload in a temporary file.
+const MAX_SPOOLED_BYTES: usize = 128 << 20;
 
 /// A folder of objects.
 #[derive(Debug)]
@@ -111,6 +114,34 @@ impl Files for ObjectFolder {
             lock(&self.receipts).insert(name.to_owned(), bytes.clone());
         }
         Ok(bytes)
+    }
+
+    fn read_at(&self, name: &str) -> io::Result<Box<dyn ReadAt>> {
+        Ok(Box::new(Arc::new(self.url_of(name)?.object()?)))
+    }
+
+    fn write_large(&self, name: &str, write: WriteContent<'_>) -> Result<(), PublishError> {
+        let mut spool = tempfile::spooled_tempfile(MAX_SPOOLED_BYTES);
+        write(&mut spool).map_err(|error| {
+            // Errors of the store have no number.
+            let error = match error.raw_os_error() {
+                Some(_) => io::Error::other(format!("temporary file: {error}; TMPDIR names the folder for it")),
+                None => error,
+            };
+            PublishError::io("write", self.path_of(name))(error)
+        })?;
+        self.check_free(name)?;
+        let mut upload = || {
+            let mut upload = self.url_of(name)?.upload(spool.seek(io::SeekFrom::End(0))?)?;
+            spool.rewind()?;
+            io::copy(&mut io::BufReader::with_capacity(CHUNK_BYTES, &mut spool), &mut upload)?;
+            upload.finish()
+        };
+        upload().map_err(PublishError::io("write", self.path_of(name)))
+    }
+
+    fn protect(&self, name: &str, lock: ObjectLock) -> io::Result<()> {
+        self.url_of(name)?.lock(lock).map(drop)
     }
 
     fn write_new(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError> {

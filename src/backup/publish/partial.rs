@@ -1,13 +1,13 @@
 //! Hidden files that are still being written, and those that crashed runs left behind.
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use super::PublishError;
 use super::dir::{self, Dir};
-use super::files::Files as _;
+use super::files::{Files as _, WriteContent};
 use super::names;
 use crate::digest::{HashAlgorithms, Hasher};
 use crate::text::hex;
@@ -82,7 +82,7 @@ fn new_file_attributes(dir: &Dir) -> io::Result<(u32, i64)> {
     stat.map(|stat| (stat.st_uid, dir::modified(&stat)))
 }
 
-/// A small file that is written and synced, but still hidden. Dropping it removes it.
+/// A file that is written and synced, but still hidden. Dropping it removes it.
 pub(super) struct PartialFile<'a> {
     dir: &'a Dir,
     name: &'a str,
@@ -91,10 +91,14 @@ pub(super) struct PartialFile<'a> {
 
 impl<'a> PartialFile<'a> {
     pub(super) fn write(dir: &'a Dir, name: &'a str, bytes: &[u8]) -> Result<Self, PublishError> {
+        Self::write_with(dir, name, &mut |file| file.write_all(bytes))
+    }
+
+    pub(super) fn write_with(dir: &'a Dir, name: &'a str, write: WriteContent<'_>) -> Result<Self, PublishError> {
         let (partial, mut file) = create_partial(dir, name)?;
         let this = Self { dir, name, partial };
         let path = || dir.path_of(&this.partial);
-        file.write_all(bytes).map_err(PublishError::io("write", path()))?;
+        write(&mut file).map_err(PublishError::io("write", path()))?;
         if !dir.is_shared {
             file.sync_all().map_err(PublishError::io("fsync", path()))?;
         }

@@ -124,6 +124,8 @@ pub struct FoundReceipt {
     pub is_failure: bool,
     /// Whether the archive of a receipt exists, and has the size that the receipt gives.
     pub has_archive: bool,
+    /// The PAR2 files that a receipt names, and that do not exist.
+    pub missing_parity: Vec<String>,
     /// Its content, or why it is of no use.
     pub receipt: Result<Receipt, String>,
 }
@@ -142,7 +144,9 @@ pub fn survey(target: &Target) -> Result<(Vec<FoundReceipt>, Result<SeriesDecisi
         let is_present =
             |receipt: &Receipt| archive_state(&*folder, archive, Some(receipt.bytes)) == ArchiveState::Present;
         let has_archive = !is_failure && receipt.as_ref().is_ok_and(is_present);
-        found.push(FoundReceipt { file, is_failure, has_archive, receipt });
+        let parity = receipt.iter().flat_map(names::parity);
+        let missing_parity = parity.filter(|file| !is_file(&*folder, file)).cloned().collect();
+        found.push(FoundReceipt { file, is_failure, has_archive, missing_parity, receipt });
     }
     Ok((found, decisions(&*folder)))
 }
@@ -160,6 +164,11 @@ pub(super) fn read_file(folder: &dyn Files, name: &str) -> Result<Option<Vec<u8>
         _ => Ok(None),
     };
     read().map_err(PublishError::io("read", folder.path_of(name)))
+}
+
+/// Whether a regular file has this name.
+pub(super) fn is_file(folder: &dyn Files, name: &str) -> bool {
+    matches!(folder.state(name), Ok(FileState::File(_)))
 }
 
 /// An archive compared with its receipt.

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use super::files::Files;
 use super::keep::{GoodArchive, KeepReason, Retention, keep_in_both_orders};
-use super::receipts::{self, ArchiveState, History, archive_state};
+use super::receipts::{self, ArchiveState, History, archive_state, is_file};
 use super::{PublishError, Target, TargetFolder, names};
 use crate::document::{Receipt, SeriesDecisions, SeriesId};
 use crate::text::escaped_path;
@@ -17,7 +17,7 @@ use crate::text::escaped_path;
 /// What was deleted, or would be, the oldest first.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Expired {
-    /// Archives that were deleted together with their receipts, or would be.
+    /// Archives that were deleted together with their receipts and PAR2 files, or would be.
     pub archives: Vec<PathBuf>,
     /// Archives that are kept, because they differ from their receipts.
     pub mismatched: Vec<PathBuf>,
@@ -107,6 +107,8 @@ struct Candidate {
     archive: String,
     /// Its receipt or report.
     receipt: String,
+    /// The PAR2 files that its receipt names.
+    parity: Vec<String>,
     /// The file to report: the archive, or the report of a failed run without one.
     label: String,
     state: ArchiveState,
@@ -138,11 +140,15 @@ impl Expired {
     }
 }
 
-/// Deletes an archive, and then its receipt. In the other order, a crash could leave an archive that is never deleted.
+/// Deletes an archive and its PAR2 files, and then its receipt. In another order, a crash could leave files that are never deleted.
 fn delete(dir: &dyn Files, candidate: &Candidate) -> Result<(), PublishError> {
-    let Candidate { archive, receipt, state, .. } = candidate;
-    if *state == ArchiveState::Present {
-        dir.remove(archive).map_err(PublishError::io("delete", dir.path_of(archive)))?;
+    let Candidate { archive, receipt, parity, state, .. } = candidate;
+    let mut files: Vec<&String> = parity.iter().filter(|file| is_file(dir, file)).collect();
+    files.splice(..0, (*state == ArchiveState::Present).then_some(archive));
+    for file in &files {
+        dir.remove(file).map_err(PublishError::io("delete", dir.path_of(file)))?;
+    }
+    if !files.is_empty() {
         dir.sync()?;
     }
     dir.remove(receipt).map_err(PublishError::io("delete", dir.path_of(receipt)))
@@ -188,9 +194,10 @@ fn select_expired(
     let of_good = archives.iter().filter(|(is_good, ..)| *is_good).map(|(_, _, receipt)| receipt);
     keep_held_and_unopened(&mut reasons, &of_good.collect::<Vec<_>>(), &decisions, &released);
     let (mut candidates, mut reasons) = (Vec::new(), reasons.into_iter());
-    for (is_good, state, Receipt { archive, .. }) in archives {
+    for (is_good, state, receipt) in archives {
+        let (parity, archive) = (names::parity(&receipt).cloned().collect(), receipt.archive);
         let (label, receipt) = (archive.clone(), names::receipt(&archive));
-        let candidate = Candidate { label, archive, receipt, state };
+        let candidate = Candidate { label, archive, receipt, parity, state };
         match is_good.then(|| reasons.next()).flatten() {
             Some(why) if !why.is_empty() => expired.kept.push((dir.path_of(&candidate.archive), why)),
             Some(_) => candidates.push(candidate),
@@ -249,7 +256,7 @@ fn select_failed(
         let is_current = current.is_some_and(|current| current == archive.as_str() || current == report.as_str());
         let label = if state == ArchiveState::Missing { report.clone() } else { archive.clone() };
         let order = (is_current, data.sequence, data.created, number, archive.clone());
-        failed.push((order, Candidate { archive, receipt: report, label, state }));
+        failed.push((order, Candidate { archive, receipt: report, parity: Vec::new(), label, state }));
     }
     failed.sort_by(|(one, _), (other, _)| one.cmp(other));
     failed.truncate(failed.len().saturating_sub(max_count.get()));

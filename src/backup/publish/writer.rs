@@ -15,6 +15,9 @@ use crate::digest::{Digests, HashAlgorithms, Hasher};
 
 const BUFFER_BYTES: usize = 256 << 10;
 
+/// The start of the archive that is kept for its receipt: the session keys of a hundred recipients with RSA-4096.
+const START_BYTES: usize = 64 << 10;
+
 /// Where the bytes go.
 pub(super) enum Output {
     File { file: File, writeback: Writeback },
@@ -74,6 +77,7 @@ pub struct ArchiveWriter {
     out: BufWriter<Checked>,
     bytes: u64,
     hasher: Hasher,
+    start: Vec<u8>,
 }
 
 /// A completely written archive, for [`Unpublished::publish`](super::Unpublished::publish).
@@ -81,6 +85,7 @@ pub struct ArchiveWriter {
 pub struct WrittenArchive {
     bytes: u64,
     digests: Digests,
+    start: Vec<u8>,
 }
 
 impl WrittenArchive {
@@ -92,6 +97,11 @@ impl WrittenArchive {
     /// The known digests of the archive.
     pub fn digests(&self) -> Digests {
         self.digests
+    }
+
+    /// The first bytes of the archive.
+    pub(in crate::backup) fn start(&self) -> &[u8] {
+        &self.start
     }
 
     pub(super) fn published(&self, folder: &dyn Files, name: &str) -> PublishedArchive {
@@ -108,7 +118,7 @@ impl WrittenArchive {
 impl ArchiveWriter {
     pub(super) fn new(output: Output, path: PathBuf, hashes: HashAlgorithms) -> Self {
         let out = BufWriter::with_capacity(BUFFER_BYTES, Checked { output, path, failure: None });
-        Self { out, bytes: 0, hasher: Hasher::new(hashes) }
+        Self { out, bytes: 0, hasher: Hasher::new(hashes), start: Vec::new() }
     }
 
     /// Bytes written so far, including the buffer.
@@ -128,7 +138,7 @@ impl ArchiveWriter {
         if let Output::File { writeback, .. } = &mut out.output {
             writeback.finish().map_err(PublishError::io("fdatasync", out.path.clone()))?;
         }
-        Ok(WrittenArchive { bytes: self.bytes, digests: self.hasher.finish() })
+        Ok(WrittenArchive { bytes: self.bytes, digests: self.hasher.finish(), start: self.start })
     }
 }
 
@@ -137,6 +147,7 @@ impl Write for ArchiveWriter {
         self.out.get_ref().check()?;
         self.out.write_all(bytes)?;
         self.hasher.update(bytes);
+        self.start.extend(bytes.iter().take(START_BYTES - self.start.len()));
         self.bytes += bytes.len() as u64;
         Ok(bytes.len())
     }

@@ -32,6 +32,9 @@ const MAX_CLOCK_DIFFERENCE: i64 = 5 * 60;
 const NOT_LOCKED: &str =
     "the last good backup was to be protected with --object-lock, and is not; run the backup again";
 
+/// The problem of a backup whose run ended before its PAR2 files were written, or whose files were deleted.
+const NO_PARITY: &str = "the last good backup was to have PAR2 files, and they are missing; run the backup again";
+
 /// What is expected of the backups.
 #[derive(Debug, Clone, Default)]
 pub struct Expectations {
@@ -136,6 +139,12 @@ struct Run {
     /// Warnings that the backup before it did not have, such as much less data.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     new_warnings: Vec<String>,
+    /// The size of its PAR2 recovery data, in percent of the archive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    redundancy_percent: Option<u8>,
+    /// The PAR2 files that its receipt names, and that do not exist.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    missing_par2_files: Vec<String>,
 }
 
 impl Status {
@@ -282,6 +291,7 @@ impl Series {
         let last_failure = runs.iter().rev().find(is_failure_since).map(|run| run.run.clone());
         let last_good = last_good.and_then(|index| runs.get(index));
         let is_unlocked = last_good.is_some_and(|run| run.is_unlocked);
+        let lacks_parity = last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty());
         let secret = last_good.and_then(|run| run.secret.clone());
         let id = |run: &FoundRun| run.secret.as_ref().map_or(String::new(), |secret| secret.id.clone());
         let is_unopened =
@@ -295,6 +305,7 @@ impl Series {
         let (overall, problem) = match judge(last_good.as_ref(), max_age) {
             _ if ended.is_some() => (Overall::Pass, None),
             (Overall::Pass, _) if is_unlocked => (Overall::Fail, Some(NOT_LOCKED.to_owned())),
+            (Overall::Pass, _) if lacks_parity => (Overall::Fail, Some(NO_PARITY.to_owned())),
             judged => judged,
         };
         Self {

@@ -52,7 +52,7 @@ pub(super) fn read(
                     (true, true) => RunKind::Good,
                     (true, false) => RunKind::Lost,
                 };
-                receipts.push((kind, receipt));
+                receipts.push((kind, found.missing_parity, receipt));
             }
             Err(reason) => {
                 let path = escaped_path(&target.path().join(&found.file)).to_string();
@@ -60,11 +60,16 @@ pub(super) fn read(
             }
         }
     }
-    let ids = decisions.ids(receipts.iter().map(|(_, receipt)| receipt));
+    let ids = decisions.ids(receipts.iter().map(|(.., receipt)| receipt));
     let mut series = RunsBySeries::new();
-    for ((kind, receipt), mut id) in receipts.into_iter().zip(ids) {
+    for ((kind, missing_parity, receipt), mut id) in receipts.into_iter().zip(ids) {
         id.name = escaped_message(&id.name);
-        series.entry((escaped_message(&receipt.product), id)).or_default().push(FoundRun::new(kind, receipt, now));
+        series.entry((escaped_message(&receipt.product), id)).or_default().push(FoundRun::new(
+            kind,
+            &missing_parity,
+            receipt,
+            now,
+        ));
     }
     add_refused(&mut series);
     Ok((series, decisions))
@@ -91,7 +96,7 @@ fn add_refused(series: &mut RunsBySeries) {
 }
 
 impl FoundRun {
-    fn new(kind: RunKind, receipt: Receipt, now: jiff::Timestamp) -> Self {
+    fn new(kind: RunKind, missing_parity: &[String], receipt: Receipt, now: jiff::Timestamp) -> Self {
         let created = receipt.created;
         Self {
             kind,
@@ -103,6 +108,8 @@ impl FoundRun {
                 bytes: receipt.bytes,
                 error: receipt.first_error().map(escaped_message),
                 new_warnings: receipt.new_warnings.iter().map(|warning| escaped_message(warning)).collect(),
+                redundancy_percent: receipt.redundancy.as_ref().map(|redundancy| redundancy.percent),
+                missing_par2_files: missing_parity.iter().map(|file| escaped_short(file.as_bytes())).collect(),
             },
             // What has no archive is the last run.
             sequence: if receipt.archive.is_empty() { u64::MAX } else { receipt.sequence },

@@ -49,6 +49,10 @@ fn write_series(out: &mut dyn Write, series: &Series, has_namesake: bool) -> io:
     if let Some(run) = last_good {
         let folder = series.folder.trim_end_matches('/');
         rows.push(("archive", format!("{folder}/{}, {}", run.archive, human_bytes(run.bytes))));
+        rows.extend(run.redundancy_percent.map(|percent| match &run.missing_par2_files[..] {
+            [] => ("par2", format!("{percent}%")),
+            missing => ("par2", format!("missing: {}", missing.join(", "))),
+        }));
         rows.extend(run.error.clone().map(|error| ("error", error)));
         rows.extend(run.new_warnings.iter().map(|warning| ("warning", warning.clone())));
     }

@@ -17,6 +17,8 @@ use super::ucp_api::UcpApiArgs;
 use crate::backup::publish::{Retention, Target};
 use crate::cli::args::{JudgeArgs, ReportFormat, RunArgs, SecretArgs};
 use crate::cli::exit::CliError;
+use crate::cli::values;
+use crate::parity::Percent;
 use crate::source::{ObjectLock, ObjectLockMode};
 use crate::text::parse_duration;
 
@@ -56,6 +58,9 @@ pub(super) enum ProductCommand {
     Command(CommandArgs),
 }
 
+/// Under another name, because clap would take `None` for an option that is not given.
+type Redundancy = Option<Percent>;
+
 /// Options of all products.
 #[derive(Debug, ClapArgs)]
 pub(super) struct CommonArgs {
@@ -89,6 +94,9 @@ pub(super) struct CommonArgs {
     /// Protect the archive and its receipt in S3 from deletion: governance:30d, or compliance:30d, which nobody can end early
     #[arg(long, value_name = "MODE:DURATION", help_heading = "Publishing", value_parser = object_lock)]
     pub(super) object_lock: Option<ObjectLock>,
+    /// Write PAR2 files of this size beside the archive, such as 5%, with which `veritar repair` or `par2` mend it after damage
+    #[arg(long, value_name = "PERCENT", env = "VERITAR_REDUNDANCY", default_value = "none", help_heading = "Publishing", value_parser = values::redundancy)]
+    pub(super) redundancy: Redundancy,
     #[command(flatten)]
     pub(super) keep: KeepArgs,
     /// Name of the series, instead of one made of product, cluster and host. For containers, whose host name changes

@@ -289,6 +289,7 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
         verify,
         read_back: common.read_back,
         object_lock: common.object_lock,
+        redundancy: common.redundancy,
         retention: common.keep.retention(),
         on_failure: match keep_failed {
             _ if common.discard_failed => OnFailure::Discard,

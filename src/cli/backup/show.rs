@@ -12,7 +12,7 @@ use crate::cli::output;
 use crate::cli::wrap::Wrapped;
 use crate::document::VerifiedBytes;
 use crate::report::{self, Overall};
-use crate::text::{duration, escaped_message, escaped_path};
+use crate::text::{duration, escaped_message, escaped_path, human_bytes};
 use crate::verify::Verdict;
 
 /// Prints the result, as far as `--quiet` allows.
@@ -60,6 +60,12 @@ fn write_details(out: &mut dyn Write, result: &BackupResult, verbose: bool) -> s
     }
     if let Some(published) = &result.published {
         writeln!(out, "  {:<9} {}", "receipt", escaped_path(&published.receipt))?;
+        let is_written =
+            !result.errors.iter().any(|error| matches!(error, BackupError::Parity(_)) || error.is_stopped());
+        if let Some(par2) = result.receipt.redundancy.as_ref().filter(|_| is_written) {
+            let (replaced, blocks, size) = (par2.recovery_blocks, par2.blocks, human_bytes(par2.block_bytes));
+            writeln!(out, "  {:<9} {}%: can replace {replaced} of {blocks} blocks of {size}", "par2", par2.percent)?;
+        }
     }
     if let Some(path) = &result.failed_file {
         let is_receipt = path.extension().is_some_and(|extension| extension == "json");
@@ -163,6 +169,9 @@ fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions)
             lock.mode.as_str()
         )
     }));
+    steps.extend(
+        options.redundancy.map(|percent| format!("write PAR2 files with {percent} redundancy beside the archive")),
+    );
     let expired = preview.expired.archives.iter().chain(&preview.expired_failed.archives);
     steps.extend(expired.map(|path| format!("delete {}", escaped_path(path))));
     for (index, step) in steps.iter().enumerate() {

@@ -73,6 +73,7 @@ impl ValueKind {
                 let is_good = text.parse().is_ok_and(|number| range.contains(&number));
                 (is_good, format!("a number from {} to {}", range.start(), range.end()))
             }
+            Self::Redundancy => (values::redundancy(text).is_ok(), "1% to 100%, or none".to_owned()),
             Self::Word(words) => (words.contains(&text), words.join(" or ")),
         };
         (!is_good).then_some(wanted)

@@ -54,6 +54,8 @@ enum ValueKind {
     /// Folders, like files. The environment variable has them with colons, as in `PATH`.
     Folders,
     Number(RangeInclusive<usize>),
+    /// A share of the archive, or `none`.
+    Redundancy,
     /// Rule sets by ID, or files as above.
     Rules,
     /// One of two words.
@@ -73,6 +75,7 @@ const KEYS: &[Key] = &[
     Key { name: "fail-on", kind: ValueKind::Word(["error", "warning"]), default: &["error"] },
     Key { name: "hash", kind: ValueKind::Digests, default: &["sha256"] },
     Key { name: "passphrase-file", kind: ValueKind::Files, default: &[] },
+    Key { name: "redundancy", kind: ValueKind::Redundancy, default: &["none"] },
     Key { name: "rules", kind: ValueKind::Rules, default: &["auto"] },
     Key { name: "rules-path", kind: ValueKind::Folders, default: &[] },
     Key { name: "threads", kind: ValueKind::Number(options::THREADS), default: &[] },

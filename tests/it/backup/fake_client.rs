@@ -52,6 +52,7 @@ pub fn backup_options(folder: &Path) -> BackupOptions {
         can_decrypt: true,
         read_back: true,
         object_lock: None,
+        redundancy: None,
         retention: Retention::default(),
         on_failure: OnFailure::Keep,
     }

@@ -142,6 +142,7 @@ impl Fixture {
             can_decrypt: true,
             read_back: true,
             object_lock: None,
+            redundancy: None,
             retention: Retention::default(),
             on_failure: OnFailure::Keep,
         }

@@ -94,6 +94,7 @@ pub fn options(folder: &Path, name: &str, rules: &str) -> BackupOptions {
         can_decrypt: true,
         read_back: false,
         object_lock: None,
+        redundancy: None,
         retention: Retention::default(),
         on_failure: OnFailure::Keep,
     }

@@ -113,6 +113,7 @@ impl Setup {
             can_decrypt: true,
             read_back: true,
             object_lock: None,
+            redundancy: None,
             required_mount: None,
             lock_timeout: Duration::ZERO,
             series: None,

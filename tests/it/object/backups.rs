@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use super::proxy::{Fault, Proxy};
 use super::{run, servers};
 use crate::cli::{at, passphrase, scratch};
+use crate::support::program;
 
 /// Unpacks the storage of registry 2.8.2 into `folder`, and returns its path.
 fn storage(folder: &Path) -> PathBuf {
@@ -88,6 +89,46 @@ fn backups_are_published_in_a_store() {
     );
 }
 
+#[test]
+fn par2_files_are_written_read_and_deleted_in_a_store() {
+    const TARGET: &str = "s3://backups/healing/";
+    let Some(server) = servers::seaweed("par2_files_are_written_read_and_deleted_in_a_store") else { return };
+    if !["curl", "par2"].iter().all(|name| program("par2_files_are_written_read_and_deleted_in_a_store", name)) {
+        return;
+    }
+    let folder = scratch();
+    let storage = storage(folder.path());
+    let veritar = |arguments: &[&str]| run(&server, &server.address, arguments);
+    let back_up = |name: &str| {
+        let command = ["backup", "images", "--directory", storage.to_str().unwrap(), "--to", TARGET, "--name", name];
+        let (code, out, error) =
+            veritar(&[&command[..], &["--unencrypted", "--redundancy", "1%", "--keep", "1"]].concat());
+        assert_eq!(code, 0, "{out}{error}");
+    };
+    let shell = |script: &str| {
+        let curl = "curl --fail --silent --show-error --aws-sigv4 aws:amz:us-east-1:s3 --user key:hidden-secret";
+        let script = script.replace("curl", curl).replace("BUCKET", &format!("http://{}/backups", server.address));
+        let output =
+            std::process::Command::new("sh").args(["-e", "-c", &script]).current_dir(&folder).output().unwrap();
+        assert!(output.status.success(), "{script}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    back_up("one");
+    back_up("two");
+    let list = shell("curl 'BUCKET?list-type=2'");
+    assert!(!list.contains("one.tar") && list.matches("<Key>healing/two.tar").count() == 4, "{list}");
+    assert_eq!(veritar(&["verify", TARGET]).0, 0);
+    assert!(veritar(&["status", TARGET]).1.contains("par2      1%"));
+
+    shell(
+        "curl BUCKET/healing/two.tar > whole; tail -c +100 whole > two.tar
+         curl --request PUT --data-binary @two.tar --header x-amz-content-sha256:UNSIGNED-PAYLOAD BUCKET/healing/two.tar
+         curl BUCKET/healing/two.tar.vol000%2B002.par2 > two.par2; par2 repair two.par2; cmp whole two.tar",
+    );
+    let (code, out, error) = veritar(&["verify", &format!("{TARGET}two.tar")]);
+    assert!(code == 1 && out.contains("archive suffice: 1 of"), "{code} {out}{error}");
+}
+
 /// `curl` asks the store, because veritar should not confirm itself.
 #[test]
 fn archives_can_be_locked() {
@@ -103,8 +144,9 @@ fn archives_can_be_locked() {
         let command = ["backup", "images", "--directory", storage.to_str().unwrap(), "--to", target];
         run(&server, address, &[&command[..], options, &["--passphrase-file", &passphrase]].concat())
     };
-    let back_up =
-        |target: &str, lock: &str| back_up_by(&server.address, target, &["--name", "one", "--object-lock", lock]);
+    let back_up = |target: &str, lock: &str| {
+        back_up_by(&server.address, target, &["--name", "one", "--object-lock", lock, "--redundancy", "1%"])
+    };
     let curl = |method: &str, path: &str, options: &[&str]| {
         let url = format!("http://{}/{path}", server.address);
         let mut command = std::process::Command::new("curl");
@@ -126,7 +168,7 @@ fn archives_can_be_locked() {
     let day = |days: i64| {
         (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(24 * days)).strftime("%Y-%m-%d").to_string()
     };
-    for name in ["one.tar.gpg", "one.tar.gpg.manifest.json"] {
+    for name in ["one.tar.gpg", "one.tar.gpg.manifest.json", "one.tar.gpg.par2"] {
         let retention = curl("GET", &format!("locked/nightly/{name}?retention="), &[]);
         assert!(
             retention.contains("COMPLIANCE") && [29, 30].map(day).iter().any(|day| retention.contains(day)),
