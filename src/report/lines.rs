@@ -7,6 +7,7 @@ use super::text::{
     write_finding_at, write_report,
 };
 use super::{ArchiveReport, Overall, Summary, text};
+use crate::code;
 use crate::finding::{Finding, Severity};
 use crate::text::escaped;
 
@@ -41,9 +42,16 @@ pub fn archive_lines(out: &mut dyn Write, report: &ArchiveReport, verbose: bool)
     let others = || outcome.findings.iter().filter(is_other);
     others().take(MAX_FINDINGS).try_for_each(|finding| write_finding_at(out, finding, &location(finding, outcome)))?;
     match others().count().saturating_sub(MAX_FINDINGS) {
-        0 => Ok(()),
-        more => writeln!(out, "{more} more are shown if this archive is verified alone"),
+        0 => {}
+        more => writeln!(out, "{more} more are shown if this archive is verified alone")?,
     }
+    // Only warnings, but they decide what to do next.
+    let is_on_repair = |finding: &&Finding| {
+        [&code::SOURCE_REPAIRABLE, &code::SOURCE_NOT_REPAIRABLE].contains(&finding.code)
+            && finding.severity < deciding.severity
+    };
+    let mut on_repair = outcome.findings.iter().filter(is_on_repair);
+    on_repair.try_for_each(|finding| write_finding_at(out, finding, &location(finding, outcome)))
 }
 
 /// Writes which warnings there were, if any, and the last line: the verdict on all archives, counts, and the names of the first that did not pass.

@@ -6,6 +6,7 @@ use crate::finding::{Finding, Severity};
 use crate::location::Location;
 use crate::parity::{Assessment, Parity, ParityError};
 use crate::place::ArchivePath;
+use crate::place::records::POSTGRES_MANIFEST;
 use crate::text::shell_quoted;
 
 /// Areas of findings that healthy files have, too: they are about what was backed up.
@@ -15,11 +16,13 @@ const CONTENT_AREAS: [&str; 4] = ["certificate", "entry", "rule", "rules"];
 pub(super) fn add_finding(outcome: &mut Outcome, archive: &ArchivePath, options: &VerifyOptions) {
     let is_damage = |finding: &Finding| {
         let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
-        is_failure && !CONTENT_AREAS.contains(&finding.code.area())
+        // Without its first bytes, an archive has no known format.
+        is_failure && !CONTENT_AREAS.contains(&finding.code.area()) || finding.code == &code::SOURCE_UNRECOGNISED
     };
-    // Then the archive was written as it is.
-    let agrees = || outcome.compared.iter().filter_map(|comparison| comparison.agrees).min() == Some(true);
-    if !outcome.findings.iter().any(is_damage) || agrees() || archive.is_folder() || !archive.can_be_read_again() {
+    // Then the archive was written as it is. A manifest of PostgreSQL covers only the members.
+    let of_file = outcome.compared.iter().filter(|comparison| !comparison.with.ends_with(POSTGRES_MANIFEST));
+    let agrees = of_file.filter_map(|comparison| comparison.agrees).min() == Some(true);
+    if !outcome.findings.iter().any(is_damage) || agrees || archive.is_folder() || !archive.can_be_read_again() {
         return;
     }
     let (code, message) = match assess(archive, options.read.threads) {

@@ -318,7 +318,7 @@ fn config_show_prints_each_value_with_its_origin() {
 #[test]
 fn help_names_every_key_and_its_variable() {
     let (_, out, _) = ConfigDirs::new().run(&["config", "show"]);
-    let (_, help, _) = run(&["verify", "--help"]);
+    let help = run(&["verify", "--help"]).1 + &run(&["backup", "swarm", "--help"]).1;
     let keys: Vec<&str> = out
         .lines()
         .take_while(|line| *line != "[severity]")

@@ -55,6 +55,8 @@ fn par2_repairs_with_the_files_of_a_backup_and_verify_says_so_before() {
     let (code, text) = verify(&archive);
     assert!(code == 1 && text.contains("suffice: 5 of 48 blocks damaged, 5 recovery blocks"), "{text}");
     assert!(text.contains(&format!("veritar repair {archive} --to FILE")) && !text.contains("not suffice"), "{text}");
+    let (code, text) = verify("backups");
+    assert!(code == 1 && text.contains("source/repairable") && text.contains(&format!("repair {archive} ")), "{text}");
     assert!(folder.mend(&archive, &folder.read(&archive)).unwrap().1 == original);
     // The volume has copies of the index.
     folder.shell(&format!("rm {archive}.par2; par2 repair {archive}.vol000+005.par2"));
@@ -84,6 +86,16 @@ fn par2_files_are_read_only_for_damaged_archives() {
     );
     folder.shell("rm cut.tar.par2");
     assert!(!folder.run("veritar verify cut.tar").1.contains("repairable"));
+}
+
+#[test]
+fn archive_without_its_start_has_no_format_but_can_be_repaired() {
+    if program("archive_without_its_start_has_no_format_but_can_be_repaired", "par2") {
+        let folder = Folder::with_data();
+        folder.shell("tar czf whole data; cp whole a.tgz; par2 create -s4096 -c1 a.tgz; tail -c +1000 whole > a.tgz");
+        let (code, text) = folder.run("veritar verify a.tgz");
+        assert!(code != 0 && text.contains("source/repairable"), "{code} {text}");
+    }
 }
 
 #[test]
