@@ -123,6 +123,10 @@ impl<W: Read + Write + Seek> Mender<'_, W> {
     fn write(&mut self, index: usize, offset: u64, stripe: &[u8]) -> Result<(), ParityError> {
         let start = to_u64(index) * self.survey.assessment.block_bytes + offset;
         let bytes = to_usize(self.survey.assessment.original_bytes.saturating_sub(start)).min(stripe.len());
+        // Even an empty write after the end makes some outputs longer.
+        if bytes == 0 {
+            return Ok(());
+        }
         self.out
             .seek(SeekFrom::Start(start))
             .and_then(|_| self.out.write_all(&stripe[..bytes]))

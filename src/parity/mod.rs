@@ -275,7 +275,8 @@ mod tests {
     /// Only archives of gigabytes have more than one otherwise.
     #[test]
     fn stripes_do_not_change_the_result() {
-        let original: Vec<u8> = (0..30_000_u32).map(|number| (number * number % 8191) as u8).collect();
+        let mut original = vec![0; 30_000];
+        blake3::Hasher::new().finalize_xof().fill(&mut original);
         let layout = Layout::new("a", 30_000, "30%".parse().unwrap());
         let write = |stripe_bytes| {
             let (mut volume, mut seen) = (Cursor::new(Vec::new()), Vec::new());

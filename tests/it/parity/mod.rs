@@ -10,7 +10,7 @@ use std::process::Command;
 use veritar::parity::{Assessment, Parity, ParityError};
 use veritar::place::ArchivePath;
 
-use crate::support::program;
+use crate::support::{by_tier, program};
 
 /// The block size of the sets that `par2` makes here.
 const BLOCK: usize = 1000;
@@ -130,6 +130,29 @@ fn blocks_that_moved_are_found_between_zeros() {
     for damaged in [[&a[..2500], &a[2507..]].concat(), [&a[..2500], &[1; 300], &a[2500..15_000]].concat()] {
         let (assessment, mended) = folder.mend("one", &damaged).unwrap();
         assert!(mended == a && assessment.damaged_blocks == 1, "{assessment}");
+    }
+}
+
+#[test]
+fn no_block_that_is_still_there_counts_as_damaged() {
+    let part = |number: usize| if number % 3 == 1 { vec![0; 2300] } else { noise(&number.to_string(), 1700) };
+    let original: Vec<u8> = (0..9).flat_map(part).take(17 * BLOCK).collect();
+    let Some(folder) = Folder::with_set("no_block_that_is_still_there_counts_as_damaged", &original) else { return };
+    let parity = folder.parity("one").unwrap().unwrap();
+    for round in 0..by_tier(20, 2000) {
+        let mut damaged = original.clone();
+        for [high, low, lost, added] in
+            noise(&round.to_string(), 12).as_chunks().0.iter().map(|edit| edit.map(usize::from))
+        {
+            let start = (high * 256 + low) % damaged.len();
+            let new = if added % 2 == 0 { vec![0; added * 5] } else { noise("new", added * 5) };
+            damaged.splice(start..damaged.len().min(start + lost * 4), new);
+        }
+        let lost = original.chunks(BLOCK).filter(|block| memchr::memmem::find(&damaged, block).is_none()).count();
+        let mut out = Cursor::new(Vec::new());
+        let assessment = parity.mend(&damaged, &mut out).unwrap_or_else(|error| panic!("{round}: {error}"));
+        // Zeros are assumed after the end.
+        assert!(assessment.damaged_blocks <= lost && out.into_inner() == original, "{round}: {lost}, {assessment}");
     }
 }
 
