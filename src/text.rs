@@ -1,9 +1,12 @@
-//! Text that is safe to print (escaping, hexadecimal, sizes), and text from files.
+//! Text that is safe to print (escaping, hexadecimal, sizes), text from files, and names in old character sets.
 //!
 //! Names and messages can carry bytes from an archive. What is printed here moves no cursor, changes no colour, breaks no
 //! line and reverses no text; every escape can be read back.
 
+mod charset;
+mod code_pages;
 mod decode;
+mod unescape;
 
 use std::borrow::Cow;
 use std::fmt;
@@ -13,7 +16,9 @@ use std::time::Duration;
 
 use unicode_normalization::{IsNormalized, UnicodeNormalization as _, is_nfc_quick};
 
+pub use charset::{Charset, CharsetGuesser};
 pub use decode::{TextDecoder, TextReader, decode, decode_utf8};
+pub use unescape::{read_escape, unescaped};
 
 /// Escapes everything in `bytes` that is not plain text: invalid UTF-8, control and formatting characters, backslashes.
 pub fn escaped(bytes: &[u8]) -> Escaped<'_> {

@@ -10,15 +10,22 @@ use std::thread::JoinHandle;
 
 use bytes::Bytes;
 
-use super::{Digests, HashAlgorithms, Hasher};
+use super::{Digests, HashAlgorithms, Hasher, LegacyAlgorithms, LegacyDigests, LegacyHasher};
 use crate::envelope::openpgp::{DetachedSignatures, SignatureResult};
 use crate::source::{BackgroundFold, CHUNK_BYTES, Chunk, Source};
 
 /// Size and digests of an archive file; complete once the source was read to its end and closed.
 #[derive(Debug, Clone, Default)]
 pub struct ArchiveDigests {
-    results: Arc<OnceLock<(Digests, Vec<Vec<SignatureResult>>)>>,
+    results: Arc<OnceLock<Results>>,
     position: Arc<AtomicU64>,
+}
+
+#[derive(Debug, Default)]
+struct Results {
+    digests: Digests,
+    legacy: LegacyDigests,
+    signatures: Vec<Vec<SignatureResult>>,
 }
 
 /// Computes digests of the archive file and verifies its detached signatures.
@@ -26,6 +33,7 @@ pub struct ArchiveDigests {
 pub struct ArchiveHasher {
     is_needed: bool,
     digests: Hasher,
+    legacy: LegacyHasher,
     signatures: Vec<DetachedSignatures>,
 }
 
@@ -33,16 +41,25 @@ impl ArchiveHasher {
     /// A hasher for these digests and signatures.
     #[must_use]
     pub fn new(hashes: HashAlgorithms, signatures: Vec<DetachedSignatures>) -> Self {
-        Self { is_needed: hashes.any() || !signatures.is_empty(), digests: Hasher::new(hashes), signatures }
+        let is_needed = hashes.any() || !signatures.is_empty();
+        Self { is_needed, digests: Hasher::new(hashes), legacy: LegacyHasher::default(), signatures }
+    }
+
+    /// The same, which computes these digests, too.
+    #[must_use]
+    pub fn with_legacy(self, hashes: LegacyAlgorithms) -> Self {
+        Self { is_needed: self.is_needed || hashes.any(), legacy: LegacyHasher::new(hashes), ..self }
     }
 
     fn update(&mut self, bytes: &[u8]) {
         self.digests.update(bytes);
+        self.legacy.update(bytes);
         self.signatures.iter_mut().for_each(|signatures| signatures.update(bytes));
     }
 
-    fn finish(self) -> (Digests, Vec<Vec<SignatureResult>>) {
-        (self.digests.finish(), self.signatures.into_iter().map(DetachedSignatures::verify).collect())
+    fn finish(self) -> Results {
+        let signatures = self.signatures.into_iter().map(DetachedSignatures::verify).collect();
+        Results { digests: self.digests.finish(), legacy: self.legacy.finish(), signatures }
     }
 }
 
@@ -50,13 +67,19 @@ impl ArchiveDigests {
     /// The digests, once the source is closed.
     #[must_use]
     pub fn digests(&self) -> Option<Digests> {
-        self.results.get().map(|(digests, _)| *digests)
+        self.results.get().map(|results| results.digests)
+    }
+
+    /// MD5 and SHA-1, once the source is closed.
+    #[must_use]
+    pub fn legacy_digests(&self) -> &[(&'static str, String)] {
+        self.results.get().map_or(&[], |results| &results.legacy)
     }
 
     /// The results for each signature file, once the source is closed.
     #[must_use]
     pub fn signatures(&self) -> &[Vec<SignatureResult>] {
-        self.results.get().map_or(&[], |(_, signatures)| signatures)
+        self.results.get().map_or(&[], |results| &results.signatures)
     }
 
     /// Bytes read so far.
@@ -74,6 +97,17 @@ pub fn hash_source(
     threads: usize,
 ) -> (Box<dyn Source>, ArchiveDigests) {
     let archive = ArchiveDigests::default();
+    (hash_source_into(source, hasher, threads, archive.clone()), archive)
+}
+
+/// The same, for results that somebody waits for already.
+#[must_use]
+pub fn hash_source_into(
+    source: Box<dyn Source>,
+    hasher: ArchiveHasher,
+    threads: usize,
+    archive: ArchiveDigests,
+) -> Box<dyn Source> {
     // Asking for all bytes keeps their pages in memory: only where they are hashed.
     let hashing = match hasher.is_needed.then(|| source.shared_bytes()).flatten() {
         _ if !hasher.is_needed => Hashing::None,
@@ -84,7 +118,7 @@ pub fn hash_source(
         Some(bytes) => Hashing::AtEnd(bytes, hasher),
         None => Hashing::Passing(BackgroundFold::new(hasher, ArchiveHasher::update, THREAD_NAME, threads)),
     };
-    (Box::new(HashedSource { source, hashing: Some(hashing), archive: archive.clone(), threads }), archive)
+    Box::new(HashedSource { source, hashing: Some(hashing), archive, threads })
 }
 
 const THREAD_NAME: &str = "archive-hash";
@@ -196,7 +230,7 @@ impl Source for HashedSource {
     fn check_unchanged(&mut self) -> io::Result<()> {
         let results = match self.hashing.take() {
             None => None,
-            Some(Hashing::None) => Some((Digests::default(), Vec::new())),
+            Some(Hashing::None) => Some(Results::default()),
             Some(Hashing::Thread(thread)) => Some(thread.finish()?.finish()),
             Some(Hashing::AtEnd(bytes, mut hasher)) => {
                 hasher.update(&bytes);

@@ -2,11 +2,13 @@
 
 mod archive;
 mod content;
+mod legacy;
 mod members;
 mod sha256_pairs;
 
-pub use archive::{ArchiveDigests, ArchiveHasher, hash_source};
+pub use archive::{ArchiveDigests, ArchiveHasher, hash_source, hash_source_into};
 pub use content::ContentHasher;
+pub use legacy::{LegacyAlgorithms, LegacyDigests, LegacyHasher, LegacyMemberHasher};
 pub use members::{HashedContent, HashingPanicked, MemberHasher};
 
 pub use sha256_pairs::sha256_of_each;
