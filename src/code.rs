@@ -72,7 +72,7 @@ pub struct Code {
 
 /// Areas whose errors mean that data is damaged or was not checked.
 const FIXED_AREAS: &[&str] =
-    &["compressed", "gzip", "limit", "mangled", "openpgp", "rules", "source", "tar", "wrapper"];
+    &["compressed", "cpio", "gzip", "limit", "mangled", "openpgp", "rules", "source", "tar", "volume", "wrapper"];
 
 impl Code {
     /// The part of the identifier before the slash.
@@ -428,7 +428,7 @@ codes! {
     TAR_NEXT_VOLUME = "tar/next-volume", Error, Inconclusive,
         "archive continues in another volume",
         "`tar --multi-volume` wrote several files, and only all of them together can be restored: the others were not checked",
-        "keep all volumes, and check them together with `tar --list --multi-volume --file=FIRST --file=NEXT`";
+        "keep all volumes, and check them together with `veritar list FIRST NEXT…` or `tar --list --multi-volume --file=FIRST --file=NEXT`";
     TAR_HEADER = "tar/header", Error, Fail,
         "invalid member header",
         "the header's checksum does not match: it was changed, or bytes before it were added or removed; the start of the next member is unknown",
@@ -520,7 +520,7 @@ codes! {
     TAR_UNSUPPORTED_TYPE = "tar/unsupported-type", Error, Inconclusive,
         "member continues a file from another volume",
         "this is one part of a multi-volume archive and cannot be restored alone",
-        "verify all volumes together with the program that wrote them";
+        "read all volumes together: `veritar list FIRST NEXT…`";
     TAR_LINK_WITH_SIZE = "tar/link-with-size", Error, Fail,
         "link, device or pipe with a size",
         "readers disagree on whether payload follows, and so on where the next member begins",
@@ -597,6 +597,54 @@ codes! {
         "archive holds nothing to restore",
         "so does the backup of a disk that is not mounted, of a wrong path, or of a volume whose name has a typing error",
         "check what was backed up, and run the backup again";
+
+    // --- cpio ---
+    CPIO_TRUNCATED = "cpio/truncated", Error, Fail,
+        "cpio archive is truncated",
+        "it ends before the member TRAILER!!!, so all members after this point are missing",
+        "copy the file again from its source; if it is one of several volumes, name all of them: `veritar list FIRST NEXT…`";
+    CPIO_HEADER = "cpio/header", Error, Fail,
+        "invalid cpio header",
+        "the header was changed, or bytes before it were added or removed; the start of the next member is unknown",
+        "get another copy; `veritar list --salvage` searches for the members after it";
+    CPIO_CHECKSUM = "cpio/checksum", Error, Fail,
+        "checksum mismatch in a cpio member",
+        "the content was changed after its header was written",
+        "get another copy; the other members are not affected";
+    CPIO_PARTIAL = "cpio/partial", Error, Fail,
+        "cpio member may be incomplete",
+        "the damage next to it may have changed or removed its content",
+        "compare its digest with another copy of the file";
+    CPIO_RECOVERED = "cpio/recovered", Warning, Fail,
+        "cpio members were recovered after damage",
+        "their headers are valid, but it is unknown whether all members were found",
+        "extract what you need, and do not count this archive as a backup";
+    CPIO_VARIANT = "cpio/variant", Info, Fail,
+        "variant of cpio",
+        "no variant has checksums of its headers, and only crc has a weak one of the content: most changed bytes go unnoticed",
+        "keep a digest of the archive, or compress it with a checksum";
+    CPIO_FURTHER_ARCHIVE = "cpio/further-archive", Info, Fail,
+        "another cpio archive follows",
+        "Linux extracts all archives of an initramfs, and veritar reads all; cpio programs stop after the first",
+        "no action needed for an initramfs; otherwise split the file at the given offset to extract each part";
+    CPIO_TRAILING = "cpio/trailing-data", Warning, Inconclusive,
+        "trailing data after a cpio archive",
+        "old programs fill the last record with leftovers; from 32 KiB on it is an error, because it may be an archive that was not checked",
+        "find out what it is: `veritar cat ARCHIVE | tail -c +$((OFFSET + 1)) | file -`";
+
+    // --- volumes ---
+    VOLUME_SEQUENCE = "volume/sequence", Error, Fail,
+        "volume is missing or in the wrong order",
+        "the header of a volume does not continue what came before it, so the members from there on were not read",
+        "name all volumes in their order; if one is lost, list those after it on their own";
+    VOLUME_STALE_HEADER = "volume/stale-header", Warning, Fail,
+        "header of a volume names an earlier place in the archive",
+        "GNU tar sometimes writes this, mostly in the pax format, and then refuses the volume itself; by its number, it is the next one",
+        "extract with `veritar cat FIRST --volumes NEXT… | tar --extract`";
+    VOLUME_DOUBTFUL = "volume/doubtful", Warning, Fail,
+        "files may not be consecutive parts of one archive",
+        "parts by `split` have no headers, and in an archive without checksums a wrong order can go unnoticed",
+        "name all parts of one archive in their order";
 
     // --- members ---
     ENTRY_UNSAFE_PATH = "entry/unsafe-path", Error, Fail,

@@ -53,6 +53,8 @@ pub mod tar;
 #[doc(hidden)]
 pub mod entry;
 #[doc(hidden)]
+pub mod cpio;
+#[doc(hidden)]
 pub mod pack;
 #[doc(hidden)]
 pub mod walk;

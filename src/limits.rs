@@ -90,6 +90,8 @@ limits! {
     unique_paths: "unique-paths" = 16 * MIB;
     /// Bytes of symbolic links remembered to detect members that would be written through them.
     symlink_bytes: "symlink-bytes" = 64 * MIB;
+    /// Bytes of names in a cpio archive that are remembered to find the hard links among them. A name takes 256, and its path.
+    hard_link_bytes: "hard-link-bytes" = 256 * MIB;
     /// Symbolic links followed for one path; Linux follows 40.
     symlink_steps: "symlink-steps" = 40;
     /// Bytes of a member that a probe must buffer completely: PEM, JSON.

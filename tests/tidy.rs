@@ -28,6 +28,7 @@ const MODULES: &[&str] = &[
     "envelope",
     "tar",
     "entry",
+    "cpio",
     "pack",
     "walk",
     "digest",
@@ -291,8 +292,16 @@ fn files_environment_and_output_are_used_only_where_allowed() {
 
 #[test]
 fn parsers_use_no_io_and_no_paths() {
-    let parsers =
-        ["tar/", "envelope/openpgp/packet.rs", "entry.rs", "finding.rs", "code.rs", "location.rs", "limits.rs"];
+    let parsers = [
+        "tar/",
+        "cpio/",
+        "envelope/openpgp/packet.rs",
+        "entry.rs",
+        "finding.rs",
+        "code.rs",
+        "location.rs",
+        "limits.rs",
+    ];
     // Names from the tar format that contain `Path` or `PATH`.
     let format_terms = ["LongPath", "TAR_LONG_PATH", "ENTRY_UNSAFE_PATH"];
     let mut checked_files = 0;

@@ -3,6 +3,7 @@
 
 mod bbolt;
 mod compressed;
+mod cpio;
 mod documents;
 mod gzip;
 mod nested;
@@ -16,6 +17,7 @@ mod verify;
 
 pub use bbolt::probe_bbolt;
 pub use compressed::wrappers;
+pub use cpio::cpio_frames;
 pub use documents::{probe_database, probe_json, probe_registry};
 pub use gzip::gzip;
 pub use nested::probe_nested;

@@ -43,6 +43,32 @@ fn tar_differential() {
     run_on_files(CORPUS, &[".tar"], veritar_fuzz::tar_differential);
 }
 
+/// Two names of a file in the variant newc: complete, truncated, and with a changed byte.
+#[test]
+fn cpio_frames() {
+    let header = |size: usize, name: &str| {
+        format!(
+            "070701{:08x}{:08x}{:016x}{:08x}{:08x}{size:08x}{:032x}{:08x}{:08x}{name}\0",
+            7,
+            0o100_644,
+            0,
+            2,
+            0,
+            0,
+            name.len() + 1,
+            0
+        )
+    };
+    let archive =
+        [header(0, "a"), header(4, "b"), "text".to_owned(), header(0, "TRAILER!!!"), "\0\0\0".to_owned()].concat();
+    for at in 0..archive.len() {
+        let mut changed = archive.clone().into_bytes();
+        veritar_fuzz::cpio_frames(&changed[..=at]);
+        changed[at] ^= 4;
+        veritar_fuzz::cpio_frames(&changed);
+    }
+}
+
 #[test]
 fn gzip() {
     run_on_files(CORPUS, &[".gz", ".tgz"], veritar_fuzz::gzip);

@@ -19,6 +19,7 @@ pub enum Format {
     Compress,
     Zip,
     Tar,
+    Cpio,
     /// A single file that is no archive, such as a snapshot of etcd.
     File,
     /// A folder whose files are read like those of an archive.
@@ -40,6 +41,7 @@ impl Format {
             Self::Compress => "compress",
             Self::Zip => "zip",
             Self::Tar => "tar",
+            Self::Cpio => "cpio",
             Self::File => "file",
             Self::Folder => "folder",
         }

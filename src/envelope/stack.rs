@@ -88,7 +88,10 @@ pub fn open(
 }
 
 /// Opens one layer, whose format is known.
-pub(super) fn open_layer(
+///
+/// # Errors
+/// The input could not be read, or a secret could not be fetched.
+pub fn open_layer(
     format: Format,
     layer: Box<dyn Layer>,
     depth: Depth,
@@ -107,7 +110,7 @@ pub(super) fn open_layer(
         Format::Compress => OpenedLayer::Readable(compress::open(layer, depth, limits)),
         Format::OpenPgp => openpgp::open(layer, depth, limits, trust, unlock, threads)?,
         Format::Zip => OpenedLayer::Readable(zip::open(layer, depth, limits)),
-        Format::Tar | Format::File | Format::Folder => {
+        Format::Tar | Format::Cpio | Format::File | Format::Folder => {
             let message = format!("{format} layer is not supported by this version");
             let finding = Finding::new(&code::WRAPPER_UNSUPPORTED, Location::at(depth, 0), message);
             OpenedLayer::Unreadable(refuse(layer, format, finding)?)

@@ -36,6 +36,8 @@ pub fn discard_untrusted(layers: &mut Vec<LayerReport>, findings: &mut Vec<Findi
             &code::TAR_END_SHORT,
             &code::TAR_PARTIAL_BLOCK,
             &code::TAR_EXTENSION_ORPHAN,
+            &code::CPIO_TRUNCATED,
+            &code::CPIO_PARTIAL,
             &code::GZIP_TRUNCATED,
             &code::COMPRESSED_TRUNCATED,
             &code::OPENPGP_TRUNCATED,

@@ -297,8 +297,8 @@ impl AnomalyKind {
 }
 
 /// Where the rest of a volume is, and how to check it.
-const NEXT_VOLUME: &str = "the rest is in the next volume: check all volumes with `tar --list --multi-volume \
-                           --file=FIRST --file=NEXT`";
+const NEXT_VOLUME: &str = "the rest is in the next volume: check all volumes with `veritar list FIRST NEXT…` or \
+                           `tar --list --multi-volume --file=FIRST --file=NEXT`";
 
 /// How to archive large files.
 const LARGER_FORMAT: &str = "write the archive in the pax format, as `tar --format=posix` does";

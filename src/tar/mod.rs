@@ -53,6 +53,7 @@ mod number;
 mod parser;
 mod pax;
 mod sparse;
+mod volume;
 pub mod write;
 
 pub use anomaly::{Anomaly, AnomalyKind};
@@ -67,3 +68,4 @@ pub use number::{Number, NumberError};
 pub use parser::Parser;
 pub use pax::PaxError;
 pub use sparse::{Region, SparseMapError};
+pub use volume::{Continuation, VolumeHeader};

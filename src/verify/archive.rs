@@ -7,12 +7,15 @@ use std::sync::Arc;
 use super::backup_manifest::BackupManifest;
 use crate::code;
 use crate::compare::Record;
+use crate::digest::{ArchiveDigests, ArchiveHasher, hash_source_into};
 use crate::envelope::{Format, LayerReport};
 use crate::error::Error;
 use crate::finding::Finding;
+use crate::limits::Limits;
 use crate::location::Location;
 use crate::place::{ArchivePath, FolderChecksums};
 use crate::source::{self, BufferedSource, Object, ObjectUrl, ReaderStream, Source};
+use crate::walk::{Volume, VolumeLog, join_volumes};
 
 /// An archive to read, with the name it is reported by.
 pub struct Archive {
@@ -34,6 +37,27 @@ enum Input {
     Path(PathBuf),
     Object(Box<io::Result<Object>>),
     Source(Box<dyn Source>),
+    Volumes(Box<dyn Source>, VolumeLog),
+    /// An input whose digests are computed on a number of threads.
+    Hashed(Box<(Self, ArchiveHasher, ArchiveDigests, usize)>),
+}
+
+impl Input {
+    fn open(self) -> io::Result<(Box<dyn Source>, Option<u64>)> {
+        let opened = match self {
+            Self::Source(source) | Self::Volumes(source, _) => {
+                let bytes = source.remaining();
+                return Ok((source, bytes));
+            }
+            Self::Hashed(hashed) => {
+                let (input, hasher, digests, threads) = *hashed;
+                return input.open().map(|(source, bytes)| (hash_source_into(source, hasher, threads, digests), bytes));
+            }
+            Self::Path(path) => source::open(&path),
+            Self::Object(object) => (*object).map(Object::open),
+        };
+        opened.map(|opened| (opened.source, opened.bytes))
+    }
 }
 
 impl Archive {
@@ -105,6 +129,29 @@ impl Archive {
     #[must_use]
     pub fn of_folder(name: &str, reader: impl Read + Send + 'static) -> Self {
         Self { is_folder: true, ..Self::from_reader(name, reader) }
+    }
+
+    /// The volumes of a tar, or the parts of a file that was cut, in their order.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_volumes(volumes: Vec<Self>, limits: &Limits) -> Self {
+        let name_of = |volume: Option<&Self>| volume.map(Self::name).unwrap_or_default().to_owned();
+        let name = format!("{} to {}", name_of(volumes.first()), name_of(volumes.last()));
+        let volume = |Self { name, input, .. }| Volume { name, open: Box::new(move || Ok(input.open()?.0)) };
+        let (source, log) = join_volumes(volumes.into_iter().map(volume).collect(), limits);
+        Self::new(name, None, Input::Volumes(source, log))
+    }
+
+    /// What is known about its volumes, if it has several.
+    pub(crate) fn volumes(&self) -> Option<&VolumeLog> {
+        if let Input::Volumes(_, log) = &self.input { Some(log) } else { None }
+    }
+
+    /// Computes further digests of the file while it is read, also if it becomes one of several volumes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn hashed(self, hasher: ArchiveHasher, digests: ArchiveDigests, threads: usize) -> Self {
+        Self { input: Input::Hashed(Box::new((self.input, hasher, digests, threads))), ..self }
     }
 
     /// Shares the lists of checksums that were read for other archives.
@@ -179,21 +226,13 @@ impl Archive {
         match &self.input {
             Input::Path(path) => source::modified(path),
             Input::Object(object) => (**object).as_ref().ok()?.info().modified,
-            Input::Source(_) => None,
+            Input::Source(_) | Input::Volumes(..) | Input::Hashed(_) => None,
         }
     }
 
     /// Opens it, and returns its size if that is known in advance.
     pub(super) fn open(self) -> Result<(Box<dyn Source>, Option<u64>), Error> {
-        let opened = match self.input {
-            Input::Source(source) => {
-                let bytes = source.remaining();
-                return Ok((source, bytes));
-            }
-            Input::Path(path) => source::open(&path),
-            Input::Object(object) => (*object).map(Object::open),
-        };
-        opened.map(|opened| (opened.source, opened.bytes)).map_err(|error| Error::Input { archive: self.name, error })
+        self.input.open().map_err(|error| Error::Input { archive: self.name, error })
     }
 }
 

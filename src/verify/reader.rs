@@ -10,19 +10,21 @@ use super::archive::Archive;
 use super::options::{Progress, ReadOptions};
 use super::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
 use crate::compare::Record;
+use crate::cpio::Variant;
 use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
 use crate::entry::Entry;
 use crate::envelope::salvage::ProvedRanges;
-use crate::envelope::{self, Layer, LayerStack, Unwrapped};
+use crate::envelope::{self, Format, Layer, LayerStack, Unwrapped};
 use crate::error::Error;
-use crate::finding::{CappedFindings, Finding, sort_by_location};
+use crate::finding::{CappedFindings, Finding, Severity, sort_by_location};
 use crate::limits::Limits;
 use crate::location::{Depth, Location};
 use crate::secret::{Secret, SecretProvider};
 use crate::source::Chunk;
 use crate::tar::RawHeader;
 use crate::walk::{
-    MemberAction, Segment, SingleFile, Sink, WalkOptions, detect_non_tar, no_members_finding, walk_file, walk_tar,
+    MemberAction, Segment, SingleFile, Sink, VolumeLog, WalkOptions, detect_non_tar, is_cpio, no_members_finding,
+    walk_cpio, walk_file, walk_tar,
 };
 
 /// Reads `archive` and passes its members to `sink`, which comes back once the result is [settled](Unsettled::settle).
@@ -74,6 +76,8 @@ pub struct ArchiveReader {
     salvage: bool,
     progress: Arc<Progress>,
     is_single_file: bool,
+    is_cpio: bool,
+    volumes: Option<VolumeLog>,
 }
 
 impl ArchiveReader {
@@ -95,6 +99,7 @@ impl ArchiveReader {
             ..ReadOutcome::default()
         };
         let records = std::mem::take(&mut archive.records);
+        let volumes = archive.volumes().cloned();
         let (source, total_bytes) = archive.open()?;
         // Recorded digests are compared even if the options request no digests.
         let requested = if is_folder { HashAlgorithms::default() } else { options.archive_hashes };
@@ -105,7 +110,8 @@ impl ArchiveReader {
         let mut secrets = CheckedSecrets { secrets, archive: &name, error: None };
         let unwrapped = match options.salvage {
             true => {
-                envelope::salvage::open(source, &options.limits, &options.trust, &mut secrets, &RawHeader::is_header)
+                let is_header = |bytes: &[u8]| RawHeader::is_header(bytes) || Variant::detect(bytes).is_some();
+                envelope::salvage::open(source, &options.limits, &options.trust, &mut secrets, &is_header)
             }
             false => envelope::open(source, &options.limits, &options.trust, &mut secrets, options.threads),
         };
@@ -113,7 +119,7 @@ impl ArchiveReader {
             return Err(Error::Secret(error));
         }
         let input_error = |error| Error::Input { archive: name.clone(), error };
-        let mut is_single_file = false;
+        let (mut is_single_file, mut holds_cpio) = (false, false);
         let stack = match unwrapped.map_err(input_error)? {
             Unwrapped::Unreadable(layers) => {
                 outcome.depth = layers.last().map_or_else(Depth::default, |report| report.depth);
@@ -124,7 +130,10 @@ impl ArchiveReader {
                 outcome.depth = stack.depth;
                 let file = SingleFile::detect(&mut *stack.layer).map_err(input_error)?;
                 is_single_file = file.is_some();
-                let other = if file.is_some() { Ok(None) } else { detect_non_tar(&mut *stack.layer) };
+                // Among the members of a backup, cpio is as a rule an initramfs, and no backup itself.
+                let may_be_cpio = !is_single_file && !is_member;
+                holds_cpio = may_be_cpio && is_cpio(&mut *stack.layer, options.salvage).map_err(input_error)?;
+                let other = if file.is_some() || holds_cpio { Ok(None) } else { detect_non_tar(&mut *stack.layer) };
                 match other.map_err(input_error)? {
                     None => {
                         options.progress.start_walking();
@@ -151,7 +160,18 @@ impl ArchiveReader {
             }
         };
         let (limits, progress) = (options.limits.clone(), Arc::clone(&options.progress));
-        Ok(Self { stack, outcome, digests, records, limits, salvage: options.salvage, progress, is_single_file })
+        Ok(Self {
+            stack,
+            outcome,
+            digests,
+            records,
+            limits,
+            salvage: options.salvage,
+            progress,
+            is_single_file,
+            is_cpio: holds_cpio,
+            volumes,
+        })
     }
 
     /// The depth of the tar inside its layers.
@@ -160,10 +180,17 @@ impl ArchiveReader {
         self.outcome.depth
     }
 
+    /// The formats of the layers, outermost first.
+    #[must_use]
+    pub fn formats(&self) -> &[Format] {
+        self.stack.as_ref().map_or(&[], |stack| &stack.formats)
+    }
+
     /// The damaged tar, as far as it came back. `None` for other content, and without [`ReadOptions::salvage`].
     #[must_use]
     pub fn salvaged_tar(&self) -> Option<Bytes> {
-        let stack = self.stack.as_ref().filter(|stack| stack.proved.is_some() && !self.is_single_file)?;
+        let stack =
+            self.stack.as_ref().filter(|stack| stack.proved.is_some() && !self.is_single_file && !self.is_cpio)?;
         stack.layer.shared_bytes()
     }
 
@@ -218,6 +245,7 @@ impl ArchiveReader {
         let options = WalkOptions { limits: &self.limits, depth: stack.depth, salvage: self.salvage };
         let summary = match SingleFile::detect(&mut *stack.layer).map_err(input_error)? {
             Some(file) => walk_file(&mut *stack.layer, file, &mut collector),
+            None if self.is_cpio => walk_cpio(&mut stack.layer, options, &mut collector),
             None => walk_tar(&mut *stack.layer, options, &mut collector),
         };
         let summary = summary.map_err(input_error)?;
@@ -243,7 +271,11 @@ impl ArchiveReader {
     }
 
     /// The outcome, with what is known about the file itself once nothing more is read.
-    fn finish(self) -> ReadOutcome {
+    fn finish(mut self) -> ReadOutcome {
+        if let Some(volumes) = &self.volumes {
+            let is_damaged = self.outcome.all_findings().any(|finding| finding.severity == Severity::Error);
+            self.outcome.findings.splice(..0, volumes.findings(is_damaged));
+        }
         ReadOutcome {
             records: ComparedRecords::new(&self.records, &self.digests),
             bytes: self.digests.bytes(),

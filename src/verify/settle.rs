@@ -273,7 +273,7 @@ impl ReadOutcome {
     /// Size of the data after the end-of-archive marker, zeros not counted.
     #[must_use]
     pub fn trailing_bytes(&self) -> u64 {
-        let codes = [&code::TAR_TRAILING, &code::TAR_SECOND_ARCHIVE, &code::TAR_LONE_ZERO_BLOCK];
+        let codes = [&code::TAR_TRAILING, &code::TAR_SECOND_ARCHIVE, &code::TAR_LONE_ZERO_BLOCK, &code::CPIO_TRAILING];
         let trailing = self.findings.iter().find(|finding| codes.contains(&finding.code));
         match (trailing, self.summary) {
             (Some(finding), Some(summary)) => {

@@ -106,10 +106,10 @@ fn every_limit_can_be_reached() {
             assert_ne!(outcome.verdict, veritar::verify::Verdict::Pass, "{limit}={value} on {name}");
         }
     }
-    // Covered by other tests: below, and in `tar`, `rule`, `rules_init`, `diff`, `nested`, `probe` and `rehearse`.
+    // Covered by other tests: below, and in `tar`, `cpio`, `rule`, `rules_init`, `diff`, `nested`, `probe` and `rehearse`.
     covered.extend(["hole-bytes", "ratio", "rule-file-bytes", "nested-archives", "bbolt-pages", "bbolt-overlaps"]);
     covered.extend(["probe-bytes", "references", "certificates", "raft-held-bytes", "draft-bytes", "checksum-bytes"]);
-    covered.extend(["compared-bytes", "extracted-members", "extracted-bytes"]);
+    covered.extend(["compared-bytes", "extracted-members", "extracted-bytes", "hard-link-bytes"]);
     let all: BTreeSet<&str> = Limits::ALL.iter().map(|(name, ..)| *name).collect();
     assert_eq!(covered, all);
 }
