@@ -9,7 +9,7 @@ use super::archive_path::ArchivePath;
 use super::output::When;
 use super::partition::Partition;
 use super::selection::SelectionArgs;
-use super::values::duration;
+use super::values::{CharsetChoice, charset, duration};
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct Global {
@@ -39,6 +39,14 @@ pub(super) struct ReadArgs {
     pub(super) allow_unauthenticated: bool,
     #[command(flatten)]
     pub(super) effort: RunArgs,
+}
+
+#[derive(Debug, Clone, Copy, ClapArgs)]
+pub(super) struct CharsetArgs {
+    /// Character set of names that are not UTF-8, such as latin1, cp850, koi8-r, shift_jis or gbk. `auto` guesses it, and reads the
+    /// archive twice
+    #[arg(long, value_name = "NAME", value_parser = charset)]
+    pub(super) charset: Option<CharsetChoice>,
 }
 
 #[derive(Debug, ClapArgs)]
@@ -288,9 +296,20 @@ pub(super) struct List {
     /// Archive to list; `-` is standard input
     #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
     pub(super) archive: ArchivePath,
-    /// Digests to list for each member: sha256, blake3, both with a comma, or none [default: none]
+    /// Further volumes of the same archive in their order, by `tar --multi-volume` or `split`
+    #[arg(value_name = "VOLUME", value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
+    pub(super) volumes: Vec<ArchivePath>,
+    /// Digests to list for each member: sha256, blake3, md5, sha1, several with commas, or none [default: none]
     #[arg(long, value_name = "NAMES")]
     pub(super) hash: Option<String>,
+    /// Digests of the archive file, or of each volume, to list after the members; the names are those of --hash
+    #[arg(long, value_name = "NAMES", conflicts_with_all = ["layers", "frames"])]
+    pub(super) archive_hash: Option<String>,
+    /// Also list the offset of each member in the file, and how exact it is; with --format text, jsonl or csv
+    #[arg(long, conflicts_with_all = ["layers", "frames", "inside"])]
+    pub(super) file_offsets: bool,
+    #[command(flatten)]
+    pub(super) names: CharsetArgs,
     /// Format of the listing
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(super) format: ListFormat,
@@ -336,10 +355,15 @@ pub(super) struct Cat {
     /// Archive to read; `-` is standard input
     #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
     pub(super) archive: ArchivePath,
-    /// Member to write; `./x`, `/x` and `x` are the same. If it exists several times, the first is written, with a warning. Without
-    /// MEMBER, the tar itself is written, decrypted and decompressed
+    /// Member to write, also as `list` prints it; `./x`, `/x` and `x` are the same. If it exists several times, the first is written, with
+    /// a warning. Without MEMBER, the tar itself is written, decrypted and decompressed
     #[arg(value_name = "MEMBER")]
     pub(super) member: Option<std::ffi::OsString>,
+    /// Further volumes of the same archive in their order, by `tar --multi-volume` or `split`. Put this after MEMBER
+    #[arg(long, value_name = "VOLUME", num_args = 1.., value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
+    pub(super) volumes: Vec<ArchivePath>,
+    #[command(flatten)]
+    pub(super) names: CharsetArgs,
     /// Also search for the member after damage. Without MEMBER, a new tar of all members that came back is written
     #[arg(long)]
     pub(super) salvage: bool,

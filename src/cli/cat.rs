@@ -4,38 +4,44 @@ use std::io::{self, Read as _, Write};
 use std::ops::ControlFlow;
 use std::os::unix::ffi::OsStrExt as _;
 
+use super::archive_files::ArchiveFiles;
 use super::args::Cat;
 use super::exit::{CliError, Exit};
 use super::inspect::{self, inspect};
 use super::recovered_tar::RecoveredTar;
 use super::secrets::Secrets;
-use super::{options, output};
-use crate::entry::{Entry, normalized};
+use super::{charset, options, output};
+use crate::entry::{Entry, EntryKind, normalized};
 use crate::source::Chunk;
-use crate::text::{composed, escaped};
+use crate::text::{Charset, composed, escaped, escaped_message, unescaped};
 use crate::verify::{Archive, ArchiveReader, ReadOptions};
 use crate::walk::{MemberAction, Sink};
 
 pub(super) fn run(args: &Cat) -> Result<Exit, CliError> {
     let mut options = options::read_options(&args.reading, "none", "none")?;
     options.salvage = args.salvage;
-    let Some(member) = &args.member else { return write_tar(args, &options) };
+    let files = ArchiveFiles::new(&args.archive, &args.volumes)?;
+    let Some(member) = &args.member else { return write_tar(args, &files, &options) };
     let member = member.as_bytes();
-    let new_writer = |_: &_| MemberWriter {
-        out: output::raw(),
-        member: composed(&normalized(member)).into_owned(),
-        matches: 0,
-        is_file: false,
-        error: None,
-    };
-    let inspected = inspect(&args.archive, &args.reading, &options, new_writer, MemberWriter::finish)?;
+    args.names.check(files.can_be_read_again())?;
+    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
+    let name = MemberName::new(member, args, &files, &options, &mut secrets)?;
+    let archive = files.open(&options);
+    charset::report_guess(name.charset, archive.name());
+    let new_writer =
+        |_: &_| MemberWriter { out: output::raw(), name, matches: 0, is_file: false, hard_link: None, error: None };
+    let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_writer, MemberWriter::finish)?;
     let name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
     let (exit, written) = inspected.conclude();
-    let Some(MemberWriter { matches, is_file, .. }) = written else { return Ok(exit) };
-    let path = escaped(member);
+    let Some(MemberWriter { matches, is_file, hard_link, .. }) = written else { return Ok(exit) };
+    // A name with escapes is shown as it was typed.
+    let path = str::from_utf8(member).map_or_else(|_| escaped(member).to_string(), escaped_message);
     let problem = match (matches, is_file) {
         (0, _) => format!("{} has no member {path}; `veritar list` shows all", escaped(name.as_bytes())),
-        (_, false) => format!("{path} is not a regular file and has no content"),
+        (_, false) => {
+            let advice = hard_link.map(|target| format!("; it is a hard link to {}, which has it", escaped(&target)));
+            format!("{path} is not a regular file and has no content{}", advice.unwrap_or_default())
+        }
         (1, true) => return Ok(exit),
         (count, true) => {
             output::print_warning(&format!("{path} is in the archive {count} times; the first one was written"));
@@ -46,14 +52,15 @@ pub(super) fn run(args: &Cat) -> Result<Exit, CliError> {
     Ok(if exit == Exit::Pass { Exit::Fail } else { exit })
 }
 
-fn write_tar(args: &Cat, options: &ReadOptions) -> Result<Exit, CliError> {
+fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<Exit, CliError> {
     if !args.reading.inside.is_empty() {
         return Err(CliError::Usage(
             "--inside needs a MEMBER; `veritar cat ARCHIVE MEMBER` writes an archive inside".to_owned(),
         ));
     }
-    let mut secrets = Secrets::gather(&args.reading.keys, args.archive.is_standard_input())?;
-    let reader = ArchiveReader::open(Archive::of(&args.archive), options, &mut secrets)?;
+    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
+    let archive = if let [only] = files.paths() { Archive::of(only) } else { files.open(options) };
+    let reader = ArchiveReader::open(archive, options, &mut secrets)?;
     let written = match reader.salvaged_tar() {
         Some(tar) => reader.walk(RecoveredTar::new(tar))?.try_map(RecoveredTar::finish)?,
         None => {
@@ -66,11 +73,62 @@ fn write_tar(args: &Cat, options: &ReadOptions) -> Result<Exit, CliError> {
     Ok(inspect::exit(outcome.all_findings()))
 }
 
+/// The paths that a typed name stands for.
+struct MemberName {
+    /// In the form of [`comparable`].
+    paths: Vec<Vec<u8>>,
+    charset: Option<Charset>,
+}
+
+impl MemberName {
+    fn new(
+        typed: &[u8],
+        args: &Cat,
+        files: &ArchiveFiles,
+        options: &ReadOptions,
+        secrets: &mut Secrets,
+    ) -> Result<Self, CliError> {
+        let inside = options::inside(&args.reading);
+        let charset = args.names.resolve(|| files.open(options), &inside, options, secrets)?;
+        let mut name = Self { paths: vec![comparable(typed)], charset };
+        let Some(decoded) = unescaped(typed).filter(|decoded| decoded != typed) else { return Ok(name) };
+        // Names can look like escapes, as those of systemd do: `dev-disk-by\x2duuid.swap`. A member with the very name wins.
+        let mut is_literal = false;
+        if files.can_be_read_again() {
+            charset::read_ahead(files.open(options), &inside, options, secrets, |entry| {
+                is_literal = name.matches(entry.path);
+                is_literal
+            })?;
+        } else {
+            is_literal = escaped(&decoded).to_string().as_bytes() != typed;
+        }
+        name.paths.extend((!is_literal).then(|| comparable(&decoded)));
+        Ok(name)
+    }
+
+    fn matches(&self, path: &[u8]) -> bool {
+        let is_named = |path: &[u8]| {
+            let path = normalized(path);
+            let path = composed(&path);
+            self.paths.iter().any(|name| *name == *path)
+        };
+        is_named(path)
+            || self.charset.and_then(|charset| charset.decode(path)).is_some_and(|path| is_named(path.as_bytes()))
+    }
+}
+
+/// One spelling for all forms of a path.
+fn comparable(path: &[u8]) -> Vec<u8> {
+    composed(&normalized(path)).into_owned()
+}
+
 struct MemberWriter<W> {
     out: W,
-    member: Vec<u8>,
+    name: MemberName,
     matches: u64,
     is_file: bool,
+    /// The target, if the member is a hard link.
+    hard_link: Option<Vec<u8>>,
     error: Option<io::Error>,
 }
 
@@ -94,7 +152,7 @@ impl<W: Write> MemberWriter<W> {
 
 impl<W: Write> Sink for MemberWriter<W> {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
-        if *composed(&normalized(entry.path)) != *self.member {
+        if !self.name.matches(entry.path) {
             return MemberAction::Skip;
         }
         self.matches += 1;
@@ -102,6 +160,7 @@ impl<W: Write> Sink for MemberWriter<W> {
             return MemberAction::Skip;
         }
         self.is_file = entry.kind.is_file();
+        self.hard_link = (entry.kind == EntryKind::Hardlink).then(|| entry.link.to_vec());
         if self.is_file { MemberAction::Read } else { MemberAction::Skip }
     }
 

@@ -93,8 +93,12 @@ impl Command {
         match self {
             Self::Verify(args) => Inputs::of_verify(args, &args.archives),
             Self::Audit(args) => Inputs::of_audit(args, &args.paths),
-            Self::List(args) => Inputs::new(std::slice::from_ref(&args.archive), &args.reading),
-            Self::Cat(args) => Inputs::new(std::slice::from_ref(&args.archive), &args.reading),
+            Self::List(args) => {
+                Inputs::new(&[std::slice::from_ref(&args.archive), &args.volumes].concat(), &args.reading)
+            }
+            Self::Cat(args) => {
+                Inputs::new(&[std::slice::from_ref(&args.archive), &args.volumes].concat(), &args.reading)
+            }
             Self::Diff(args) => Inputs::new(&[args.old.clone(), args.new.clone()], &args.reading),
             Self::Find(args) => Inputs::new(&args.archives, &args.reading),
             Self::Rules(args) => match &args.command {

@@ -1,5 +1,6 @@
 //! `veritar find`: which archives have a member, and when it changed.
 
+use std::ffi::OsString;
 use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -9,19 +10,21 @@ use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use jiff::Timestamp;
 
 use super::archive_path::ArchivePath;
-use super::args::{ReadArgs, SearchArgs};
+use super::args::{CharsetArgs, ReadArgs, SearchArgs};
 use super::batch::for_each_archive;
 use super::exit::{CliError, Exit};
 use super::find_archives::FoundArchives;
 use super::inspect::{self, Reading};
 use super::secrets::Secrets;
-use super::{options, output};
+use super::{charset, options, output};
 use crate::audit::time_in_name;
-use crate::compare::members::{Member, PathFilter};
+use crate::compare::members::{Member, NamePattern};
 use crate::digest::Digests;
 use crate::entry::{Entry, normalized};
 use crate::error::Error;
+use crate::report::listing::DecodedNames;
 use crate::report::{self, FoundMember};
+use crate::text::Charset;
 use crate::verify::{MemberDigester, Progress, ReadOptions};
 
 /// Memory that a member takes besides its path.
@@ -31,9 +34,9 @@ const MEMBER_BYTES: u64 = 256;
 #[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress, and print nothing if nothing is found")))]
 pub(super) struct FindArgs {
     /// Name or path of the member. `*`, `?`, `[…]`, `{a,b}` and `**` are special, as in rule files. Without a slash, it is a name in any
-    /// folder
+    /// folder. Names may be written as `list` prints them
     #[arg(value_name = "PATTERN")]
-    pattern: String,
+    pattern: OsString,
     /// Archives, or folders that stand for all archives in them, at any depth; `-` is standard input
     #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath)]
     pub(super) archives: Vec<ArchivePath>,
@@ -42,6 +45,8 @@ pub(super) struct FindArgs {
     /// Do not distinguish upper and lower case
     #[arg(long, short)]
     ignore_case: bool,
+    #[command(flatten)]
+    names: CharsetArgs,
     /// Format of standard output
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: FoundFormat,
@@ -58,15 +63,17 @@ enum FoundFormat {
 
 pub(super) fn run(args: &FindArgs) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
-    let filter = PathFilter::exactly(&args.pattern, args.ignore_case);
+    let filter = NamePattern::new(args.pattern.as_encoded_bytes(), args.ignore_case);
     let filter = filter.map_err(|invalid| CliError::Usage(invalid.to_string()))?;
     let options = options::read_options(&args.reading, "sha256", "none")?;
     let max_bytes = options.limits.compared_bytes;
     let secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
     let mut exit = Exit::Pass;
     let paths = archives(args, &mut exit)?;
+    args.names
+        .check(paths.iter().all(|path| path.can_be_read_again() || !path.exists() && !path.is_standard_input()))?;
     let (count, threads, inside) = (paths.len(), options.threads, options::inside(&args.reading));
-    let search = Search { filter, inside, options, secrets: Mutex::new(secrets) };
+    let search = Search { filter, names: args.names, inside, options, secrets: Mutex::new(secrets) };
     let search =
         move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| search.run(path, threads, progress);
     let (mut searched, mut free_bytes) = (Vec::new(), max_bytes);
@@ -78,6 +85,7 @@ pub(super) fn run(args: &FindArgs) -> Result<Exit, CliError> {
                 exit = inspect::worse(exit, archive_exit);
                 // What a forged archive contains does not count.
                 if is_read.is_some() {
+                    charset::report_guess(found.charset, &path.name());
                     is_too_large = found.is_too_large || free_bytes < found.bytes;
                     free_bytes = free_bytes.saturating_sub(found.bytes);
                     searched.push((path.clone(), found));
@@ -132,7 +140,11 @@ fn sorted(mut archives: Vec<(ArchivePath, ArchiveMembers)>) -> Vec<FoundMember> 
     });
     let members = archives.into_iter().flat_map(|(path, found)| {
         let archive = path.name();
-        found.members.into_iter().map(move |member| FoundMember { archive: archive.clone(), member })
+        found.members.into_iter().map(move |(member, decoded)| FoundMember {
+            archive: archive.clone(),
+            member,
+            decoded,
+        })
     });
     let mut members: Vec<FoundMember> = members.collect();
     members.sort_by(|one, other| one.member.path.cmp(&other.member.path));
@@ -166,16 +178,21 @@ fn write(args: &FindArgs, found: &[FoundMember], archives: usize, unread: usize)
 
 /// What to look for, and how to read archives.
 struct Search {
-    filter: PathFilter,
+    filter: NamePattern,
+    names: CharsetArgs,
     inside: Vec<Vec<u8>>,
     options: ReadOptions,
     secrets: Mutex<Secrets>,
 }
 
+/// A member, and its names in the character set that was asked for.
+type Match = (Member<'static>, Option<Box<DecodedNames>>);
+
 /// What was found in one archive.
 #[derive(Default)]
 struct ArchiveMembers {
-    members: Vec<Member<'static>>,
+    members: Vec<Match>,
+    charset: Option<Charset>,
     /// Modification time of the newest member, matching or not, in seconds since 1970.
     newest: Option<i64>,
     /// Memory that the members take.
@@ -193,26 +210,38 @@ impl Search {
         progress: &Arc<Progress>,
     ) -> Result<(Reading<()>, ArchiveMembers), CliError> {
         let options = ReadOptions { progress: Arc::clone(progress), threads, ..self.options.clone() };
-        let archive = inspect::with_signatures(path, &options);
+        let open = || inspect::with_signatures(path, &options);
+        let charset = self.names.resolve(open, &self.inside, &options, &mut &self.secrets)?;
         let (mut found, mut newest) = (ArchiveMembers::default(), None);
         let select = |entry: &Entry<'_>| {
             newest = newest.max(Some(entry.mtime.seconds));
+            let path = normalized(entry.path);
+            let decoded = || charset?.decode(&path);
+            let matches =
+                self.filter.matches(&path) || decoded().is_some_and(|path| self.filter.matches(path.as_bytes()));
+            let names = || DecodedNames::of(&Entry { path: &path, ..entry.clone() }, charset?).map(Box::new);
             // Programs do not extract archives after the end-of-archive marker.
-            (entry.archive == 0 && self.filter.matches(&normalized(entry.path))).then(|| Member::of(entry, None))
+            (entry.archive == 0 && matches).then(|| (Member::of(entry, None), names()))
         };
-        let receive = |member: Member<'static>, digests: Option<Digests>| {
-            let bytes = found.bytes.saturating_add(MEMBER_BYTES).saturating_add(member.path.len() as u64);
+        let receive = |(member, names): Match, digests: Option<Digests>| {
+            // Decoded names take up to three bytes for one.
+            let weight = MEMBER_BYTES.saturating_add(member.path.len() as u64).saturating_mul(if names.is_some() {
+                4
+            } else {
+                1
+            });
+            let bytes = found.bytes.saturating_add(weight);
             if bytes > options.limits.compared_bytes {
                 found.is_too_large = true;
             } else {
                 found.bytes = bytes;
-                found.members.push(Member { sha256: digests.and_then(|digests| digests.sha256), ..member });
+                found.members.push((Member { sha256: digests.and_then(|digests| digests.sha256), ..member }, names));
             }
             ControlFlow::Continue(())
         };
         let new_sink = |_: &_| MemberDigester::new(&options, select, receive);
         let finish = |sink: MemberDigester<_, _, _>| sink.finish().map_err(|error| Error::from(error).into());
-        let reading = inspect::read(archive, &self.inside, &options, &mut &self.secrets, new_sink, finish)?;
-        Ok((reading, ArchiveMembers { newest, ..found }))
+        let reading = inspect::read(open(), &self.inside, &options, &mut &self.secrets, new_sink, finish)?;
+        Ok((reading, ArchiveMembers { charset, newest, ..found }))
     }
 }

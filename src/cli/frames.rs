@@ -2,15 +2,17 @@
 
 use std::io::{self, Write};
 
+use super::archive_files::ArchiveFiles;
 use super::args::{List, ListFormat};
 use super::exit::{CliError, Exit};
 use super::inspect::inspect;
+use super::secrets::Secrets;
 use super::{options, output};
 use crate::entry::Entry;
 use crate::report::{Frame, frame, json};
 use crate::walk::{MemberAction, Segment, Sink};
 
-pub(super) fn run(args: &List) -> Result<Exit, CliError> {
+pub(super) fn run(args: &List, files: &ArchiveFiles) -> Result<Exit, CliError> {
     let mut options = options::read_options(&args.reading, "none", "none")?;
     options.salvage = args.salvage;
     let is_json = args.format == ListFormat::Jsonl;
@@ -21,7 +23,10 @@ pub(super) fn run(args: &List) -> Result<Exit, CliError> {
         pending: None,
         error: None,
     };
-    Ok(inspect(&args.archive, &args.reading, &options, new_writer, SegmentWriter::finish)?.conclude().0)
+    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
+    Ok(inspect(files.open(&options), &args.reading, &options, &mut secrets, new_writer, SegmentWriter::finish)?
+        .conclude()
+        .0)
 }
 
 struct SegmentWriter {

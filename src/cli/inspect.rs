@@ -8,7 +8,6 @@ use super::exit::{CliError, Exit};
 use super::options;
 use super::output;
 use super::progress::{Bar, BatchProgress};
-use super::secrets::Secrets;
 use crate::code::OnError;
 use crate::finding::{Finding, Severity};
 use crate::place::records;
@@ -35,19 +34,18 @@ pub(super) struct Reading<T> {
     innermost: Option<Result<Settled<T>, CliError>>,
 }
 
-/// Reads the archive at `path`, or the one inside it that `--inside` names. `new_sink` makes the sink that receives its members,
+/// Reads `archive`, or the one inside it that `--inside` names. `new_sink` makes the sink that receives its members,
 /// and `finish` completes it after the last.
 pub(super) fn inspect<S: Sink, T>(
-    path: &ArchivePath,
+    archive: Archive,
     typed: &args::ReadArgs,
     options: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
     new_sink: impl FnOnce(&ArchiveReader) -> S,
     finish: impl FnOnce(S) -> Result<T, CliError>,
 ) -> Result<Inspected<T>, CliError> {
-    let mut secrets = Secrets::gather(&typed.keys, path.is_standard_input())?;
-    let archive = with_signatures(path, options);
     let _bar = Bar::start(&typed.effort, archive.name(), &BatchProgress::of(&options.progress));
-    read(archive, &options::inside(typed), options, &mut secrets, new_sink, finish)?.report(false)
+    read(archive, &options::inside(typed), options, secrets, new_sink, finish)?.report(false)
 }
 
 /// The archive at `path`, to be compared with the signatures beside it if there are certificates.

@@ -4,54 +4,98 @@ use std::collections::VecDeque;
 use std::io::{self, IsTerminal as _, Write};
 use std::ops::ControlFlow;
 
+use super::archive_files::ArchiveFiles;
 use super::args::{List, ListFormat};
 use super::exit::{CliError, Exit};
-use super::inspect::{self, inspect};
-use super::{frames, layers, options, output};
-use crate::digest::{Digests, HashedContent, HashingPanicked, MemberHasher};
+use super::file_offsets::FileLocator;
+use super::inspect::{self, Inspected, inspect};
+use super::secrets::Secrets;
+use super::values::listed_hashes;
+use super::{charset, frames, layers, options, output};
+use crate::digest::{Digests, HashedContent, HashingPanicked, LegacyAlgorithms, LegacyMemberHasher, MemberHasher};
 use crate::entry::Entry;
 use crate::envelope::salvage::ProvedRanges;
 use crate::error::Error;
 use crate::extraction::{ExtractionCheck, FindingGroup};
 use crate::finding::Finding;
 use crate::location::Depth;
-use crate::report::listing::{EntryResult, Line, ListingFormat, ListingWriter};
-use crate::source::Chunk;
-use crate::text::escaped;
-use crate::verify::ArchiveReader;
-use crate::walk::{MemberAction, Segment, Sink, WorkerPool};
+use crate::report::listing::{Columns, DecodedNames, EntryResult, Extras, Line, ListingFormat, ListingWriter};
+use crate::source::{Chunk, zeros};
+use crate::text::{Charset, CharsetGuesser, escaped};
+use crate::verify::{ArchiveReader, ReadOptions};
+use crate::walk::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink, WorkerPool};
 
 /// Bytes of findings that may wait for the lines of their members.
 const MAX_FINDINGS_BYTES: usize = 1 << 20;
 
 pub(super) fn run(args: &List) -> Result<Exit, CliError> {
-    let hash = hash(args)?;
+    let (hashes, legacy) = listed_hashes(hash(args)?)?;
+    let of_files = listed_hashes(args.archive_hash.as_deref().unwrap_or("none"))?;
+    let files = ArchiveFiles::new(&args.archive, &args.volumes)?;
     if args.layers {
-        return layers::run(args, hash);
+        return layers::run(args, &files, (hashes, legacy));
     }
     if args.frames {
-        return frames::run(args);
+        return frames::run(args, &files);
     }
-    let mut options = options::read_options(&args.reading, hash, "none")?;
-    options.salvage = args.salvage;
+    let mut options =
+        ReadOptions { hashes, salvage: args.salvage, ..options::read_options(&args.reading, "none", "none")? };
     let style = style(args.format)?;
+    let columns = Columns {
+        hashes: hashes | of_files.0,
+        legacy: LegacyAlgorithms { md5: legacy.md5 || of_files.1.md5, sha1: legacy.sha1 || of_files.1.sha1 },
+        has_charset: args.names.is_given(),
+        has_file_offsets: args.file_offsets,
+    };
+    args.names.check(files.can_be_read_again())?;
+    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
+    let charset =
+        args.names.resolve(|| files.open(&options), &options::inside(&args.reading), &options, &mut secrets)?;
+    let (archive, file_digests) = files.open_hashed(&options, of_files);
+    charset::report_guess(charset, archive.name());
+    let (volumes, threads) = (archive.volumes().cloned(), options.threads);
+    if args.file_offsets {
+        options.threads = 1;
+    }
+    let mut has_begun = false;
     let new_lister = |reader: &ArchiveReader| {
-        let hasher = options.hashes.any().then(|| MemberHasher::new(options.hashes, WorkerPool::new(options.threads)));
+        let hasher = hashes.any().then(|| MemberHasher::new(hashes, WorkerPool::new(threads)));
         // No format has styles that would have to be removed.
-        let mut lister =
-            Lister::new(Box::new(output::buffered()), style.writer(options.hashes), hasher, args.anomalies);
+        let mut lister = Lister::new(Box::new(output::buffered()), style.writer(columns), hasher, args.anomalies);
         lister.extraction = args.anomalies.then(|| ExtractionCheck::new(&options.limits, options.now));
         lister.depth = reader.depth();
         lister.proved = reader.proved().cloned();
-        if reader.is_open() {
+        lister.legacy = legacy.any().then(|| LegacyMemberHasher::new(legacy));
+        // The hint is for people: scripts keep their standard error, and their speed.
+        let wants_hint = !args.names.is_given() && !args.reading.effort.quiet && io::stderr().is_terminal();
+        lister.guesser = (wants_hint && matches!(style, ListingFormat::Text | ListingFormat::Names)).then(Box::default);
+        lister.locator =
+            args.file_offsets.then(|| FileLocator::new(files.paths(), volumes, reader.formats(), &options));
+        (lister.charset, lister.has_extras) = (charset, columns.has_charset || columns.has_file_offsets);
+        has_begun = reader.is_open();
+        if has_begun {
             lister.begin();
         }
         lister
     };
-    let inspected = inspect(&args.archive, &args.reading, &options, new_lister, Lister::finish)?;
-    if !args.anomalies {
-        return Ok(inspected.conclude().0);
-    }
+    let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_lister, Lister::finish)?;
+    let format = style.writer(columns);
+    let exit = if args.anomalies { write_general_findings(inspected, style)? } else { inspected.conclude().0 };
+    // The digests of a file count also if no member could be read.
+    let mut out = output::buffered();
+    file_digests
+        .finish()
+        .try_for_each(|file| {
+            let begun = if std::mem::replace(&mut has_begun, true) { Ok(()) } else { format.begin(&mut out) };
+            begun.and_then(|()| format.archive_file(&mut out, &file))
+        })
+        .and_then(|()| out.flush())
+        .map_err(|error| CliError::output(&error))?;
+    Ok(exit)
+}
+
+/// Ends the output of `--anomalies`.
+fn write_general_findings(inspected: Inspected<Vec<Finding>>, style: ListingFormat) -> Result<Exit, CliError> {
     let Some(archive) = inspected.archive else { return Ok(inspected.outer_exit) };
     let (outcome, extraction) = archive.into_parts();
     inspect::warn_if_untrusted(&outcome);
@@ -62,7 +106,7 @@ pub(super) fn run(args: &List) -> Result<Exit, CliError> {
     // Findings about single members were written with them; those about the whole archive follow.
     let mut general = outcome.all_findings().filter(|finding| finding.location.entry.is_none()).chain(&extraction);
     let mut out = output::buffered();
-    let format = style.writer(options.hashes);
+    let format = style.writer(Columns::default());
     general
         .try_for_each(|finding| format.finding(&mut out, finding))
         .and_then(|()| out.flush())
@@ -109,12 +153,20 @@ fn hash(args: &List) -> Result<&str, CliError> {
         format if args.anomalies && !matches!(format, ListFormat::Text | ListFormat::Jsonl) => {
             "--anomalies is shown as text or jsonl"
         }
+        format if args.file_offsets && !matches!(format, ListFormat::Text | ListFormat::Jsonl | ListFormat::Csv) => {
+            "--file-offsets is shown as text, jsonl or csv"
+        }
+        _ if args.names.is_given() && (args.layers || args.frames) => "--layers and --frames do not take --charset",
+        ListFormat::Mtree | ListFormat::Sha256sum if args.names.is_given() => {
+            "mtree and sha256sum name the extracted files, which have the raw names: leave --charset out"
+        }
+        ListFormat::Names if args.archive_hash.is_some() => "--format names has only names: leave --archive-hash out",
         ListFormat::Sha256sum if typed.is_some() && !names("sha256") => {
             "--format sha256sum requires SHA-256; omit --hash, or add sha256 to it"
         }
         ListFormat::Mtree if names("blake3") => "mtree(5) does not support blake3; use --hash sha256",
         ListFormat::Bodyfile if names("sha256") || names("blake3") => {
-            "a body file has no column for these digests: leave --hash out"
+            "a body file has no column for these digests: use --hash md5"
         }
         ListFormat::Sha256sum => return Ok(typed.unwrap_or("sha256")),
         _ => return Ok(typed.unwrap_or("none")),
@@ -127,6 +179,13 @@ struct Lister {
     out: Box<dyn Write>,
     format: Box<dyn ListingWriter>,
     hasher: Option<MemberHasher<Line>>,
+    legacy: Option<LegacyMemberHasher>,
+    /// Whether lines have [`Extras`], which come from the next two.
+    has_extras: bool,
+    charset: Option<Charset>,
+    locator: Option<FileLocator>,
+    /// Collects names for a hint about their character set.
+    guesser: Option<Box<CharsetGuesser>>,
     /// Whether to list only members with findings, together with these.
     only_findings: bool,
     /// Checks what extraction would do, if that is asked for.
@@ -167,6 +226,11 @@ impl Lister {
             out,
             format,
             hasher,
+            legacy: None,
+            has_extras: false,
+            charset: None,
+            locator: None,
+            guesser: None,
             only_findings,
             extraction: None,
             depth: Depth::default(),
@@ -188,6 +252,9 @@ impl Lister {
 
     fn write(&mut self, line: Line, digests: Option<Digests>) {
         let mut tail = EntryResult { digests, ..EntryResult::default() };
+        if let Some(legacy) = &mut self.legacy {
+            tail.legacy = legacy.take(self.written);
+        }
         let mut below = Vec::new();
         while let Some(finding) = self.findings.pop_front_if(|finding| finding.member == self.written) {
             match finding.code {
@@ -216,8 +283,24 @@ impl Lister {
         self.write_hashed().map_err(Error::from)?;
         let written = self.error.take().map_or_else(|| self.out.flush(), Err);
         written.map_err(|error| CliError::output(&error))?;
+        if let Some(charset) = self.guesser.and_then(|guesser| guesser.guess()) {
+            let name = charset.name();
+            output::print_note(&format!("some names are not UTF-8; as a guess, `--charset {name}` decodes them"));
+        }
         let groups = self.extraction.map(|check| check.finish(self.depth)).unwrap_or_default();
         Ok(groups.into_iter().flat_map(FindingGroup::into_findings).collect())
+    }
+
+    fn line(&mut self, entry: &Entry<'_>) -> Line {
+        if let Some(guesser) = &mut self.guesser {
+            charset::add_names(guesser, entry);
+        }
+        if !self.has_extras {
+            return self.format.line(entry);
+        }
+        let decoded = self.charset.and_then(|charset| DecodedNames::of(entry, charset));
+        let file = self.locator.as_mut().map(|locator| locator.locate(entry.offset));
+        self.format.line_with(entry, &Extras { decoded, file })
     }
 
     /// Waits for all members that are being hashed, and writes their lines.
@@ -252,10 +335,15 @@ impl Sink for Lister {
         if let Some(check) = &mut self.extraction {
             check.entry(entry);
         }
-        let line = self.format.line(entry);
+        let line = self.line(entry);
+        let mut action = MemberAction::Skip;
+        if let Some(legacy) = self.legacy.as_mut().filter(|_| entry.content_bytes().is_some()) {
+            legacy.begin(self.members - 1);
+            action = MemberAction::Read;
+        }
         let Some(mut hasher) = self.hasher.take() else {
             self.last = Some(line);
-            return MemberAction::Skip;
+            return action;
         };
         while let Some((line, digests)) = hasher.ready() {
             self.write(line, digests);
@@ -271,6 +359,9 @@ impl Sink for Lister {
         if let Some(hasher) = &mut self.hasher {
             hasher.data(&chunk.bytes);
         }
+        if let Some(legacy) = &mut self.legacy {
+            legacy.data(&chunk.bytes);
+        }
         ControlFlow::Continue(())
     }
 
@@ -278,12 +369,18 @@ impl Sink for Lister {
         if let Some(hasher) = &mut self.hasher {
             hasher.hole(bytes);
         }
+        if let Some(legacy) = &mut self.legacy {
+            zeros(bytes).for_each(|piece| legacy.data(&piece));
+        }
         ControlFlow::Continue(())
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
         if let Some(hasher) = &mut self.hasher {
             hasher.end(is_complete);
+        }
+        if let Some(legacy) = &mut self.legacy {
+            legacy.end(is_complete);
         }
         ControlFlow::Continue(())
     }
@@ -304,6 +401,9 @@ impl Sink for Lister {
     }
 
     fn segment(&mut self, segment: &Segment) {
+        if let Some(locator) = self.locator.as_mut().filter(|_| segment.kind == COMPRESSED_SEGMENT) {
+            locator.begin_layer();
+        }
         let range = segment.offset..segment.offset.saturating_add(segment.bytes);
         let is_proved = self.proved.as_ref().map_or(!self.is_salvaged, |proved| proved.contain(&range));
         if segment.kind == "payload" && !is_proved {

@@ -5,6 +5,7 @@
 //! ```
 //! Data goes to standard output, everything else to standard error. Nothing outside this module prints.
 
+mod archive_files;
 mod archive_path;
 mod args;
 mod audit;
@@ -13,6 +14,7 @@ mod backup;
 mod batch;
 mod cases;
 mod cat;
+mod charset;
 mod closed_stdout;
 mod command_line;
 mod completions;
@@ -21,6 +23,7 @@ mod dumps;
 pub mod exit;
 mod explain;
 mod diff;
+mod file_offsets;
 mod files;
 mod find;
 mod find_archives;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::exit::CliError;
 use super::output;
-use crate::digest::HashAlgorithms;
-use crate::text::{DURATION_HELP, parse_duration};
+use crate::digest::{HashAlgorithms, LegacyAlgorithms};
+use crate::text::{Charset, DURATION_HELP, parse_duration};
 
 /// A number, optionally with K, M, G or T.
 pub(super) fn number(text: &str) -> Option<u64> {
@@ -36,6 +36,31 @@ pub(super) fn hashes(names: &str) -> Result<HashAlgorithms, CliError> {
         }
     }
     Ok(hashes)
+}
+
+/// The digests of a listing, which may be MD5 and SHA-1, too.
+pub(super) fn listed_hashes(names: &str) -> Result<(HashAlgorithms, LegacyAlgorithms), CliError> {
+    let has = |name| names.split(',').any(|typed| typed == name);
+    if names != "none" && !names.split(',').all(|name| ["sha256", "blake3", "md5", "sha1"].contains(&name)) {
+        return Err(CliError::Usage(format!(
+            "--hash and --archive-hash take sha256, blake3, md5, sha1, several with commas, or none, not {names:?}"
+        )));
+    }
+    let legacy = LegacyAlgorithms { md5: has("md5"), sha1: has("sha1") };
+    Ok((HashAlgorithms { sha256: has("sha256"), blake3: has("blake3") }, legacy))
+}
+
+/// The value of `--charset`.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum CharsetChoice {
+    Named(Charset),
+    Guess,
+}
+
+pub(super) fn charset(name: &str) -> Result<CharsetChoice, &'static str> {
+    let known = "use auto, or a name such as latin1, iso-8859-2, windows-1251, koi8-r, cp437, cp850, cp866, macintosh, shift_jis, \
+                 euc-jp, euc-kr, gbk or big5";
+    if name == "auto" { Ok(CharsetChoice::Guess) } else { Charset::named(name).map(CharsetChoice::Named).ok_or(known) }
 }
 
 /// Parses a date or a time as seconds since 1970.

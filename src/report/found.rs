@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use super::json;
-use super::listing::format_minute;
+use super::listing::{DecodedNames, format_minute};
 use crate::compare::members::Member;
 use crate::entry::EntryKind;
 use crate::text::{escaped, hex};
@@ -18,6 +18,8 @@ pub struct FoundMember {
     pub archive: String,
     /// The member.
     pub member: Member<'static>,
+    /// Its names in the character set that was asked for.
+    pub decoded: Option<Box<DecodedNames>>,
 }
 
 /// What happened to a member since the archive before.
@@ -70,9 +72,12 @@ fn changes(found: &[FoundMember]) -> impl Iterator<Item = (&FoundMember, Change)
 /// # Errors
 /// The output could not be written.
 pub fn found(out: &mut dyn Write, found: &[FoundMember], archives: usize) -> io::Result<()> {
-    for (FoundMember { archive, member }, change) in changes(found) {
+    for (FoundMember { archive, member, decoded }, change) in changes(found) {
+        let decoded = decoded.as_deref();
         if change == Change::First {
-            writeln!(out, "{}", if member.path.is_empty() { ".".into() } else { escaped(&member.path).to_string() })?;
+            let path = decoded.and_then(|names| names.path.as_ref()).map_or(&*member.path, String::as_bytes);
+            let mark = decoded.map(DecodedNames::mark).unwrap_or_default();
+            writeln!(out, "{}{mark}", escaped(if path.is_empty() { b"." } else { path }))?;
         }
         let (time, size, content) = match (change, member.kind) {
             // Blank columns are seen at a glance.
@@ -84,7 +89,8 @@ pub fn found(out: &mut dyn Write, found: &[FoundMember], archives: usize) -> io:
             }
             (_, kind) => {
                 let target = if member.target.is_empty() { "" } else { "-> " };
-                let content = format!("{target}{}", escaped(&member.target));
+                let link = decoded.and_then(|names| names.link.as_ref()).map_or(&*member.target, String::as_bytes);
+                let content = format!("{target}{}", escaped(link));
                 (format_minute(member.mtime), kind.as_str().to_owned(), content)
             }
         };

@@ -2,18 +2,25 @@
 
 use std::io::{self, Write};
 
+use super::listing::ArchiveFile;
 use crate::digest::Digests;
 use crate::text::{escaped, escaped_message};
 use crate::verify::{LayerReport, ReadOutcome, WalkSummary};
 
-/// Writes the layers of an archive that was read.
+/// Writes the layers of an archive that was read, and further digests of its `files`.
 ///
 /// # Errors
 /// The output could not be written.
-pub fn layers(out: &mut dyn Write, outcome: &ReadOutcome) -> io::Result<()> {
+pub fn layers(out: &mut dyn Write, outcome: &ReadOutcome, files: &[ArchiveFile]) -> io::Result<()> {
     writeln!(out, "{}: {} bytes", escaped(outcome.archive.as_bytes()), outcome.bytes)?;
     for (name, digest) in Digests::named(&outcome.digests) {
         write_row(out, name, &digest)?;
+    }
+    for file in files {
+        if file.source != outcome.archive {
+            write_row(out, "file", &format!("{}, {} bytes", escaped(file.source.as_bytes()), file.bytes))?;
+        }
+        file.digests.iter().try_for_each(|(name, digest)| write_row(out, name, digest))?;
     }
     for (depth, layer) in outcome.layers.iter().enumerate() {
         write_layer(out, depth, layer)?;

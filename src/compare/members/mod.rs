@@ -5,12 +5,14 @@
 
 mod member;
 mod path_filter;
+mod printed_name;
 mod table;
 
 use std::cmp::Ordering;
 
 pub use member::{Member, Owner, Property};
 pub use path_filter::{InvalidPattern, PathFilter};
+pub use printed_name::NamePattern;
 use table::MemberTable;
 
 use crate::entry::{EntryKind, normalized};

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::member::MemberObject;
 use super::write;
 use crate::report::FoundMember;
+use crate::report::listing::DecodedNames;
 
 #[derive(Serialize)]
 struct FoundObject<'a> {
@@ -15,6 +16,8 @@ struct FoundObject<'a> {
     change: &'static str,
     #[serde(flatten)]
     member: MemberObject<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decoded: Option<&'a DecodedNames>,
 }
 
 /// Writes the line of a member.
@@ -22,6 +25,14 @@ struct FoundObject<'a> {
 /// # Errors
 /// The output could not be written.
 pub fn found_line(out: &mut dyn Write, found: &FoundMember, change: &'static str) -> io::Result<()> {
-    write(out, &FoundObject { archive: &found.archive, change, member: MemberObject::of(&found.member) })?;
+    write(
+        out,
+        &FoundObject {
+            archive: &found.archive,
+            change,
+            member: MemberObject::of(&found.member),
+            decoded: found.decoded.as_deref(),
+        },
+    )?;
     out.write_all(b"\n")
 }

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use super::archive::accounts;
 use crate::document::{Accounts, Finding, Tool};
+use crate::report::listing::ArchiveFile;
 use crate::verify::{LayerReport, ReadOutcome, WalkSummary};
 
 /// See [`layers`].
@@ -24,19 +25,36 @@ pub struct LayersDocument<'a> {
     source: &'a str,
     bytes: u64,
     digests: BTreeMap<&'static str, String>,
+    /// Files that are not `source` itself: its volumes, or the archive around it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    files: Vec<File<'a>>,
     layers: Vec<Layer<'a>>,
     findings: Vec<Finding>,
 }
 
-/// The document on the layers of an archive that was read.
-pub fn layers(outcome: &ReadOutcome) -> LayersDocument<'_> {
+#[derive(Debug, Serialize)]
+struct File<'a> {
+    source: &'a str,
+    bytes: u64,
+    digests: BTreeMap<&'static str, String>,
+}
+
+/// The document on the layers of an archive that was read, with further digests of its `files`.
+pub fn layers<'a>(outcome: &'a ReadOutcome, files: &'a [ArchiveFile]) -> LayersDocument<'a> {
+    let (own, others): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.source == outcome.archive);
+    let file = |file: &'a ArchiveFile| File {
+        source: &file.source,
+        bytes: file.bytes,
+        digests: file.digests.iter().cloned().collect(),
+    };
     let layers = outcome.layers.iter().map(Layer::of);
     LayersDocument {
         schema: 1,
         tool: Tool::default(),
         source: &outcome.archive,
         bytes: outcome.bytes,
-        digests: outcome.digests.named().collect(),
+        digests: outcome.digests.named().chain(own.into_iter().flat_map(|file| file.digests.clone())).collect(),
+        files: others.into_iter().map(file).collect(),
         layers: layers.chain(outcome.summary.as_ref().map(Layer::of_archive)).collect(),
         findings: outcome.all_findings().map(Finding::from).collect(),
     }

@@ -1,12 +1,12 @@
 //! The body file of The Sleuth Kit 3 and later, from which `mactime` makes a timeline.
 //!
-//! `MD5|name|inode|mode|UID|GID|size|atime|mtime|ctime|crtime`. Fields that an archive does not have are 0. The inode
+//! `MD5|name|inode|mode|UID|GID|size|atime|mtime|ctime|crtime`. Fields that are not known are 0. The inode
 //! is the offset of the member's first header, which is unique. Names are escaped as in the text listing; then `%` and
 //! `|` become `%25` and `%7C`, which `mactime` decodes.
 
 use std::io::{self, Write};
 
-use super::{EntryResult, Line, ListingWriter, permissions};
+use super::{EntryResult, Line, ListingWriter, has_file_content, permissions};
 use crate::entry::{Entry, EntryKind, known_size};
 use crate::text::escaped;
 
@@ -25,17 +25,19 @@ impl ListingWriter for BodyfileWriter {
         // Writing to memory cannot fail.
         let _ = write!(
             head,
-            "0|{name}|{}|{kind}/{kind}{permissions}|{}|{}|{}|0|{}|0|0",
+            "|{name}|{}|{kind}/{kind}{permissions}|{}|{}|{}|0|{}|0|0",
             entry.offset,
             entry.uid,
             entry.gid,
             known_size(entry.size).unwrap_or_default(),
             entry.mtime.seconds
         );
-        Line { head, ..Line::default() }
+        Line { head, has_file_content: has_file_content(entry), ..Line::default() }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &Line, _result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
+        let md5 = result.legacy.iter().find(|(name, _)| *name == "md5" && line.has_file_content);
+        out.write_all(md5.map_or("0", |(_, digest)| digest).as_bytes())?;
         out.write_all(&line.head)?;
         out.write_all(b"\n")
     }

@@ -7,25 +7,41 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
-use super::{EntryResult, Line, ListingWriter, rfc3339};
-use crate::digest::{Digests, HashAlgorithms};
+use super::{ArchiveFile, Columns, EntryResult, Extras, Line, ListingWriter, rfc3339};
 use crate::entry::{Entry, known_size};
 use crate::text::escaped;
 
 pub(super) struct CsvWriter {
-    pub(super) hashes: HashAlgorithms,
+    pub(super) columns: Columns,
 }
 
 impl CsvWriter {
-    /// The digest columns with their values, which are empty without `digests`.
-    fn digest_columns(&self, digests: Option<&Digests>) -> impl Iterator<Item = (&'static str, String)> {
-        let known: Vec<_> = digests.into_iter().flat_map(Digests::named).collect();
-        [("sha256", self.hashes.sha256), ("blake3", self.hashes.blake3)].into_iter().filter(|column| column.1).map(
-            move |(column, _)| {
-                let value = known.iter().find(|(name, _)| *name == column);
-                (column, value.map(|(_, value)| value.clone()).unwrap_or_default())
-            },
-        )
+    /// The names of the digest columns.
+    fn digest_columns(&self) -> impl Iterator<Item = &'static str> {
+        let Columns { hashes, legacy, .. } = self.columns;
+        let all = [("sha256", hashes.sha256), ("blake3", hashes.blake3), ("md5", legacy.md5), ("sha1", legacy.sha1)];
+        all.into_iter().filter_map(|(name, is_selected)| is_selected.then_some(name))
+    }
+
+    /// Writes the digest columns, which are empty for those that `digests` lacks.
+    fn write_digests(&self, out: &mut dyn Write, digests: &[(&str, String)]) -> io::Result<()> {
+        self.digest_columns().try_for_each(|column| {
+            write!(out, ",{}", digests.iter().find(|(name, _)| *name == column).map_or("", |(_, value)| value))
+        })
+    }
+
+    /// The last cells of a row, each after a comma.
+    fn extra_cells(&self, extras: &Extras<'_>) -> String {
+        let text = |text: Option<&str>| cell(text.unwrap_or_default().as_bytes());
+        let names = extras.decoded.as_ref().map(|names| {
+            let (path, link) = (text(names.path.as_deref()), text(names.link.as_deref()));
+            format!(",{path},{link},{},{}", names.charset, names.guessed)
+        });
+        let file =
+            extras.file.map(|file| format!(",{},{},{}", text(file.volume), file.offset, file.precision.names().0));
+        let names = self.columns.has_charset.then(|| names.as_deref().unwrap_or(",,,,"));
+        let file = self.columns.has_file_offsets.then(|| file.as_deref().unwrap_or(",,,"));
+        names.into_iter().chain(file).collect()
     }
 }
 
@@ -34,10 +50,12 @@ impl ListingWriter for CsvWriter {
         out.write_all(
             b"path,kind,size,stored_size,mode,uid,gid,uname,gname,mtime,link,device_major,device_minor,offset,archive",
         )?;
-        for (name, _) in self.digest_columns(None) {
+        for name in self.digest_columns() {
             write!(out, ",{name}")?;
         }
-        out.write_all(b",salvage,anomalies\r\n")
+        let names = if self.columns.has_charset { ",decoded_path,decoded_link,charset,charset_guessed" } else { "" };
+        let file = if self.columns.has_file_offsets { ",volume,file_offset,file_offset_precision" } else { "" };
+        write!(out, ",salvage,anomalies{names}{file}\r\n")
     }
 
     fn line(&mut self, entry: &Entry<'_>) -> Line {
@@ -68,17 +86,27 @@ impl ListingWriter for CsvWriter {
         Line { head, salvaged: entry.salvaged, ..Line::default() }
     }
 
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> Line {
+        Line { name: self.extra_cells(extras).into_bytes(), ..self.line(entry) }
+    }
+
     fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.head)?;
-        for (_, digest) in self.digest_columns(result.digests.as_ref()) {
-            write!(out, ",{digest}")?;
-        }
+        self.write_digests(out, &result.named_digests().collect::<Vec<_>>())?;
         let salvage = match (line.salvaged, result.is_partial()) {
             (_, true) => "partial",
             (true, false) => "whole",
             (false, false) => "",
         };
-        write!(out, ",{salvage},{}\r\n", result.anomalies.join(" "))
+        write!(out, ",{salvage},{}", result.anomalies.join(" "))?;
+        out.write_all(&line.name)?;
+        out.write_all(b"\r\n")
+    }
+
+    fn archive_file(&self, out: &mut dyn Write, file: &ArchiveFile) -> io::Result<()> {
+        write!(out, "{},archive-file,{},,,,,,,,,,,,", cell(file.source.as_bytes()), file.bytes)?;
+        self.write_digests(out, &file.digests)?;
+        write!(out, ",,{}\r\n", self.extra_cells(&Extras::default()))
     }
 }
 

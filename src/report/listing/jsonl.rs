@@ -1,11 +1,12 @@
 //! One JSON object per member. Fields are added, never changed. An object with `finding` is no member: it concerns the
-//! member before it, or none if it has no `entry`.
+//! member before it, or none if it has no `entry`. One with `archive_file` describes the file itself.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use serde::Serialize;
 
-use super::{EntryResult, Line, ListingWriter, rfc3339};
+use super::{ArchiveFile, EntryResult, Extras, Line, ListingWriter, rfc3339};
 use crate::document::{self, TextOrBytes};
 use crate::entry::{Entry, known_size};
 use crate::finding::Finding;
@@ -23,10 +24,24 @@ impl ListingWriter for JsonlWriter {
         Line { head, salvaged: entry.salvaged, ..Line::default() }
     }
 
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> Line {
+        let mut line = self.line(entry);
+        // Writing to memory cannot fail.
+        if let Some(names) = &extras.decoded {
+            line.head.extend_from_slice(b",\"decoded\":");
+            let _ = json::write(&mut line.head, names);
+        }
+        if let Some(position) = &extras.file {
+            line.head.extend_from_slice(b",\"file\":");
+            let _ = json::write(&mut line.head, position);
+        }
+        line
+    }
+
     fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.head)?;
-        if let Some(digests) = &result.digests {
-            let digests: std::collections::BTreeMap<_, _> = digests.named().collect();
+        if result.digests.is_some() || !result.legacy.is_empty() {
+            let digests: BTreeMap<_, _> = result.named_digests().collect();
             out.write_all(b",\"digests\":")?;
             serde_json::to_writer(&mut *out, &digests)?;
         }
@@ -45,6 +60,13 @@ impl ListingWriter for JsonlWriter {
 
     fn finding(&self, out: &mut dyn Write, finding: &Finding) -> io::Result<()> {
         json::write(out, &FindingLine { finding: finding.into() })?;
+        out.write_all(b"\n")
+    }
+
+    fn archive_file(&self, out: &mut dyn Write, file: &ArchiveFile) -> io::Result<()> {
+        let digests: BTreeMap<_, _> = file.digests.iter().cloned().collect();
+        let file = serde_json::json!({"source": file.source, "bytes": file.bytes, "digests": digests});
+        json::write(out, &serde_json::json!({"archive_file": file}))?;
         out.write_all(b"\n")
     }
 }

@@ -5,6 +5,7 @@
 
 mod bodyfile;
 mod csv;
+mod extras;
 mod jsonl;
 mod mtree;
 mod names;
@@ -12,6 +13,7 @@ mod reader;
 mod sha256sum;
 mod text;
 
+pub use extras::{ArchiveFile, Columns, DecodedNames, Extras, FilePosition, Precision};
 pub use reader::{ListingError, is_jsonl, is_other_listing, read_jsonl};
 pub(super) use text::format_minute;
 
@@ -19,7 +21,7 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 
 use crate::code;
-use crate::digest::{Digests, HashAlgorithms};
+use crate::digest::{Digests, LegacyDigests};
 use crate::entry::{Entry, EntryKind, Timestamp, normalized};
 use crate::finding::Finding;
 
@@ -45,13 +47,13 @@ pub enum ListingFormat {
 }
 
 impl ListingFormat {
-    /// A writer of this format, with columns for `hashes`.
-    pub fn writer(self, hashes: HashAlgorithms) -> Box<dyn ListingWriter> {
+    /// A writer of this format, with these columns if it is a table.
+    pub fn writer(self, columns: impl Into<Columns>) -> Box<dyn ListingWriter> {
         match self {
             Self::Text => Box::new(text::TextWriter::default()),
             Self::Names => Box::new(names::NamesWriter::default()),
             Self::Jsonl => Box::new(jsonl::JsonlWriter),
-            Self::Csv => Box::new(csv::CsvWriter { hashes }),
+            Self::Csv => Box::new(csv::CsvWriter { columns: columns.into() }),
             Self::Mtree => Box::new(mtree::MtreeWriter::default()),
             Self::Bodyfile => Box::new(bodyfile::BodyfileWriter),
             Self::Sha256sum => Box::new(sha256sum::Sha256sumWriter { escape_names: false }),
@@ -73,6 +75,11 @@ pub trait ListingWriter {
     /// Begins the line of `entry`.
     fn line(&mut self, entry: &Entry<'_>) -> Line;
 
+    /// The same with what options add. Formats without a place for it show the decoded names.
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> Line {
+        self.line(&extras.shown(entry))
+    }
+
     /// Writes a line once `result` is known.
     ///
     /// # Errors
@@ -89,6 +96,14 @@ pub trait ListingWriter {
     fn finding(&self, _out: &mut dyn Write, _finding: &Finding) -> io::Result<()> {
         Ok(())
     }
+
+    /// Writes the digests of the archive file after all members; as comments, unless the format has a better place.
+    ///
+    /// # Errors
+    /// The output could not be written.
+    fn archive_file(&self, out: &mut dyn Write, file: &ArchiveFile) -> io::Result<()> {
+        file.write_tagged(out, "# ")
+    }
 }
 
 /// What is known about a member only after its content.
@@ -96,6 +111,8 @@ pub trait ListingWriter {
 pub struct EntryResult {
     /// The digests of its content.
     pub digests: Option<Digests>,
+    /// Its MD5 and SHA-1.
+    pub legacy: LegacyDigests,
     /// The codes of its findings.
     pub anomalies: Vec<&'static str>,
     /// Whether there is damage, and no checksum confirms the content.
@@ -103,10 +120,16 @@ pub struct EntryResult {
 }
 
 impl EntryResult {
+    /// The name and hexadecimal value of each digest.
+    fn named_digests(&self) -> impl Iterator<Item = (&'static str, String)> {
+        self.digests.iter().flat_map(Digests::named).chain(self.legacy.iter().cloned())
+    }
+
     /// Whether content is missing, or other data is mixed into it.
     pub fn is_partial(&self) -> bool {
         let partial = [&code::TAR_PARTIAL, &code::TAR_TRUNCATED, &code::TAR_NEXT_VOLUME, &code::TAR_SPARSE_MAP];
-        self.anomalies.iter().any(|anomaly| partial.iter().any(|code| code.id == *anomaly))
+        let in_cpio = [&code::CPIO_PARTIAL, &code::CPIO_TRUNCATED, &code::CPIO_CHECKSUM];
+        self.anomalies.iter().any(|anomaly| partial.iter().chain(&in_cpio).any(|code| code.id == *anomaly))
     }
 }
 

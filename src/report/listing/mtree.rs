@@ -11,7 +11,6 @@ use std::io::{self, Write};
 use super::{EntryResult, Line, ListingWriter, extracted_path, has_file_content};
 use crate::entry::{Entry, EntryKind, known_size};
 use crate::location::{MAX_PATH_BYTES, clipped_path};
-use crate::text::hex;
 
 /// Listed directories to remember. After more, some may be listed again.
 const MAX_DIRECTORIES: usize = 1 << 18;
@@ -101,8 +100,8 @@ impl ListingWriter for MtreeWriter {
 
     fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.head)?;
-        if let Some(digest) = result.digests.and_then(|digests| digests.sha256).filter(|_| line.has_file_content) {
-            write!(out, " sha256digest={}", hex(&digest))?;
+        for (name, digest) in result.named_digests().filter(|(name, _)| *name != "blake3" && line.has_file_content) {
+            write!(out, " {name}digest={digest}")?;
         }
         out.write_all(b"\n")
     }

@@ -103,7 +103,16 @@ fn read_member(
         #[serde(rename = "finding")]
         _finding: IgnoredAny,
     }
-    let member: MemberLine = serde_json::from_slice(line).map_err(|error| {
+    #[derive(Deserialize)]
+    struct FileLine {
+        #[serde(rename = "archive_file")]
+        _file: IgnoredAny,
+    }
+    let member = serde_json::from_slice(line);
+    if member.is_err() && serde_json::from_slice::<FileLine>(line).is_ok() {
+        return Ok(ControlFlow::Continue(()));
+    }
+    let member: MemberLine = member.map_err(|error| {
         if serde_json::from_slice::<FindingLine>(line).is_ok() {
             return "it is a finding; listings with --anomalies do not have all members".to_owned();
         }

@@ -2,8 +2,7 @@
 
 use std::io::{self, Write};
 
-use super::{EntryResult, Line, ListingWriter, permissions};
-use crate::digest::Digests;
+use super::{ArchiveFile, EntryResult, Extras, FilePosition, Line, ListingWriter, permissions};
 use crate::entry::{Entry, EntryKind, Timestamp, UNKNOWN_SIZE};
 use crate::finding::Finding;
 use crate::text::{escaped, escaped_message};
@@ -16,18 +15,18 @@ pub(super) struct TextWriter {
 
 impl ListingWriter for TextWriter {
     fn line(&mut self, entry: &Entry<'_>) -> Line {
-        let (mut head, mut name) = (Vec::new(), Vec::new());
-        // Writing to memory cannot fail.
-        let _ = self
-            .write_archive_heading(&mut head, entry)
-            .and_then(|()| write_columns(&mut head, entry))
-            .and_then(|()| write_name(&mut name, entry));
-        Line { head, name, salvaged: entry.salvaged, ..Line::default() }
+        self.line_at(entry, None)
+    }
+
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> Line {
+        let mut line = self.line_at(&extras.shown(entry), extras.file.as_ref());
+        line.name.extend(extras.decoded.iter().flat_map(|names| names.mark().into_bytes()));
+        line
     }
 
     fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.head)?;
-        for (_, digest) in result.digests.iter().flat_map(Digests::named) {
+        for (_, digest) in result.named_digests() {
             write!(out, "{digest} ")?;
         }
         out.write_all(&line.name)?;
@@ -47,9 +46,24 @@ impl ListingWriter for TextWriter {
         let (severity, code) = (finding.severity.as_str(), finding.code.id);
         writeln!(out, "{indent}{severity} {code}{offset}: {}", escaped_message(&finding.message))
     }
+
+    fn archive_file(&self, out: &mut dyn Write, file: &ArchiveFile) -> io::Result<()> {
+        file.write_tagged(out, "")
+    }
 }
 
 impl TextWriter {
+    fn line_at(&mut self, entry: &Entry<'_>, position: Option<&FilePosition<'_>>) -> Line {
+        let (mut head, mut name) = (Vec::new(), Vec::new());
+        // Writing to memory cannot fail.
+        let _ = self
+            .write_archive_heading(&mut head, entry)
+            .and_then(|()| position.map_or(Ok(()), |position| write_offsets(&mut head, entry, position)))
+            .and_then(|()| write_columns(&mut head, entry))
+            .and_then(|()| write_name(&mut name, entry));
+        Line { head, name, salvaged: entry.salvaged, ..Line::default() }
+    }
+
     /// Writes a heading before the first member of each further archive in the file.
     fn write_archive_heading(&mut self, out: &mut dyn Write, entry: &Entry<'_>) -> io::Result<()> {
         if entry.archive == self.archive {
@@ -58,6 +72,13 @@ impl TextWriter {
         self.archive = entry.archive;
         writeln!(out, "archive {} of this file, which most readers do not see:", entry.archive.saturating_add(1))
     }
+}
+
+/// The offsets in the archive and in the file.
+fn write_offsets(out: &mut dyn Write, entry: &Entry<'_>, position: &FilePosition<'_>) -> io::Result<()> {
+    let volume = position.volume.map_or_else(String::new, |name| format!("{}:", escaped(name.as_bytes())));
+    let in_file = format!("{volume}{}{}", position.precision.names().1, position.offset);
+    write!(out, "{:>10} {in_file:>width$} ", entry.offset, width = volume.len() + 12)
 }
 
 fn write_columns(out: &mut dyn Write, entry: &Entry<'_>) -> io::Result<()> {
