@@ -29,7 +29,7 @@ const MISFITS: [&Code; 4] = [
 ];
 
 /// Findings of each severity that are repeated for an archive. Its own report has all of them.
-const MAX_REPEATED: usize = 5;
+pub(super) const MAX_REPEATED: usize = 5;
 
 pub(super) fn judge(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditOptions) -> BackupSet {
     let candidates = Candidates::new(records, &cluster.archives, options);

@@ -10,6 +10,7 @@ mod clusters;
 mod history;
 mod images;
 mod names;
+mod packed;
 mod record;
 mod registries;
 mod restore;
@@ -21,6 +22,7 @@ use std::collections::BTreeSet;
 use clusters::Cluster;
 use jiff::{SignedDuration, Timestamp};
 
+pub use packed::{PackedRecord, PackedRecords};
 pub use record::{StatedTime, time_in_name};
 pub use restore::RestoreStep;
 

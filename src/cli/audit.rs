@@ -18,7 +18,7 @@ use super::results::{Results, Role};
 use super::secrets::restore_options;
 use super::signals::Signals;
 use super::{options, output, receipts};
-use crate::audit::{Audit, AuditOptions, PartKind, Readiness, audit};
+use crate::audit::{Audit, AuditOptions, PackedRecord, PackedRecords, PartKind, Readiness, audit};
 use crate::document::{ArchiveRecord, Finding, Unverified, reported_archives};
 use crate::report::{self, Claim, Overall, Run, SigningKey, Summary, json};
 use crate::verify::VerifyOptions;
@@ -65,23 +65,31 @@ pub(super) fn run(args: &args::Audit) -> Result<Exit, CliError> {
         }
     }
     let started = Timestamp::now();
-    let mut records = verify(args, &found.paths, verifying, results.as_ref(), signals.as_ref())?;
+    let mut packed = PackedRecords::default();
+    let verified = verify(args, &found.paths, verifying, results.as_ref(), signals.as_ref(), &mut packed)?;
     if let Some(signal) = signals.and_then(|signals| signals.received()) {
         return Ok(Exit::Signal(signal));
     }
+    let summary = |mut record: ArchiveRecord| {
+        rehearsals.add_to(&mut record);
+        record.into_summary()
+    };
+    let not_unpacked = |error| CliError::InputOutput(format!("failed to unpack a result: {error}; please report this"));
+    let records = verified.into_iter().map(|record| packed.push(record).map(summary));
+    let mut records = records.collect::<io::Result<Vec<_>>>().map_err(not_unpacked)?;
     receipts::add_to(&mut records, &found.paths);
-    records.extend(results.iter().flat_map(|results| results.of_deleted(&args.paths, &found)));
-    records.iter_mut().for_each(|record| rehearsals.add_to(record));
+    records.extend(results.iter().flat_map(|results| results.of_deleted(&args.paths, &found)).map(summary));
     // gpg takes one passphrase.
     if args.reading.keys.passphrase_file.len() > 1 {
         let options = restore_options(&args.reading.keys);
         records.iter_mut().for_each(|record| record.opened_with = Some(options.clone()));
     }
     let mut audit = audit(&records, &auditing);
+    packed.unpack_selected(&audit, &mut records).map_err(not_unpacked)?;
     audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));
     // An unset variable of a script leaves out nothing.
     args.selection.check(|name| name.is_empty() || records.iter().any(|record| record.is_of(name)))?;
-    let document = Document { audit: &audit, records: &records, started };
+    let document = Document { audit: &audit, records: &records, packed: &packed, started };
     let errors = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
     // Whatever is known about the other archives, the next run can change the verdict.
     let is_incomplete = records.iter().any(|record| match record.unverified {
@@ -135,29 +143,30 @@ impl From<PartName> for PartKind {
     }
 }
 
-/// Returns the record of each archive, as in the JSON report of `verify`.
+/// Packs the record of each archive, as in the JSON report of `verify`.
 fn verify(
     args: &args::Audit,
     paths: &[ArchivePath],
     options: VerifyOptions,
     results: Option<&Arc<Results>>,
     signals: Option<&Signals>,
-) -> Result<Vec<ArchiveRecord>, CliError> {
+    packed: &mut PackedRecords,
+) -> Result<Vec<PackedRecord>, CliError> {
     let (reports, archives): (Vec<ArchivePath>, Vec<ArchivePath>) = paths.iter().cloned().partition(audit_run::is_json);
     let mut reported = BTreeMap::new();
     for report in reports {
-        archives_in(&report)?.into_iter().for_each(|archive| keep_worse(&mut reported, archive));
+        archives_in(&report)?.into_iter().for_each(|archive| keep_worse(&mut reported, archive, packed));
     }
-    let mut audited: Vec<Option<ArchiveRecord>> = vec![None; archives.len()];
+    let mut audited: Vec<Option<PackedRecord>> = archives.iter().map(|_| None).collect();
     if let Some(results) = results.filter(|_| args.merge) {
-        audited = results.reports(&archives).into_iter().map(Some).collect();
+        audited = results.reports(&archives).map(|report| Some(packed.pack(report))).collect();
     } else {
         let from_stdin = archives.iter().any(ArchivePath::is_standard_input);
         let run = AuditRun::new(&args.reading, from_stdin, options, results)?;
         run.verify(&archives, &args.reading.effort, signals, |index, reading| {
             if let (Some(place), Reading::Verified(report) | Reading::Known(report)) = (audited.get_mut(index), reading)
             {
-                *place = Some(report);
+                *place = Some(packed.pack(report));
             }
         });
         run.warn_if_not_stored();
@@ -166,19 +175,19 @@ fn verify(
     for archive in &archives {
         reported.remove(&archive.absolute_name());
     }
-    Ok(audited.into_iter().flatten().chain(reported.into_values()).collect())
+    Ok(audited.into_iter().flatten().chain(reported.into_values().map(|(_, record)| record)).collect())
 }
 
 /// Adds a reported archive. Of several reports on the same one, the worst counts.
-fn keep_worse(reported: &mut BTreeMap<String, ArchiveRecord>, archive: ArchiveRecord) {
-    let rank = |archive: &ArchiveRecord| match archive.verdict {
+fn keep_worse(reported: &mut BTreeMap<String, (u8, PackedRecord)>, archive: ArchiveRecord, packed: &mut PackedRecords) {
+    let rank = match archive.verdict {
         Overall::Pass => 0,
         Overall::Inconclusive | Overall::Error => 1,
         Overall::Fail => 2,
     };
     let path = ArchivePath::reported_as(&archive.source).absolute_name();
-    if reported.get(&path).is_none_or(|known| rank(known) < rank(&archive)) {
-        reported.insert(path, archive);
+    if reported.get(&path).is_none_or(|(known, _)| *known < rank) {
+        reported.insert(path, (rank, packed.pack(archive)));
     }
 }
 
@@ -191,7 +200,9 @@ fn archives_in(path: &ArchivePath) -> Result<Vec<ArchiveRecord>, CliError> {
 /// What the reports show.
 struct Document<'a> {
     audit: &'a Audit,
+    /// Summaries, except for those that the audit has selected.
     records: &'a [ArchiveRecord],
+    packed: &'a PackedRecords,
     started: Timestamp,
 }
 
@@ -199,16 +210,20 @@ impl Document<'_> {
     fn write(&self, out: &mut dyn Write, format: VerdictFormat, key: Option<&SigningKey>) -> io::Result<()> {
         let (verdict, finished) = (self.audit.verdict, Timestamp::now());
         if let Some(write) = pipeline_writer(format) {
-            let reported = self.clusters_and_archives();
             let mut summary = Summary::default();
-            reported.iter().for_each(|one| summary.add(&one.source, one.verdict));
+            self.clusters().for_each(|cluster| summary.add(&cluster.source, cluster.verdict));
+            self.archives().for_each(|(_, archive)| summary.add(&archive.source, archive.verdict));
             let run = Run { summary: &summary, started: self.started, finished, folder: &current_folder() };
-            return write(out, &mut reported.into_iter().map(Ok), &run);
+            let archives = self.archives().map(|(index, archive)| self.packed.whole(index, archive));
+            return write(out, &mut self.clusters().map(Ok).chain(archives), &run);
         }
         match format {
             VerdictFormat::Text => report::audit(out, self.audit, self.records),
-            VerdictFormat::Jsonl => self.archives().try_for_each(|archive| {
-                json::write(out, archive)?;
+            VerdictFormat::Jsonl => self.archives().try_for_each(|(index, archive)| {
+                json::write(
+                    out,
+                    &ArchiveRecord { blobs: archive.blobs.clone(), ..self.packed.whole(index, archive)? },
+                )?;
                 out.write_all(b"\n")
             }),
             VerdictFormat::Html => {
@@ -216,7 +231,7 @@ impl Document<'_> {
                     report::audit(text, self.audit, self.records)?;
                     report::audited_archives(text, self.records)
                 })?;
-                let document = json::audit(self.audit, self.records, false);
+                let document = json::audit(self.audit, self.records, false).with_whole_records(self.packed);
                 report::html(out, verdict.into(), finished, &document, &text)
             }
             VerdictFormat::Intoto => {
@@ -230,24 +245,24 @@ impl Document<'_> {
                 write_evidence(out, key, claim, verdict == Readiness::Ready)
             }
             _ => {
-                json::write_pretty(out, &json::audit(self.audit, self.records, true))?;
+                json::write_pretty(out, &json::audit(self.audit, self.records, true).with_whole_records(self.packed))?;
                 out.write_all(b"\n")
             }
         }
     }
 
-    fn archives(&self) -> impl Iterator<Item = &ArchiveRecord> {
-        self.records.iter().filter(|record| !record.is_deleted)
+    /// The archives that exist, with their indexes.
+    fn archives(&self) -> impl Iterator<Item = (usize, &ArchiveRecord)> {
+        self.records.iter().enumerate().filter(|(_, record)| !record.is_deleted)
     }
 
-    /// The clusters, each like an archive with the findings of the audit, and the archives.
-    fn clusters_and_archives(&self) -> Vec<ArchiveRecord> {
-        let clusters = self.audit.sets.iter().map(|set| ArchiveRecord {
+    /// The clusters, each like an archive with the findings of the audit.
+    fn clusters(&self) -> impl Iterator<Item = ArchiveRecord> {
+        self.audit.sets.iter().map(|set| ArchiveRecord {
             source: set.cluster.as_deref().map_or_else(|| "cluster".to_owned(), |id| format!("cluster {id}")),
             verdict: set.verdict.into(),
             findings: set.findings.iter().map(Finding::from).collect(),
             ..ArchiveRecord::default()
-        });
-        clusters.chain(self.archives().cloned()).collect()
+        })
     }
 }

@@ -154,12 +154,12 @@ pub(super) fn wait(
         found = found.at(paths);
         let is_left = |path: &ArchivePath| !is_json(path) && !complete.contains(path);
         let left: Vec<_> = std::mem::take(&mut found.paths).into_iter().filter(is_left).collect();
-        let reports = results.reports(&left);
-        let is_missing = |report: &ArchiveRecord| report.unverified == Some(Unverified::Missing);
-        if !reports.iter().any(is_missing) {
+        let are_missing: Vec<bool> =
+            results.reports(&left).map(|report| report.unverified == Some(Unverified::Missing)).collect();
+        if !are_missing.contains(&true) {
             return found;
         }
-        let with_result = left.into_iter().zip(&reports).filter(|(_, report)| !is_missing(report));
+        let with_result = left.into_iter().zip(are_missing).filter(|(_, is_missing)| !is_missing);
         complete.extend(with_result.map(|(path, _)| path));
         let (shortest, longest) = WAIT_INTERVALS;
         let (looked, interval) = (Instant::now(), (started.elapsed() / 10).clamp(shortest, longest));

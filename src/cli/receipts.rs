@@ -20,7 +20,9 @@ const PARALLEL_REQUESTS: usize = 16;
 fn of(archive: &ArchivePath) -> Option<Receipt> {
     let path = archive.with_suffix(".manifest.json").filter(|path| !path.is_missing())?;
     let (_, json) = path.read_if_there(RECORD_BYTES).ok()??;
-    let receipt = Receipt::parse(&json).ok()?;
+    let mut receipt = Receipt::parse(&json).ok()?;
+    // Thousands are in memory together, and these take 4 KB in each.
+    (receipt.report, receipt.digests) = (None, BTreeMap::new());
     (Some(&*receipt.archive) == archive.file_name()).then(|| receipt.without_details())
 }
 

@@ -40,6 +40,9 @@ const MAX_ATTEMPTS: u32 = 3;
 /// Results that are read at the same time: an object store takes its time for each.
 const PARALLEL_REQUESTS: usize = 16;
 
+/// Results that are in memory at the same time, with about 10 KB each.
+const REPORTS_AT_A_TIME: usize = 32 * PARALLEL_REQUESTS;
+
 /// What a run does for an audit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
@@ -231,8 +234,12 @@ impl Results {
     }
 
     /// The report on each archive as far as any run has verified it.
-    pub(super) fn reports(&self, archives: &[ArchivePath]) -> Vec<ArchiveRecord> {
+    pub(super) fn reports(&self, archives: &[ArchivePath]) -> impl Iterator<Item = ArchiveRecord> {
         self.refresh();
+        archives.chunks(REPORTS_AT_A_TIME).flat_map(|archives| self.read_reports(archives))
+    }
+
+    fn read_reports(&self, archives: &[ArchivePath]) -> Vec<ArchiveRecord> {
         let share = archives.len().div_ceil(PARALLEL_REQUESTS).max(1);
         std::thread::scope(|scope| {
             let read =
@@ -304,19 +311,22 @@ impl Results {
     }
 
     /// The reports on archives below `paths` that are no longer there.
-    pub(super) fn of_deleted(&self, paths: &[ArchivePath], found: &FoundArchives) -> Vec<ArchiveRecord> {
+    pub(super) fn of_deleted(
+        &self,
+        paths: &[ArchivePath],
+        found: &FoundArchives,
+    ) -> impl Iterator<Item = ArchiveRecord> {
         let [audited, excluded] =
             [paths, &found.excluded].map(|paths| paths.iter().map(ArchivePath::absolute_name).collect::<Vec<_>>());
         let is_in = |paths: &[String], archive: &str| paths.iter().any(|path| Path::new(archive).starts_with(path));
         let existing: BTreeSet<String> = found.paths.iter().map(name).collect();
         let names = self.storage.names().unwrap_or_default();
-        let deleted = names.iter().filter(|name| !existing.contains(*name)).filter_map(|name| {
-            let entry: Entry = serde_json::from_slice(&self.storage.read(name).ok()??).ok()?;
+        names.into_iter().filter(move |name| !existing.contains(name)).filter_map(move |name| {
+            let entry: Entry = serde_json::from_slice(&self.storage.read(&name).ok()??).ok()?;
             let is_audited = is_in(&audited, &entry.path) && !is_in(&excluded, &entry.path);
             // The lists of blobs are long, and only needed for a restore.
             Some(ArchiveRecord { blobs: None, is_deleted: true, ..entry.archive.filter(|_| is_audited)? })
-        });
-        deleted.collect()
+        })
     }
 
     fn started(&self) -> MutexGuard<'_, BTreeMap<ArchivePath, Entry>> {

@@ -12,6 +12,7 @@
 mod ambiguous;
 mod audit;
 mod audit_images;
+mod audit_packed;
 mod audit_rehearsals;
 mod audit_restore;
 mod audit_restore_registry;

@@ -1,11 +1,10 @@
 //! An audit as a JSON document.
 
-use std::borrow::Cow;
-
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::ser::{Error as _, SerializeSeq as _};
+use serde::{Deserialize, Serialize, Serializer};
 
-use crate::audit::{self, Readiness};
+use crate::audit::{self, PackedRecords, Readiness};
 use crate::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
 
 /// The readiness of one or several clusters for a restore.
@@ -35,18 +34,42 @@ pub struct AuditDocument<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     missing: Vec<&'a str>,
     /// The verified archives, each as in the report of `verify`, with `rehearsed` and `receipt`, if there are any.
-    archives: Vec<Cow<'a, ArchiveRecord>>,
+    #[schemars(with = "Vec<ArchiveRecord>")]
+    archives: Archives<'a>,
+}
+
+impl<'a> AuditDocument<'a> {
+    /// For an audit that judged the summaries of `packed`.
+    #[must_use]
+    pub fn with_whole_records(mut self, packed: &'a PackedRecords) -> Self {
+        self.archives.packed = Some(packed);
+        self
+    }
+}
+
+/// The archives that exist. Each is unpacked when it is written.
+#[derive(Debug)]
+struct Archives<'a> {
+    records: &'a [ArchiveRecord],
+    packed: Option<&'a PackedRecords>,
+    has_blobs: bool,
+}
+
+impl Serialize for Archives<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let existing = || self.records.iter().enumerate().filter(|(_, record)| !record.is_deleted);
+        let mut list = serializer.serialize_seq(Some(existing().count()))?;
+        for (index, record) in existing() {
+            let whole = self.packed.map_or_else(|| Ok(record.clone()), |packed| packed.whole(index, record));
+            let blobs = record.blobs.as_ref().filter(|_| self.has_blobs).cloned();
+            list.serialize_element(&ArchiveRecord { blobs, ..whole.map_err(S::Error::custom)? })?;
+        }
+        list.end()
+    }
 }
 
 /// The document on `audit`, which judged `records`. The lists of blobs take megabytes, and only another audit needs them.
 pub fn audit<'a>(audit: &'a audit::Audit, records: &'a [ArchiveRecord], has_blobs: bool) -> AuditDocument<'a> {
-    let archives = records.iter().filter(|record| !record.is_deleted);
-    let archives: Vec<_> = archives
-        .map(|record| match &record.blobs {
-            Some(_) if !has_blobs => Cow::Owned(ArchiveRecord { blobs: None, ..record.clone() }),
-            _ => Cow::Borrowed(record),
-        })
-        .collect();
     let unverified = |state| {
         let records = records.iter().filter(move |record| record.unverified == Some(state));
         records.map(|record| record.source.as_str()).collect()
@@ -59,10 +82,10 @@ pub fn audit<'a>(audit: &'a audit::Audit, records: &'a [ArchiveRecord], has_blob
         unread: &audit.unread,
         unidentified: audit.unidentified.iter().filter_map(|index| Some(&*records.get(*index)?.source)).collect(),
         ignored: &audit.ignored,
-        planned: archives.len(),
+        planned: records.iter().filter(|record| !record.is_deleted).count(),
         failed: unverified(Unverified::Failed),
         missing: unverified(Unverified::Missing),
-        archives,
+        archives: Archives { records, packed: None, has_blobs },
     }
 }
 
