@@ -33,6 +33,14 @@ impl BombGuard {
         }
     }
 
+    /// Whether the whole allowance is left, and `output_bytes` of deflate, a few megabytes, cannot reach a limit.
+    pub(crate) fn is_far_from_limits(&self, output_bytes: u64) -> bool {
+        let has_allowance =
+            self.max_ratio >= 1_000 && self.allowance == self.max_allowance && self.allowance >= 1 << 20;
+        (self.max_ratio == 0 || has_allowance)
+            && (self.max_output_bytes == 0 || self.total_output.saturating_add(output_bytes) <= self.max_output_bytes)
+    }
+
     /// Adds `input` bytes read and the `output` written.
     ///
     /// # Errors

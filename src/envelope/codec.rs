@@ -63,21 +63,20 @@ pub(super) fn open<C: Codec + 'static>(
     let context = DecoderContext {
         inner,
         depth,
+        bomb_guard: BombGuard::new(limits),
         findings: CappedFindings::new(limits.findings_per_code),
         integrity: Integrity::Unchecked,
         member_count: 0,
         ended: false,
     };
     let pool = BufferPool::new(CHUNK_BYTES);
-    let bomb_guard = BombGuard::new(limits);
-    Box::new(BufferedSource::new(Decompressor { codec, format, context, bomb_guard, pool, output_bytes: 0 }))
+    Box::new(BufferedSource::new(Decompressor { codec, format, context, pool, output_bytes: 0 }))
 }
 
 struct Decompressor<C> {
     codec: C,
     format: Format,
     context: DecoderContext,
-    bomb_guard: BombGuard,
     pool: BufferPool,
     output_bytes: u64,
 }
@@ -95,7 +94,7 @@ impl<C: Codec> ChunkStream for Decompressor<C> {
         if buffer.used() == 0 {
             return Ok(None);
         }
-        if let Err(message) = self.bomb_guard.check(end.saturating_sub(start), buffer.as_ref()) {
+        if let Err(message) = self.context.bomb_guard.check(end.saturating_sub(start), buffer.as_ref()) {
             self.context.stop(&code::LIMIT_REACHED, end, message);
         }
         Ok(Some(buffer.freeze()))
@@ -124,6 +123,7 @@ impl<C: Codec> Decoder for Decompressor<C> {
 pub(super) struct DecoderContext {
     inner: Box<dyn Layer>,
     depth: Depth,
+    bomb_guard: BombGuard,
     findings: CappedFindings,
     integrity: Integrity,
     member_count: u64,
@@ -145,6 +145,11 @@ impl DecoderContext {
     /// Whether the whole input is in memory or mapped, so that looking far ahead needs no buffer.
     pub(super) fn is_in_memory(&self) -> bool {
         self.inner.is_in_memory()
+    }
+
+    /// See [`BombGuard::is_far_from_limits`].
+    pub(super) fn is_far_from_limits(&self, output_bytes: u64) -> bool {
+        self.bomb_guard.is_far_from_limits(output_bytes)
     }
 
     /// The next bytes, as many as are buffered. Only for decoders that never read past their own data.

@@ -5,7 +5,8 @@ use std::io;
 use flate2::Crc;
 
 use super::codec::{self, Codec, DecoderContext, MemberFormat};
-use super::inflater::{Inflated, Inflater};
+use super::inflater::{DeflateDecoder, Inflated, Inflater};
+use super::parallel_inflate::ParallelInflater;
 use super::{Format, Integrity, Layer};
 use crate::code;
 use crate::finding::Severity;
@@ -28,10 +29,31 @@ const MEMBER: MemberFormat = MemberFormat {
 
 /// Opens a gzip layer on `inner`; `depth` is the new layer's.
 pub fn open(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
+    open_with(Inflater::new(), inner, depth, limits)
+}
+
+/// The same as [`open`], with `threads` threads that decode ahead. `trace` puts a layer between them and the decoder.
+pub(super) fn open_in_parallel(
+    inner: Box<dyn Layer>,
+    trace: impl FnOnce(Box<dyn Layer>) -> Box<dyn Layer>,
+    depth: Depth,
+    limits: &Limits,
+    threads: usize,
+) -> Box<dyn Layer> {
+    let (inflater, inner) = ParallelInflater::new(inner, threads);
+    open_with(inflater, trace(inner), depth, limits)
+}
+
+fn open_with(
+    inflater: impl DeflateDecoder + 'static,
+    inner: Box<dyn Layer>,
+    depth: Depth,
+    limits: &Limits,
+) -> Box<dyn Layer> {
     let gzip = Gzip {
         max_header_bytes: to_usize(limits.extension_bytes),
         state: State::AwaitingHeader,
-        inflater: Inflater::new(),
+        inflater,
         details: Vec::new(),
     };
     codec::open(gzip, Format::Gzip, inner, depth, limits)
@@ -53,15 +75,15 @@ enum State {
     AfterMember,
 }
 
-struct Gzip {
+struct Gzip<D> {
     max_header_bytes: usize,
     state: State,
-    inflater: Inflater,
+    inflater: D,
     /// Fields of the first header.
     details: Vec<(&'static str, String)>,
 }
 
-impl Codec for Gzip {
+impl<D: DeflateDecoder> Codec for Gzip<D> {
     fn step(&mut self, context: &mut DecoderContext, output: &mut PooledBuffer) -> io::Result<()> {
         match self.state {
             State::AwaitingHeader => self.read_header(context),
@@ -80,7 +102,7 @@ impl Codec for Gzip {
     }
 }
 
-impl Gzip {
+impl<D: DeflateDecoder> Gzip<D> {
     fn read_header(&mut self, context: &mut DecoderContext) -> io::Result<()> {
         let mut wanted = 64;
         loop {

@@ -23,19 +23,34 @@ pub(super) enum Inflated {
     Corrupt,
 }
 
+/// Decodes the deflate data of one member after another.
+pub(super) trait DeflateDecoder: Send {
+    /// Prepares for new data.
+    fn reset(&mut self);
+
+    /// Decodes buffered input into the free part of `output`.
+    fn step(&mut self, context: &mut DecoderContext, output: &mut PooledBuffer) -> io::Result<Inflated>;
+
+    /// The number of decoded bytes.
+    fn length(&self) -> u64;
+
+    /// The CRC-32 of the decoded bytes.
+    fn crc(&self) -> u32;
+}
+
 impl Inflater {
     pub(super) fn new() -> Self {
         Self { inflate: Decompress::new(false), crc: Crc::new() }
     }
+}
 
-    /// Prepares for new data.
-    pub(super) fn reset(&mut self) {
+impl DeflateDecoder for Inflater {
+    fn reset(&mut self) {
         self.inflate.reset(false);
         self.crc.reset();
     }
 
-    /// Decodes buffered input into the free part of `output`.
-    pub(super) fn step(&mut self, context: &mut DecoderContext, output: &mut PooledBuffer) -> io::Result<Inflated> {
+    fn step(&mut self, context: &mut DecoderContext, output: &mut PooledBuffer) -> io::Result<Inflated> {
         let input = context.buffered()?;
         let (read_before, written_before) = (self.inflate.total_in(), self.inflate.total_out());
         let status = self.inflate.decompress(input, output.free(), FlushDecompress::None);
@@ -56,13 +71,11 @@ impl Inflater {
         })
     }
 
-    /// The number of decoded bytes.
-    pub(super) fn length(&self) -> u64 {
+    fn length(&self) -> u64 {
         self.inflate.total_out()
     }
 
-    /// The CRC-32 of the decoded bytes.
-    pub(super) fn crc(&self) -> u32 {
+    fn crc(&self) -> u32 {
         self.crc.sum()
     }
 }

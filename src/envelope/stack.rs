@@ -6,7 +6,7 @@ use super::mangled::{DiagnosedLayer, InputTrace, TracedInput};
 use super::salvage::ProvedRanges;
 use super::{
     Format, Layer, LayerReport, OpenedLayer, TrustPolicy, bzip2, compress, gzip, lz4, lzip, on_own_thread, openpgp,
-    sniff, xz, zip, zstd,
+    parallel_inflate, sniff, xz, zip, zstd,
 };
 use crate::code;
 use crate::finding::Finding;
@@ -49,6 +49,29 @@ pub fn open(
     unlock: &mut dyn SecretProvider,
     threads: usize,
 ) -> io::Result<Unwrapped> {
+    open_layers(source, limits, trust, unlock, threads, false)
+}
+
+/// The same as [`open`], with the same result. If there are enough `threads`, the first gzip layer uses several, which takes more
+/// memory and processor time.
+pub(crate) fn open_in_parallel(
+    source: Box<dyn Source>,
+    limits: &Limits,
+    trust: &TrustPolicy,
+    unlock: &mut dyn SecretProvider,
+    threads: usize,
+) -> io::Result<Unwrapped> {
+    open_layers(source, limits, trust, unlock, threads, threads >= parallel_inflate::MIN_THREADS)
+}
+
+fn open_layers(
+    source: Box<dyn Source>,
+    limits: &Limits,
+    trust: &TrustPolicy,
+    unlock: &mut dyn SecretProvider,
+    threads: usize,
+    is_gzip_parallel: bool,
+) -> io::Result<Unwrapped> {
     let is_threaded = threads > 1;
     let reads_ahead = source.reads_ahead();
     let mut layer: Box<dyn Layer> = Box::new(source);
@@ -70,8 +93,12 @@ pub fn open(
         }
         // The trace of the layer's input shows the cause if the layer turns out to be damaged.
         let trace = InputTrace::default();
-        let traced = |layer| Box::new(TracedInput::new(layer, &trace));
-        let opened = open_layer(format, traced(layer), depth, limits, trust, unlock, threads)?;
+        let traced = |layer| -> Box<dyn Layer> { Box::new(TracedInput::new(layer, &trace)) };
+        let opened = if format == Format::Gzip && is_gzip_parallel && !formats.contains(&format) {
+            OpenedLayer::Readable(gzip::open_in_parallel(layer, traced, depth, limits, threads))
+        } else {
+            open_layer(format, traced(layer), depth, limits, trust, unlock, threads)?
+        };
         match opened {
             OpenedLayer::Readable(inner) => layer = Box::new(DiagnosedLayer::new(inner, trace)),
             OpenedLayer::Unreadable(mut reports) => {

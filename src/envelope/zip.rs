@@ -7,7 +7,7 @@ use std::io;
 use flate2::{Decompress, FlushDecompress};
 
 use super::codec::{self, Codec, DecoderContext, MemberFormat};
-use super::inflater::{Inflated, Inflater};
+use super::inflater::{DeflateDecoder as _, Inflated, Inflater};
 use super::{Format, Integrity, Layer, is_database};
 use crate::code;
 use crate::finding::Severity;

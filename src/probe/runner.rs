@@ -53,13 +53,22 @@ pub struct ProbeRunner {
     running: Vec<Box<dyn Probe>>,
     /// The algorithms of all lists of checksums so far.
     checksums: ChecksumAlgorithms,
+    threads: usize,
 }
 
 impl ProbeRunner {
+    /// For a verification with `threads` threads.
+    pub fn with_threads(threads: usize) -> Self {
+        Self { threads, ..Self::default() }
+    }
+
     /// Starts the probes of a new member and drops those of the last one.
     pub fn begin<'s>(&mut self, probes: impl Iterator<Item = (&'static ProbeKind, ProbeInput<'s>)>) {
         self.running.clear();
         self.running.extend(probes.map(|(kind, input)| (kind.start)(&input)));
+        if self.threads > 1 {
+            self.running.iter_mut().for_each(|probe| probe.use_threads(self.threads));
+        }
         if !self.checksums.is_empty() {
             self.running.iter_mut().for_each(|probe| probe.expect_checksums(self.checksums));
         }

@@ -120,6 +120,12 @@ impl AsRef<[u8]> for PooledBuffer {
     }
 }
 
+impl AsMut<[u8]> for PooledBuffer {
+    fn as_mut(&mut self) -> &mut [u8] {
+        self.bytes.get_mut(..self.used).unwrap_or_default()
+    }
+}
+
 impl Drop for PooledBuffer {
     fn drop(&mut self) {
         let mut spare = self.pool.lock().unwrap_or_else(PoisonError::into_inner);

@@ -186,7 +186,7 @@ fn read_alone(
     let (file_name, modified) = (archive.file_name().map(str::to_owned), archive.modified());
     let (manifest, has_write_ahead_log) = (archive.manifest.take(), archive.has_write_ahead_log);
     let is_member = archive.is_member;
-    let reader = ArchiveReader::open(archive, &options.read, secrets)?;
+    let reader = ArchiveReader::open_for(archive, &options.read, secrets, true)?;
     let read = &options.read;
     let (rules, selection) = rules_for(&reader, options, is_member);
     let mut evaluator = RuleEvaluator::new(rules, selection, reader.depth(), &read.limits);

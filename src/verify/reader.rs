@@ -81,7 +81,17 @@ impl ArchiveReader {
     ///
     /// # Errors
     /// The archive could not be read, or a secret could not be fetched.
-    pub fn open(mut archive: Archive, options: &ReadOptions, secrets: &mut dyn SecretProvider) -> Result<Self, Error> {
+    pub fn open(archive: Archive, options: &ReadOptions, secrets: &mut dyn SecretProvider) -> Result<Self, Error> {
+        Self::open_for(archive, options, secrets, false)
+    }
+
+    /// The same as [`open`](Self::open). For a verdict on a mapped file, gzip may use all threads.
+    pub(super) fn open_for(
+        mut archive: Archive,
+        options: &ReadOptions,
+        secrets: &mut dyn SecretProvider,
+        is_verdict: bool,
+    ) -> Result<Self, Error> {
         let name = archive.name().to_owned();
         let (is_folder, is_member) = (archive.is_folder(), archive.is_member);
         let mut outcome = ReadOutcome {
@@ -106,6 +116,9 @@ impl ArchiveReader {
         let unwrapped = match options.salvage {
             true => {
                 envelope::salvage::open(source, &options.limits, &options.trust, &mut secrets, &RawHeader::is_header)
+            }
+            false if is_verdict && source.is_in_memory() => {
+                envelope::open_in_parallel(source, &options.limits, &options.trust, &mut secrets, options.threads)
             }
             false => envelope::open(source, &options.limits, &options.trust, &mut secrets, options.threads),
         };

@@ -44,6 +44,7 @@ mod extraction;
 mod find;
 mod formats;
 mod gallery;
+mod gzip_threads;
 mod histories;
 mod hostile;
 mod html;

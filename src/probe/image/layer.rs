@@ -20,7 +20,7 @@ use crate::finding::Finding;
 use crate::hash_index::HashIndex;
 use crate::limits::Limits;
 use crate::location::Depth;
-use crate::probe::{Evidence, Probe, ProbeKind, ProbeResult};
+use crate::probe::{Evidence, Probe, ProbeInput, ProbeKind, ProbeResult};
 use crate::secret::KnownSecrets;
 use crate::source::{BufferedSource, CHUNK_BYTES, ChunkStream, Source as _};
 use crate::text::escaped_short;
@@ -32,7 +32,7 @@ pub(in crate::probe) const KIND: ProbeKind = ProbeKind {
             image names",
     ..ProbeKind::new(|input| {
         let path = String::from_utf8_lossy(input.path).into_owned();
-        Box::new(LayerProbe { path, reader: LayerReader::new(input.limits) })
+        Box::new(LayerProbe { path, reader: LayerReader::new(input) })
     })
 };
 
@@ -41,6 +41,9 @@ const BLOCK_BYTES: usize = 512;
 
 /// Memory for content that waits to be unpacked, in all layers together.
 const WAITING_BYTES: usize = 64 << 20;
+
+/// The next layer only begins when most of a larger one is unpacked, so its gzip gets several threads.
+const LARGE_BYTES: u64 = 32 << 20;
 
 /// What an engine finds in a layer.
 #[derive(Debug, Clone, Default)]
@@ -86,6 +89,10 @@ fn part(path: String, kind: ImagePartKind) -> Evidence {
 }
 
 impl Probe for LayerProbe {
+    fn use_threads(&mut self, threads: usize) {
+        self.reader.use_threads(threads);
+    }
+
     fn update(&mut self, bytes: &[u8]) {
         self.reader.update(bytes);
     }
@@ -106,14 +113,23 @@ impl Probe for LayerProbe {
 /// Takes the content of a layer. A small one is unpacked at its end, a larger one by a thread of its own.
 pub(in crate::probe) struct LayerReader {
     limits: Limits,
+    size: u64,
+    threads: usize,
     start: Vec<u8>,
     queue: Option<SyncSender<Bytes>>,
     layer: Arc<UnpackedLayer>,
 }
 
 impl LayerReader {
-    pub(in crate::probe) fn new(limits: &Limits) -> Self {
-        Self { limits: limits.clone(), start: Vec::new(), queue: None, layer: Arc::default() }
+    pub(in crate::probe) fn new(input: &ProbeInput<'_>) -> Self {
+        let (limits, size) = (input.limits.clone(), input.size);
+        Self { limits, size, threads: 1, start: Vec::new(), queue: None, layer: Arc::default() }
+    }
+
+    pub(in crate::probe) fn use_threads(&mut self, threads: usize) {
+        if self.size > LARGE_BYTES {
+            self.threads = threads;
+        }
     }
 
     pub(in crate::probe) fn update(&mut self, bytes: &[u8]) {
@@ -130,10 +146,10 @@ impl LayerReader {
     fn start_thread(&mut self) {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let (sender, receiver) = sync_channel((WAITING_BYTES / CHUNK_BYTES).div_euclid(processors.max(1)));
-        let (place, limits) = (Place::take(processors), self.limits.clone());
+        let (place, limits, threads) = (Place::take(processors), self.limits.clone(), self.threads);
         let unfinished = Unfinished(Arc::clone(&self.layer));
         let unpack = move || {
-            let content = unpack(Queue(receiver), &limits);
+            let content = unpack(Queue(receiver), &limits, threads);
             let _ = unfinished.0.0.set(content);
             drop(place);
         };
@@ -145,7 +161,7 @@ impl LayerReader {
 
     pub(in crate::probe) fn finish(self) -> Arc<UnpackedLayer> {
         if self.queue.is_none() {
-            let _ = self.layer.0.set(unpack(Queue(once(self.start)), &self.limits));
+            let _ = self.layer.0.set(unpack(Queue(once(self.start)), &self.limits, 1));
         }
         self.layer
     }
@@ -198,7 +214,8 @@ struct Queue(Receiver<Bytes>);
 
 impl ChunkStream for Queue {
     fn next(&mut self) -> io::Result<Option<Bytes>> {
-        Ok(self.0.recv().ok())
+        // The start is empty if the first piece was large.
+        Ok(self.0.iter().find(|bytes| !bytes.is_empty()))
     }
 }
 
@@ -218,7 +235,7 @@ impl ChunkStream for Hashed {
     }
 }
 
-fn unpack(queue: Queue, limits: &Limits) -> LayerContent {
+fn unpack(queue: Queue, limits: &Limits, threads: usize) -> LayerContent {
     let unread = |message: String| {
         let fault = Some((&code::LIMIT_REACHED, message));
         LayerContent { fault, ..LayerContent::default() }
@@ -227,7 +244,7 @@ fn unpack(queue: Queue, limits: &Limits) -> LayerContent {
         return unread("raise --limit nested-archives=1".to_owned());
     }
     let mut contents = Contents::default();
-    let (digest, layers) = match read(queue, limits, &mut contents) {
+    let (digest, layers) = match read(queue, limits, threads, &mut contents) {
         Ok(read) => read,
         Err(error) => return unread(error.to_string()),
     };
@@ -242,9 +259,15 @@ fn unpack(queue: Queue, limits: &Limits) -> LayerContent {
 }
 
 /// Reads a layer to its end, with what is around its tar.
-fn read(queue: Queue, limits: &Limits, contents: &mut Contents) -> io::Result<(TarDigest, Vec<LayerReport>)> {
+fn read(
+    queue: Queue,
+    limits: &Limits,
+    threads: usize,
+    contents: &mut Contents,
+) -> io::Result<(TarDigest, Vec<LayerReport>)> {
     let source = Box::new(BufferedSource::new(queue));
-    let stack = match envelope::open(source, limits, &TrustPolicy::default(), &mut KnownSecrets::default(), 1)? {
+    let (trust, mut secrets) = (TrustPolicy::default(), KnownSecrets::default());
+    let stack = match envelope::open_in_parallel(source, limits, &trust, &mut secrets, threads)? {
         Unwrapped::Readable(stack) => stack,
         Unwrapped::Unreadable(layers) => return Ok((TarDigest::Unknown, layers)),
     };

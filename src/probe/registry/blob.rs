@@ -79,6 +79,10 @@ impl BlobProbe {
 }
 
 impl Probe for BlobProbe {
+    fn use_threads(&mut self, threads: usize) {
+        self.content.use_threads(threads);
+    }
+
     fn update(&mut self, bytes: &[u8]) {
         self.content.update(bytes);
     }

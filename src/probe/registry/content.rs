@@ -26,10 +26,14 @@ impl BlobContent {
         Self {
             bytes: 0,
             buffer: Some(ContentBuffer::with_limit(input.limits.probe_bytes.min(MAX_MANIFEST_BYTES))),
-            layer: is_unpacked.then(|| LayerReader::new(input.limits)),
+            layer: is_unpacked.then(|| LayerReader::new(input)),
             has_started: false,
             size: if always { 0 } else { input.size },
         }
+    }
+
+    pub(super) fn use_threads(&mut self, threads: usize) {
+        self.layer.iter_mut().for_each(|layer| layer.use_threads(threads));
     }
 
     pub(super) fn update(&mut self, bytes: &[u8]) {

@@ -48,6 +48,10 @@ impl IdBlobProbe {
 }
 
 impl Probe for IdBlobProbe {
+    fn use_threads(&mut self, threads: usize) {
+        self.content.use_threads(threads);
+    }
+
     fn update(&mut self, bytes: &[u8]) {
         self.content.update(bytes);
     }

@@ -209,3 +209,18 @@ fn other_layers_and_artifacts_raise_no_alarm() {
     let above_info: Vec<_> = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info).collect();
     assert!(above_info.is_empty(), "{above_info:#?}");
 }
+
+#[test]
+#[ignore = "nightly: only layers of more than 32 MiB get several threads"]
+fn large_layers_have_the_same_report_on_all_threads() {
+    let tar = crate::gzip_threads::tar(33 << 20);
+    let good = crate::gzip_threads::gzip(&tar);
+    let mut flipped = good.clone();
+    flipped[(20 << 20) + 500_000] ^= 1;
+    for (layer, verdict) in [(good, Verdict::Pass), (flipped, Verdict::Fail)] {
+        let image = saved(&[&layer], &[&tar], "large:1");
+        let expected = verify(&image, &options(1));
+        assert_eq!(expected.verdict, verdict, "{:?}", expected.findings);
+        assert_eq!(format!("{:?}", verify(&image, &options(8))), format!("{expected:?}"));
+    }
+}

@@ -1,0 +1,110 @@
+//! Reads the input ahead of the decoder, and starts a thread for each section that guesses its content.
+
+use std::collections::VecDeque;
+use std::io;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::JoinHandle;
+
+use bytes::Bytes;
+
+use super::guess::Guess;
+use crate::envelope::{Decoder, Layer, LayerReport};
+use crate::source::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream};
+
+/// Twenty to forty usual blocks. Half a block of each section is searched, and decoded in order.
+pub(super) const SECTION_BYTES: usize = 1 << 20;
+
+/// The thread for a section, if it has one.
+struct Job(Option<JoinHandle<Option<Guess>>>);
+
+impl Job {
+    fn wait(&mut self) -> Option<Guess> {
+        self.0.take()?.join().ok()?
+    }
+}
+
+/// Threads do not pile up.
+impl Drop for Job {
+    fn drop(&mut self) {
+        self.wait();
+    }
+}
+
+/// The job of the section that was passed on last.
+#[derive(Clone, Default)]
+pub(super) struct Guesses(Arc<Mutex<Option<Job>>>);
+
+impl Guesses {
+    /// Waits for the guess, if a section has begun since the last call.
+    pub(super) fn take(&self) -> Option<Option<Guess>> {
+        self.replace(None).map(|mut job| job.wait())
+    }
+
+    fn replace(&self, job: Option<Job>) -> Option<Job> {
+        std::mem::replace(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner), job)
+    }
+}
+
+/// The guesses of `threads` threads, and a layer with the same bytes and reports as `input`.
+pub(super) fn read_ahead(input: Box<dyn Layer>, threads: usize) -> (Guesses, Box<dyn Layer>) {
+    let guesses = Guesses::default();
+    // A pool keeps the buffers of one guess.
+    let pools = (0..threads).map(|_| BufferPool::new(CHUNK_BYTES)).collect();
+    let sections = Sections { input, ahead: VecDeque::new(), pools, guesses: guesses.clone() };
+    (guesses, Box::new(BufferedSource::new(sections)))
+}
+
+struct Sections {
+    input: Box<dyn Layer>,
+    ahead: VecDeque<(Bytes, Job)>,
+    /// One for each thread.
+    pools: VecDeque<BufferPool>,
+    guesses: Guesses,
+}
+
+impl Sections {
+    /// The next section. Only that of a stream is copied.
+    fn read(&mut self) -> io::Result<Option<Bytes>> {
+        let mut joined = Vec::new();
+        while joined.len() < SECTION_BYTES
+            && let Some(chunk) = self.input.take(SECTION_BYTES.saturating_sub(joined.len()))?
+        {
+            if chunk.bytes.len() == SECTION_BYTES {
+                return Ok(Some(chunk.bytes));
+            }
+            joined.reserve_exact(SECTION_BYTES.saturating_sub(joined.len()));
+            joined.extend_from_slice(&chunk.bytes);
+        }
+        Ok((!joined.is_empty()).then(|| joined.into()))
+    }
+
+    fn start(&mut self, section: Bytes, offset: u64) -> Option<JoinHandle<Option<Guess>>> {
+        let pool = self.pools.pop_front()?;
+        self.pools.push_back(pool.clone());
+        std::thread::Builder::new().name("inflate".to_owned()).spawn(move || Guess::of(&section, offset, &pool)).ok()
+    }
+}
+
+impl ChunkStream for Sections {
+    fn next(&mut self) -> io::Result<Option<Bytes>> {
+        // After damage, the rest of the input is only skipped, and nobody takes the guesses.
+        let is_decoding = self.guesses.replace(None).is_none();
+        while self.ahead.len() < self.pools.len() {
+            let offset = self.input.position();
+            let Some(section) = self.read()? else { break };
+            // The first section needs no guess, and the last one has the end of the data.
+            let is_guessed = is_decoding && offset > 0 && section.len() == SECTION_BYTES;
+            let thread = if is_guessed { self.start(section.clone(), offset) } else { None };
+            self.ahead.push_back((section, Job(thread)));
+        }
+        let (section, job) = self.ahead.pop_front().unzip();
+        self.guesses.replace(job);
+        Ok(section)
+    }
+}
+
+impl Decoder for Sections {
+    fn finish(self) -> io::Result<Vec<LayerReport>> {
+        self.input.close()
+    }
+}
