@@ -12,6 +12,7 @@
 mod ambiguous;
 mod audit;
 mod audit_images;
+mod audit_packed;
 mod audit_rehearsals;
 mod audit_restore;
 mod audit_restore_registry;
@@ -44,6 +45,7 @@ mod extraction;
 mod find;
 mod formats;
 mod gallery;
+mod gzip_threads;
 mod histories;
 mod hostile;
 mod html;
