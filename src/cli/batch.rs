@@ -111,7 +111,8 @@ pub(super) fn for_each_archive<T: Send + 'static>(
             let _shared = processors.read();
             work(path, 1, &one)
         } else {
-            let _alone = processors.write();
+            // A pipe can wait for ever, and must not hold up the archives before it.
+            let _alone = (path.can_be_read_again() || path.is_folder()).then(|| processors.write());
             work(path, threads, &one)
         };
         progress.end(&one);
