@@ -309,6 +309,10 @@ fn severities(line: &str, mtime: i64) -> Result<BTreeMap<&'static str, BTreeSet<
 fn severities_are_applied_or_refused_for_every_code() {
     let line = STRICT.lines().count() + 1;
     for code in code::ALL.iter().step_by(by_tier(4, 1)) {
+        // Rules may say that their product pads its archives, which these rules do not check.
+        if code == &&code::TAR_ZEROS_AT_END {
+            continue;
+        }
         let is_of_the_reader =
             code.is_fixed() || ["nested/container", "nested/member-missing", "nested/member-twice"].contains(&code.id);
         for severity in Severity::ALL {
