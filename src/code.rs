@@ -249,23 +249,23 @@ codes! {
     GZIP_TRUNCATED = "gzip/truncated", Error, Fail,
         "gzip stream is truncated",
         "the disk was full, the transfer was interrupted, or the writer was killed; the rest of the data is missing",
-        "copy the file again from its source, or run the backup again";
+        "copy the file again from its source, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     GZIP_CORRUPT = "gzip/corrupt", Error, Fail,
         "gzip data is corrupt",
         "bytes changed after the archive was written; everything from this point on is lost",
-        "get another copy; if all copies are the same, check the storage they were written to";
+        "get another copy; if all copies are the same, check the storage they were written to. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     GZIP_CHECKSUM = "gzip/checksum", Error, Fail,
         "gzip CRC-32 mismatch",
         "bytes changed after the archive was written, but it still decompresses: members look intact and are not",
-        "get another copy; if all copies are the same, check the storage they were written to";
+        "get another copy; if all copies are the same, check the storage they were written to. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     GZIP_LENGTH = "gzip/length", Error, Fail,
         "gzip length mismatch",
         "the decompressed size differs from the one in the trailer: data is missing or was added",
-        "get another copy, or run the backup again";
+        "get another copy, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     GZIP_HEADER = "gzip/header", Error, Fail,
         "invalid gzip header",
         "reserved flags are set, or the header's CRC does not match: the header was changed",
-        "get another copy, or run the backup again";
+        "get another copy, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     GZIP_MEMBERS = "gzip/members", Info, Fail,
         "several gzip members",
         "appending to a .gz file and some parallel compressors produce this; a few readers stop after the first member",
@@ -283,19 +283,19 @@ codes! {
     COMPRESSED_TRUNCATED = "compressed/truncated", Error, Fail,
         "compressed data is truncated",
         "the disk was full, the transfer was interrupted, or the writer was killed; the rest of the data is missing",
-        "copy the file again from its source, or run the backup again";
+        "copy the file again from its source, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     COMPRESSED_CORRUPT = "compressed/corrupt", Error, Fail,
         "compressed data is corrupt",
         "bytes changed after the archive was written; everything from this point on is lost",
-        "get another copy; if all copies are the same, check the storage they were written to";
+        "get another copy; if all copies are the same, check the storage they were written to. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     COMPRESSED_CHECKSUM = "compressed/checksum", Error, Fail,
         "checksum mismatch in compressed data",
         "bytes changed after the archive was written, but it still decompresses: members look intact and are not",
-        "get another copy; if all copies are the same, check the storage they were written to";
+        "get another copy; if all copies are the same, check the storage they were written to. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     COMPRESSED_LENGTH = "compressed/length", Error, Fail,
         "length mismatch in compressed data",
         "a stored length differs from the actual one: data is missing or was added, or the length itself was changed",
-        "get another copy, or run the backup again";
+        "get another copy, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     COMPRESSED_TRAILING = "compressed/trailing-data", Error, Fail,
         "trailing data after the compressed data",
         "something was appended, or a transfer wrote too much; some readers ignore it, others reject the whole file",
@@ -337,11 +337,11 @@ codes! {
     OPENPGP_TRUNCATED = "openpgp/truncated", Error, Fail,
         "OpenPGP message is truncated",
         "data decrypted so far cannot be trusted, because the integrity check is at the very end",
-        "copy the file again from its source, or run the backup again";
+        "copy the file again from its source, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     OPENPGP_INTEGRITY = "openpgp/integrity", Error, Fail,
         "OpenPGP integrity check failed",
         "the message was damaged or tampered with; it still decrypts to something that looks like a tar, but none of it can be trusted",
-        "get another copy; if all copies are the same, run the backup again and find out who could write to the storage";
+        "get another copy; if all copies are the same, run the backup again and find out who could write to the storage. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     OPENPGP_NO_INTEGRITY = "openpgp/no-integrity", Error, Inconclusive,
         "encrypted message has no integrity protection",
         "anyone who can write to the storage can change the content without the passphrase; gpg 2.0 (RHEL and CentOS 7) writes such messages by default",
@@ -349,11 +349,11 @@ codes! {
     OPENPGP_MALFORMED = "openpgp/malformed", Error, Fail,
         "malformed OpenPGP message",
         "no program writes such a sequence of packets: the file is damaged or was assembled by hand",
-        "get another copy, or run the backup again";
+        "get another copy, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     OPENPGP_TRAILING = "openpgp/trailing-data", Error, Fail,
         "trailing data after the OpenPGP message",
         "a second run appended to the file, or something else was added; other programs read only the first message",
-        "split the file at the given offset and verify each part separately";
+        "if the message has no other error, split the file at the given offset and verify each part separately";
     OPENPGP_UNSUPPORTED = "openpgp/unsupported", Error, Inconclusive,
         "unsupported OpenPGP feature",
         "its content was not checked",
@@ -432,7 +432,7 @@ codes! {
     TAR_TRUNCATED = "tar/truncated", Error, Fail,
         "archive is truncated inside a member",
         "this member is incomplete, and all members after it are missing",
-        "copy the file again from its source, or run the backup again";
+        "copy the file again from its source, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     TAR_NEXT_VOLUME = "tar/next-volume", Error, Inconclusive,
         "archive continues in another volume",
         "`tar --multi-volume` wrote several files, and only all of them together can be restored: the others were not checked",
@@ -440,7 +440,7 @@ codes! {
     TAR_HEADER = "tar/header", Error, Fail,
         "invalid member header",
         "the header's checksum does not match: it was changed, or bytes before it were added or removed; the start of the next member is unknown",
-        "get another copy, or run the backup again";
+        "get another copy, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     TAR_END_MISSING = "tar/end-marker-missing", Warning, Fail,
         "no end-of-archive marker",
         "an archive truncated exactly between two members looks like this, and every reader lists it without an error",
@@ -597,6 +597,10 @@ codes! {
         "member before the damage may be incomplete",
         "no header follows its content, so bytes were lost or added before that point",
         "compare its digest with another copy of the file";
+    SALVAGE_UNPROVED = "salvage/unproved", Error, Inconclusive,
+        "archive was salvaged from a damaged one",
+        "`veritar repair` wrote it from what came back; its new checksums are right, but members may be wrong or missing",
+        "open the files that the list beside it (.members.txt) does not call proved, or compare them with an older backup; then accept it with `--severity salvage/unproved=warning`";
     TAR_NO_MEMBERS = "tar/no-members", Error, Fail,
         "archive is empty",
         "an end-of-archive marker alone is a valid tar, but restores nothing",
@@ -614,7 +618,7 @@ codes! {
     CPIO_HEADER = "cpio/header", Error, Fail,
         "invalid cpio header",
         "the header was changed, or bytes before it were added or removed; the start of the next member is unknown",
-        "get another copy; `veritar list --salvage` searches for the members after it";
+        "get another copy. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     CPIO_CHECKSUM = "cpio/checksum", Error, Fail,
         "checksum mismatch in a cpio member",
         "the content was changed after its header was written",

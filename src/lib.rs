@@ -25,6 +25,8 @@
 #[doc(hidden)]
 pub mod code;
 #[doc(hidden)]
+pub mod condition;
+#[doc(hidden)]
 pub mod finding;
 #[doc(hidden)]
 pub mod integer;
@@ -88,6 +90,9 @@ pub mod backup;
 #[cfg(feature = "backup")]
 #[doc(hidden)]
 pub mod rehearse;
+#[cfg(feature = "backup")]
+#[doc(hidden)]
+pub mod repair;
 #[cfg(feature = "cli")]
 #[doc(hidden)]
 pub mod cli;

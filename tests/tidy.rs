@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 /// The modules in the order of the data flow: each may import only modules before it.
 const MODULES: &[&str] = &[
     "code",
+    "condition",
     "finding",
     "integer",
     "limits",
@@ -44,11 +45,12 @@ const MODULES: &[&str] = &[
     "report",
     "backup",
     "rehearse",
+    "repair",
     "cli",
 ];
 
 /// Modules without logic, which may import each other in any order.
-const VOCABULARY: &[&str] = &["code", "finding", "integer", "limits", "location", "secret", "text"];
+const VOCABULARY: &[&str] = &["code", "condition", "finding", "integer", "limits", "location", "secret", "text"];
 
 /// Allowed imports of a later module. The tar parser describes members as entries, which know nothing of tar.
 const ALLOWED_IMPORTS: &[(&str, &str)] = &[("tar", "entry")];

@@ -322,9 +322,12 @@ pub(super) struct List {
     /// List the raw structure of the tar: headers, payloads and padding with their offsets
     #[arg(long, conflicts_with_all = ["anomalies", "layers"])]
     pub(super) frames: bool,
-    /// Search for members after damage, at any byte, and report whether each is complete
+    /// Read on after damage, and say of each member whether its content is proved
     #[arg(long)]
     pub(super) salvage: bool,
+    /// An earlier listing by `--format jsonl --hash sha256`, or checksums of the members, which prove them (repeatable)
+    #[arg(long, value_name = "FILE", requires = "salvage")]
+    pub(super) listing: Vec<PathBuf>,
     #[command(flatten)]
     pub(super) reading: ReadArgs,
 }

@@ -8,14 +8,14 @@ use super::archive_files::ArchiveFiles;
 use super::args::Cat;
 use super::exit::{CliError, Exit};
 use super::inspect::{self, inspect};
-use super::recovered_tar::RecoveredTar;
 use super::secrets::Secrets;
 use super::{charset, options, output};
 use crate::entry::{Entry, EntryKind, normalized};
+use crate::repair::{self, ExpectedMembers, assess};
 use crate::source::Chunk;
 use crate::text::{Charset, composed, escaped, escaped_message, unescaped};
 use crate::verify::{Archive, ArchiveReader, ReadOptions};
-use crate::walk::{MemberAction, Sink};
+use crate::walk::{MemberAction, NoContent, Sink};
 
 pub(super) fn run(args: &Cat) -> Result<Exit, CliError> {
     let mut options = options::read_options(&args.reading, "none", "none")?;
@@ -61,13 +61,18 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let archive = if let [only] = files.paths() { Archive::of(only) } else { files.open(options) };
     let reader = ArchiveReader::open(archive, options, &mut secrets)?;
-    let written = match reader.salvaged_tar() {
-        Some(tar) => reader.walk(RecoveredTar::new(tar))?.try_map(RecoveredTar::finish)?,
+    let outcome = match reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged) {
+        Some(archive) => {
+            let (assessment, mut out) = (assess(archive, &ExpectedMembers::default(), options)?, output::buffered());
+            let written = repair::write_tar(archive, &assessment, options, &mut out);
+            written.and_then(|_| out.flush()).map_err(|error| CliError::output(&error))?;
+            reader.walk(NoContent)?.settle().outcome
+        }
         None => {
-            reader.copy_to(&mut output::raw())?.try_map(|written| written.map_err(|error| CliError::output(&error)))?
+            let written = reader.copy_to(&mut output::raw())?;
+            written.try_map(|written| written.map_err(|error| CliError::output(&error)))?.settle().outcome
         }
     };
-    let (outcome, _) = written.settle().into_parts();
     inspect::warn_if_untrusted(&outcome);
     inspect::report(&outcome, false);
     Ok(inspect::exit(outcome.all_findings()))

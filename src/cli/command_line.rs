@@ -4,7 +4,7 @@ use clap::{Parser, Subcommand};
 
 use super::args::{self, Global};
 use super::inputs::Inputs;
-use super::{backup, find, job, prune, rehearse, restore, series, status};
+use super::{backup, find, job, prune, rehearse, repair, restore, series, status};
 
 /// Verifies backup archives: is this archive whole, authentic and complete enough to restore from?
 #[derive(Debug, Parser)]
@@ -33,6 +33,17 @@ pub(super) enum Command {
     List(args::List),
     /// Write one member, or the decrypted tar, to standard output
     Cat(args::Cat),
+    /// Repair a damaged archive into a new file, or get out of it all that is left
+    ///
+    /// The archive itself is never changed. PAR2 files beside it, or a single flipped bit in gzip, give the original. Otherwise the new file is
+    /// an archive of all members that came back, also from after the damage, and FILE.members.txt says which are proved. Large archives need
+    /// space for their unpacked content in TMPDIR.
+    #[command(
+        after_help = "Example: veritar repair backup.tar.gpg --to repaired.tar.gpg --passphrase-file passphrase\n\
+        Exit codes: 0 the result is proved, or there is no damage; 1 members are unproved, damaged or missing;\n\
+        2 usage error; 3 probably repaired, or a passphrase is missing; 4 input or output error."
+    )]
+    Repair(repair::RepairArgs),
     /// Show what changed between two archives
     ///
     /// Each can also be a listing by `veritar list --format jsonl --hash sha256`, or a receipt, NAME.manifest.json. The exit code is 0 if
@@ -99,6 +110,7 @@ impl Command {
             Self::Cat(args) => {
                 Inputs::new(&[std::slice::from_ref(&args.archive), &args.volumes].concat(), &args.reading)
             }
+            Self::Repair(args) => Inputs::new(std::slice::from_ref(&args.archive), &args.reading),
             Self::Diff(args) => Inputs::new(&[args.old.clone(), args.new.clone()], &args.reading),
             Self::Find(args) => Inputs::new(&args.archives, &args.reading),
             Self::Rules(args) => match &args.command {

@@ -1,12 +1,16 @@
-//! The digest and checksum files that options of `verify` give.
+//! The digest, checksum files and listings that options give.
+
+use std::path::PathBuf;
 
 use super::archive_path::ArchivePath;
-use super::args::Verify;
 use super::exit::CliError;
 use super::{files, options};
 use crate::compare::{ChecksumList, Record, Scope};
 use crate::place::records::paths_of;
-use crate::text::escaped_path;
+use crate::repair::ExpectedMembers;
+use crate::report::listing::ListingError;
+use crate::source;
+use crate::text::{escaped_message, escaped_path};
 
 /// They are read once for all archives: a pipe has its content only once.
 #[derive(Default)]
@@ -17,14 +21,14 @@ pub(super) struct GivenRecords {
 }
 
 impl GivenRecords {
-    pub(super) fn new(typed: &Verify) -> Result<Self, CliError> {
-        let digest = typed.digest.as_deref().map(|digest| {
+    pub(super) fn new(digest: Option<&str>, files: &[PathBuf]) -> Result<Self, CliError> {
+        let digest = digest.map(|digest| {
             Record::from_digest("--digest", digest).ok_or_else(|| {
                 CliError::Usage(format!("--digest takes sha256: or blake3: and 64 hexadecimal digits, not {digest:?}"))
             })
         });
         let mut checksums = Vec::new();
-        for file in &typed.checksums {
+        for file in files {
             let unreadable =
                 |reason: &str| CliError::Usage(format!("failed to read checksums {}: {reason}", escaped_path(file)));
             let text =
@@ -50,4 +54,20 @@ impl GivenRecords {
         let checksums = checksums.into_iter().filter(|record| !is_listed || record.has_record());
         self.digest.clone().into_iter().chain(checksums).collect()
     }
+}
+
+/// The members in the listings of `--listing`.
+pub(super) fn listings(files: &[PathBuf]) -> Result<ExpectedMembers, CliError> {
+    let mut expected = ExpectedMembers::default();
+    for file in files {
+        let listing = source::open(file).and_then(|mut file| source::whole(&mut *file.source));
+        listing.map_err(ListingError::Input).and_then(|listing| expected.add_listing(&listing)).map_err(|error| {
+            CliError::Usage(format!(
+                "failed to read listing {}: {}",
+                escaped_path(file),
+                escaped_message(&error.to_string())
+            ))
+        })?;
+    }
+    Ok(expected)
 }

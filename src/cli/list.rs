@@ -11,14 +11,16 @@ use super::file_offsets::FileLocator;
 use super::inspect::{self, Inspected, inspect};
 use super::secrets::Secrets;
 use super::values::listed_hashes;
-use super::{charset, frames, layers, options, output};
+use super::{charset, frames, given_records, layers, options, output};
+use crate::condition::Condition;
 use crate::digest::{Digests, HashedContent, HashingPanicked, LegacyAlgorithms, LegacyMemberHasher, MemberHasher};
 use crate::entry::Entry;
-use crate::envelope::salvage::ProvedRanges;
+use crate::envelope::Proof;
 use crate::error::Error;
 use crate::extraction::{ExtractionCheck, FindingGroup};
 use crate::finding::Finding;
 use crate::location::Depth;
+use crate::repair::assess;
 use crate::report::listing::{Columns, DecodedNames, EntryResult, Extras, Line, ListingFormat, ListingWriter};
 use crate::source::{Chunk, zeros};
 use crate::text::{Charset, CharsetGuesser, escaped};
@@ -41,11 +43,13 @@ pub(super) fn run(args: &List) -> Result<Exit, CliError> {
     let mut options =
         ReadOptions { hashes, salvage: args.salvage, ..options::read_options(&args.reading, "none", "none")? };
     let style = style(args.format)?;
+    let expected = given_records::listings(&args.listing)?;
     let columns = Columns {
         hashes: hashes | of_files.0,
         legacy: LegacyAlgorithms { md5: legacy.md5 || of_files.1.md5, sha1: legacy.sha1 || of_files.1.sha1 },
         has_charset: args.names.is_given(),
         has_file_offsets: args.file_offsets,
+        has_condition: args.salvage,
     };
     args.names.check(files.can_be_read_again())?;
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
@@ -64,7 +68,10 @@ pub(super) fn run(args: &List) -> Result<Exit, CliError> {
         let mut lister = Lister::new(Box::new(output::buffered()), style.writer(columns), hasher, args.anomalies);
         lister.extraction = args.anomalies.then(|| ExtractionCheck::new(&options.limits, options.now));
         lister.depth = reader.depth();
-        lister.proved = reader.proved().cloned();
+        match reader.salvaged().map(|archive| assess(archive, &expected, &options)).transpose() {
+            Ok(assessment) => lister.proof = assessment.filter(|found| found.is_damaged).map(|found| found.proof),
+            Err(error) => lister.error = Some(io::Error::other(error)),
+        }
         lister.legacy = legacy.any().then(|| LegacyMemberHasher::new(legacy));
         // The hint is for people: scripts keep their standard error, and their speed.
         let wants_hint = !args.names.is_given() && !args.reading.effort.quiet && io::stderr().is_terminal();
@@ -72,7 +79,7 @@ pub(super) fn run(args: &List) -> Result<Exit, CliError> {
         lister.locator =
             args.file_offsets.then(|| FileLocator::new(files.paths(), volumes, reader.formats(), &options));
         (lister.charset, lister.has_extras) = (charset, columns.has_charset || columns.has_file_offsets);
-        has_begun = reader.is_open();
+        has_begun = reader.is_open() && lister.error.is_none();
         if has_begun {
             lister.begin();
         }
@@ -191,10 +198,8 @@ struct Lister {
     /// Checks what extraction would do, if that is asked for.
     extraction: Option<ExtractionCheck>,
     depth: Depth,
-    /// Of damaged layers: content that a checksum confirms.
-    proved: Option<ProvedRanges>,
-    /// Whether the current member was found after damage.
-    is_salvaged: bool,
+    /// What is known about the content of a damaged archive that is salvaged.
+    proof: Option<Proof>,
     /// The line of the last member, if nothing is hashed. Findings about it may follow until the next member begins.
     last: Option<Line>,
     /// Findings about members whose lines are not written yet.
@@ -209,8 +214,8 @@ struct Lister {
 struct MemberFinding {
     /// The member's number in the archive.
     member: u64,
-    /// `None` where no checksum confirms the content.
-    code: Option<&'static str>,
+    /// A code, or what is known about a part of the content.
+    code: Result<&'static str, Condition>,
     /// What is written below its line.
     text: Vec<u8>,
 }
@@ -234,8 +239,7 @@ impl Lister {
             only_findings,
             extraction: None,
             depth: Depth::default(),
-            proved: None,
-            is_salvaged: false,
+            proof: None,
             last: None,
             findings: VecDeque::new(),
             findings_bytes: 0,
@@ -258,8 +262,8 @@ impl Lister {
         let mut below = Vec::new();
         while let Some(finding) = self.findings.pop_front_if(|finding| finding.member == self.written) {
             match finding.code {
-                Some(code) => tail.anomalies.push(code),
-                None => tail.is_unproved = true,
+                Ok(code) => tail.anomalies.push(code),
+                Err(condition) => tail.condition = tail.condition.max(Some(condition)),
             }
             self.findings_bytes = self.findings_bytes.saturating_sub(finding.text.len());
             below.extend(finding.text);
@@ -331,7 +335,6 @@ impl Sink for Lister {
             return MemberAction::Stop;
         }
         self.members += 1;
-        self.is_salvaged = entry.salvaged;
         if let Some(check) = &mut self.extraction {
             check.entry(entry);
         }
@@ -397,18 +400,17 @@ impl Sink for Lister {
         }
         self.findings_bytes = self.findings_bytes.saturating_add(text.len());
         let member = self.members.saturating_sub(1);
-        self.findings.push_back(MemberFinding { member, code: Some(finding.code.id), text });
+        self.findings.push_back(MemberFinding { member, code: Ok(finding.code.id), text });
     }
 
     fn segment(&mut self, segment: &Segment) {
         if let Some(locator) = self.locator.as_mut().filter(|_| segment.kind == COMPRESSED_SEGMENT) {
             locator.begin_layer();
         }
-        let range = segment.offset..segment.offset.saturating_add(segment.bytes);
-        let is_proved = self.proved.as_ref().map_or(!self.is_salvaged, |proved| proved.contain(&range));
-        if segment.kind == "payload" && !is_proved {
+        if let Some(proof) = self.proof.as_ref().filter(|_| segment.kind == "payload") {
+            let condition = proof.condition(&(segment.offset..segment.offset.saturating_add(segment.bytes)));
             let member = self.members.saturating_sub(1);
-            self.findings.push_back(MemberFinding { member, code: None, text: Vec::new() });
+            self.findings.push_back(MemberFinding { member, code: Err(condition), text: Vec::new() });
         }
     }
 }

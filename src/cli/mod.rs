@@ -42,7 +42,7 @@ mod partition;
 mod progress;
 mod prune;
 mod receipts;
-mod recovered_tar;
+mod repair;
 mod result_inputs;
 mod result_storage;
 mod results;
@@ -137,6 +137,7 @@ fn perform(args: Args) -> Result<Exit, CliError> {
         Command::Job(args) => job::run(&args),
         Command::List(args) => list::run(&args),
         Command::Cat(args) => cat::run(&args),
+        Command::Repair(args) => repair::run(&args),
         Command::Diff(args) => diff::run(&args),
         Command::Find(args) => find::run(&args),
         Command::Rules(args) => rules::run(&args),

@@ -31,7 +31,7 @@ pub(super) fn run(args: &Verify) -> Result<Exit, CliError> {
     let inputs = Inputs::of_verify(args, &found.paths);
     inputs.check_streams()?;
     let reports = Reports::new(&args.reports, &inputs)?;
-    let records = GivenRecords::new(args)?;
+    let records = GivenRecords::new(args.digest.as_deref(), &args.checksums)?;
     let mut secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
     if is_single {
         secrets = secrets.for_one_archive();

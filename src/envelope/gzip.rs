@@ -60,7 +60,8 @@ fn open_with(
 }
 
 /// The length of the header at the start of `input`, if there is one.
-pub(super) fn header_bytes(input: &[u8]) -> Option<usize> {
+#[must_use]
+pub fn header_bytes(input: &[u8]) -> Option<usize> {
     match Header::parse(input) {
         ParsedHeader::Complete(header) => Some(header.bytes),
         ParsedHeader::Incomplete | ParsedHeader::Invalid(_) => None,

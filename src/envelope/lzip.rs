@@ -25,10 +25,10 @@ const MEMBER: MemberFormat = MemberFormat {
     trailing: &code::COMPRESSED_TRAILING,
 };
 
-const HEADER_BYTES: usize = 6;
+pub(super) const HEADER_BYTES: usize = 6;
 
 /// The LZMA properties of every lzip member: lc 3, lp 0, pb 2.
-const PROPERTIES: u8 = 93;
+pub(super) const PROPERTIES: u8 = 93;
 
 /// The decoder may read up to 40 bytes past the end of its data and reports the number only then. So many bytes stay
 /// unconsumed in the input.
@@ -114,7 +114,7 @@ impl Lzip {
 }
 
 /// Decodes the dictionary size of a header: a power of two, less up to seven sixteenths of it.
-fn dictionary_size(code: u8) -> Option<u32> {
+pub(super) fn dictionary_size(code: u8) -> Option<u32> {
     let base = 1_u32.checked_shl((code & 0x1F).into())?;
     let size = base.checked_sub((base >> 4).checked_mul((code >> 5).into())?)?;
     (4 << 10..=512 << 20).contains(&size).then_some(size)

@@ -3,7 +3,7 @@
 use std::io;
 
 use super::mangled::{DiagnosedLayer, InputTrace, TracedInput};
-use super::salvage::ProvedRanges;
+use super::salvage::SalvagedArchive;
 use super::{
     Format, Layer, LayerReport, OpenedLayer, TrustPolicy, bzip2, compress, gzip, lz4, lzip, on_own_thread, openpgp,
     parallel_inflate, sniff, xz, zip, zstd,
@@ -26,8 +26,8 @@ pub struct LayerStack {
     pub depth: Depth,
     /// The formats of the layers, outermost first.
     pub formats: Vec<Format>,
-    /// What of the archive a checksum has confirmed. Only known after everything was [salvaged](super::salvage).
-    pub proved: Option<ProvedRanges>,
+    /// The whole archive, if it was [salvaged](super::salvage).
+    pub salvaged: Option<SalvagedArchive>,
 }
 
 /// The result of opening all layers.
@@ -83,7 +83,7 @@ fn open_layers(
     loop {
         let head = layer.peek(HEAD_BYTES)?;
         let Some(format) = sniff(head.get(..HEAD_BYTES).unwrap_or(head)) else {
-            return Ok(Unwrapped::Readable(LayerStack { layer, depth, formats, proved: None }));
+            return Ok(Unwrapped::Readable(LayerStack { layer, depth, formats, salvaged: None }));
         };
         if u64::from(depth.0) >= limits.layers {
             let needed = u64::from(depth.0).saturating_add(1);

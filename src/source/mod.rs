@@ -24,7 +24,7 @@ pub use memory::{MemorySource, SplitSource};
 pub use object::{Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, STORE_WARNINGS, Upload};
 pub use read_ahead::ReadAhead;
 pub use read_at::{ReadAt, SizedFile};
-pub use scratch::Scratch;
+pub use scratch::{Scratch, whole};
 pub use stream::ReaderStream;
 pub use warm_pieces::{WARM_PIECE_BYTES, for_each_warm_piece, prefetch_next_piece};
 

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 
 use bytes::Bytes;
 
-use super::CHUNK_BYTES;
 use super::guarded_map::GuardedMap;
+use super::{CHUNK_BYTES, Source};
 
 /// More is kept in a file.
 const MAX_MEMORY_BYTES: usize = 64 << 20;
@@ -31,7 +31,7 @@ impl Scratch {
     /// The file could not be written or mapped.
     pub fn into_bytes(mut self) -> io::Result<Bytes> {
         let Some(mut file) = self.file.take() else { return Ok(self.memory.into()) };
-        file.write_all(&self.memory)?;
+        file.write_all(&self.memory).map_err(temporary_file_error)?;
         let length = usize::try_from(self.bytes).map_err(io::Error::other)?;
         let map =
             GuardedMap::new(&file, length).ok_or_else(|| io::Error::other("a temporary file cannot be mapped"))?;
@@ -45,9 +45,10 @@ impl Write for Scratch {
         if self.memory.len().saturating_add(bytes.len()) > MAX_MEMORY_BYTES {
             let file = match &mut self.file {
                 Some(file) => file,
-                None => self.file.insert(unnamed_file()?),
+                // Its content is gone with the process, whatever happens.
+                None => self.file.insert(tempfile::tempfile().map_err(temporary_file_error)?),
             };
-            file.write_all(&self.memory)?;
+            file.write_all(&self.memory).map_err(temporary_file_error)?;
             self.memory.clear();
         }
         self.memory.extend_from_slice(bytes);
@@ -60,10 +61,22 @@ impl Write for Scratch {
     }
 }
 
-/// Its content is gone with the process, whatever happens.
-fn unnamed_file() -> io::Result<File> {
-    tempfile::tempfile().map_err(|error| {
-        let problem = format!("failed to create a temporary file: {error}; TMPDIR names the folder for it");
-        io::Error::new(error.kind(), problem)
-    })
+/// All bytes of a source, without a copy if they are in memory or mapped.
+///
+/// # Errors
+/// The source could not be read, or there is no space for a copy.
+pub fn whole(source: &mut dyn Source) -> io::Result<Bytes> {
+    let (shared, mut copy) = (source.shared_bytes(), Scratch::default());
+    // The source must be read to its end: its bytes may be hashed on the way.
+    while let Some(chunk) = source.take(CHUNK_BYTES)? {
+        if shared.is_none() {
+            copy.write_all(&chunk.bytes)?;
+        }
+    }
+    shared.map_or_else(|| copy.into_bytes(), Ok)
+}
+
+fn temporary_file_error(error: io::Error) -> io::Error {
+    let problem = format!("failed to write a temporary file: {error}; set TMPDIR to a folder with enough space");
+    io::Error::new(error.kind(), problem)
 }

@@ -65,6 +65,15 @@ pub enum AnomalyKind {
     },
     /// No header follows this member, so bytes of it may be missing.
     SuspectMember,
+    /// The next header lies inside the payload of the member. Only found by a salvaging parser.
+    ShortMember {
+        /// The size in its header.
+        size: u64,
+        /// Bytes of it before the next header.
+        present: u64,
+    },
+    /// A global pax header says that the members were salvaged from a damaged archive, with this text.
+    Salvaged(Vec<u8>),
     /// The end-of-archive marker is missing.
     EndMarkerMissing,
     /// The end-of-archive marker is one zero block instead of two.
@@ -222,7 +231,8 @@ impl AnomalyKind {
             Self::InvalidHeader { .. } | Self::Lost { .. } => &code::TAR_HEADER,
             Self::SignedChecksum => &code::TAR_SIGNED_CHECKSUM,
             Self::Resynced { .. } => &code::TAR_RECOVERED,
-            Self::SuspectMember => &code::TAR_PARTIAL,
+            Self::SuspectMember | Self::ShortMember { .. } => &code::TAR_PARTIAL,
+            Self::Salvaged(_) => &code::SALVAGE_UNPROVED,
             Self::EndMarkerMissing => &code::TAR_END_MISSING,
             Self::EndMarkerShort => &code::TAR_END_SHORT,
             Self::LoneZeroBlock => &code::TAR_LONE_ZERO_BLOCK,
@@ -329,6 +339,10 @@ impl fmt::Display for AnomalyKind {
             Self::SignedChecksum => f.write_str("header checksum is the sum of signed bytes"),
             Self::Lost { bytes } => write!(f, "{bytes} bytes after the damage were not read"),
             Self::Resynced { bytes } => write!(f, "found a member header {bytes} bytes after the damage"),
+            Self::ShortMember { size, present } => {
+                write!(f, "bytes are lost: the next header comes after {present} of the member's {size} bytes")
+            }
+            Self::Salvaged(text) => write!(f, "salvaged from a damaged archive: {}", escaped(text)),
             Self::SuspectMember => {
                 f.write_str("no header follows this member: it may have lost bytes, or contain foreign ones")
             }

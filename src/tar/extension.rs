@@ -137,6 +137,9 @@ pub(super) fn is_volume_label(label: &[u8]) -> bool {
     digits > 0 && rest.ends_with(WORD)
 }
 
+/// Begins the comment in the global header of a tar whose members were salvaged. All programs ignore comments.
+pub(super) const SALVAGED_COMMENT: &str = "salvaged by veritar: ";
+
 const PAX_AND_GNU: &str = "a pax header and a GNU long name or link";
 
 impl Overrides {
@@ -226,6 +229,12 @@ impl Overrides {
         if is_global && keyword == b"GNU.volume.offset" {
             self.is_volume = true;
             return report(AnomalyKind::ContinuedMember(parse_decimal(value)));
+        }
+        if is_global
+            && keyword == b"comment"
+            && let Some(text) = value.strip_prefix(SALVAGED_COMMENT.as_bytes())
+        {
+            return report(AnomalyKind::Salvaged(clipped(text)));
         }
         if is_global && keyword == b"GNU.volume.label" {
             self.is_volume |= is_volume_label(value);

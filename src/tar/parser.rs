@@ -17,6 +17,7 @@ use super::number::NumberError;
 use super::sparse::{Extent, SparseMap, SparseMapError, TextMapParser, block_entries, header_entries};
 
 mod end;
+mod salvage;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum State {
@@ -72,6 +73,7 @@ pub struct Parser {
     /// Whether to search for headers after damage, and whether one was found.
     can_salvage: bool,
     has_salvaged: bool,
+    has_whole_input: bool,
     /// For the next member: extension headers, their values, and a buffer to join prefix and name.
     pending: Option<PendingExtensions>,
     extensions: Extensions,
@@ -246,7 +248,7 @@ impl Parser {
             return self.incomplete(input, at_end, "a member header", BLOCK_BYTES);
         };
         self.rejoin_alternate();
-        if header.is_zero() {
+        if header.is_zero() && !(self.has_whole_input && salvage::is_zeroed_header(input)) {
             self.end_extensions();
             self.state = State::AwaitingSecondZeroBlock;
             return self.read_zero_block();
@@ -365,6 +367,10 @@ impl Parser {
         self.consume(BLOCK_BYTES, |counts| &mut counts.header_bytes);
         self.byte_counts.members = self.byte_counts.members.saturating_add(1);
         self.begin_payload(header, &layout);
+        let salvaged = self.has_salvaged;
+        if self.has_whole_input {
+            self.end_at_early_header(input);
+        }
         let path = if is_joined { &self.joined_path } else { name };
         let path = self.extensions.local.path.value().unwrap_or(path);
         if let Some((offset, owner)) = self.access_list.take()
@@ -395,7 +401,7 @@ impl Parser {
         let report = &mut |kind| anomalies.push(kind);
         let entry = Entry {
             archive: self.byte_counts.further_archives,
-            salvaged: self.has_salvaged,
+            salvaged,
             ..build_entry(header, path, &layout, &self.extensions, first_header, &self.limits, report)
         };
         if !anomalies.is_empty() {

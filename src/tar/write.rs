@@ -128,6 +128,21 @@ pub fn write_sparse_header(entry: &Entry<'_>, regions: &[Region], out: &mut Vec<
     Ok(payload_bytes)
 }
 
+/// Appends a global header that says that the members were salvaged, so that the archive does not pass for a whole one.
+#[cfg(feature = "backup")]
+pub(crate) fn write_salvage_mark(text: &str, out: &mut Vec<u8>) {
+    let mut records = Vec::new();
+    push_record(&mut records, b"comment", [super::extension::SALVAGED_COMMENT, text].concat().as_bytes());
+    let mut block = HeaderBlock::new(b'g', 0o644);
+    block.put(0, b"pax_global_header");
+    for (offset, digits, number) in [(108, 7, 0), (116, 7, 0), (124, 11, to_u64(records.len())), (136, 11, 0)] {
+        block.octal(offset, digits, number);
+    }
+    out.extend_from_slice(&block.with_checksum());
+    out.extend_from_slice(&records);
+    pad_to_block(out);
+}
+
 /// Checks the entry for contradictions and against the parser's limits, and returns the typeflag.
 fn check(entry: &Entry<'_>, regions: &[Region]) -> Result<u8, HeaderError> {
     let typeflag = match entry.kind {

@@ -230,6 +230,17 @@ impl Archive {
         }
     }
 
+    /// All its bytes: mapped, or in a temporary file.
+    #[cfg(feature = "backup")]
+    pub(crate) fn read_whole(self) -> Result<bytes::Bytes, Error> {
+        let archive = self.name.clone();
+        let (mut source, _) = self.open()?;
+        let bytes = source::whole(&mut *source).inspect(|bytes| source::touch_pages(bytes));
+        bytes
+            .and_then(|bytes| source.check_unchanged().map(|()| bytes))
+            .map_err(|error| Error::Input { archive, error })
+    }
+
     /// Opens it, and returns its size if that is known in advance.
     pub(super) fn open(self) -> Result<(Box<dyn Source>, Option<u64>), Error> {
         self.input.open().map_err(|error| Error::Input { archive: self.name, error })

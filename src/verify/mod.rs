@@ -31,7 +31,7 @@ pub use members::{MemberDigest, MemberDigester, member_digests};
 pub use nested::{OuterArchive, OuterArchives, share_protection};
 pub use options::{Progress, ReadOptions};
 pub use outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
-pub use reader::{ArchiveReader, walk};
+pub use reader::{ArchiveReader, salvage_context, walk};
 pub use settle::{ReadOutcome, Settled, Unsettled};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
 

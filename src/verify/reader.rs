@@ -4,8 +4,6 @@ use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use bytes::Bytes;
-
 use super::archive::Archive;
 use super::options::{Progress, ReadOptions};
 use super::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
@@ -13,8 +11,8 @@ use crate::compare::Record;
 use crate::cpio::Variant;
 use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
 use crate::entry::Entry;
-use crate::envelope::salvage::ProvedRanges;
-use crate::envelope::{self, Format, Layer, LayerStack, Unwrapped};
+use crate::envelope::salvage::{self, SalvagedArchive};
+use crate::envelope::{self, Format, Layer, LayerStack, SQL_HEAD_BYTES, Unwrapped};
 use crate::error::Error;
 use crate::finding::{CappedFindings, Finding, Severity, sort_by_location};
 use crate::limits::Limits;
@@ -24,7 +22,7 @@ use crate::source::Chunk;
 use crate::tar::RawHeader;
 use crate::walk::{
     MemberAction, Segment, SingleFile, Sink, VolumeLog, WalkOptions, detect_non_tar, is_cpio, no_members_finding,
-    walk_cpio, walk_file, walk_tar,
+    walk_cpio, walk_file, walk_salvaged_tar, walk_tar,
 };
 
 /// Reads `archive` and passes its members to `sink`, which comes back once the result is [settled](Unsettled::settle).
@@ -68,6 +66,7 @@ pub fn walk<S: Sink>(
 pub struct ArchiveReader {
     /// `None` if there is no tar to walk, for the reasons in `outcome`.
     stack: Option<LayerStack>,
+    salvaged: Option<SalvagedArchive>,
     /// What is known so far.
     outcome: ReadOutcome,
     digests: ArchiveDigests,
@@ -119,10 +118,7 @@ impl ArchiveReader {
         options.progress.open(&digests, total_bytes);
         let mut secrets = CheckedSecrets { secrets, archive: &name, error: None };
         let unwrapped = match options.salvage {
-            true => {
-                let is_header = |bytes: &[u8]| RawHeader::is_header(bytes) || Variant::detect(bytes).is_some();
-                envelope::salvage::open(source, &options.limits, &options.trust, &mut secrets, &is_header)
-            }
+            true => salvage::open(source, &mut salvage_context(options, &mut secrets)),
             false if is_verdict && source.is_in_memory() => {
                 envelope::open_in_parallel(source, &options.limits, &options.trust, &mut secrets, options.threads)
             }
@@ -133,6 +129,7 @@ impl ArchiveReader {
         }
         let input_error = |error| Error::Input { archive: name.clone(), error };
         let (mut is_single_file, mut holds_cpio) = (false, false);
+        let mut salvaged = None;
         let stack = match unwrapped.map_err(input_error)? {
             Unwrapped::Unreadable(layers) => {
                 outcome.depth = layers.last().map_or_else(Depth::default, |report| report.depth);
@@ -140,7 +137,7 @@ impl ArchiveReader {
                 None
             }
             Unwrapped::Readable(mut stack) => {
-                outcome.depth = stack.depth;
+                (outcome.depth, salvaged) = (stack.depth, stack.salvaged.take());
                 let file = SingleFile::detect(&mut *stack.layer).map_err(input_error)?;
                 is_single_file = file.is_some();
                 // Among the members of a backup, cpio is as a rule an initramfs, and no backup itself.
@@ -160,7 +157,7 @@ impl ArchiveReader {
                         None
                     }
                     // The walk searches for the next member.
-                    Some(_) if stack.proved.is_some() && has_member(&mut *stack.layer).map_err(input_error)? => {
+                    Some(_) if salvaged.is_some() && has_member(&mut *stack.layer).map_err(input_error)? => {
                         options.progress.start_walking();
                         Some(stack)
                     }
@@ -175,6 +172,7 @@ impl ArchiveReader {
         let (limits, progress) = (options.limits.clone(), Arc::clone(&options.progress));
         Ok(Self {
             stack,
+            salvaged,
             outcome,
             digests,
             records,
@@ -199,18 +197,10 @@ impl ArchiveReader {
         self.stack.as_ref().map_or(&[], |stack| &stack.formats)
     }
 
-    /// The damaged tar, as far as it came back. `None` for other content, and without [`ReadOptions::salvage`].
+    /// The content of the layers, as far as it came back. Only with [`ReadOptions::salvage`].
     #[must_use]
-    pub fn salvaged_tar(&self) -> Option<Bytes> {
-        let stack =
-            self.stack.as_ref().filter(|stack| stack.proved.is_some() && !self.is_single_file && !self.is_cpio)?;
-        stack.layer.shared_bytes()
-    }
-
-    /// Which content a checksum confirms. `None` for a tar without layers, and without [`ReadOptions::salvage`].
-    #[must_use]
-    pub fn proved(&self) -> Option<&ProvedRanges> {
-        self.stack.as_ref().filter(|stack| !stack.formats.is_empty())?.proved.as_ref()
+    pub fn salvaged(&self) -> Option<&SalvagedArchive> {
+        self.salvaged.as_ref()
     }
 
     /// Whether it is a file such as a database or a dump, which is read like an archive with one member.
@@ -259,6 +249,7 @@ impl ArchiveReader {
         let summary = match SingleFile::detect(&mut *stack.layer).map_err(input_error)? {
             Some(file) => walk_file(&mut *stack.layer, file, &mut collector),
             None if self.is_cpio => walk_cpio(&mut stack.layer, options, &mut collector),
+            None if self.salvage => walk_salvaged_tar(&mut *stack.layer, options, &mut collector),
             None => walk_tar(&mut *stack.layer, options, &mut collector),
         };
         let summary = summary.map_err(input_error)?;
@@ -296,6 +287,18 @@ impl ArchiveReader {
             ..self.outcome
         }
     }
+}
+
+/// What damaged layers are read with.
+pub fn salvage_context<'a>(options: &'a ReadOptions, secrets: &'a mut dyn SecretProvider) -> salvage::Context<'a> {
+    fn is_header(bytes: &[u8]) -> bool {
+        RawHeader::is_header(bytes) || Variant::detect(bytes).is_some()
+    }
+    fn is_content(bytes: &[u8]) -> bool {
+        is_header(bytes) || SingleFile::of_head(bytes.get(..SQL_HEAD_BYTES).unwrap_or(bytes)).is_some()
+    }
+    let (limits, trust) = (&options.limits, &options.trust);
+    salvage::Context { limits, trust, secrets, is_header: &is_header, is_content: &is_content }
 }
 
 /// Whether a member begins anywhere in a layer that is in memory.

@@ -53,6 +53,15 @@ pub trait Sink {
     fn segment(&mut self, _segment: &Segment) {}
 }
 
+/// Skips all members, for those who only want the findings.
+pub struct NoContent;
+
+impl Sink for NoContent {
+    fn entry(&mut self, _: &Entry<'_>) -> MemberAction {
+        MemberAction::Skip
+    }
+}
+
 /// A raw segment of the archive: a header, a payload, padding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Segment {

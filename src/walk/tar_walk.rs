@@ -61,10 +61,28 @@ pub struct WalkOptions<'a> {
 /// # Errors
 /// The source could not be read.
 pub fn walk_tar(source: &mut dyn Source, options: WalkOptions<'_>, sink: &mut dyn Sink) -> io::Result<WalkSummary> {
-    let mut parser = Parser::new(options.limits);
-    if options.salvage {
-        parser = parser.salvaging();
-    }
+    let parser = Parser::new(options.limits);
+    walk_with(if options.salvage { parser.salvaging() } else { parser }, source, options, sink)
+}
+
+/// The same for a damaged tar in memory. Looking ahead in it finds more members.
+///
+/// # Errors
+/// The source could not be read.
+pub fn walk_salvaged_tar(
+    source: &mut dyn Source,
+    options: WalkOptions<'_>,
+    sink: &mut dyn Sink,
+) -> io::Result<WalkSummary> {
+    walk_with(Parser::new(options.limits).salvaging_whole_input(), source, options, sink)
+}
+
+fn walk_with(
+    mut parser: Parser,
+    source: &mut dyn Source,
+    options: WalkOptions<'_>,
+    sink: &mut dyn Sink,
+) -> io::Result<WalkSummary> {
     let mut walk = Walk {
         depth: options.depth,
         path: Vec::new(),
@@ -351,6 +369,7 @@ fn concerns_member(kind: &AnomalyKind) -> bool {
         | AnomalyKind::EndMarkerShort
         | AnomalyKind::LoneZeroBlock
         | AnomalyKind::SecondArchive
+        | AnomalyKind::Salvaged(_)
         | AnomalyKind::ParserDifferential(_)
         | AnomalyKind::Resynced { .. }
         | AnomalyKind::TrailingData { .. }

@@ -196,3 +196,14 @@ fn damage_anywhere_is_read_the_same_in_any_pieces() {
         }
     }
 }
+
+#[test]
+fn salvage_does_not_take_a_compressed_member_for_a_layer() {
+    if program("salvage_does_not_take_a_compressed_member_for_a_layer", "cpio") {
+        let shell = Shell::new("seq 9000 | gzip > log.gz; echo log.gz | cpio -o -H newc > x; gzip -k x");
+        assert_eq!(
+            shell.ok("veritar list --salvage --format names x; veritar list --salvage --format names x.gz"),
+            "log.gz\n".repeat(2)
+        );
+    }
+}

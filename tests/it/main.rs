@@ -78,6 +78,7 @@ mod readers;
 mod backup;
 mod recorded;
 mod rehearse;
+mod repair;
 mod roots;
 mod rows;
 mod rule;

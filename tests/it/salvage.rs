@@ -11,10 +11,10 @@ use crate::build::tarball::Tarball;
 use crate::cli::run;
 use crate::support::program;
 
-const MEMBERS: usize = 60;
+pub const MEMBERS: usize = 60;
 
 /// Half of the members are text, whose copies reach across damage. With their digests.
-fn archive() -> (Vec<u8>, BTreeMap<String, String>) {
+pub fn archive() -> (Vec<u8>, BTreeMap<String, String>) {
     let mut tarball = Tarball::default();
     let mut digests = BTreeMap::new();
     for number in 0..MEMBERS {
@@ -36,7 +36,9 @@ struct Case {
     lost: usize,
 }
 
-const CASES: [Case; 6] = [
+const CASES: [Case; 8] = [
+    Case { program: "lzip", command: "split -b 100000 --filter='lzip -0'", lost: 8 },
+    Case { program: "zstd", command: "split -b 100000 --filter='zstd -q'", lost: 8 },
     Case { program: "gzip", command: "gzip -6", lost: 4 },
     Case { program: "bzip2", command: "bzip2 -1", lost: 14 },
     Case { program: "xz", command: "xz -0 --block-size=100000", lost: 14 },
@@ -78,6 +80,8 @@ fn most_members_survive_damage_and_nothing_wrong_is_called_proved() {
             let right = rows.iter().filter(is_right).count();
             assert!(right + lost >= MEMBERS, "{command}, {damage}: only {right} members are right\n{errors}");
             let is_proved = |row: &&Value| row["proved"] != false && row["salvage"] != "partial";
+            let is_damaged = |row: &&Value| row["condition"] == "damaged";
+            assert!(rows.iter().filter(is_damaged).count() <= lost, "{command}, {damage}: {rows:#?}");
             let wrong: Vec<&Value> = rows.iter().filter(is_proved).filter(|row| !is_right(row)).collect();
             assert!(wrong.is_empty(), "{command}, {damage}: {wrong:#?}");
         }
@@ -131,6 +135,5 @@ fn any_program_extracts_what_came_back() {
         let content = std::fs::read(folder.path().join("out").join(name)).unwrap_or_default();
         hex(&Sha256::digest(content)) == **digest
     };
-    // The next header lies where the damaged member should have its last bytes.
-    assert_eq!(digests.iter().filter(is_whole).count(), MEMBERS - 2);
+    assert_eq!(digests.iter().filter(is_whole).count(), MEMBERS - 1);
 }

@@ -360,11 +360,17 @@ fn salvages_members_after_damage() {
                 ("five", true, true),
             ],
         ),
-        // The next header becomes part of the payload.
+        // The next header comes before the end of the member.
         (
             "deleted",
             |bytes| drop(bytes.drain(700..800)),
-            &[("one", false, true), ("three", true, true), ("four", true, true), ("five", true, true)],
+            &[
+                ("one", false, false),
+                ("two", true, true),
+                ("three", true, true),
+                ("four", true, true),
+                ("five", true, true),
+            ],
         ),
         (
             "truncated",
@@ -385,7 +391,12 @@ fn salvages_members_after_damage() {
             }
             if name != "truncated" {
                 let has = |code: &'static code::Code| outcome.findings.iter().any(|found| found.code == code);
-                assert!(has(&code::TAR_RECOVERED) && has(&code::TAR_PARTIAL), "{name}: {:?}", outcome.findings);
+                assert!(has(&code::TAR_PARTIAL), "{name}: {:?}", outcome.findings);
+                assert_eq!(
+                    has(&code::TAR_RECOVERED),
+                    name != "deleted",
+                    "{name}: only bytes that are no member are skipped"
+                );
             }
         }
         // Salvage is opt-in.

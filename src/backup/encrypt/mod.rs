@@ -25,7 +25,7 @@ use flate2::write::GzEncoder;
 
 use self::openpgp::{MessageKeys, MessageWriter};
 use self::shared_writer::SharedWriter;
-use self::zstd::ZstdEncoder;
+pub(crate) use self::zstd::ZstdEncoder;
 use crate::secret::Secret;
 
 /// 0 stores without compression.

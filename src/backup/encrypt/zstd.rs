@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use zstd_safe::{CCtx, CParameter, ErrorCode, InBuffer, OutBuffer};
 
-pub(super) struct ZstdEncoder<W> {
+pub(crate) struct ZstdEncoder<W> {
     context: CCtx<'static>,
     buffer: Vec<u8>,
     out: W,
@@ -16,7 +16,7 @@ pub(super) fn levels() -> (i64, i64) {
 }
 
 impl<W: Write> ZstdEncoder<W> {
-    pub(super) fn new(out: W, level: i32) -> io::Result<Self> {
+    pub(crate) fn new(out: W, level: i32) -> io::Result<Self> {
         let mut context = CCtx::try_create().ok_or(io::ErrorKind::OutOfMemory)?;
         for parameter in [CParameter::CompressionLevel(level), CParameter::ChecksumFlag(true)] {
             context.set_parameter(parameter).map_err(zstd_error)?;
@@ -24,7 +24,7 @@ impl<W: Write> ZstdEncoder<W> {
         Ok(Self { context, buffer: vec![0; CCtx::out_size()], out })
     }
 
-    pub(super) fn finish(mut self) -> io::Result<W> {
+    pub(crate) fn finish(mut self) -> io::Result<W> {
         loop {
             let mut output = OutBuffer::around(self.buffer.as_mut_slice());
             let left = self.context.end_stream(&mut output).map_err(zstd_error)?;

@@ -26,6 +26,7 @@ const SALT_BYTES: usize = 32;
 /// Cipher, mode and chunk size.
 pub(super) const PARAMETER_BYTES: usize = 3;
 
+#[derive(Clone)]
 pub(super) struct Aead {
     format: AeadFormat,
     cipher: Cipher,
@@ -33,9 +34,9 @@ pub(super) struct Aead {
     mode: AEADAlgorithm,
     /// The octet in the packet.
     chunk_size: u8,
-    chunk_bytes: usize,
+    pub(super) chunk_bytes: usize,
     /// The salt of SEIPD v2 or the nonce of packet 20.
-    salt: Vec<u8>,
+    pub(super) salt: Vec<u8>,
     threads: usize,
 }
 
@@ -106,7 +107,7 @@ impl Aead {
         Ok(Self { format, cipher, algorithm, mode, chunk_size, chunk_bytes, salt, threads })
     }
 
-    fn chunk_cipher(&self, key: &[u8]) -> Option<ChunkCipher> {
+    pub(super) fn chunk_cipher(&self, key: &[u8]) -> Option<ChunkCipher> {
         if key.len() != self.cipher.key_bytes {
             return None;
         }

@@ -15,7 +15,7 @@ use sequoia_openpgp::crypto::SessionKey;
 use sequoia_openpgp::crypto::aead::{SEIPv2Schedule, Schedule as _};
 use sequoia_openpgp::types::{AEADAlgorithm, SymmetricAlgorithm};
 
-use super::context::{AfterDamage, NextBytes, StreamEnd};
+use super::context::{NextBytes, StreamEnd};
 use super::reader::{BodyDecoder, Decryptor, IntegrityCheck, PacketReader};
 use crate::integer::to_u64;
 use crate::source::BufferPool;
@@ -61,10 +61,30 @@ impl ChunkCipher {
     }
 
     fn open(&self, index: u64, total_bytes: Option<u64>, ciphertext: &[u8], plaintext: &mut [u8]) -> bool {
-        let mut open = |key: &SessionKey, nonce: &[u8], associated_data: &[u8]| -> Result<()> {
+        let opened = self.with_key(index, total_bytes, |key, nonce, associated_data| {
             let context = self.mode.context(self.algorithm, key, associated_data, nonce)?;
             context.for_decryption()?.decrypt_verify(plaintext, ciphertext)
-        };
+        });
+        opened.is_ok()
+    }
+
+    /// Encrypts the chunk `index` or, with `total_bytes`, makes the final tag.
+    pub(super) fn seal(&self, index: u64, total_bytes: Option<u64>, plaintext: &[u8]) -> Result<Vec<u8>> {
+        let mut chunk = vec![0; plaintext.len().saturating_add(TAG_BYTES)];
+        self.with_key(index, total_bytes, |key, nonce, associated_data| {
+            let context = self.mode.context(self.algorithm, key, associated_data, nonce)?;
+            context.for_encryption()?.encrypt_seal(&mut chunk, plaintext)
+        })?;
+        Ok(chunk)
+    }
+
+    /// Passes the key, the nonce and the associated data of a chunk to `open`.
+    fn with_key(
+        &self,
+        index: u64,
+        total_bytes: Option<u64>,
+        mut open: impl FnMut(&SessionKey, &[u8], &[u8]) -> Result<()>,
+    ) -> Result<()> {
         match &self.schedule {
             KeySchedule::Seipd2(schedule) => match total_bytes {
                 None => schedule.chunk(index, &mut open),
@@ -81,7 +101,6 @@ impl ChunkCipher {
                 open(key, &nonce, &[&associated_data[..], &index, total].concat())
             }
         }
-        .is_ok()
     }
 }
 
@@ -117,8 +136,6 @@ pub(super) struct ChunkDecryptor {
     chunks: u64,
     /// Their total length.
     total_bytes: u64,
-    /// Whether a chunk failed its check, and others followed it.
-    is_damaged: bool,
     integrity: Option<IntegrityCheck>,
 }
 
@@ -132,16 +149,7 @@ impl ChunkDecryptor {
     /// Starts with `head`, the ciphertext that was read to find the key.
     pub(super) fn new(cipher: ChunkCipher, chunk_bytes: usize, head: Vec<u8>, threads: usize) -> Self {
         let batch = Batch::new(threads, chunk_bytes);
-        Self {
-            cipher,
-            chunk_bytes,
-            batch,
-            ciphertext: head,
-            chunks: 0,
-            total_bytes: 0,
-            is_damaged: false,
-            integrity: None,
-        }
+        Self { cipher, chunk_bytes, batch, ciphertext: head, chunks: 0, total_bytes: 0, integrity: None }
     }
 
     /// Reads until it has this many full chunks and a tag after them; false if the packet ends before.
@@ -176,7 +184,6 @@ impl ChunkDecryptor {
             Some(_) => false,
             None => self.cipher.verify_final_tag(self.chunks, self.total_bytes, &self.ciphertext),
         };
-        let is_valid = is_valid && !self.is_damaged;
         self.integrity = Some(if is_valid { IntegrityCheck::Passed } else { IntegrityCheck::Failed });
         Ok(None)
     }
@@ -220,17 +227,9 @@ impl ChunkDecryptor {
     }
 
     /// Decrypts the next chunk, which takes `encrypted_bytes` with its tag.
-    fn decrypt_chunk(&mut self, encrypted_bytes: usize, plaintext: &mut [u8], after_damage: AfterDamage) {
+    fn decrypt_chunk(&mut self, encrypted_bytes: usize, plaintext: &mut [u8]) {
         let chunk = self.ciphertext.get(..encrypted_bytes).unwrap_or_default();
-        let is_valid = self.cipher.decrypt(self.chunks, chunk, plaintext);
-        if !is_valid && after_damage != AfterDamage::End {
-            self.is_damaged = true;
-            // Only OCB decrypts before it checks.
-            if after_damage == AfterDamage::Zeros || chunk.starts_with(plaintext) {
-                plaintext.fill(0);
-            }
-        }
-        if is_valid || after_damage != AfterDamage::End {
+        if self.cipher.decrypt(self.chunks, chunk, plaintext) {
             self.chunks = self.chunks.saturating_add(1);
             self.total_bytes = self.total_bytes.saturating_add(to_u64(plaintext.len()));
             self.ciphertext.drain(..encrypted_bytes.min(self.ciphertext.len()));
@@ -252,14 +251,14 @@ impl BodyDecoder for ChunkDecryptor {
             let Some(encrypted_bytes) = self.read_chunk(reader)? else { break };
             let bytes = encrypted_bytes.saturating_sub(TAG_BYTES);
             if let Some(plaintext) = output.free().get_mut(..bytes) {
-                self.decrypt_chunk(encrypted_bytes, plaintext, reader.context.after_damage);
+                self.decrypt_chunk(encrypted_bytes, plaintext);
                 output.advance(if self.integrity.is_none() { bytes } else { 0 });
             } else if output.used() > 0 {
                 break;
             } else {
                 // Larger than a buffer.
                 let mut plaintext = vec![0; bytes];
-                self.decrypt_chunk(encrypted_bytes, &mut plaintext, reader.context.after_damage);
+                self.decrypt_chunk(encrypted_bytes, &mut plaintext);
                 if self.integrity.is_none() {
                     return Ok(Ok(Bytes::from(plaintext)));
                 }

@@ -11,6 +11,7 @@ pub(super) const MAX_BLOCK_BYTES: usize = 16;
 
 #[derive(Clone, Copy)]
 pub(super) struct Cipher {
+    pub(super) id: u8,
     pub(super) name: &'static str,
     pub(super) key_bytes: usize,
     pub(super) block_bytes: usize,
@@ -37,7 +38,7 @@ impl Cipher {
             13 => ("Camellia-256", 32, 16, new_decryptor::<camellia::Camellia256>),
             _ => return None,
         };
-        Some(Self { name, key_bytes, block_bytes, new_decryptor })
+        Some(Self { id, name, key_bytes, block_bytes, new_decryptor })
     }
 
     /// Starts decryption with an IV: the preceding block of ciphertext, or zeros at the start. `None` where the key has the

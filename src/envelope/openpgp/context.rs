@@ -8,22 +8,10 @@ use crate::source::{BufferPool, CHUNK_BYTES};
 pub(super) struct DecoderContext {
     pub(super) buffers: BufferPool,
     pub(super) threads: usize,
-    /// What comes after an AEAD chunk that fails its check.
-    pub(super) after_damage: AfterDamage,
     /// First error in the input itself: its armor or its outermost packets.
     pub(super) input_error: Option<StreamError>,
     /// First error in decrypted or decompressed data. Must not be reported if the integrity check fails.
     pub(super) inner_error: Option<StreamError>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum AfterDamage {
-    /// Nothing.
-    End,
-    /// The next chunk, with zeros in place of this one.
-    Zeros,
-    /// The next chunk, after all that this one may have been.
-    Unauthenticated,
 }
 
 /// Why a stream of packets ended early.
@@ -48,13 +36,7 @@ pub(super) type NextBytes = Result<Bytes, StreamEnd>;
 
 impl DecoderContext {
     pub(super) fn new(threads: usize) -> Self {
-        Self {
-            buffers: BufferPool::new(CHUNK_BYTES),
-            threads,
-            after_damage: AfterDamage::End,
-            input_error: None,
-            inner_error: None,
-        }
+        Self { buffers: BufferPool::new(CHUNK_BYTES), threads, input_error: None, inner_error: None }
     }
 }
 

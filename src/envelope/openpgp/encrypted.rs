@@ -6,7 +6,7 @@
 use std::io;
 
 use super::aead::{Aead, AeadFormat, PARAMETER_BYTES, ParameterError};
-use super::context::{AfterDamage, StreamEnd};
+use super::context::StreamEnd;
 use super::key_search::{NoKeyReason, SearchResult, find_session_key};
 use super::packet::{Header, tag};
 use super::reader::{IntegrityCheck, PacketReader, StreamSource};
@@ -20,7 +20,7 @@ use crate::limits::Limits;
 use crate::secret::SecretProvider;
 
 /// Stands for the missing SKESK of old SED messages: IDEA with the MD5 of the passphrase (RFC 9580, section 5.7).
-const IMPLICIT_SKESK: &[u8] = &[4, 1, 0, 1];
+pub(super) const IMPLICIT_SKESK: &[u8] = &[4, 1, 0, 1];
 
 /// The open packet of `reader`, which is encrypted.
 pub(super) struct EncryptedPacket<'a> {
@@ -127,14 +127,7 @@ impl EncryptedPacket<'_> {
         if head.len() < scheme.head_bytes() && self.reader.packet_end() == Some(StreamEnd::Failed) {
             return Ok(false);
         }
-        let mut found = find_session_key(session_keys, scheme, &head, secrets, self.limits)?;
-        if let SearchResult::NotFound { rejected, .. } = &mut found
-            && self.reader.context.after_damage != AfterDamage::End
-            && let Some(key) = likely_key(rejected)
-        {
-            found = SearchResult::Found(key);
-        }
-        match found {
+        match find_session_key(session_keys, scheme, &head, secrets, self.limits)? {
             SearchResult::Found(key) => {
                 self.report.set_key(&key);
                 let Some(decryptor) = scheme.decryptor(&key, head) else { return Ok(false) };
@@ -193,11 +186,4 @@ impl EncryptedPacket<'_> {
         }
         Ok(())
     }
-}
-
-/// The key that may be right although the start of the data, which would tell, is damaged.
-fn likely_key(rejected: &mut Vec<CandidateKey>) -> Option<CandidateKey> {
-    let certain = rejected.iter().position(|key| key.is_certain);
-    let index = certain.or((rejected.len() == 1).then_some(0))?;
-    Some(rejected.swap_remove(index))
 }

@@ -13,8 +13,8 @@ use std::io;
 
 use bytes::Bytes;
 
-use super::armor::{ArmorReader, MAX_PREAMBLE_BYTES};
-use super::context::{AfterDamage, StreamEnd};
+use super::armor::ArmorReader;
+use super::context::StreamEnd;
 use super::decompress::decompressor;
 use super::encrypted::EncryptedPacket;
 use super::packet::{BodyLength, Header, tag};
@@ -22,7 +22,7 @@ use super::reader::{PacketReader, StreamSource};
 use super::report::{Encryption, LiteralHeader, ReportBuilder};
 use super::session_keys::SessionKeyPackets;
 use super::signature::SignatureVerifier;
-use super::sniff::{Encoding, describe_data, detect_message};
+use super::sniff::describe_data;
 use crate::code;
 use crate::envelope::{Decoder, Layer, LayerReport, TrustPolicy, mangled};
 use crate::integer::to_u64;
@@ -42,8 +42,6 @@ pub(super) struct Message {
     report: ReportBuilder,
     limits: Limits,
     allow_unauthenticated: bool,
-    /// Whether the content is all that was encrypted, with the packets around the data.
-    is_raw: bool,
     signatures: SignatureVerifier,
     /// Whether a literal data packet was found.
     has_content: bool,
@@ -51,19 +49,7 @@ pub(super) struct Message {
 }
 
 impl Message {
-    /// Armored or not.
-    pub(super) fn detect(
-        mut layer: Box<dyn Layer>,
-        depth: Depth,
-        limits: &Limits,
-        trust: &TrustPolicy,
-        threads: usize,
-    ) -> io::Result<Self> {
-        let is_armored = detect_message(layer.peek(MAX_PREAMBLE_BYTES)?) == Some(Encoding::Armored);
-        Ok(Self::new(layer, is_armored, depth, limits, trust, threads))
-    }
-
-    fn new(
+    pub(super) fn new(
         layer: Box<dyn Layer>,
         is_armored: bool,
         depth: Depth,
@@ -81,18 +67,10 @@ impl Message {
             report: ReportBuilder::new(depth, is_armored, trust.allow_unauthenticated),
             limits: limits.clone(),
             allow_unauthenticated: trust.allow_unauthenticated,
-            is_raw: false,
             signatures: SignatureVerifier::new(&trust.certificates),
             has_content: false,
             is_finished: false,
         }
-    }
-
-    /// The same, to get out of a damaged message what is in it: decryption goes on after damage.
-    pub(super) fn into_raw(mut self) -> Self {
-        self.reader.context.after_damage =
-            if self.allow_unauthenticated { AfterDamage::Unauthenticated } else { AfterDamage::Zeros };
-        Self { is_raw: true, ..self }
     }
 
     /// Reads up to the content. False if there is none; then the message was read to its end.
@@ -123,12 +101,7 @@ impl Message {
                         limits: &self.limits,
                         allow_unauthenticated: self.allow_unauthenticated,
                     };
-                    let is_open = packet.open(header, &mut session_keys, secrets)?;
-                    if self.is_raw && is_open {
-                        self.reader.open_rest();
-                        return Ok(true);
-                    }
-                    is_open
+                    packet.open(header, &mut session_keys, secrets)?
                 }
                 tag::PKESK | tag::SKESK | tag::SEIPD | tag::SED | tag::GNUPG_AEAD => {
                     self.reader.record_error(&code::OPENPGP_UNSUPPORTED, "message contains another encrypted message");

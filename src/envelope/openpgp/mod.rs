@@ -16,7 +16,10 @@
 //! report                  collects the findings
 //! encrypted               opens the encrypted packet
 //! message                 reads a message from start to end
-//! parts                   finds the parts of damaged packets again
+//! parts, damaged_armor    find the parts and lines of a damaged message again
+//! damaged_chunks          decrypts the AEAD chunks after a damaged one
+//! message_key             finds the key of a damaged message, and decrypts it
+//! encrypt                 writes a new message with that key
 //! ```
 //!
 //! Content is handed out before the integrity check at the end of the message. Only after it has passed is the layer
@@ -45,8 +48,15 @@ mod report;
 mod encrypted;
 mod message;
 pub mod parts;
+mod damaged_armor;
+mod damaged_chunks;
+mod message_key;
+mod encrypt;
 
+pub use damaged_armor::without_armor;
+pub use encrypt::{Output, WriteContent};
 pub use key_search::has_secret_key;
+pub use message_key::MessageKey;
 pub use signature::{DetachedSignatures, SignatureResult, has_unknown_key, public_certificates};
 pub use sniff::{Encoding, describe_non_message, detect_message, is_encrypted_message};
 
@@ -67,31 +77,15 @@ use crate::source::BufferedSource;
 /// # Errors
 /// The input or a secret could not be read.
 pub fn open(
-    inner: Box<dyn Layer>,
+    mut inner: Box<dyn Layer>,
     depth: Depth,
     limits: &Limits,
     trust: &TrustPolicy,
     secrets: &mut dyn SecretProvider,
     threads: usize,
 ) -> io::Result<OpenedLayer> {
-    open_message(Message::detect(inner, depth, limits, trust, threads)?, secrets)
-}
-
-/// The same to get out of a damaged message what is in it. The content is all that was encrypted: [`parts`] are the way to the data.
-///
-/// # Errors
-/// The input or a secret could not be read.
-pub fn open_damaged(
-    inner: Box<dyn Layer>,
-    depth: Depth,
-    limits: &Limits,
-    trust: &TrustPolicy,
-    secrets: &mut dyn SecretProvider,
-) -> io::Result<OpenedLayer> {
-    open_message(Message::detect(inner, depth, limits, trust, 1)?.into_raw(), secrets)
-}
-
-fn open_message(mut message: Message, secrets: &mut dyn SecretProvider) -> io::Result<OpenedLayer> {
+    let is_armored = detect_message(inner.peek(armor::MAX_PREAMBLE_BYTES)?) == Some(Encoding::Armored);
+    let mut message = Message::new(inner, is_armored, depth, limits, trust, threads);
     Ok(if message.open(secrets)? {
         OpenedLayer::Readable(Box::new(BufferedSource::new(message)))
     } else {

@@ -3,27 +3,33 @@
 //! ```text
 //! header ─ length │ part │ length │ part │ … │ last length │ last part
 //! ```
-//! Programs write parts of equal length, so the same octet recurs at the same distance. Where bytes are lost or were added, the part is made as
-//! long as it was: what follows is in its place then, and CFB decrypts it.
+//! Programs write parts of equal length, so the same octet recurs at the same distance.
 
-use std::io::{self, Write};
+use std::io;
 
 use super::packet::{BodyLength, ParsedHeader, parse_header, parse_length, tag};
-use crate::integer::{to_u64, to_usize};
+use crate::envelope::salvaged::{Collector, Salvaged};
+use crate::integer::to_usize;
+use crate::source::leading_zeros;
+
+/// The length of a part: this, and the power of two.
+pub(super) const PART: u8 = 0xE0;
+
+/// The lengths of parts that are searched for: from the least that RFC 9580 allows for the first part, to 4 MiB.
+const USUAL_PARTS: std::ops::RangeInclusive<u8> = PART | 9..=PART | 22;
 
 /// So many further lengths must be right, too.
-const FOLLOWING_PARTS: u32 = 3;
-/// Decryption holds these bytes back, also if they belong to the last part.
-const MDC_BYTES: usize = 22;
-/// The next length is searched in so many parts.
-const SEARCHED_PARTS: usize = 4;
+const FOLLOWING_PARTS: u32 = 6;
+
+/// A packet without its start is searched for parts within so many bytes.
+const SEARCHED_BYTES: usize = 16 << 20;
 
 /// A packet with data in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Content {
     /// The first byte of the body is the algorithm.
     Compressed,
-    /// A header that [`literal_header_bytes`] measures comes before the data.
+    /// A header that [`literal_data`] removes comes before the data.
     Literal,
 }
 
@@ -47,167 +53,152 @@ pub fn find_content(packets: &[u8]) -> Option<(Content, usize)> {
     }
 }
 
-/// The header of literal data: mode, name and date.
+/// The data in the body of a literal packet, after mode, name and date.
 #[must_use]
-pub fn literal_header_bytes(body: &[u8]) -> usize {
-    body.get(1).map_or(0, |name| usize::from(*name)).saturating_add(6)
+pub fn literal_data(body: &Salvaged) -> Salvaged {
+    body.slice(body.bytes.get(1).map_or(0, |name| usize::from(*name)).saturating_add(6)..usize::MAX)
 }
 
-/// Writes the body of the packet at `packet`.
+/// The body of the packet at `packet`. Where bytes are lost or were added, zeros make the damaged part a multiple of `alignment`,
+/// which ciphers need.
 ///
 /// # Errors
-/// It could not be written.
-pub fn write_body(input: &[u8], packet: usize, output: &mut dyn Write) -> io::Result<()> {
-    let rest = input.get(packet..).unwrap_or_default();
-    let ParsedHeader::Complete { header, used } = parse_header(rest) else { return Ok(()) };
+/// There is no space for it.
+pub fn body(input: &Salvaged, packet: usize, alignment: usize) -> io::Result<Salvaged> {
+    let header = parse_header(input.bytes.get(packet..).unwrap_or_default());
+    let ParsedHeader::Complete { header, used } = header else { return Ok(Salvaged::default()) };
+    let start = packet.saturating_add(used);
+    let (mut body, is_proved) = (Collector::unlimited(), input.is_proved(packet..start));
     match header.length {
-        BodyLength::Indeterminate => output.write_all(rest.get(used..).unwrap_or_default()),
-        BodyLength::Definite(bytes) => {
-            let end = used.saturating_add(to_usize(bytes));
-            output.write_all(rest.get(used..end).or_else(|| rest.get(used..)).unwrap_or_default())
-        }
-        BodyLength::Partial(_) => write_parts(rest.get(used.saturating_sub(1)..).unwrap_or_default(), output),
+        BodyLength::Indeterminate if is_proved => return Ok(input.slice(start..usize::MAX)),
+        BodyLength::Indeterminate => return Ok(input.slice(start..usize::MAX).unproved()),
+        BodyLength::Definite(bytes) => return Ok(last_part(input, start, bytes, is_proved)),
+        BodyLength::Partial(_) => join_parts(input, start.saturating_sub(1), alignment, is_proved, &mut body)?,
     }
+    body.finish()
 }
 
-/// Writes an encrypted message whose encrypted packet has parts, so that those after the damage are where they were.
+/// The rest of a body whose header is lost. It is unproved: lengths can be left in it, and the parts can be those of a file in it.
 ///
 /// # Errors
-/// It could not be written.
-pub fn write_mended(message: &[u8], output: &mut dyn Write) -> io::Result<()> {
-    let mut at = 0_usize;
-    while let Some(rest) = message.get(at..)
-        && let ParsedHeader::Complete { header, used } = parse_header(rest)
-    {
-        match header.length {
-            BodyLength::Definite(bytes) if matches!(header.tag, tag::PKESK | tag::SKESK | tag::MARKER) => {
-                at = at.saturating_add(used).saturating_add(to_usize(bytes));
-            }
-            BodyLength::Partial(_) if matches!(header.tag, tag::SEIPD | tag::GNUPG_AEAD | tag::SED) => {
-                output.write_all(message.get(..at).unwrap_or_default())?;
-                // In parts of another length, which does not matter.
-                let mut body = Body { output, held: Vec::with_capacity(LONGEST_PART) };
-                body.output.write_all(&[0xC0 | header.tag])?;
-                write_parts(rest.get(used.saturating_sub(1)..).unwrap_or_default(), &mut body)?;
-                return body.finish();
-            }
-            _ => break,
+/// There is no space for it.
+pub fn body_without_start(input: &Salvaged) -> io::Result<Salvaged> {
+    let input = &input.clone().unproved();
+    let Some(first) = find_parts(&input.bytes) else { return Ok(input.clone()) };
+    let mut body = Collector::unlimited();
+    body.copy(input, 0..first)?;
+    join_parts(input, first, 1, false, &mut body)?;
+    body.finish()
+}
+
+/// Where the first of several parts of equal length begins.
+#[must_use]
+pub fn find_parts(input: &[u8]) -> Option<usize> {
+    let recurs = |at: usize, octet: u8| {
+        let mut following = (1..5).map(|parts| at.saturating_add(step(octet).saturating_mul(parts)));
+        // Not in a run of equal bytes.
+        input.get(at.saturating_add(1)) != Some(&octet) && following.all(|next| input.get(next) == Some(&octet))
+    };
+    let mut octets = input.iter().copied().take(SEARCHED_BYTES).enumerate();
+    octets.find(|(at, octet)| USUAL_PARTS.contains(octet) && recurs(*at, *octet)).map(|(at, _)| at)
+}
+
+/// The distance from a partial length to the next one.
+fn step(octet: u8) -> usize {
+    (1_usize << (octet & 31)).saturating_add(1)
+}
+
+/// Adds all parts to `body`, from the length at `at` on. Only a part whose length `is_sure` stays proved.
+fn join_parts(
+    input: &Salvaged,
+    mut at: usize,
+    alignment: usize,
+    mut is_sure: bool,
+    body: &mut Collector,
+) -> io::Result<()> {
+    let (bytes, guessed) = (&*input.bytes, &input.clone().unproved());
+    let mut usual = 0;
+    while let Some(&octet) = bytes.get(at) {
+        let Ok((length, used)) = parse_length(bytes.get(at..).unwrap_or_default()) else { break };
+        let start = at.saturating_add(used);
+        is_sure = input.is_proved(at..start) && (is_sure || is_length(bytes, at, usual, FOLLOWING_PARTS));
+        if let BodyLength::Definite(length) = length {
+            return body.copy(&last_part(input, start, length, is_sure), 0..usize::MAX);
         }
-    }
-    output.write_all(message)
-}
-
-/// The length of a part: this, and the power of two.
-const PART: u8 = 0xE0;
-
-const LONGEST_PART: usize = 1 << 20;
-
-/// Writes a body in parts again.
-struct Body<'a> {
-    output: &'a mut dyn Write,
-    held: Vec<u8>,
-}
-
-impl Body<'_> {
-    fn finish(self) -> io::Result<()> {
-        let bytes = u32::try_from(self.held.len()).map_err(io::Error::other)?;
-        self.output.write_all(&[0xFF])?;
-        self.output.write_all(&bytes.to_be_bytes())?;
-        self.output.write_all(&self.held)
-    }
-}
-
-impl Write for Body<'_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let free = LONGEST_PART.saturating_sub(self.held.len());
-        if free == 0 {
-            self.output.write_all(&[PART | 20])?;
-            self.output.write_all(&self.held)?;
-            self.held.clear();
-            return self.write(bytes);
+        if USUAL_PARTS.contains(&octet) || usual == 0 {
+            usual = octet;
         }
-        let taken = bytes.get(..free).unwrap_or(bytes);
-        self.held.extend_from_slice(taken);
-        Ok(taken.len())
+        let (part, end) = (if is_sure { input } else { guessed }, at.saturating_add(step(octet)));
+        let is_in_place = is_sure && input.is_proved(end..end.saturating_add(1))
+            || bytes.get(end) == Some(&usual)
+            || is_length(bytes, end, usual, FOLLOWING_PARTS);
+        let is_next =
+            |next: &usize| bytes.get(*next) == Some(&usual) && is_length(bytes, *next, usual, FOLLOWING_PARTS);
+        let next = if is_in_place { Some(end) } else { (if is_sure { end } else { start }..bytes.len()).find(is_next) };
+        let next = next.unwrap_or(bytes.len());
+        body.copy(part, start..end.min(next))?;
+        if next == bytes.len() || next >= end && next.saturating_sub(end).is_multiple_of(step(usual)) {
+            // The lengths were overwritten.
+            for length in (end..next).step_by(step(usual)) {
+                body.copy(guessed, length.saturating_add(1)..length.saturating_add(step(usual)))?;
+            }
+        } else {
+            let found = next.saturating_sub(start);
+            body.copy(guessed, end..next)?;
+            body.add_lost(found.next_multiple_of(alignment).saturating_sub(found))?;
+            body.add_gap();
+        }
+        (at, is_sure) = (next, is_sure && next == end);
     }
+    Ok(())
+}
 
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
+/// The last part, which has `length` bytes unless some were added.
+fn last_part(input: &Salvaged, start: usize, length: u32, is_sure: bool) -> Salvaged {
+    let end = start.saturating_add(to_usize(length));
+    if is_sure || is_packet_end(&input.bytes, end) {
+        input.slice(start..end)
+    } else {
+        input.slice(start..usize::MAX).unproved()
     }
 }
 
-/// Writes all parts. `input` begins with the first length.
-fn write_parts(input: &[u8], output: &mut dyn Write) -> io::Result<()> {
-    let mut at = 0_usize;
-    // After damage, the length is that of the part before.
-    let mut length = None;
-    loop {
-        let rest = input.get(at..).unwrap_or_default();
-        let (bytes, used) = match length.take().or_else(|| parse_length(rest).ok()) {
-            Some((BodyLength::Partial(bytes), used)) => (to_usize(bytes), used),
-            Some((BodyLength::Definite(bytes), used)) => {
-                let end = used.saturating_add(to_usize(bytes));
-                return output.write_all(rest.get(used..end).or_else(|| rest.get(used..)).unwrap_or_default());
-            }
-            _ => return Ok(()),
+/// Whether nothing but signatures, padding or zeros follow at `at`.
+fn is_packet_end(input: &[u8], at: usize) -> bool {
+    let mut rest = input.get(at..);
+    while let Some(packets) = rest.filter(|rest| leading_zeros(rest) < rest.len()) {
+        let ParsedHeader::Complete { header, used } = parse_header(packets) else { return false };
+        let (tag::SIGNATURE | tag::PADDING, BodyLength::Definite(bytes)) = (header.tag, header.length) else {
+            return false;
         };
-        let (body, end) = (used, used.saturating_add(bytes));
-        let octet = u8::try_from(bytes.trailing_zeros()).map_or(0, |power| PART | power);
-        // Lengths of damaged parts would not follow.
-        if rest.get(end).is_none_or(|next| *next == octet) || is_length(rest, end, FOLLOWING_PARTS) {
-            output.write_all(rest.get(body..end).or_else(|| rest.get(body..)).unwrap_or_default())?;
-            at = at.saturating_add(end);
-            continue;
-        }
-        // Only the next length is damaged, or also some after it.
-        let next = (1..=SEARCHED_PARTS).map(|parts| end.saturating_add(parts.saturating_mul(bytes.saturating_add(1))));
-        if next.into_iter().any(|next| is_length(rest, next, FOLLOWING_PARTS)) {
-            output.write_all(rest.get(body..end).unwrap_or_default())?;
-            at = at.saturating_add(end);
-            length = Some((BodyLength::Partial(u32::try_from(bytes).unwrap_or(u32::MAX)), 1));
-            continue;
-        }
-        let last = body.saturating_add(bytes.saturating_mul(SEARCHED_PARTS)).min(rest.len());
-        let is_next = |at: &usize| rest.get(*at) == Some(&octet) && recurs(rest, *at, bytes.saturating_add(1));
-        let Some(next) = (body..last).find(is_next) else {
-            return output.write_all(rest.get(body..).unwrap_or_default());
-        };
-        let found = rest.get(body..next).unwrap_or_default();
-        let rounded = found.len().saturating_add(bytes >> 1).saturating_sub(1);
-        let parts = rounded.checked_div(bytes).unwrap_or(0).max(1);
-        let expected = parts.saturating_mul(bytes);
-        output.write_all(found.get(..expected).unwrap_or(found))?;
-        io::copy(&mut io::Read::take(io::repeat(0), to_u64(expected.saturating_sub(found.len()))), output)?;
-        at = at.saturating_add(next);
+        rest = packets.get(used.saturating_add(to_usize(bytes))..);
     }
+    rest.is_some()
 }
 
-/// Whether a length is at `at`, and others follow it; or the last one, which leads to the end or just past it.
-fn is_length(input: &[u8], at: usize, following: u32) -> bool {
-    let Some(rest) = input.get(at..) else { return false };
+/// Whether a length is at `at`, and others follow it up to the last one, or in `usual` parts to the end of a truncated file.
+fn is_length(input: &[u8], at: usize, usual: u8, following: u32) -> bool {
+    let rest = input.get(at..).unwrap_or_default();
     match parse_length(rest) {
         Ok((BodyLength::Partial(bytes), used)) => {
             let next = at.saturating_add(used).saturating_add(to_usize(bytes));
-            following == 0 || is_length(input, next, following.saturating_sub(1))
+            if next >= input.len() {
+                return rest.first() == Some(&usual) && following < FOLLOWING_PARTS;
+            }
+            following == 0 || is_length(input, next, usual, following.saturating_sub(1))
         }
         Ok((BodyLength::Definite(bytes), used)) => {
-            let end = used.saturating_add(to_usize(bytes));
-            (rest.len()..=rest.len().saturating_add(MDC_BYTES)).contains(&end)
+            is_packet_end(input, at.saturating_add(used).saturating_add(to_usize(bytes)))
         }
         _ => false,
     }
 }
 
-/// Whether the byte at `at` recurs at this distance.
-fn recurs(input: &[u8], at: usize, distance: usize) -> bool {
-    let mut following =
-        (1..=to_usize(FOLLOWING_PARTS)).map(|times| input.get(at.saturating_add(times.saturating_mul(distance))));
-    following.all(|byte| byte == input.get(at))
-}
-
 #[cfg(test)]
 mod tests {
     #![expect(clippy::as_conversions, reason = "test data is made, not read")]
+    use bytes::Bytes;
+
     use super::*;
 
     const PART_BYTES: usize = 512;
@@ -229,31 +220,34 @@ mod tests {
     }
 
     #[test]
-    fn only_the_damaged_part_is_lost() {
-        let (input, body) = message();
-        let at = 20 * (PART_BYTES + 1) + 100;
-        let damages: [(&str, Vec<u8>); 8] = [
-            ("none", input.clone()),
-            ("3 bytes lost", [&input[..at], &input[at + 3..]].concat()),
-            ("300 bytes lost", [&input[..at], &input[at + 300..]].concat()),
-            ("3 bytes more", [&input[..at], &[9; 3], &input[at..]].concat()),
-            ("200 bytes more", [&input[..at], &[9; 200], &input[at..]].concat()),
-            ("length lost", [&input[..at + 350], &input[at + 500..]].concat()),
-            ("length overwritten", [&input[..at], &[0; 500], &input[at + 500..]].concat()),
-            ("several lengths overwritten", [&input[..at], &[0; 1200], &input[at + 1200..]].concat()),
+    fn only_the_damaged_parts_are_lost() {
+        let (input, whole) = message();
+        let at = 10 * (PART_BYTES + 1) + 100;
+        let damages: [(&str, usize, &[u8], usize); 9] = [
+            ("none", 0, &[], 0),
+            ("3 bytes lost", 3, &[], 1),
+            ("300 bytes lost", 300, &[], 1),
+            ("3 bytes more", 0, &[9; 3], 1),
+            ("200 bytes more", 0, &[9; 200], 1),
+            ("length lost", 500, &[], 2),
+            ("length overwritten", 500, &[0; 500], 2),
+            ("many lengths overwritten", 6000, &[0; 6000], 12),
+            ("many parts lost", 6000, &[], 12),
         ];
-        for (name, damaged) in damages {
-            let mut found = Vec::new();
-            write_body(&damaged, 0, &mut found).expect("memory");
-            assert_eq!(found.len(), body.len(), "{name}");
-            let wrong = found.chunks(PART_BYTES).zip(body.chunks(PART_BYTES)).filter(|(found, body)| found != body);
-            let expected = match name {
-                "none" => 0,
-                "length lost" | "length overwritten" => 2,
-                "several lengths overwritten" => 3,
-                _ => 1,
-            };
-            assert_eq!(wrong.count(), expected, "{name}");
+        for (name, removed, added, expected) in damages {
+            let damaged = Bytes::from([&input[..at], added, &input[at + removed..]].concat());
+            let found = body(&damaged.into(), 0, PART_BYTES).expect("memory").bytes;
+            let found: Vec<&[u8]> = found.chunks(PART_BYTES).collect();
+            let lost = whole.chunks(PART_BYTES).filter(|part| !found.contains(part));
+            assert_eq!(lost.count(), expected, "{name}");
         }
+    }
+
+    #[test]
+    fn parts_are_found_without_the_header_of_their_packet() {
+        let (input, whole) = message();
+        let found = body_without_start(&Bytes::from(input[700..].to_vec()).into()).expect("memory");
+        // The header and two lengths are in the lost bytes.
+        assert_eq!(found.bytes, whole[697..]);
     }
 }

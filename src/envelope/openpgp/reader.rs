@@ -17,7 +17,7 @@ use bytes::Bytes;
 
 use super::armor::ArmorReader;
 use super::context::{DecoderContext, NextBytes, StreamEnd, StreamError};
-use super::packet::{BodyCursor, BodyLength, BodyStep, Header, ParsedHeader, Truncation, parse_header, tag};
+use super::packet::{BodyCursor, BodyLength, BodyStep, Header, ParsedHeader, Truncation, parse_header};
 use crate::code::{self, Code};
 use crate::envelope::Layer;
 use crate::integer::{to_u64, to_usize};
@@ -136,15 +136,6 @@ impl PacketReader {
 
     pub(super) fn is_decrypted_stream(&self) -> bool {
         matches!(self.streams.last(), Some(PacketStream { source: StreamSource::Decrypted(_), .. }))
-    }
-
-    /// Takes the rest of the innermost stream, whatever it is, as the body of one packet.
-    pub(super) fn open_rest(&mut self) {
-        if let Some(stream) = self.streams.last_mut() {
-            let header = Header { tag: tag::LITERAL, length: BodyLength::Indeterminate };
-            let body = BodyCursor::new(header.length);
-            stream.packet = Some(OpenPacket { offset: stream.position, header, body, end: None });
-        }
     }
 
     /// Parses the header of the next packet, which becomes the open one; `None` at the end of the stream or after an error.

@@ -193,7 +193,9 @@ impl ReportBuilder {
     }
 
     pub(super) fn add_trailing_data(&mut self, offset: u64, message: String) {
-        self.outer_findings.push(self.finding(&code::OPENPGP_TRAILING, offset, message));
+        let is_damaged = self.encryption == Encryption::Decrypted(Some(IntegrityCheck::Failed));
+        let doubt = if is_damaged { " at first; they can be the rest of it, after a damaged length" } else { "" };
+        self.outer_findings.push(self.finding(&code::OPENPGP_TRAILING, offset, message + doubt));
     }
 
     /// Builds the report, after everything was read.

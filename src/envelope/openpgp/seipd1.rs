@@ -20,10 +20,10 @@ use crate::integer::to_u64;
 use crate::source::{BackgroundFold, BufferPool, ReadAhead, for_each_warm_piece};
 
 /// The MDC packet: its header and a SHA-1.
-const MDC_BYTES: usize = 22;
+pub(super) const MDC_BYTES: usize = 22;
 
 /// Tag 19, 20 bytes.
-const MDC_HEADER: [u8; 2] = [0xd3, 0x14];
+pub(super) const MDC_HEADER: [u8; 2] = [0xd3, 0x14];
 
 /// Number of bytes that [`EncryptionScheme::matches_tail`] needs: the MDC packet, the rest of the block it starts in, and
 /// the block before that.

@@ -3,8 +3,11 @@
 use std::io;
 
 use bzip2::{Decompress, Status};
+use crc_fast::{CrcAlgorithm, checksum};
 
-use super::content::SalvagedContent;
+use super::{Context, Salvage};
+use crate::condition::Condition;
+use crate::envelope::salvaged::{Collector, Salvaged};
 use crate::integer::{bytes_at, to_u64, to_usize};
 
 /// Pi and its square root, which begin a block and end a stream.
@@ -12,25 +15,49 @@ const BLOCK: u64 = 0x3141_5926_5359;
 const END: u64 = 0x1772_4538_5090;
 const MAGIC_BITS: u64 = 48;
 const CRC_BITS: u64 = 32;
+/// The end of a stream, its padding, and the header of the next one.
+const BETWEEN_STREAMS_BITS: u64 = MAGIC_BITS + CRC_BITS + 7 + 32;
 
 /// The largest block of any stream.
 const BLOCK_BYTES: usize = 900_000;
+/// No compressor makes a block twice as large.
+const MAX_BLOCK_BITS: u64 = 2 * 900_000 * 8;
 
-pub(super) fn salvage(input: &[u8], content: &mut SalvagedContent) -> io::Result<()> {
-    let mut block = None;
-    for (at, is_block) in magics(input).chain([(to_u64(input.len()).saturating_mul(8), false)]) {
-        if let Some(start) = block.take()
-            && let Some(bytes) = decode(input, start, at)
-        {
-            content.add(&bytes, true)?;
-        }
-        block = is_block.then_some(at);
+pub(super) struct Bzip2;
+
+impl Salvage for Bzip2 {
+    fn first_block(&self, input: &[u8]) -> Option<usize> {
+        magics(input).find(|(_, is_block)| *is_block).map(|(bit, _)| to_usize(bit >> 3))
     }
-    Ok(())
+
+    fn is_end(&self, input: &[u8]) -> bool {
+        input.last_chunk::<11>().is_some_and(|end| magics(end).any(|(_, is_block)| !is_block))
+    }
+
+    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+        let mut content = Collector::new(&input.bytes, context.limits);
+        salvage(&input.bytes, &mut content)?;
+        content.finish()
+    }
 }
 
-pub(super) fn has_block(input: &[u8]) -> bool {
-    magics(input).any(|(_, is_block)| is_block)
+pub(super) fn salvage(input: &[u8], content: &mut Collector) -> io::Result<()> {
+    let mut previous = None;
+    for (at, is_block) in magics(input).chain([(to_u64(input.len()).saturating_mul(8), false)]) {
+        match previous.replace((at, is_block)) {
+            Some((start, true)) => {
+                let (bytes, is_followed) =
+                    decode(input, start, at.min(start.saturating_add(MAX_BLOCK_BITS))).unwrap_or_default();
+                content.add(&bytes, Condition::Proved)?;
+                if !is_followed {
+                    content.add_gap();
+                }
+            }
+            Some((end, false)) if at.saturating_sub(end) > BETWEEN_STREAMS_BITS => content.add_gap(),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// The bits at which a magic begins, and whether it is that of a block.
@@ -45,8 +72,8 @@ fn magics(input: &[u8]) -> impl Iterator<Item = (u64, bool)> {
     })
 }
 
-/// Decodes the block between two bits, as the only one of a stream. `None` if its CRC is wrong.
-fn decode(input: &[u8], start: u64, end: u64) -> Option<Vec<u8>> {
+/// Decodes the block that begins at a bit, and returns whether it reaches the bit `end`, too. `None` if its CRC is wrong.
+fn decode(input: &[u8], start: u64, end: u64) -> Option<(Vec<u8>, bool)> {
     let mut stream = BitWriter { bytes: b"BZh9".to_vec(), pending: 0, count: 0 };
     let crc = bits(input, start.saturating_add(MAGIC_BITS), 32)?;
     let mut at = start;
@@ -64,10 +91,11 @@ fn decode(input: &[u8], start: u64, end: u64) -> Option<Vec<u8>> {
     loop {
         let read = to_usize(decoder.total_in());
         match decoder.decompress_vec(stream.bytes.get(read..)?, &mut content) {
-            Ok(Status::StreamEnd) => return Some(content),
+            Ok(Status::StreamEnd) => return Some((content, true)),
             // Runs make more of a block than its size.
             Ok(_) if content.len() == content.capacity() => content.reserve(BLOCK_BYTES),
-            _ => return None,
+            // The magic after it can be the damaged one.
+            _ => return (checksum(CrcAlgorithm::Crc32Bzip2, &content) == crc).then_some((content, false)),
         }
     }
 }

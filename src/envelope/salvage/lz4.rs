@@ -1,109 +1,195 @@
 //! lz4: the length of each block leads to the next one, and after a wrong byte the next tokens of a block are right again.
 
+use std::hash::Hasher as _;
 use std::io;
 
-use super::content::SalvagedContent;
+use twox_hash::XxHash32;
+
+use super::{Context, Salvage};
+use crate::condition::Condition;
+use crate::envelope::salvaged::{Collector, Salvaged};
 use crate::integer::{bytes_at, to_usize};
+
+const MAGIC: [u8; 4] = [0x04, 0x22, 0x4D, 0x18];
+const OLD_MAGIC: [u8; 4] = [0x02, 0x21, 0x4C, 0x18];
+const OLD_BLOCK_BYTES: usize = 8 << 20;
 
 /// How far a block can refer back.
 const WINDOW_BYTES: usize = 64 << 10;
-/// Flags and block size, after the magic.
-const DESCRIPTOR: usize = 4;
-const MAX_BLOCK_BYTES: usize = 4 << 20;
 /// So many further lengths must be possible, too.
-const FOLLOWING_BLOCKS: u32 = 2;
+const FOLLOWING_BLOCKS: u32 = 3;
 
-pub(super) fn salvage(input: &[u8], content: &mut SalvagedContent) -> io::Result<()> {
-    let [flags, size] = bytes_at(input, DESCRIPTOR).unwrap_or_default();
-    let blocks = Blocks {
-        input,
-        max_bytes: MAX_BLOCK_BYTES >> 7_u8.saturating_sub(size >> 4 & 7).saturating_mul(2),
-        checksum_bytes: if flags & 16 == 0 { 0 } else { 4 },
-    };
-    let mut at = if flags & 8 == 0 { 7_usize } else { 15 };
-    let mut decoded = Vec::new();
-    while let Some((size, is_compressed)) = blocks.length(at) {
-        at = at.saturating_add(4);
-        let end = at.saturating_add(size).saturating_add(blocks.checksum_bytes);
-        // Lost and added bytes move it.
-        let next = if end >= input.len() || blocks.is_length(end, 0) { Some(end) } else { blocks.find_length(at) };
-        let end = next.unwrap_or(input.len()).saturating_sub(blocks.checksum_bytes).min(at.saturating_add(size));
-        let block = input.get(at..end).or_else(|| input.get(at..)).unwrap_or_default();
-        decoded.drain(..decoded.len().saturating_sub(WINDOW_BYTES));
-        let known = decoded.len();
-        if is_compressed {
-            decode(block, &mut decoded, known.saturating_add(blocks.max_bytes));
-        } else {
-            decoded.extend_from_slice(block);
+pub(super) struct Lz4;
+
+impl Salvage for Lz4 {
+    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+        let mut content = Collector::new(&input.bytes, context.limits);
+        let mut rest = &*input.bytes;
+        while let Some((frame, skipped)) = Frame::find(rest) {
+            if skipped > 0 {
+                content.add_gap();
+            }
+            rest = frame.input.get(frame.salvage(&mut content)?..).unwrap_or_default();
         }
-        content.add(decoded.get(known..).unwrap_or_default(), false)?;
-        at = next.unwrap_or(input.len());
+        content.finish()
     }
-    Ok(())
 }
 
-struct Blocks<'a> {
+struct Frame<'a> {
+    /// From the first block to the end of the file.
     input: &'a [u8],
-    max_bytes: usize,
+    max_block_bytes: usize,
+    /// Bytes of the checksum after each block.
     checksum_bytes: usize,
+    is_linked: bool,
+    has_content_checksum: bool,
+    /// The old format has no end mark.
+    is_old: bool,
+    /// Whether the checksum of its header is right.
+    is_header_whole: bool,
 }
 
-impl Blocks<'_> {
-    /// The length of the block at `at`, and whether it is compressed. `None` at the end of the frame, and where no block can be.
-    fn length(&self, at: usize) -> Option<(usize, bool)> {
+impl<'a> Frame<'a> {
+    /// The next frame, and the number of bytes before it.
+    fn find(input: &'a [u8]) -> Option<(Self, usize)> {
+        if let Some(input) = input.strip_prefix(&OLD_MAGIC) {
+            let (max_block_bytes, is_linked, has_content_checksum) = (OLD_BLOCK_BYTES, false, false);
+            let frame = Self {
+                input,
+                max_block_bytes,
+                checksum_bytes: 0,
+                is_linked,
+                has_content_checksum,
+                is_old: true,
+                is_header_whole: true,
+            };
+            return Some((frame, 0));
+        }
+        let start = memchr::memmem::find(input, &MAGIC)?;
+        let [_, _, _, _, flags, size] = bytes_at(input, start)?;
+        let (descriptor, rest) =
+            input.get(start.saturating_add(4)..)?.split_at_checked(if flags & 8 == 0 { 2 } else { 10 })?;
+        let ((stored, input), [_, expected, ..]) =
+            (rest.split_first()?, XxHash32::oneshot(0, descriptor).to_le_bytes());
+        let frame = Self {
+            input,
+            is_header_whole: *stored == expected,
+            max_block_bytes: WINDOW_BYTES << (size >> 4 & 3).saturating_mul(2),
+            checksum_bytes: if flags & 16 == 0 { 0 } else { 4 },
+            is_linked: flags & 32 == 0,
+            has_content_checksum: flags & 4 != 0,
+            is_old: false,
+        };
+        Some((frame, start))
+    }
+
+    /// Returns where the frame ends.
+    fn salvage(&self, content: &mut Collector) -> io::Result<usize> {
+        let (start, mut checksum) = (content.bytes(), XxHash32::with_seed(0));
+        let (mut at, mut decoded, mut is_proved) = (0_usize, Vec::new(), true);
+        while at < self.input.len() && !self.is_end(at) {
+            let data = at.saturating_add(4);
+            let declared = self.block(at);
+            let next = self.next_block(data, declared.map(|(end, _)| end));
+            let end = next.map_or(self.input.len(), |next| next.saturating_sub(self.checksum_bytes));
+            let block = self.input.get(data..end).unwrap_or_default();
+            decoded.drain(..decoded.len().saturating_sub(if self.is_linked { WINDOW_BYTES } else { 0 }));
+            let known = decoded.len();
+            // The checksum covers neither the length nor the bit that tells how the block is stored.
+            let is_valid = if declared.is_some_and(|(_, is_stored)| is_stored) {
+                decoded.extend_from_slice(block.get(..self.search_bytes()).unwrap_or(block));
+                block.len() == self.max_block_bytes
+            } else {
+                // Foreign bytes make it longer.
+                decode(block, &mut decoded, known.saturating_add(self.search_bytes())) == Some(true)
+            };
+            let has_checksum =
+                self.checksum_bytes > 0 && bytes_at(self.input, end) == Some(XxHash32::oneshot(0, block).to_le_bytes());
+            is_proved = has_checksum && is_valid && self.is_header_whole && (is_proved || !self.is_linked);
+            let bytes = decoded.get(known..).unwrap_or_default();
+            checksum.write(bytes);
+            content.add(bytes, Condition::proved_if(is_proved))?;
+            at = next.unwrap_or(self.input.len());
+            if declared.is_none_or(|(end, _)| end != at) {
+                content.add_gap();
+            }
+        }
+        let (end_mark, checksum_bytes) =
+            (if self.is_old { 0 } else { 4 }, if self.has_content_checksum { 4 } else { 0 });
+        let at = at.saturating_add(end_mark);
+        if checksum_bytes > 0 {
+            content.end_block(start, bytes_at(self.input, at) == Some(checksum.finish_32().to_le_bytes()), false);
+        }
+        Ok(at.saturating_add(checksum_bytes))
+    }
+
+    fn search_bytes(&self) -> usize {
+        self.max_block_bytes.saturating_mul(2)
+    }
+
+    /// Where the block at `at` ends by its length, and whether it is stored without compression. `None` where no block can be.
+    fn block(&self, at: usize) -> Option<(usize, bool)> {
         let length = u32::from_le_bytes(bytes_at(self.input, at)?);
         let size = to_usize(length & 0x7FFF_FFFF);
-        (size > 0 && size <= self.max_bytes).then_some((size, length >> 31 == 0))
+        let end = at.saturating_add(4).saturating_add(size).saturating_add(self.checksum_bytes);
+        // The old format compresses even what grows by it.
+        let max_bytes = self.max_block_bytes.saturating_add(if self.is_old { WINDOW_BYTES } else { 0 });
+        (1..=max_bytes).contains(&size).then_some((end, length >> 31 == 1))
     }
 
-    /// Whether a length or the end of the frame is at `at`, and others follow it.
-    fn is_length(&self, at: usize, following: u32) -> bool {
-        let Some((size, _)) = self.length(at) else {
-            return self.input.get(at..).is_some_and(|rest| rest.starts_with(&[0; 4]) && rest.len() <= 8);
-        };
-        let next = at.saturating_add(4).saturating_add(size).saturating_add(self.checksum_bytes);
-        following == 0 || self.is_length(next, following.saturating_sub(1))
+    /// Whether the frame ends at `at`, with the file or before another frame.
+    fn is_end(&self, at: usize) -> bool {
+        let Some(rest) = self.input.get(at..) else { return false };
+        let after =
+            rest.strip_prefix(&[0; 4]).and_then(|rest| rest.get(if self.has_content_checksum { 4 } else { 0 }..));
+        let after = if self.is_old { Some(rest) } else { after };
+        after.is_some_and(|after| after.is_empty() || after.starts_with(&MAGIC) || after.starts_with(&OLD_MAGIC))
     }
 
-    /// The next length after `at`.
-    fn find_length(&self, at: usize) -> Option<usize> {
-        let end = at.saturating_add(self.max_bytes.saturating_mul(2)).min(self.input.len());
-        (at..end).find(|at| self.is_length(*at, FOLLOWING_BLOCKS))
+    /// Whether a block or the end of the frame is at `at`, and others follow it.
+    fn is_block(&self, at: usize, following: u32) -> bool {
+        let has_next = |(end, _)| following == 0 || self.is_block(end, following.saturating_sub(1));
+        self.is_end(at) || self.block(at).is_some_and(has_next)
+    }
+
+    /// Where the block after the one with its data at `data` begins. Lost and added bytes move it from the `declared` place.
+    fn next_block(&self, data: usize, declared: Option<usize>) -> Option<usize> {
+        let is_sure = |at: &usize| self.is_block(*at, FOLLOWING_BLOCKS);
+        let near = data..data.saturating_add(self.search_bytes()).min(self.input.len());
+        // Further damage, or the end of a truncated file, can be close behind.
+        let possible = declared.filter(|at| self.is_block(*at, 0));
+        let is_before_end = |at: &usize| self.block(*at).is_some_and(|(end, _)| end > self.input.len());
+        let sure = possible.filter(|at| self.is_block(*at, 1) || is_before_end(at));
+        sure.or_else(|| near.clone().find(is_sure)).or(possible).or_else(|| (near.end..self.input.len()).find(is_sure))
     }
 }
 
-/// Decodes a block, damaged or not, up to `max_bytes` of `output`.
-fn decode(block: &[u8], output: &mut Vec<u8>, max_bytes: usize) -> Option<()> {
-    let mut at = 0;
-    let mut next = || {
-        let byte = block.get(at).copied();
-        at = at.saturating_add(1);
-        byte
-    };
-    let length = |nibble: u8, next: &mut dyn FnMut() -> Option<u8>| {
-        let mut length = usize::from(nibble);
-        if nibble == 15 {
-            loop {
-                let more = next()?;
-                length = length.saturating_add(more.into());
-                if more != 255 {
-                    break;
-                }
-            }
+/// Decodes a block, damaged or not, up to `max_bytes` of `output`. `Some(true)` if all of it is valid.
+fn decode(block: &[u8], output: &mut Vec<u8>, max_bytes: usize) -> Option<bool> {
+    let (mut bytes, mut is_valid) = (block.iter().copied(), true);
+    let length = |nibble: u8, bytes: &mut dyn Iterator<Item = u8>| {
+        let (mut length, mut has_more) = (usize::from(nibble), nibble == 15);
+        while has_more {
+            let more = bytes.next()?;
+            (length, has_more) = (length.saturating_add(more.into()), more == 255);
         }
         Some(length)
     };
     while output.len() < max_bytes {
-        let token = next()?;
-        for _ in 0..length(token >> 4, &mut next)? {
-            output.push(next()?);
+        let token = bytes.next()?;
+        let literals = length(token >> 4, &mut bytes)?;
+        let is_last = literals == bytes.len();
+        output.extend(bytes.by_ref().take(literals.min(max_bytes)));
+        if is_last {
+            return Some(is_valid);
         }
-        let offset = usize::from(u16::from_le_bytes([next()?, next()?]));
-        let count = length(token & 15, &mut next)?.saturating_add(4);
+        let offset = usize::from(u16::from_le_bytes([bytes.next()?, bytes.next()?]));
+        is_valid &= (1..=output.len()).contains(&offset);
+        let count = length(token & 15, &mut bytes)?.saturating_add(4);
         for _ in 0..count.min(max_bytes.saturating_sub(output.len())) {
             let from = output.len().checked_sub(offset).filter(|_| offset > 0);
             output.push(from.and_then(|from| output.get(from).copied()).unwrap_or_default());
         }
     }
-    Some(())
+    None
 }

@@ -1,100 +1,122 @@
-//! xz: blocks, each with its own checksum, and an index of their sizes at the end of the file.
+//! xz: each block has a header with a CRC-32, by which it is found, and a check of its content.
 
 use std::io;
 
-use bytes::Bytes;
-use flate2::Crc;
+use memchr::memmem;
 
-use super::content::SalvagedContent;
-use crate::envelope::xz;
-use crate::integer::{bytes_at, to_u64, to_usize};
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::source::{MemorySource, Source};
+use super::lzip::STEP_BYTES;
+use super::{Context, Salvage};
+use crate::condition::Condition;
+use crate::envelope::salvaged::{Collector, Salvaged};
+use crate::envelope::xz::block::{Block, Progress};
+use crate::envelope::xz::check::CheckType;
+use crate::envelope::xz::header::{BlockHeader, StreamFlags};
+use crate::envelope::xz::{HEADER_BYTES, MAGIC};
+use crate::integer::{bytes_at, le_u32, to_usize};
 
-const HEADER_BYTES: usize = 12;
-const MAGIC: [u8; 6] = *b"\xFD7zXZ\0";
+/// With all sizes and filters, a block header is no longer.
+const MAX_HEADER_BYTES: usize = 64;
 
-pub(super) fn salvage(input: &Bytes, limits: &Limits, content: &mut SalvagedContent) -> io::Result<()> {
-    let flags = [0, input.get(7).copied().filter(|_| input.starts_with(&MAGIC)).unwrap_or(4)];
-    let sizes = index(input).unwrap_or_default();
-    // From both ends: lost and inserted bytes move only what is on the other side of them.
-    let padded = |size: u64| to_usize(size.saturating_add(3) & !3);
-    let blocks_bytes = sizes.iter().fold(0_usize, |sum, (size, _)| sum.saturating_add(padded(*size)));
-    let mut from_start = HEADER_BYTES;
-    let end = input.len().saturating_sub(index_bytes(input)).saturating_sub(HEADER_BYTES);
-    let mut to_end = blocks_bytes;
-    for (size, uncompressed) in sizes {
-        let mut best: Option<SalvagedContent> = None;
-        for start in [Some(from_start), end.checked_sub(to_end)].into_iter().flatten() {
-            let Some(block) = input.get(start..start.saturating_add(padded(size))) else { continue };
-            let source: Box<dyn Source> = Box::new(MemorySource::new(stream(flags, block, size, uncompressed)));
-            let mut found = SalvagedContent::default();
-            found.add_layer(xz::open(Box::new(source), Depth::default(), limits, 1))?;
-            if best.as_ref().is_none_or(|best| best.bytes() < found.bytes()) {
-                best = Some(found);
+/// Programs that pad streams fill a block of a tape.
+const MAX_PADDING_BYTES: usize = 512;
+
+pub(super) struct Xz;
+
+impl Salvage for Xz {
+    fn first_block(&self, input: &[u8]) -> Option<usize> {
+        find_block(input, 0).map(|(start, _)| start)
+    }
+
+    fn is_end(&self, input: &[u8]) -> bool {
+        footer(input).is_some()
+    }
+
+    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+        let input = &*input.bytes;
+        let mut content = Collector::new(input, context.limits);
+        // The default of xz. A wrong guess proves nothing.
+        let mut check_type = footer(input).unwrap_or(CheckType::Crc64);
+        let mut at = 0_usize;
+        while let Some((start, header)) = find_block(input, at) {
+            let stream = start.checked_sub(HEADER_BYTES).and_then(|stream| stream_header(input, stream));
+            // Before a stream: nothing, or the index and the footer of the last one, and padding.
+            let before = stream.and(input.get(..start.saturating_sub(HEADER_BYTES)));
+            let index = before.map(index_start);
+            if index == Some(None) {
+                // A file that is stored in a block is no part of this archive.
+                let rest = input.get(start..).unwrap_or_default();
+                let end = memmem::find_iter(rest, b"YZ")
+                    .find(|end| footer(rest.get(..end.saturating_add(2)).unwrap_or_default()).is_some());
+                content.add_gap();
+                at = start.saturating_add(end.unwrap_or(1));
+                continue;
+            }
+            check_type = stream.unwrap_or(check_type);
+            if index.flatten().unwrap_or(start) != at {
+                content.add_gap();
+            }
+            at = start.saturating_add(header.header_bytes);
+            if u64::from(header.dictionary_size) <= context.limits.decoder_memory
+                && let Some(block) = Block::new(header, 0, 0, check_type)
+            {
+                let data = input.get(at..).unwrap_or_default();
+                at = at.saturating_add(decode(block, data, check_type, &mut content)?);
+            } else {
+                content.add_gap();
             }
         }
-        if let Some(best) = best {
-            let (bytes, proved) = best.into_parts()?;
-            content.add(&bytes, proved.contain(&(0..uncompressed)))?;
-        }
-        from_start = from_start.saturating_add(padded(size));
-        to_end = to_end.saturating_sub(padded(size));
+        content.finish()
     }
-    Ok(())
 }
 
-pub(super) fn has_index(input: &[u8]) -> bool {
-    index(input).is_some_and(|sizes| !sizes.is_empty())
-}
-
-/// The size of the index; 0 if the file has none at its end.
-fn index_bytes(input: &[u8]) -> usize {
-    let footer = input.len().checked_sub(HEADER_BYTES).and_then(|start| input.get(start..));
-    let Some([_, _, _, _, size @ .., _, _, b'Y', b'Z']) = footer else { return 0 };
-    bytes_at(size, 0).map_or(0, |size| to_usize(u32::from_le_bytes(size)).saturating_add(1).saturating_mul(4))
-}
-
-/// The sizes of all blocks, stored without padding and decoded.
-fn index(input: &[u8]) -> Option<Vec<(u64, u64)>> {
-    let end = input.len().checked_sub(HEADER_BYTES)?;
-    let mut index = input.get(end.checked_sub(index_bytes(input))?..end)?.strip_prefix(&[0])?;
-    let mut number = || {
-        let mut value = 0_u64;
-        for shift in (0..63).step_by(7) {
-            let (byte, rest) = index.split_first()?;
-            index = rest;
-            value |= u64::from(byte & 0x7F) << shift;
-            if byte & 0x80 == 0 {
-                return Some(value);
-            }
-        }
-        None
-    };
-    let count = to_usize(number()?).min(input.len());
-    (0..count).map(|_| Some((number()?, number()?))).collect()
-}
-
-/// A stream with this block alone.
-fn stream(flags: [u8; 2], block: &[u8], size: u64, uncompressed: u64) -> Vec<u8> {
-    let checked = |bytes: &[u8]| {
-        let mut crc = Crc::new();
-        crc.update(bytes);
-        crc.sum().to_le_bytes()
-    };
-    let mut index = vec![0, 1];
-    for mut value in [size, uncompressed] {
-        while value > 0x7F {
-            let [low, ..] = value.to_le_bytes();
-            index.push(low | 0x80);
-            value >>= 7;
-        }
-        let [low, ..] = value.to_le_bytes();
-        index.push(low);
+/// Where the index begins of the stream with which `input` ends, or 0 if it is empty. Much padding counts as lost blocks.
+fn index_start(input: &[u8]) -> Option<usize> {
+    let end = input.iter().rposition(|byte| *byte != 0).map_or(0, |last| last.saturating_add(1));
+    let stream = input.get(..end)?;
+    if stream.is_empty() || input.len().saturating_sub(end) > MAX_PADDING_BYTES {
+        return footer(stream).map(|_| end).or(stream.is_empty().then_some(input.len()));
     }
-    index.resize(index.len().next_multiple_of(4), 0);
-    let backward = u32::try_from(to_u64(index.len()) / 4).unwrap_or_default().to_le_bytes();
-    let footer = [&backward[..], &flags].concat();
-    [&MAGIC[..], &flags, &checked(&flags), block, &index, &checked(&index), &checked(&footer), &footer, b"YZ"].concat()
+    let index_bytes = to_usize(le_u32(stream, end.checked_sub(8)?)).saturating_add(1).saturating_mul(4);
+    footer(stream).and(end.checked_sub(HEADER_BYTES)?.checked_sub(index_bytes))
+}
+
+fn footer(input: &[u8]) -> Option<CheckType> {
+    let [.., 0, id @ 0..=15, b'Y', b'Z'] = input else { return None };
+    Some(CheckType::from_id(*id))
+}
+
+fn stream_header(input: &[u8], at: usize) -> Option<CheckType> {
+    let [first, second, crc @ ..] = bytes_at::<6>(input.get(at..)?.strip_prefix(&MAGIC)?, 0)?;
+    Some(StreamFlags::parse([first, second], u32::from_le_bytes(crc)).ok()?.check_type)
+}
+
+fn find_block(input: &[u8], from: usize) -> Option<(usize, BlockHeader)> {
+    (from..input.len()).find_map(|start| {
+        let [size, flags] = bytes_at(input, start)?;
+        let bytes = usize::from(size).saturating_add(1).saturating_mul(4);
+        let is_possible = size > 1 && bytes <= MAX_HEADER_BYTES && flags & 0x3C == 0;
+        let header = input.get(start..)?.get(..bytes).filter(|_| is_possible)?;
+        Some((start, BlockHeader::parse(header).ok()?))
+    })
+}
+
+/// Decodes a block from its data on, and returns how many bytes surely belong to it.
+fn decode(mut block: Block, data: &[u8], check_type: CheckType, content: &mut Collector) -> io::Result<usize> {
+    let (start, mut read, mut output) = (content.bytes(), 0_usize, [0; STEP_BYTES]);
+    let is_complete = loop {
+        let rest = data.get(read..).unwrap_or_default();
+        let step = block.step(rest.get(..STEP_BYTES).unwrap_or(rest), &mut output);
+        read = read.saturating_add(step.consumed);
+        content.add(output.get(..step.written).unwrap_or_default(), Condition::Unproved)?;
+        if step.progress != Progress::InData {
+            break step.progress == Progress::EndOfData;
+        }
+    };
+    let check = read.next_multiple_of(4);
+    let end = check.saturating_add(check_type.bytes());
+    let is_checked = matches!(check_type, CheckType::Crc32 | CheckType::Crc64 | CheckType::Sha256);
+    let is_right = |stored| block.summary().is_some_and(|summary| summary.check.matches(stored));
+    content.end_block(start, is_complete && is_checked && data.get(check..end).is_some_and(is_right), !is_complete);
+    // Where bytes are lost, the last chunk of LZMA2 reaches into the next block.
+    Ok(if is_complete { end } else { read.saturating_sub(to_usize(u16::MAX)) })
 }

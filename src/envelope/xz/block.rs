@@ -13,11 +13,11 @@ use crate::envelope::codec::DecoderContext;
 use crate::integer::{to_u64, to_usize};
 use crate::source::PooledBuffer;
 
-pub(super) struct Block {
-    pub(super) number: u64,
+pub(crate) struct Block {
+    pub(crate) number: u64,
     /// The offset of its header.
-    pub(super) offset: u64,
-    pub(super) header: BlockHeader,
+    pub(crate) offset: u64,
+    pub(crate) header: BlockHeader,
     decoder: Lzma2Stream,
     filters: Option<Filters>,
     /// Whether the decoder has finished; its last output may still be in the filters.
@@ -28,14 +28,14 @@ pub(super) struct Block {
 }
 
 /// The result of one call of [`Block::step`].
-pub(super) struct DecodeStep {
-    pub(super) consumed: usize,
-    pub(super) written: usize,
-    pub(super) progress: Progress,
+pub(crate) struct DecodeStep {
+    pub(crate) consumed: usize,
+    pub(crate) written: usize,
+    pub(crate) progress: Progress,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Progress {
+pub(crate) enum Progress {
     InData,
     /// The data is complete, and the check follows.
     EndOfData,
@@ -45,18 +45,18 @@ pub(super) enum Progress {
 }
 
 /// A block whose data is complete.
-pub(super) struct BlockSummary<'a> {
+pub(crate) struct BlockSummary<'a> {
     /// Bytes of header and compressed data, without padding and check.
-    pub(super) unpadded_size: u64,
-    pub(super) uncompressed_size: u64,
-    pub(super) check: &'a ContentCheck,
+    pub(crate) unpadded_size: u64,
+    pub(crate) uncompressed_size: u64,
+    pub(crate) check: &'a ContentCheck,
     /// The message if the header declares another size.
-    pub(super) length_mismatch: Option<String>,
+    pub(crate) length_mismatch: Option<String>,
 }
 
 impl Block {
     /// `None` if the library does not support the filters.
-    pub(super) fn new(header: BlockHeader, number: u64, offset: u64, check_type: CheckType) -> Option<Self> {
+    pub(crate) fn new(header: BlockHeader, number: u64, offset: u64, check_type: CheckType) -> Option<Self> {
         let decoder = Lzma2Stream::new(header.dictionary_size);
         let filters = if header.filters.is_empty() { None } else { Some(Filters::new(&header.filters)?) };
         let check = ContentCheck::new(check_type);
@@ -98,7 +98,7 @@ impl Block {
 
     /// Decodes from `window`, which is empty only at the end of the input, into `output`. The result depends on nothing
     /// else, so a block can be decoded on any thread.
-    pub(super) fn step(&mut self, window: &[u8], output: &mut [u8]) -> DecodeStep {
+    pub(crate) fn step(&mut self, window: &[u8], output: &mut [u8]) -> DecodeStep {
         if let Some(filters) = self.filters.as_mut().filter(|filters| !filters.is_empty()) {
             let written = filters.copy_to(output);
             self.update_check(written, output);
@@ -154,7 +154,7 @@ impl Block {
     }
 
     /// `None` if the size overflows.
-    pub(super) fn summary(&self) -> Option<BlockSummary<'_>> {
+    pub(crate) fn summary(&self) -> Option<BlockSummary<'_>> {
         let compressed_size = self.decoder.total_in();
         let mismatch = |kind: &str, declared: Option<u64>, actual: u64| {
             let declared = declared.filter(|declared| *declared != actual)?;

@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 
 /// The type of check in the stream flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) enum CheckType {
+pub(crate) enum CheckType {
     #[default]
     None,
     Crc32,
@@ -18,7 +18,7 @@ pub(super) enum CheckType {
 }
 
 impl CheckType {
-    pub(super) fn from_id(id: u8) -> Self {
+    pub(crate) fn from_id(id: u8) -> Self {
         match id {
             0 => Self::None,
             1 => Self::Crc32,
@@ -29,7 +29,7 @@ impl CheckType {
     }
 
     /// The size of the stored value, which the format defines for reserved types, too.
-    pub(super) fn bytes(self) -> usize {
+    pub(crate) fn bytes(self) -> usize {
         match self {
             Self::None => 0,
             Self::Crc32 | Self::Unknown(1..=3) => 4,
@@ -54,7 +54,7 @@ impl fmt::Display for CheckType {
 }
 
 /// A running check over the content of a block.
-pub(super) enum ContentCheck {
+pub(crate) enum ContentCheck {
     /// The block has no check, or one of an unknown type.
     Skipped,
     Crc32(Crc),
@@ -63,7 +63,7 @@ pub(super) enum ContentCheck {
 }
 
 impl ContentCheck {
-    pub(super) fn new(check_type: CheckType) -> Self {
+    pub(crate) fn new(check_type: CheckType) -> Self {
         match check_type {
             CheckType::None | CheckType::Unknown(_) => Self::Skipped,
             CheckType::Crc32 => Self::Crc32(Crc::new(CrcAlgorithm::Crc32IsoHdlc)),
@@ -72,7 +72,7 @@ impl ContentCheck {
         }
     }
 
-    pub(super) fn update(&mut self, bytes: &[u8]) {
+    pub(crate) fn update(&mut self, bytes: &[u8]) {
         match self {
             Self::Skipped => {}
             Self::Crc32(crc) | Self::Crc64(crc) => crc.update(bytes),
@@ -81,7 +81,7 @@ impl ContentCheck {
     }
 
     /// Whether the content matches the `stored` value.
-    pub(super) fn matches(&self, stored: &[u8]) -> bool {
+    pub(crate) fn matches(&self, stored: &[u8]) -> bool {
         match self {
             Self::Skipped => true,
             Self::Crc32(crc) => u32::try_from(crc.finalize()).is_ok_and(|sum| stored == sum.to_le_bytes()),

@@ -6,7 +6,7 @@ use lzma_rust2::FilterConfig;
 use super::check::CheckType;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum HeaderError {
+pub(crate) enum HeaderError {
     Corrupt(&'static str),
     /// Names what is reserved for later versions of the format.
     Unsupported(&'static str),
@@ -14,13 +14,13 @@ pub(super) enum HeaderError {
 
 /// The flags in the header and the footer of a stream.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct StreamFlags {
-    pub(super) bytes: [u8; 2],
-    pub(super) check_type: CheckType,
+pub(crate) struct StreamFlags {
+    pub(crate) bytes: [u8; 2],
+    pub(crate) check_type: CheckType,
 }
 
 impl StreamFlags {
-    pub(super) fn parse(bytes: [u8; 2], expected_crc: u32) -> Result<Self, HeaderError> {
+    pub(crate) fn parse(bytes: [u8; 2], expected_crc: u32) -> Result<Self, HeaderError> {
         if crc32(&bytes) != expected_crc {
             return Err(CRC_MISMATCH);
         }
@@ -43,7 +43,7 @@ fn crc32(bytes: &[u8]) -> u32 {
 
 /// Parses a multibyte integer at the start of `bytes` and returns it with its length; `None` if it is longer than
 /// `bytes`.
-pub(super) fn multibyte_integer(bytes: &[u8]) -> Result<Option<(u64, usize)>, HeaderError> {
+pub(crate) fn multibyte_integer(bytes: &[u8]) -> Result<Option<(u64, usize)>, HeaderError> {
     let mut value: u64 = 0;
     for (index, (byte, shift)) in bytes.iter().zip((0..63_u32).step_by(7)).enumerate() {
         value |= u64::from(byte & 0x7F) << shift;
@@ -58,14 +58,14 @@ pub(super) fn multibyte_integer(bytes: &[u8]) -> Result<Option<(u64, usize)>, He
 }
 
 #[derive(Debug)]
-pub(super) struct BlockHeader {
+pub(crate) struct BlockHeader {
     /// The size of the header itself.
-    pub(super) header_bytes: usize,
-    pub(super) compressed_size: Option<u64>,
-    pub(super) uncompressed_size: Option<u64>,
+    pub(crate) header_bytes: usize,
+    pub(crate) compressed_size: Option<u64>,
+    pub(crate) uncompressed_size: Option<u64>,
     /// The filters after the LZMA2 decoder, in the order they are applied.
-    pub(super) filters: Vec<FilterConfig>,
-    pub(super) dictionary_size: u32,
+    pub(crate) filters: Vec<FilterConfig>,
+    pub(crate) dictionary_size: u32,
 }
 
 struct FieldReader<'a>(&'a [u8]);
@@ -92,7 +92,7 @@ const RESERVED_FILTERS: u64 = 0x4000_0000_0000_0000;
 
 impl BlockHeader {
     /// Parses `head`, which is the complete header.
-    pub(super) fn parse(head: &[u8]) -> Result<Self, HeaderError> {
+    pub(crate) fn parse(head: &[u8]) -> Result<Self, HeaderError> {
         let Some((body, crc)) = head.split_last_chunk() else { return Err(INCOMPLETE_FIELDS) };
         if crc32(body) != u32::from_le_bytes(*crc) {
             return Err(CRC_MISMATCH);
@@ -124,7 +124,7 @@ impl BlockHeader {
     }
 
     /// The sizes of the block after its header, if the header declares them.
-    pub(super) fn declared_sizes(&self, check_type: CheckType) -> Option<DeclaredSizes> {
+    pub(crate) fn declared_sizes(&self, check_type: CheckType) -> Option<DeclaredSizes> {
         let compressed = usize::try_from(self.compressed_size?).ok()?;
         // The header is a multiple of four bytes, so the padding depends on the data alone.
         let with_check = compressed.checked_next_multiple_of(4)?.checked_add(check_type.bytes())?;
@@ -134,11 +134,11 @@ impl BlockHeader {
 
 /// The sizes of a block as its header declares them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct DeclaredSizes {
-    pub(super) compressed: usize,
+pub(crate) struct DeclaredSizes {
+    pub(crate) compressed: usize,
     /// Compressed data, padding and check.
-    pub(super) with_check: usize,
-    pub(super) uncompressed: usize,
+    pub(crate) with_check: usize,
+    pub(crate) uncompressed: usize,
 }
 
 /// Decodes the dictionary size in the LZMA2 properties.

@@ -4,10 +4,10 @@
 //! The container is parsed here, so that every check, size and filter is verified; a library decodes LZMA2. The result
 //! is "verified" only if every block has a known check that passes, and header, blocks, index and footer agree.
 
-mod block;
-mod check;
+pub(super) mod block;
+pub(super) mod check;
 mod filters;
-mod header;
+pub(super) mod header;
 mod parallel;
 
 use std::io;
@@ -37,10 +37,10 @@ const STREAM: MemberFormat = MemberFormat {
     trailing: &code::COMPRESSED_TRAILING,
 };
 
-const MAGIC: [u8; 6] = [0xFD, b'7', b'z', b'X', b'Z', 0];
+pub(super) const MAGIC: [u8; 6] = [0xFD, b'7', b'z', b'X', b'Z', 0];
 
 /// The size of a stream header, and of a stream footer.
-const HEADER_BYTES: usize = 12;
+pub(super) const HEADER_BYTES: usize = 12;
 
 /// Opens an xz layer on `inner`; `depth` is the new layer's. Blocks are decoded on up to `threads` threads.
 pub fn open(inner: Box<dyn Layer>, depth: Depth, limits: &Limits, threads: usize) -> Box<dyn Layer> {

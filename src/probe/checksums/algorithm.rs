@@ -58,7 +58,7 @@ fn bit(algorithm: ChecksumAlgorithm) -> u8 {
 }
 
 /// Computes several digests of the same content.
-pub(in crate::probe) struct ChecksumHasher(Vec<State>);
+pub(crate) struct ChecksumHasher(Vec<State>);
 
 enum State {
     Crc32c(u32),
@@ -71,7 +71,7 @@ enum State {
 }
 
 impl ChecksumHasher {
-    pub(in crate::probe) fn new(algorithms: ChecksumAlgorithms) -> Self {
+    pub(crate) fn new(algorithms: ChecksumAlgorithms) -> Self {
         let state = |algorithm| match algorithm {
             ChecksumAlgorithm::Crc32c => State::Crc32c(0),
             ChecksumAlgorithm::Md5 => State::Md5(Md5::default()),
@@ -84,7 +84,7 @@ impl ChecksumHasher {
         Self(algorithms.iter().map(state).collect())
     }
 
-    pub(in crate::probe) fn update(&mut self, bytes: &[u8]) {
+    pub(crate) fn update(&mut self, bytes: &[u8]) {
         for state in &mut self.0 {
             match state {
                 State::Crc32c(checksum) => *checksum = crc32c::crc32c_append(*checksum, bytes),
@@ -114,7 +114,7 @@ impl ChecksumHasher {
     }
 
     /// The digest of a hasher with one algorithm.
-    pub(in crate::probe) fn finish_one(self) -> Vec<u8> {
+    pub(crate) fn finish_one(self) -> Vec<u8> {
         self.finish().pop().map(|(_, digest)| digest).unwrap_or_default()
     }
 }

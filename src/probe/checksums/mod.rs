@@ -24,7 +24,7 @@ mod relocation;
 mod table;
 
 pub use algorithm::ChecksumAlgorithms;
-pub(super) use algorithm::ChecksumHasher;
+pub(crate) use algorithm::ChecksumHasher;
 pub use archive_files::ArchiveFiles;
 pub use backup_manifest::WalRange;
 pub(super) use backup_manifest::parse_lsn;

@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 use std::io::{self, Write};
 
 use super::{ArchiveFile, Columns, EntryResult, Extras, Line, ListingWriter, rfc3339};
+use crate::condition::Condition;
 use crate::entry::{Entry, known_size};
 use crate::text::escaped;
 
@@ -28,6 +29,13 @@ impl CsvWriter {
         self.digest_columns().try_for_each(|column| {
             write!(out, ",{}", digests.iter().find(|(name, _)| *name == column).map_or("", |(_, value)| value))
         })
+    }
+
+    fn end_row(&self, out: &mut dyn Write, condition: Option<Condition>) -> io::Result<()> {
+        if self.columns.has_condition {
+            write!(out, ",{}", condition.map_or("", Condition::as_str))?;
+        }
+        out.write_all(b"\r\n")
     }
 
     /// The last cells of a row, each after a comma.
@@ -55,7 +63,8 @@ impl ListingWriter for CsvWriter {
         }
         let names = if self.columns.has_charset { ",decoded_path,decoded_link,charset,charset_guessed" } else { "" };
         let file = if self.columns.has_file_offsets { ",volume,file_offset,file_offset_precision" } else { "" };
-        write!(out, ",salvage,anomalies{names}{file}\r\n")
+        let condition = if self.columns.has_condition { ",condition" } else { "" };
+        write!(out, ",salvage,anomalies{names}{file}{condition}\r\n")
     }
 
     fn line(&mut self, entry: &Entry<'_>) -> Line {
@@ -100,13 +109,14 @@ impl ListingWriter for CsvWriter {
         };
         write!(out, ",{salvage},{}", result.anomalies.join(" "))?;
         out.write_all(&line.name)?;
-        out.write_all(b"\r\n")
+        self.end_row(out, result.content())
     }
 
     fn archive_file(&self, out: &mut dyn Write, file: &ArchiveFile) -> io::Result<()> {
         write!(out, "{},archive-file,{},,,,,,,,,,,,", cell(file.source.as_bytes()), file.bytes)?;
         self.write_digests(out, &file.digests)?;
-        write!(out, ",,{}\r\n", self.extra_cells(&Extras::default()))
+        write!(out, ",,{}", self.extra_cells(&Extras::default()))?;
+        self.end_row(out, None)
     }
 }
 

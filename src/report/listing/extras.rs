@@ -19,6 +19,8 @@ pub struct Columns {
     pub has_charset: bool,
     /// [`FilePosition`].
     pub has_file_offsets: bool,
+    /// What is known about salvaged content.
+    pub has_condition: bool,
 }
 
 impl From<HashAlgorithms> for Columns {

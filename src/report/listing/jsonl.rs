@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use serde::Serialize;
 
 use super::{ArchiveFile, EntryResult, Extras, Line, ListingWriter, rfc3339};
+use crate::condition::Condition;
 use crate::document::{self, TextOrBytes};
 use crate::entry::{Entry, known_size};
 use crate::finding::Finding;
@@ -48,8 +49,8 @@ impl ListingWriter for JsonlWriter {
         if line.salvaged || result.is_partial() {
             out.write_all(if result.is_partial() { b",\"salvage\":\"partial\"" } else { b",\"salvage\":\"whole\"" })?;
         }
-        if result.is_unproved {
-            out.write_all(b",\"proved\":false")?;
+        if let Some(condition) = result.content() {
+            write!(out, ",\"proved\":{},\"condition\":\"{}\"", condition == Condition::Proved, condition.as_str())?;
         }
         if !result.anomalies.is_empty() {
             out.write_all(b",\"anomalies\":")?;

@@ -21,6 +21,7 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 
 use crate::code;
+use crate::condition::Condition;
 use crate::digest::{Digests, LegacyDigests};
 use crate::entry::{Entry, EntryKind, Timestamp, normalized};
 use crate::finding::Finding;
@@ -115,11 +116,16 @@ pub struct EntryResult {
     pub legacy: LegacyDigests,
     /// The codes of its findings.
     pub anomalies: Vec<&'static str>,
-    /// Whether there is damage, and no checksum confirms the content.
-    pub is_unproved: bool,
+    /// What is known about the content, if a damaged archive is salvaged.
+    pub condition: Option<Condition>,
 }
 
 impl EntryResult {
+    /// What is known about salvaged content. The part of a member that is there can be proved, but not the member.
+    pub fn content(&self) -> Option<Condition> {
+        self.condition.map(|condition| if self.is_partial() { condition.max(Condition::Unproved) } else { condition })
+    }
+
     /// The name and hexadecimal value of each digest.
     fn named_digests(&self) -> impl Iterator<Item = (&'static str, String)> {
         self.digests.iter().flat_map(Digests::named).chain(self.legacy.iter().cloned())

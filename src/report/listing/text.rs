@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use super::{ArchiveFile, EntryResult, Extras, FilePosition, Line, ListingWriter, permissions};
+use crate::condition::Condition;
 use crate::entry::{Entry, EntryKind, Timestamp, UNKNOWN_SIZE};
 use crate::finding::Finding;
 use crate::text::{escaped, escaped_message};
@@ -30,14 +31,14 @@ impl ListingWriter for TextWriter {
             write!(out, "{digest} ")?;
         }
         out.write_all(&line.name)?;
-        out.write_all(match (line.salvaged, result.is_partial(), result.is_unproved) {
-            (false, false, false) => b"\n",
-            (false, true, _) => b"  (partial)\n",
-            (false, false, true) => b"  (full length, content unproved)\n",
-            (true, false, false) => b"  (recovered after damage, complete)\n",
-            (true, false, true) => b"  (recovered after damage, full length, content unproved)\n",
-            (true, true, _) => b"  (recovered after damage, partial)\n",
-        })
+        let content = match result.condition {
+            _ if result.is_partial() => "partial",
+            Some(Condition::Damaged) => "full length, content damaged",
+            Some(Condition::Unproved) => "full length, content unproved",
+            _ if line.salvaged => "complete",
+            _ => return out.write_all(b"\n"),
+        };
+        writeln!(out, "  ({}{content})", if line.salvaged { "recovered after damage, " } else { "" })
     }
 
     fn finding(&self, out: &mut dyn Write, finding: &Finding) -> io::Result<()> {

@@ -22,10 +22,10 @@ pub fn noise(seed: &str, bytes: usize) -> Vec<u8> {
     noise
 }
 
-struct Folder(tempfile::TempDir);
+pub struct Folder(tempfile::TempDir);
 
 impl Folder {
-    fn new() -> Self {
+    pub fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
 
@@ -39,32 +39,32 @@ impl Folder {
         })
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
-    fn read(&self, name: &str) -> Vec<u8> {
+    pub fn read(&self, name: &str) -> Vec<u8> {
         std::fs::read(self.path(name)).unwrap()
     }
 
-    fn write(&self, name: &str, content: &[u8]) {
+    pub fn write(&self, name: &str, content: &[u8]) {
         std::fs::write(self.path(name), content).unwrap();
     }
 
     /// Inverts the bytes at these offsets.
-    fn damage(&self, name: &str, offsets: impl IntoIterator<Item = usize>) {
+    pub fn damage(&self, name: &str, offsets: impl IntoIterator<Item = usize>) {
         self.write(name, &inverted(&self.read(name), offsets));
     }
 
     /// The exit code and all output of a script, in which `veritar` is the program.
-    fn run(&self, script: &str) -> (i32, String) {
+    pub fn run(&self, script: &str) -> (i32, String) {
         let mut shell = Command::new("sh");
         shell.args(["-e", "-c", script]).env("PATH", crate::cli::path_with_veritar()).current_dir(self.0.path());
         let output = shell.output().unwrap();
         (output.status.code().unwrap(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
     }
 
-    fn shell(&self, script: &str) -> String {
+    pub fn shell(&self, script: &str) -> String {
         let (code, text) = self.run(script);
         assert_eq!(code, 0, "{script}: {text}");
         text

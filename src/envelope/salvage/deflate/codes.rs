@@ -4,22 +4,36 @@ use crate::integer::{bytes_at, to_u64, to_usize};
 
 /// A position in the input, by bits.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Bits<'a> {
-    pub(super) input: &'a [u8],
-    pub(super) position: usize,
+pub struct Bits<'a> {
+    /// All of the stream.
+    pub input: &'a [u8],
+    /// The next bit.
+    pub position: usize,
+    /// A bit that is read the other way round, or [`NO_BIT`].
+    pub flipped: usize,
 }
 
-impl Bits<'_> {
+/// A bit that no input has.
+pub const NO_BIT: usize = usize::MAX >> 1;
+
+impl<'a> Bits<'a> {
+    /// At bit `position`.
+    #[must_use]
+    pub fn new(input: &'a [u8], position: usize) -> Self {
+        Self { input, position, flipped: NO_BIT }
+    }
+
     /// The next 57 bits or more, the first one lowest. Zeros follow the end.
     #[inline]
-    pub(super) fn peek(self) -> u64 {
+    fn peek(self) -> u64 {
         let start = self.position >> 3;
         let word = bytes_at(self.input, start).unwrap_or_else(|| {
             let mut last = [0; 8];
             last.iter_mut().zip(self.input.get(start..).unwrap_or_default()).for_each(|(to, from)| *to = *from);
             last
         });
-        u64::from_le_bytes(word) >> (self.position & 7)
+        let ahead = self.flipped.wrapping_sub(self.position);
+        u64::from_le_bytes(word) >> (self.position & 7) ^ if ahead < 64 { 1 << ahead } else { 0 }
     }
 
     #[inline]
@@ -28,36 +42,37 @@ impl Bits<'_> {
     }
 
     #[inline]
-    pub(super) fn take(&mut self, count: usize) -> usize {
+    fn take(&mut self, count: usize) -> usize {
         let value = self.peek() & !(u64::MAX << count);
         self.skip(count);
         to_usize(value)
     }
 
-    pub(super) fn end(self) -> usize {
+    /// The number of all bits.
+    #[must_use]
+    pub fn end(self) -> usize {
         self.input.len().saturating_mul(8)
     }
 
-    pub(super) fn is_at_end(self) -> bool {
+    /// Whether no bit is left.
+    #[must_use]
+    pub fn is_at_end(self) -> bool {
         self.position >= self.end()
-    }
-
-    pub(super) fn skip_to_byte(&mut self) {
-        self.position = self.position.next_multiple_of(8);
     }
 }
 
 /// Looks up the symbol that the next bits stand for.
 #[derive(Debug, Clone)]
-pub(super) struct Code {
+struct Code {
     mask: u64,
     /// The symbol and, in the lowest four bits, the length of its code. 0 where no code is.
     entries: Vec<u16>,
 }
 
 impl Code {
-    /// From the length of the code for each symbol, at most `max_bits`.
-    fn new(lengths: &[u8], max_bits: u8) -> Self {
+    /// From the length of the code for each symbol.
+    fn new(lengths: &[u8]) -> Self {
+        let max_bits = lengths.iter().copied().max().unwrap_or(0);
         let mut entries = vec![0_u16; 1 << max_bits];
         let mut code = 0_u32;
         for length in 1..=max_bits {
@@ -72,46 +87,135 @@ impl Code {
         Self { mask: !(u64::MAX << max_bits), entries }
     }
 
-    /// `None` if no symbol has this code; then nothing is read.
+    /// The symbol at the start of `word`, and the length of its code. `None` if no symbol has this code.
     #[inline]
-    pub(super) fn read(&self, bits: &mut Bits<'_>) -> Option<usize> {
-        let entry = *self.entries.get(to_usize(bits.peek() & self.mask))?;
-        bits.skip(usize::from(entry & 15));
-        (entry != 0).then_some(usize::from(entry >> 4))
+    fn symbol(&self, word: u64) -> Option<(usize, usize)> {
+        let entry = *self.entries.get(to_usize(word & self.mask))?;
+        (entry != 0).then_some((usize::from(entry >> 4), usize::from(entry & 15)))
     }
 }
 
-/// The codes of a block.
+/// The longest copy.
+pub const MAX_COPY: usize = 258;
+
+/// What a compressed block consists of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Token {
+    /// A byte.
+    Literal(u8),
+    /// Bytes that came before.
+    Copy {
+        /// How many.
+        length: u16,
+        /// How far back they begin.
+        distance: u16,
+    },
+    /// The end of the block.
+    End,
+}
+
+impl Token {
+    /// How many bytes it stands for.
+    #[inline]
+    #[must_use]
+    pub fn bytes(self) -> usize {
+        match self {
+            Self::Literal(_) => 1,
+            Self::Copy { length, .. } => length.into(),
+            Self::End => 0,
+        }
+    }
+}
+
+/// The codes of a compressed block.
 #[derive(Debug, Clone)]
-pub(super) struct BlockCodes {
-    pub(super) literals: Code,
-    pub(super) distances: Code,
+pub struct BlockCodes {
+    literals: Code,
+    distances: Code,
 }
 
 impl BlockCodes {
-    pub(super) fn fixed() -> Self {
+    fn fixed() -> Self {
         let lengths: Vec<u8> = [(144, 8), (112, 9), (24, 7), (8, 8)]
             .iter()
             .flat_map(|(count, length)| std::iter::repeat_n(*length, *count))
             .collect();
-        Self { literals: Code::new(&lengths, 9), distances: Code::new(&[5; 30], 5) }
+        Self { literals: Code::new(&lengths), distances: Code::new(&[5; 30]) }
     }
 
-    pub(super) fn dynamic(bits: &mut Bits<'_>) -> Option<Self> {
+    fn dynamic(bits: &mut Bits<'_>) -> Option<Self> {
         let lengths = CodeLengths::read(bits)?;
-        Some(Self { literals: Code::new(lengths.literals(), 15), distances: Code::new(lengths.distances(), 15) })
+        Some(Self { literals: Code::new(lengths.literals()), distances: Code::new(lengths.distances()) })
+    }
+
+    /// Reads the next token. `None` where the bits make no sense; then nothing is read.
+    #[inline]
+    pub fn token(&self, bits: &mut Bits<'_>) -> Option<Token> {
+        // A token has at most 48 bits.
+        let word = bits.peek();
+        let (symbol, mut used) = self.literals.symbol(word)?;
+        let Some(symbol) = symbol.checked_sub(257) else {
+            bits.skip(used);
+            return Some(u8::try_from(symbol).map_or(Token::End, Token::Literal));
+        };
+        let with_extra_bits = |base: usize, count: usize, used: &mut usize| {
+            let extra = to_usize(word >> *used & !(u64::MAX << count));
+            *used = used.saturating_add(count);
+            base << count | extra
+        };
+        let length = match symbol {
+            0..=7 => symbol,
+            8..=27 => with_extra_bits(symbol & 3 | 4, (symbol >> 2).saturating_sub(1), &mut used),
+            28 => MAX_COPY - 3,
+            _ => return None,
+        };
+        let (symbol, code_bits) = self.distances.symbol(word >> used)?;
+        used = used.saturating_add(code_bits);
+        let distance = match symbol {
+            0..=3 => symbol,
+            _ => with_extra_bits(symbol & 1 | 2, (symbol >> 1).saturating_sub(1), &mut used),
+        };
+        bits.skip(used);
+        let (length, distance) = (length.saturating_add(3), distance.saturating_add(1));
+        Some(Token::Copy { length: length.try_into().ok()?, distance: distance.try_into().ok()? })
+    }
+}
+
+/// A block, as its header describes it.
+#[derive(Debug, Clone)]
+pub enum Block {
+    /// So many bytes follow as they are.
+    Stored(usize),
+    /// Tokens follow.
+    Compressed(BlockCodes),
+}
+
+impl Block {
+    /// Reads the header of a block, and returns whether it is the last one, too. `None` if it is invalid.
+    pub fn read(bits: &mut Bits<'_>) -> Option<(Self, bool)> {
+        let is_last = bits.take(1) == 1;
+        let block = match bits.take(2) {
+            0 => {
+                bits.position = bits.position.next_multiple_of(8);
+                Self::Stored(stored_length(bits)?)
+            }
+            1 => Self::Compressed(BlockCodes::fixed()),
+            2 => Self::Compressed(BlockCodes::dynamic(bits)?),
+            _ => return None,
+        };
+        Some((block, is_last))
     }
 }
 
 /// The header of a block with codes of its own.
-pub(super) struct CodeLengths {
+struct CodeLengths {
     lengths: Vec<u8>,
     literals: usize,
 }
 
 impl CodeLengths {
     /// `None` if anything in it is impossible, which is what tells such a header from other bits.
-    pub(super) fn read(bits: &mut Bits<'_>) -> Option<Self> {
+    fn read(bits: &mut Bits<'_>) -> Option<Self> {
         const ORDER: [usize; 19] = [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15];
         let literals = bits.take(5).saturating_add(257);
         let all = literals.saturating_add(bits.take(5)).saturating_add(1);
@@ -132,10 +236,12 @@ impl CodeLengths {
             return None;
         }
         bits.skip(count.saturating_mul(3));
-        let code = Code::new(&own, 7);
+        let code = Code::new(&own);
         let mut lengths = Vec::with_capacity(all);
         while lengths.len() < all {
-            let (length, times) = match code.read(bits)? {
+            let (symbol, used) = code.symbol(bits.peek())?;
+            bits.skip(used);
+            let (length, times) = match symbol {
                 16 => (*lengths.last()?, bits.take(2).saturating_add(3)),
                 17 => (0, bits.take(3).saturating_add(3)),
                 18 => (0, bits.take(7).saturating_add(11)),
@@ -179,7 +285,7 @@ const FOLLOWING_BLOCKS: u32 = 3;
 pub(super) fn find_block(input: &[u8], from: usize) -> Option<usize> {
     let end = input.len().saturating_mul(8).saturating_sub(MIN_BLOCK_BITS);
     (from..end).find(|position| {
-        let bits = Bits { input, position: *position };
+        let bits = Bits::new(input, *position);
         let word = bits.peek();
         match word >> 1 & 3 {
             2 => word >> 3 & 31 <= 29 && word >> 8 & 31 <= 29 && is_block(bits, 0),
@@ -208,7 +314,7 @@ fn is_block(mut bits: Bits<'_>, following: u32) -> bool {
 }
 
 /// The length of a stored block, whose complement follows it.
-pub(super) fn stored_length(bits: &mut Bits<'_>) -> Option<usize> {
+fn stored_length(bits: &mut Bits<'_>) -> Option<usize> {
     let (length, complement) = (bits.take(16), bits.take(16));
     (length ^ complement == 0xFFFF).then_some(length)
 }

@@ -8,11 +8,11 @@
 
 use std::io;
 
-use super::codes::{Bits, BlockCodes, find_block, stored_length};
+use super::codes::{Bits, Block, MAX_COPY, Token, find_block};
 use crate::integer::to_u64;
 
 /// How far a copy can reach back.
-pub(super) const WINDOW: usize = 32 << 10;
+pub const WINDOW: usize = 32 << 10;
 
 /// A decoded byte, or a mark: this bit, and how far before the end of the gap the byte was.
 pub(super) const MARK: u16 = 0x8000;
@@ -25,8 +25,6 @@ const KEPT: usize = 256 << 10;
 const MAX_HELD: usize = 8 << 20;
 /// Where three oddities are so close, there is damage before them.
 const CLUSTER_BYTES: u64 = 32 << 10;
-/// The longest copy. Only after a shorter one does the next byte tell something.
-const MAX_COPY: usize = 258;
 
 /// Bytes of the output that are replaced by marks, perhaps more or fewer ones.
 #[derive(Debug, Clone, Copy)]
@@ -81,7 +79,7 @@ impl<'a> Decoder<'a> {
     /// At the first block of a stream.
     pub(super) fn new(input: &'a [u8], position: usize) -> Self {
         Self {
-            bits: Bits { input, position },
+            bits: Bits::new(input, position),
             output: vec![FAR; WINDOW],
             passed_on: WINDOW,
             start: 0,
@@ -123,11 +121,11 @@ impl<'a> Decoder<'a> {
         self.start.saturating_add(to_u64(self.output.len()))
     }
 
-    /// Decodes all blocks, the damaged ones as far as it makes sense. `is_end` says whether a stream may end at a bit. Calls `at_block` before
+    /// Decodes all blocks, the damaged ones as far as it makes sense. `is_end` says whether the stream may end after a block. Calls `at_block` before
     /// each block, and stops if it returns false.
     pub(super) fn run(
         &mut self,
-        is_end: &dyn Fn(Bits<'_>) -> bool,
+        is_end: fn(&Self) -> bool,
         at_block: &mut dyn FnMut(&Self) -> bool,
         sink: Sink<'_>,
     ) -> io::Result<End> {
@@ -140,7 +138,7 @@ impl<'a> Decoder<'a> {
             let (gap, oddities, first_oddity) = (self.gap, self.oddities, self.first_oddity);
             match self.block(None, sink)? {
                 BlockEnd::Block => continue,
-                BlockEnd::Stream if is_end(self.bits) => {
+                BlockEnd::Stream if is_end(self) => {
                     self.pass_on(sink)?;
                     return Ok(End::Complete);
                 }
@@ -164,14 +162,15 @@ impl<'a> Decoder<'a> {
 
     /// Decodes a block. With `until`, whatever is wrong is skipped up to that bit.
     fn block(&mut self, until: Option<usize>, sink: Sink<'_>) -> io::Result<BlockEnd> {
-        let end = if self.bits.take(1) == 1 { BlockEnd::Stream } else { BlockEnd::Block };
-        let codes = match self.bits.take(2) {
-            0 => return Ok(self.stored_block().map_or(BlockEnd::Damage, |()| end)),
-            1 => Some(BlockCodes::fixed()),
-            2 => BlockCodes::dynamic(&mut self.bits),
-            _ => None,
+        let Some((block, is_last)) = Block::read(&mut self.bits) else { return Ok(BlockEnd::Damage) };
+        let end = if is_last { BlockEnd::Stream } else { BlockEnd::Block };
+        let codes = match block {
+            Block::Stored(length) => {
+                let is_followed = self.stored_block(length, until);
+                return Ok(if is_followed || is_last { end } else { BlockEnd::Damage });
+            }
+            Block::Compressed(codes) => codes,
         };
-        let Some(codes) = codes else { return Ok(BlockEnd::Damage) };
         loop {
             if self.output.len() > MAX_HELD {
                 self.pass_on(sink)?;
@@ -179,70 +178,43 @@ impl<'a> Decoder<'a> {
             if until.is_some_and(|until| self.bits.position >= until) || self.bits.is_at_end() {
                 return Ok(BlockEnd::Damage);
             }
-            match self.next(&codes) {
-                Some(false) => {}
-                Some(true) if until.is_none_or(|until| self.bits.position == until) => return Ok(end),
+            match codes.token(&mut self.bits).filter(|token| self.add(*token).is_some()) {
+                Some(Token::End) if until.is_none_or(|until| self.bits.position == until) => return Ok(end),
+                Some(_) => {}
                 None if until.is_none() => return Ok(BlockEnd::Damage),
                 None => self.bits.skip(1),
-                // An end that no block follows.
-                Some(true) => {}
             }
         }
     }
 
-    fn stored_block(&mut self) -> Option<()> {
-        self.bits.skip_to_byte();
-        let length = stored_length(&mut self.bits)?;
+    /// Copies a stored block, and returns whether another header follows it.
+    fn stored_block(&mut self, length: usize, until: Option<usize>) -> bool {
         let start = self.bits.position >> 3;
-        let bytes = self.bits.input.get(start..start.checked_add(length)?)?;
+        let rest = self.bits.input.get(start..).unwrap_or_default();
+        // Bytes that were added to the block push its own ones out.
+        let length = until.map_or(length, |until| (until >> 3).saturating_sub(start).min(length.saturating_add(KEPT)));
         self.unlikely = None;
-        self.output.extend(bytes.iter().copied().map(u16::from));
+        self.output.extend(rest.iter().take(length).copied().map(u16::from));
         self.bits.skip(length.saturating_mul(8));
         self.mind_the_gap();
-        Some(())
+        Block::read(&mut { self.bits }).is_some()
     }
 
-    /// Decodes a byte or a copy. True at the end of the block, `None` where nothing makes sense.
+    /// Adds the bytes of a token. `None` if it makes no sense.
     #[inline]
-    fn next(&mut self, codes: &BlockCodes) -> Option<bool> {
-        let symbol = codes.literals.read(&mut self.bits)?;
-        if let Ok(byte) = u8::try_from(symbol) {
-            self.compare(byte.into());
-            self.output.push(byte.into());
-        } else if symbol == 256 {
-            return Some(true);
-        } else {
-            let length = self.copy_length(symbol.saturating_sub(257))?;
-            let distance = self.distance(codes)?;
-            self.copy(distance, length)?;
+    fn add(&mut self, token: Token) -> Option<()> {
+        match token {
+            Token::Literal(byte) => {
+                self.compare(byte.into());
+                self.output.push(byte.into());
+            }
+            Token::Copy { length, distance } => self.copy(distance.into(), length.into())?,
+            Token::End => {}
         }
         if self.gap.is_some() {
             self.mind_the_gap();
         }
-        Some(false)
-    }
-
-    #[inline]
-    fn copy_length(&mut self, symbol: usize) -> Option<usize> {
-        Some(match symbol {
-            0..=7 => symbol.saturating_add(3),
-            8..=27 => {
-                let extra = (symbol >> 2).saturating_sub(1);
-                ((symbol & 3 | 4) << extra).saturating_add(self.bits.take(extra)).saturating_add(3)
-            }
-            28 => MAX_COPY,
-            _ => return None,
-        })
-    }
-
-    #[inline]
-    fn distance(&mut self, codes: &BlockCodes) -> Option<usize> {
-        let symbol = codes.distances.read(&mut self.bits)?;
-        if symbol < 4 {
-            return Some(symbol.saturating_add(1));
-        }
-        let extra = (symbol >> 1).saturating_sub(1);
-        Some(((symbol & 1 | 2) << extra).saturating_add(self.bits.take(extra)).saturating_add(1))
+        Some(())
     }
 
     fn copy(&mut self, distance: usize, length: usize) -> Option<()> {
@@ -260,6 +232,7 @@ impl<'a> Decoder<'a> {
             }
         }
         let next = self.output.get(from.saturating_add(length)).copied();
+        // After the longest copy, the next byte tells nothing.
         self.unlikely = next.filter(|next| length < MAX_COPY && *next < MARK);
         Some(())
     }

@@ -12,12 +12,16 @@ use std::io;
 
 use flate2::Crc;
 
-use self::codes::Bits;
-use self::decoder::{Decoder, End, Gap, MARK, WINDOW};
+pub use self::codes::{Bits, Block, BlockCodes, MAX_COPY, NO_BIT, Token};
+pub use self::decoder::WINDOW;
+use self::decoder::{Decoder, End, Gap, MARK};
 use self::headers::LostBytes;
-use super::content::SalvagedContent;
+use super::{Context, Salvage};
+use crate::condition::Condition;
 use crate::envelope::gzip;
+use crate::envelope::salvaged::{Collector, Salvaged};
 use crate::integer::{le_u32, to_u64, to_usize};
+use crate::source::leading_zeros;
 
 /// CRC-32 and length.
 const TRAILER_BYTES: usize = 8;
@@ -40,49 +44,66 @@ const BYTES_BEFORE: u64 = 40_000;
 const LEARNED_FROM: usize = 8 << 20;
 const TAR_BLOCK: usize = 512;
 
-pub(super) fn has_block(input: &[u8]) -> bool {
-    codes::find_block(input, 0).is_some()
-}
+/// A stream without its start is recognised by a block within so many bytes of the first that is not zero: the search is slow.
+const MAX_LOST_START: usize = 2 << 20;
 
 /// What surrounds a stream.
 struct Framing {
-    /// Whether the stream may end at a bit.
-    is_end: fn(Bits<'_>) -> bool,
+    /// Whether the stream may end where the decoder is.
+    is_end: fn(&Decoder<'_>) -> bool,
     /// Whether a CRC-32 and the length follow.
     has_trailer: bool,
 }
 
-/// A trailer follows, and then the end of the file or another member.
+/// A trailer follows with the right length, or before the end of the file or another member.
 const GZIP: Framing = Framing {
-    is_end: |bits| {
-        let end = (bits.position.next_multiple_of(8) >> 3).saturating_add(TRAILER_BYTES);
-        let rest = bits.input.get(end..);
-        rest.is_some_and(|rest| rest.starts_with(&MAGIC) || rest.iter().all(|byte| *byte == 0))
+    is_end: |decoder| {
+        let (input, trailer) = (decoder.bits.input, decoder.bits.position.next_multiple_of(8) >> 3);
+        let length = low_bits(decoder.position().saturating_sub(to_u64(WINDOW)));
+        let Some(rest) = input.get(trailer.saturating_add(TRAILER_BYTES)..) else { return true };
+        le_u32(input, trailer.saturating_add(4)) == length
+            || rest.starts_with(&MAGIC)
+            || leading_zeros(rest) == rest.len()
     },
     has_trailer: true,
 };
 
 /// At most a checksum follows.
-const RAW: Framing = Framing { is_end: |bits| bits.position.saturating_add(64) >= bits.end(), has_trailer: false };
+const RAW: Framing =
+    Framing { is_end: |decoder| decoder.bits.position.saturating_add(64) >= decoder.bits.end(), has_trailer: false };
 
-pub(super) fn salvage(input: &[u8], content: &mut SalvagedContent) -> io::Result<()> {
-    let mut at = 0_usize;
-    while let Some(rest) = input.get(at..).filter(|rest| !rest.is_empty()) {
-        let header = gzip::header_bytes(rest);
-        let start = header.map(|header| Decoder::new(input, at.saturating_add(header).saturating_mul(8)));
-        let Some(start) = start.or_else(|| Decoder::without_start(input, at.saturating_mul(8))) else { break };
-        at = salvage_member(start, &GZIP, content)?;
+pub(super) struct Gzip;
+
+impl Salvage for Gzip {
+    fn first_block(&self, input: &[u8]) -> Option<usize> {
+        let zeros = leading_zeros(input);
+        let data = input.get(zeros..).unwrap_or_default();
+        codes::find_block(data.get(..MAX_LOST_START).unwrap_or(data), 0).map(|bit| zeros.saturating_add(bit >> 3))
     }
-    Ok(())
+
+    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+        let input = &*input.bytes;
+        let mut content = Collector::new(input, context.limits);
+        let mut at = 0_usize;
+        while let Some(rest) = input.get(at..).filter(|rest| !rest.is_empty()) {
+            let header = gzip::header_bytes(rest);
+            let start = header.map(|header| Decoder::new(input, at.saturating_add(header).saturating_mul(8)));
+            let Some(start) = start.or_else(|| Decoder::without_start(input, at.saturating_mul(8))) else { break };
+            at = salvage_member(start, &GZIP, &mut content)?;
+        }
+        content.finish()
+    }
 }
 
-/// Deflate without the framing of gzip, from byte `start` on.
-pub(super) fn salvage_raw(input: &[u8], start: usize, content: &mut SalvagedContent) -> io::Result<()> {
-    salvage_member(Decoder::new(input, start.saturating_mul(8)), &RAW, content).map(drop)
+/// Deflate without the framing of gzip, from byte `start` on, or from the first block that is found.
+pub(super) fn salvage_raw(input: &[u8], start: Option<usize>, content: &mut Collector) -> io::Result<()> {
+    let decoder = start
+        .map_or_else(|| Decoder::without_start(input, 0), |start| Some(Decoder::new(input, start.saturating_mul(8))));
+    decoder.map_or(Ok(()), |decoder| salvage_member(decoder, &RAW, content).map(drop))
 }
 
 /// Returns where the next member begins.
-fn salvage_member(mut start: Decoder<'_>, framing: &Framing, content: &mut SalvagedContent) -> io::Result<usize> {
+fn salvage_member(mut start: Decoder<'_>, framing: &Framing, content: &mut Collector) -> io::Result<usize> {
     let input = start.bits.input;
     let survey = Survey::of(start.clone(), framing)?;
     let trailer = (survey.end.position.next_multiple_of(8) >> 3).min(input.len());
@@ -92,6 +113,9 @@ fn salvage_member(mut start: Decoder<'_>, framing: &Framing, content: &mut Salva
     let missing = le_u32(input, trailer.saturating_add(4)).wrapping_sub(low_bits(survey.bytes));
     let (surplus, lost) = (to_u64(to_usize(missing.wrapping_neg())), to_u64(to_usize(missing)));
     let mut output = Output::new(content);
+    if start.has_no_start() {
+        output.content.add_gap();
+    }
     if has_trailer && start.has_no_start() {
         output.bytes = to_usize(missing);
     } else if has_trailer && missing != 0 && (lost < MAX_LOST || surplus < MAX_SURPLUS) {
@@ -99,10 +123,10 @@ fn salvage_member(mut start: Decoder<'_>, framing: &Framing, content: &mut Salva
         start.gap = survey.gap(&shift, framing)?;
     }
     let first = output.content.bytes();
-    start.run(&framing.is_end, &mut |_| true, &mut |decoded| output.add(decoded))?;
+    start.run(framing.is_end, &mut |_| true, &mut |decoded| output.add(decoded))?;
     output.pass_on(true)?;
     if has_trailer && output.crc.sum() == le_u32(input, trailer) {
-        output.content.prove_from(first);
+        output.content.end_block(first, true, false);
     }
     Ok(if survey.is_complete { after } else { input.len() })
 }
@@ -142,7 +166,7 @@ impl<'a> Survey<'a> {
             }
             true
         };
-        let end = decoder.run(&framing.is_end, &mut at_block, &mut |_| Ok(()))?;
+        let end = decoder.run(framing.is_end, &mut at_block, &mut |_| Ok(()))?;
         Ok(Self {
             bytes: decoder.position().saturating_sub(first),
             end: decoder.bits,
@@ -164,7 +188,7 @@ impl<'a> Survey<'a> {
                 marks = marks.saturating_add(decoded.iter().filter(|byte| **byte >= MARK).count());
                 Ok(())
             };
-            decoder.run(&framing.is_end, &mut |decoder| decoder.position() < limit, &mut count)?;
+            decoder.run(framing.is_end, &mut |decoder| decoder.position() < limit, &mut count)?;
             Ok::<_, io::Error>(decoder.oddities.saturating_mul(BYTES_PER_ODDITY).saturating_add(marks))
         };
         let without = judge(None)?;
@@ -208,11 +232,11 @@ struct Output<'a> {
     is_held: bool,
     /// Bytes before `held`.
     bytes: usize,
-    content: &'a mut SalvagedContent,
+    content: &'a mut Collector,
 }
 
 impl<'a> Output<'a> {
-    fn new(content: &'a mut SalvagedContent) -> Self {
+    fn new(content: &'a mut Collector) -> Self {
         Self { crc: Crc::new(), lost: LostBytes::default(), held: Vec::new(), is_held: false, bytes: 0, content }
     }
 
@@ -231,11 +255,17 @@ impl<'a> Output<'a> {
         }
         let rest = self.bytes.saturating_add(self.held.len()) % TAR_BLOCK;
         let end = self.held.len().saturating_sub(if is_end { 0 } else { rest });
-        let bytes: Vec<u8> =
-            self.held.drain(..end).map(|decoded| self.lost.byte(decoded).unwrap_or_default()).collect();
+        let mut bytes = Vec::with_capacity(end);
+        for (offset, decoded) in (self.content.bytes()..).zip(self.held.drain(..end)) {
+            let byte = self.lost.byte(decoded);
+            if byte.is_none() {
+                self.content.mark(offset..offset.saturating_add(1), Condition::Damaged);
+            }
+            bytes.push(byte.unwrap_or_default());
+        }
         self.is_held = false;
         self.bytes = self.bytes.saturating_add(bytes.len());
         self.crc.update(&bytes);
-        self.content.add(&bytes, false)
+        self.content.add(&bytes, Condition::Unproved)
     }
 }

@@ -1,0 +1,134 @@
+//! Writes a new message with the session key of another, so that every passphrase and key that opened the old one opens it.
+//!
+//! The session-key packets are copied. A new random prefix, salt or nonce makes the key safe to use again.
+
+use std::io::{self, Write};
+
+use flate2::Compression;
+use flate2::write::DeflateEncoder;
+use sequoia_openpgp::crypto::{SessionKey, random};
+use sequoia_openpgp::serialize::stream::{Armorer, Encryptor, Message};
+
+use super::aead::Aead;
+use super::damaged_armor::is_armored;
+use super::encrypted::IMPLICIT_SKESK;
+use super::message_key::MessageKey;
+use super::packet::tag;
+use super::parts::PART;
+use crate::integer::to_u64;
+
+/// As gpg writes them. After damage, less is lost of short parts.
+const PART_POWER: u8 = 13;
+
+/// Binary data without a name and a date.
+const LITERAL_HEADER: &[u8] = b"b\0\0\0\0\0";
+
+/// The algorithm that every program reads.
+const ZIP: u8 = 1;
+
+/// Where content is written. sequoia-openpgp needs the bounds.
+pub type Output<'a> = &'a mut (dyn Write + Send + Sync);
+
+/// Writes content.
+pub type WriteContent<'a> = &'a mut dyn FnMut(Output<'_>) -> io::Result<()>;
+
+impl MessageKey {
+    /// Writes a message with `content` to `out`, armored if the `old` one is.
+    ///
+    /// # Errors
+    /// Writing failed.
+    pub fn encrypt(&self, old: &[u8], compress: bool, out: Output<'_>, content: WriteContent<'_>) -> io::Result<()> {
+        let mut message = Message::new(out);
+        if is_armored(old) {
+            message = Armorer::new(message).build().map_err(io_error)?;
+        }
+        if self.packet.session_keys.is_empty() {
+            write_packet(tag::SKESK, IMPLICIT_SKESK, &mut message, &mut |_| Ok(()))?;
+        }
+        message.write_all(&self.packet.session_keys)?;
+        let mut literal = |out: Output<'_>| write_packet(tag::LITERAL, LITERAL_HEADER, out, content);
+        let mut packets = |out: Output<'_>| match compress {
+            true => write_packet(tag::COMPRESSED, &[ZIP], out, &mut |out| {
+                let mut encoder = DeflateEncoder::new(out, Compression::default());
+                literal(&mut encoder)?;
+                encoder.try_finish()
+            }),
+            false => literal(out),
+        };
+        if let Some(aead) = &self.packet.aead {
+            self.write_chunks(aead.clone(), &mut message, &mut packets)?;
+        } else {
+            // A packet without integrity protection becomes one with it.
+            let encryptor =
+                Encryptor::with_session_key(message, self.cipher.id.into(), SessionKey::from(&self.key.key[..]));
+            message = encryptor.and_then(Encryptor::build).map_err(io_error)?;
+            packets(&mut message)?;
+        }
+        message.finalize().map_err(io_error)
+    }
+
+    fn write_chunks(&self, mut aead: Aead, out: Output<'_>, content: WriteContent<'_>) -> io::Result<()> {
+        random(&mut aead.salt).map_err(io_error)?;
+        let cipher = aead.chunk_cipher(&self.key.key).ok_or_else(|| io::Error::other("session key does not fit"))?;
+        let parameters = self.packet.parameters.len().saturating_sub(aead.salt.len());
+        let start = [self.packet.parameters.get(..parameters).unwrap_or_default(), &aead.salt].concat();
+        write_packet(self.packet.tag, &start, out, &mut |out| {
+            let (mut chunks, mut bytes) = (0_u64, 0_u64);
+            let mut write_chunk = |chunk: &[u8]| {
+                out.write_all(&cipher.seal(chunks, None, chunk).map_err(io_error)?)?;
+                (chunks, bytes) = (chunks.saturating_add(1), bytes.saturating_add(to_u64(chunk.len())));
+                Ok(())
+            };
+            let last = in_pieces(aead.chunk_bytes, &[], content, &mut write_chunk)?;
+            write_chunk(&last)?;
+            out.write_all(&cipher.seal(chunks, Some(bytes), &[]).map_err(io_error)?)
+        })
+    }
+}
+
+/// Writes a packet whose body is `start` and `content`.
+fn write_packet(tag: u8, start: &[u8], out: Output<'_>, content: WriteContent<'_>) -> io::Result<()> {
+    out.write_all(&[0xC0 | tag])?;
+    let mut write_part = |part: &[u8]| out.write_all(&[PART | PART_POWER]).and_then(|()| out.write_all(part));
+    let last = in_pieces(1 << PART_POWER, start, content, &mut write_part)?;
+    let length = u32::try_from(last.len()).map_err(io::Error::other)?;
+    out.write_all(&[&[0xFF], &length.to_be_bytes()[..], &last].concat())
+}
+
+/// Passes `start` and `content` to `full` in pieces of `bytes`, and returns the last piece.
+fn in_pieces(
+    bytes: usize,
+    start: &[u8],
+    content: WriteContent<'_>,
+    full: &mut (dyn FnMut(&[u8]) -> io::Result<()> + Send + Sync),
+) -> io::Result<Vec<u8>> {
+    let mut pieces = Pieces { bytes, held: start.to_vec(), full };
+    content(&mut pieces)?;
+    Ok(pieces.held)
+}
+
+struct Pieces<'a> {
+    bytes: usize,
+    held: Vec<u8>,
+    full: &'a mut (dyn FnMut(&[u8]) -> io::Result<()> + Send + Sync),
+}
+
+impl Write for Pieces<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.held.len() >= self.bytes && !bytes.is_empty() {
+            (self.full)(&self.held)?;
+            self.held.clear();
+        }
+        let taken = bytes.get(..self.bytes.saturating_sub(self.held.len())).unwrap_or(bytes);
+        self.held.extend_from_slice(taken);
+        Ok(taken.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn io_error(error: sequoia_openpgp::anyhow::Error) -> io::Error {
+    error.downcast().unwrap_or_else(io::Error::other)
+}

@@ -1,0 +1,190 @@
+//! Finds the session key of a damaged message, and decrypts all that is left of it.
+//!
+//! CFB needs only the block before, so it is right again 32 bytes after damage; AEAD has [chunks](super::damaged_chunks).
+
+use std::io;
+
+use bytes::Bytes;
+
+use super::aead::{Aead, AeadFormat, PARAMETER_BYTES};
+use super::cipher::{Cipher, MAX_BLOCK_BYTES};
+use super::damaged_chunks::{ALIGNMENT, DamagedChunks};
+use super::encrypted::IMPLICIT_SKESK;
+use super::key_search::{SearchResult, find_session_key};
+use super::packet::{BodyLength, ParsedHeader, parse_header, tag};
+use super::parts;
+use super::scheme::{CandidateKey, EncryptionScheme};
+use super::sed::Sed;
+use super::seipd1::{MDC_BYTES, MDC_HEADER, Seipd1};
+use super::session_keys::SessionKeyPackets;
+use crate::condition::Condition;
+use crate::envelope::TrustPolicy;
+use crate::envelope::salvaged::{Collector, Salvaged};
+use crate::integer::{to_u64, to_usize};
+use crate::limits::Limits;
+use crate::secret::SecretProvider;
+use crate::source::CHUNK_BYTES;
+
+/// A key that does not fit the start of the data is tried on so many bytes: three of the largest chunks.
+const SAMPLE_BYTES: usize = 13 << 20;
+
+/// So many zeros in ciphertext are damage.
+const ZERO_BYTES: usize = 64;
+
+/// The session key of a message, with all that is needed to use it.
+pub struct MessageKey {
+    pub(super) packet: EncryptedPacket,
+    pub(super) key: CandidateKey,
+    pub(super) cipher: Cipher,
+}
+
+/// The start of an encrypted message.
+#[derive(Clone)]
+pub(super) struct EncryptedPacket {
+    /// The packets before it, as they are.
+    pub(super) session_keys: Bytes,
+    pub(super) tag: u8,
+    length: BodyLength,
+    /// What comes before the ciphertext: the version and, for AEAD, the parameters and the salt.
+    pub(super) parameters: Bytes,
+    pub(super) aead: Option<Aead>,
+}
+
+impl EncryptedPacket {
+    /// Also returns the session-key packets, and the start of the ciphertext.
+    fn parse(message: &Bytes, limits: &Limits) -> Option<(Self, SessionKeyPackets, Bytes)> {
+        let (mut at, mut packets) = (0_usize, SessionKeyPackets::default());
+        let header = loop {
+            let ParsedHeader::Complete { header, used } = parse_header(message.get(at..)?) else { return None };
+            let bytes = match header.length {
+                _ if matches!(header.tag, tag::SEIPD | tag::GNUPG_AEAD | tag::SED) => break header,
+                BodyLength::Definite(bytes) if packets.count < limits.openpgp_session_keys => to_usize(bytes),
+                _ => return None,
+            };
+            let body = message.get(at.saturating_add(used)..)?.get(..bytes)?;
+            match header.tag {
+                tag::SKESK => packets.add_skesk(body),
+                tag::PKESK => packets.add_pkesk(body),
+                tag if tag::is_ignorable(tag) => {}
+                _ => return None,
+            }
+            at = at.saturating_add(used).saturating_add(bytes);
+        };
+        let sample = message.slice(..at.saturating_add(SAMPLE_BYTES).min(message.len()));
+        let body = parts::body(&sample.into(), at, ALIGNMENT).ok()?.bytes;
+        let (start, aead) = match (header.tag, body.first()?) {
+            (tag::SED, _) => (0, None),
+            (tag::SEIPD, 1) => (1, None),
+            (tag::SEIPD, 2) | (tag::GNUPG_AEAD, 1) => {
+                let format = if header.tag == tag::SEIPD { AeadFormat::Seipd2 } else { AeadFormat::Gnupg };
+                let (parameters, rest) = body.get(1..)?.split_at_checked(PARAMETER_BYTES)?;
+                let salt = rest.get(..format.salt_bytes(parameters))?;
+                let aead = Aead::new(format, parameters, salt.to_vec(), limits, 1).ok()?;
+                (salt.len().saturating_add(1 + PARAMETER_BYTES), Some(aead))
+            }
+            _ => return None,
+        };
+        let (session_keys, parameters) = (message.slice(..at), body.slice(..start));
+        let packet = Self { session_keys, tag: header.tag, length: header.length, parameters, aead };
+        Some((packet, packets, body.slice(start..)))
+    }
+
+    fn scheme(&self) -> &dyn EncryptionScheme {
+        match &self.aead {
+            Some(aead) => aead,
+            None if self.tag == tag::SED => &Sed,
+            None => &Seipd1 { allow_missing_mdc: true },
+        }
+    }
+}
+
+impl MessageKey {
+    /// Finds the key of a message without armor. If the start of the data is damaged, `is_plaintext` tells by what follows whether a key is right.
+    ///
+    /// # Errors
+    /// A secret could not be fetched.
+    pub fn find(
+        message: &Bytes,
+        limits: &Limits,
+        trust: &TrustPolicy,
+        secrets: &mut dyn SecretProvider,
+        is_plaintext: &dyn Fn(&Salvaged) -> bool,
+    ) -> io::Result<Option<Self>> {
+        let Some((packet, mut packets, sample)) = EncryptedPacket::parse(message, limits) else { return Ok(None) };
+        if packet.tag == tag::SED && !trust.allow_unauthenticated {
+            return Ok(None);
+        }
+        if packet.tag == tag::SED && packets.is_empty() {
+            packets.add_skesk(IMPLICIT_SKESK);
+        }
+        let scheme = packet.scheme();
+        packets.retain_accepted(scheme);
+        let with_key =
+            |key: CandidateKey| Some(Self { packet: packet.clone(), cipher: scheme.cipher().or(key.cipher)?, key });
+        let head = sample.get(..scheme.head_bytes()).unwrap_or(&sample);
+        let rejected = match find_session_key(&packets, scheme, head, secrets, limits)? {
+            SearchResult::Found(key) => return Ok(with_key(key)),
+            SearchResult::NotFound { rejected, .. } => rejected,
+        };
+        // What the sample shows is not passed on.
+        let is_right = |found: &Self| {
+            found.key.is_certain
+                || found.decrypt_body(&sample.clone().into(), false, true).is_ok_and(|text| is_plaintext(&text))
+        };
+        Ok(rejected.into_iter().filter_map(with_key).find(is_right))
+    }
+
+    /// The packets in the encrypted one of `message`.
+    ///
+    /// # Errors
+    /// There is no space for them.
+    pub fn decrypt(&self, message: &Salvaged, trust: &TrustPolicy) -> io::Result<Salvaged> {
+        let body = parts::body(message, self.packet.session_keys.len(), ALIGNMENT)?;
+        self.decrypt_body(&body.slice(self.packet.parameters.len()..usize::MAX), true, trust.allow_unauthenticated)
+    }
+
+    fn decrypt_body(&self, body: &Salvaged, has_end: bool, allow_unauthenticated: bool) -> io::Result<Salvaged> {
+        let Some(aead) = &self.packet.aead else { return self.decrypt_cfb(body) };
+        let Some(cipher) = aead.chunk_cipher(&self.key.key) else { return Ok(Salvaged::default()) };
+        let chunks = DamagedChunks { cipher, chunk_bytes: aead.chunk_bytes, body: &body.bytes, allow_unauthenticated };
+        let declared = match self.packet.length {
+            BodyLength::Definite(bytes) => to_usize(bytes).checked_sub(self.packet.parameters.len()),
+            BodyLength::Partial(_) | BodyLength::Indeterminate => None,
+        };
+        let mut packets = Collector::unlimited();
+        chunks.decrypt(has_end.then(|| chunks.original_bytes(declared)).flatten(), &mut packets)?;
+        packets.finish()
+    }
+
+    fn decrypt_cfb(&self, body: &Salvaged) -> io::Result<Salvaged> {
+        let prefix = self.cipher.block_bytes.saturating_add(2);
+        // SED begins anew after its prefix.
+        let (iv, start, skipped) = match self.packet.tag {
+            tag::SED => (body.bytes.get(2..).unwrap_or_default(), prefix, 0),
+            _ => (&[0; MAX_BLOCK_BYTES][..], 0, prefix),
+        };
+        let Some(mut decryptor) = self.cipher.decryptor(&self.key.key, iv) else { return Ok(Salvaged::default()) };
+        let (mut packets, mut ciphertext, mut plaintext) = (Collector::unlimited(), Vec::new(), Vec::new());
+        let body = body.slice(start..usize::MAX);
+        for piece in body.bytes.chunks(CHUNK_BYTES) {
+            piece.clone_into(&mut ciphertext);
+            ciphertext.resize(piece.len().next_multiple_of(MAX_BLOCK_BYTES), 0);
+            plaintext.resize(ciphertext.len(), 0);
+            decryptor.decrypt_blocks(&ciphertext, &mut plaintext);
+            let start = packets.bytes();
+            packets.add(plaintext.get(..piece.len()).unwrap_or_default(), Condition::Unproved)?;
+            // Zeros are what is left of a sector that could not be read.
+            for (offset, sector) in (start..).step_by(ZERO_BYTES).zip(piece.chunks(ZERO_BYTES)) {
+                let range = offset..offset.saturating_add(to_u64(sector.len()));
+                if sector == [0; ZERO_BYTES] || body.proof.condition(&range) == Condition::Damaged {
+                    packets.mark(range, Condition::Damaged);
+                }
+            }
+        }
+        let packets = packets.finish()?;
+        let end = packets.bytes.len().saturating_sub(MDC_BYTES);
+        let has_mdc =
+            self.packet.tag == tag::SEIPD && packets.bytes.get(end..).is_some_and(|mdc| mdc.starts_with(&MDC_HEADER));
+        Ok(packets.slice(skipped..if has_mdc { end } else { usize::MAX }))
+    }
+}

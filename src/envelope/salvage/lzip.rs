@@ -1,0 +1,84 @@
+//! lzip: each member is decoded alone and has a CRC-32 of its own, so that damage costs the rest of one member.
+
+use std::io;
+
+use flate2::Crc;
+use lzma_rust2::{Action, LzmaStream, Status};
+use memchr::memmem;
+
+use super::{Context, Salvage};
+use crate::condition::Condition;
+use crate::envelope::lzip::{HEADER_BYTES, PROPERTIES, dictionary_size};
+use crate::envelope::salvaged::{Collector, Salvaged};
+use crate::integer::{bytes_at, to_usize};
+use crate::limits::Limits;
+
+/// The decoder drops the output of a step that meets damage, so steps are short.
+pub(super) const STEP_BYTES: usize = 512;
+
+pub(super) struct Lzip;
+
+impl Salvage for Lzip {
+    fn first_block(&self, input: &[u8]) -> Option<usize> {
+        members(input).next().map(|(start, _)| start)
+    }
+
+    /// The last bytes are the size of the last member.
+    fn is_end(&self, input: &[u8]) -> bool {
+        let start = input.last_chunk().and_then(|size| input.len().checked_sub(to_usize(u64::from_le_bytes(*size))));
+        start.and_then(|start| bytes_at(input, start)) == Some(*b"LZIP")
+    }
+
+    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+        let mut content = Collector::new(&input.bytes, context.limits);
+        let mut end = 0;
+        for (start, dictionary) in members(&input.bytes) {
+            if start > end {
+                content.add_gap();
+            }
+            // A magic inside a whole member is none.
+            if start >= end {
+                let member = input.bytes.get(start..).unwrap_or_default();
+                end = start.saturating_add(decode(member, dictionary, context.limits, &mut content)?);
+            }
+        }
+        content.finish()
+    }
+}
+
+/// Where members begin, and the sizes of their dictionaries.
+fn members(input: &[u8]) -> impl Iterator<Item = (usize, u32)> {
+    memmem::find_iter(input, b"LZIP").filter_map(|start| match bytes_at(input, start)? {
+        [_, _, _, _, 0 | 1, size] => Some((start, dictionary_size(size)?)),
+        _ => None,
+    })
+}
+
+/// Decodes the member at the start of `input`, and returns its length; 0 if it is damaged.
+fn decode(input: &[u8], dictionary: u32, limits: &Limits, content: &mut Collector) -> io::Result<usize> {
+    let is_allowed = u64::from(dictionary) <= limits.decoder_memory;
+    let decoder = is_allowed.then(|| LzmaStream::new_with_props(u64::MAX, PROPERTIES, dictionary, None).ok());
+    let Some(mut decoder) = decoder.flatten() else { return Ok(0) };
+    let (start, mut crc, mut output) = (content.bytes(), Crc::new(), [0; STEP_BYTES]);
+    let read = |decoder: &LzmaStream| to_usize(decoder.total_in()).saturating_add(HEADER_BYTES);
+    let is_complete = loop {
+        let before = (decoder.total_in(), decoder.total_out());
+        let rest = input.get(read(&decoder)..).unwrap_or_default();
+        let action = if rest.is_empty() { Action::Finish } else { Action::Run };
+        let status = decoder.process(rest.get(..STEP_BYTES).unwrap_or(rest), &mut output, action);
+        let written = output.get(..to_usize(decoder.total_out().saturating_sub(before.1))).unwrap_or_default();
+        crc.update(written);
+        content.add(written, Condition::Unproved)?;
+        match status.map(|result| result.status) {
+            Ok(Status::StreamEnd) => break true,
+            Ok(Status::Ok) if before != (decoder.total_in(), decoder.total_out()) => {}
+            _ => break false,
+        }
+    };
+    let trailer = read(&decoder).saturating_sub(decoder.unused_input().len());
+    let is_proved = is_complete && bytes_at(input, trailer) == Some(crc.sum().to_le_bytes());
+    content.end_block(start, is_proved, !is_complete);
+    // Version 0 has no member size.
+    let trailer_bytes = if input.get(4) == Some(&0) { 12 } else { 20 };
+    Ok(if is_proved { trailer.saturating_add(trailer_bytes) } else { 0 })
+}
