@@ -25,7 +25,7 @@ use crate::code;
 use crate::compare::Record;
 use crate::digest::Hasher;
 use crate::envelope::salvage::{SalvagedArchive, message_key};
-use crate::envelope::{Format, Integrity};
+use crate::envelope::{Format, Integrity, sniff};
 use crate::error::Error;
 use crate::finding::{Finding, Severity};
 use crate::parity::{self, Parity};
@@ -135,6 +135,12 @@ pub fn repair<F: Read + Write + Seek + Send + Sync>(
     let mut job = Job { request, secrets, create, file, damage: Vec::new(), notes, has_changed: false };
     let result = job.run()?;
     Ok(Repair { damage: job.damage, notes: job.notes, result })
+}
+
+/// Whether the start of `content` is text, but for zeros in place of lost bytes.
+fn is_text(content: &[u8]) -> bool {
+    let bytes = || content.iter().filter(|byte| **byte != 0).take(1 << 20);
+    bytes().filter(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace()).count() * 100 < bytes().count()
 }
 
 /// A copy of a file on a failing disk.
@@ -297,12 +303,10 @@ impl<F: Read + Write + Seek + Send + Sync> Job<'_, F> {
                 };
                 Ok(if is_whole { self.write(flipped(bit), Change::Bit(bit, evidence))? } else { None })
             }
-            FlippedBit::Undecided(count) => {
-                let bits = if count == 1 { "a single bit".to_owned() } else { format!("each of {count} single bits") };
-                self.notes.push(format!(
-                    "{bits} would explain the wrong CRC-32, but in a file of this size that may be chance; if the SHA-256 of the archive was \
-                     recorded anywhere, --digest sha256:HEX decides it"
-                ));
+            FlippedBit::Undecided => {
+                let note = "the damage may be one flipped bit, but in a file of this size only a digest tells which; if the SHA-256 of the \
+                            archive was recorded anywhere, give it with --digest sha256:HEX";
+                self.notes.push(note.to_owned());
                 Ok(None)
             }
             FlippedBit::NotFound => Ok(None),
@@ -322,7 +326,9 @@ impl<F: Read + Write + Seek + Send + Sync> Job<'_, F> {
         if !assessment.is_damaged {
             return Ok(Repaired::Intact { is_checked: assessment.is_whole, file: self.file.clone() });
         }
-        if !assessment.has_members && !archive.is_damaged {
+        // Where even the format was guessed, other content than text can be decoded from anything.
+        let is_known = sniff(&self.file[..self.file.len().min(4096)]).is_some() || is_text(&archive.content.bytes);
+        if !(assessment.has_members || archive.is_damaged && is_known) {
             return Ok(Repaired::Nothing);
         }
         let layers = self.new_layers(archive)?;

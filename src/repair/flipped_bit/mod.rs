@@ -4,6 +4,7 @@
 //! no proof: in 500 MB, some bit or other explains most wrong values. A digest of the file proves a bit; the place of the damage makes it
 //! probable.
 
+mod candidates;
 mod crc;
 mod explain;
 mod stream;
@@ -12,6 +13,7 @@ mod undecodable;
 use std::io;
 use std::ops::ControlFlow::{self, Break, Continue};
 
+use self::candidates::Reach;
 use self::explain::Search;
 use self::stream::{Stream, Trailer};
 use crate::envelope::gzip;
@@ -52,8 +54,8 @@ pub enum Evidence {
 pub(super) enum FlippedBit {
     /// This bit of the file, counted from the lowest one of the first byte.
     Found(usize, Evidence),
-    /// So many bits explain the CRC-32, but that may be chance.
-    Undecided(usize),
+    /// Only a digest could tell the right bit from those that explain the CRC-32 by chance.
+    Undecided,
     /// The file is no gzip, or has other damage.
     NotFound,
 }
@@ -142,6 +144,9 @@ impl BitTester<'_> {
         if in_trailer.is_power_of_two() {
             return self.at_damage(trailer.offset * 8 + in_trailer.trailing_zeros() as usize, || Ok(true));
         }
+        let Some(shift) = explain::shift(stream, trailer) else { return Ok(Continue(())) };
+        let bits: usize = stream.pieces.iter().map(|piece| piece.bits.len()).sum();
+        let needs_place = self.has_digest.is_none() && shift == 0 && bits as u64 > 2 * MAX_TESTS_WITHOUT_PLACE;
         let (mut possible, mut tested) = (Vec::new(), 0);
         let mut found = |bit| {
             self.at_damage(bit, || {
@@ -150,25 +155,26 @@ impl BitTester<'_> {
                 Ok(oddities.is_some_and(|oddities| oddities < stream.oddities()))
             })
         };
-        for chosen in passes(stream) {
-            let Some(mut search) = Search::new(stream, trailer) else { break };
-            if let Break(found) = search.run(&chosen, &mut found)? {
+        for (chosen, reach) in passes(stream, shift, needs_place) {
+            let mut search = Search::new(stream, trailer, shift);
+            if let Break(found) = search.run(&chosen, reach, &mut found)? {
                 return Ok(Break(found));
             }
             tested += search.tested;
         }
         Ok(match possible[..] {
-            [] => Continue(()),
-            [bit] if tested <= MAX_TESTS_WITHOUT_PLACE => {
+            [] if !needs_place => Continue(()),
+            [bit] if !needs_place && tested <= MAX_TESTS_WITHOUT_PLACE => {
                 Break(FlippedBit::Found(bit, Evidence::Checksum { one_in: (1 << 32) / tested.max(1) }))
             }
-            _ => Break(FlippedBit::Undecided(possible.len())),
+            _ => Break(FlippedBit::Undecided),
         })
     }
 }
 
-/// The pieces to search in each pass: first those where oddities begin, and the stored ones, which cost little; then the others.
-fn passes(stream: &Stream<'_>) -> [Vec<bool>; 2] {
+/// What to search in each pass: first the pieces where oddities begin, and the stored ones, which cost little; then the others. With
+/// `needs_place`, only pieces with oddities.
+fn passes(stream: &Stream<'_>, shift: isize, needs_place: bool) -> Vec<(Vec<bool>, Reach)> {
     let pieces = &stream.pieces;
     let compressed: Vec<usize> = (0..pieces.len()).filter(|index| !pieces[*index].is_stored).collect();
     let oddities = |rank: usize| compressed.get(rank).map_or(0, |index| u64::from(pieces[*index].oddities));
@@ -179,13 +185,18 @@ fn passes(stream: &Stream<'_>) -> [Vec<bool>; 2] {
     };
     let mut ranks: Vec<usize> = (0..compressed.len()).collect();
     ranks.sort_by_cached_key(rise);
-    let mut passes = [pieces.iter().map(|piece| piece.is_stored).collect(), vec![false; pieces.len()]];
-    let mut bits = 0;
+    ranks.retain(|rank| !needs_place || oddities(*rank) + oddities(rank + 1) > 0);
+    // Flipping a stored bit keeps the length.
+    let mut first: Vec<bool> = pieces.iter().map(|piece| piece.is_stored && shift == 0 && !needs_place).collect();
+    let (mut others, mut bits) = (vec![false; pieces.len()], 0);
     for (count, index) in ranks.into_iter().map(|rank| compressed[rank]).enumerate() {
         bits += pieces[index].bits.len();
-        passes[usize::from(count >= SUSPECT_PIECES)][index] = bits <= MAX_SEARCHED_BITS;
+        (if count < SUSPECT_PIECES { &mut first } else { &mut others })[index] = bits <= MAX_SEARCHED_BITS;
     }
-    passes
+    match shift {
+        0 => vec![(first, Reach::Any), (others.clone(), Reach::OneToken), (others, Reach::SeveralTokens)],
+        _ => vec![(first, Reach::Any), (others, Reach::Any)],
+    }
 }
 
 #[cfg(test)]
