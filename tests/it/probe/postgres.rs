@@ -123,10 +123,12 @@ fn offset(archive: &Path, end: &str) -> u64 {
 #[test]
 fn base_backups_agree_with_pg_verifybackup() {
     let Some(server) = Server::start("base_backups_agree_with_pg_verifybackup") else { return };
-    // Records that are longer than a segment are written during the backup.
+    // Records that are longer than a segment are written during the backup. On a busy machine, it can end before there are enough.
     server.shell(
         "(until [ -e done ]; do psql -qAtc \"select pg_logical_emit_message(false, 'x', repeat(md5('x'), 50000))\"; done) > log & \
-         pg_basebackup -c fast -F tar -X stream -D tar; touch done; wait
+         for try in $(seq 20); do
+             rm -rf tar; pg_basebackup -c fast -F tar -X stream -D tar; [ $(tar tf tar/pg_wal.tar | grep -c ^0) -lt 6 ] || break
+         done; touch done; wait
          pg_basebackup -c fast -F tar -X stream -z --manifest-checksums SHA512 -D gzip
          pg_basebackup -c fast -F plain -X stream -T $PWD/space=$PWD/moved -D plain
          psql -q -c 'drop table two' -c 'drop tablespace space'
