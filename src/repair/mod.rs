@@ -340,6 +340,13 @@ impl<F: Read + Write + Seek + Send + Sync> Job<'_, F> {
         if members.iter().all(|member| *member == Recovered::Gap) {
             return Ok(Repaired::Nothing);
         }
+        let compression = archive.layers.last().map(|layer| layer.format).filter(|format| *format != Format::OpenPgp);
+        if let (Some(Recovered::Gap), Some(format)) = (members.first(), compression) {
+            self.notes.push(format!(
+                "the start is lost, and these members were found in {format} data; if the archive had another format, they are those of an \
+                 archive that was stored in it"
+            ));
+        }
         let is_encrypted = layers.iter().any(|layer| matches!(layer, NewLayer::Encrypted { .. }));
         let new = NewArchive { members, missing: assessment.missing, is_whole: assessment.is_whole, is_encrypted };
         Ok(Repaired::Written(file.into_inner().map_err(io::IntoInnerError::into_error)?, Change::Members(new)))

@@ -276,6 +276,7 @@ fn an_archive_in_the_archive_is_not_taken_for_it() {
         let (code, text) = folder.run(&format!("rm -f new*; {pack} > old; {REPAIR}"));
         let names = folder.shell("cut -f 2 new.members.txt | xargs");
         assert_eq!((code, names.trim()), (1, expected), "{pack}: {text}");
+        assert_eq!(text.contains("if the archive had another format"), pack.starts_with(members), "{pack}: {text}");
     }
 }
 
