@@ -59,13 +59,17 @@ pub fn composed_text(text: &str) -> Cow<'_, str> {
     if is_composed { Cow::Borrowed(text) } else { Cow::Owned(text.nfc().collect()) }
 }
 
-/// The same for a name. If it is not UTF-8, it stays as it is.
+/// The same for a name. Bytes that are not UTF-8 stay as they are.
 pub fn composed(name: &[u8]) -> Cow<'_, [u8]> {
-    let text = if name.is_ascii() { None } else { std::str::from_utf8(name).ok() };
-    match text.map(composed_text) {
-        Some(Cow::Owned(text)) => Cow::Owned(text.into_bytes()),
-        _ => Cow::Borrowed(name),
+    if name.is_ascii() || name.utf8_chunks().all(|chunk| is_nfc_quick(chunk.valid().chars()) == IsNormalized::Yes) {
+        return Cow::Borrowed(name);
     }
+    let mut bytes = Vec::with_capacity(name.len());
+    for chunk in name.utf8_chunks() {
+        bytes.extend(composed_text(chunk.valid()).bytes());
+        bytes.extend(chunk.invalid());
+    }
+    Cow::Owned(bytes)
 }
 
 /// Quotes a word for bash. The result has only characters that print as themselves, so it can be copied from any output.

@@ -507,6 +507,13 @@ fn members_with_hostile_names_are_required() {
     check_every_member_is_required(&set(&text), &members, RuleSelection::Named, &text);
 }
 
+#[test]
+fn members_with_accents_as_macos_writes_them_are_required() {
+    let members = [file("cafe\u{301}/menu", 1), file(b"re\xCC\x81sume\xCC\x81/Latin-1 \xE9", 1), file("z", 1)];
+    let text = draft(&members, &Limits::default()).unwrap();
+    check_every_member_is_required(&set(&text), &members, RuleSelection::Named, &text);
+}
+
 fn component() -> impl Strategy<Value = Vec<u8>> {
     let byte = prop_oneof![
         prop::sample::select(b"ab01*?[]{}\\,-.!^'\"".to_vec()),
