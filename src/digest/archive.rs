@@ -100,7 +100,7 @@ pub fn hash_source(
     (hash_source_into(source, hasher, threads, archive.clone()), archive)
 }
 
-/// The same, for results that somebody waits for already.
+/// Like [`hash_source`], but delivers the result to a handle that the caller has made before.
 #[must_use]
 pub fn hash_source_into(
     source: Box<dyn Source>,

@@ -60,7 +60,7 @@ pub enum ParityError {
     Unusable {
         /// The first of them.
         file: String,
-        /// What is wrong.
+        /// Why the PAR2 files cannot be used.
         reason: String,
     },
     /// More blocks are damaged than can be replaced.

@@ -98,8 +98,8 @@ impl SetPackets {
         file_ids(self.main.as_ref()?).all(|id| self.descriptions.contains_key(&id)).then_some(false)
     }
 
-    /// The set, or what is wrong with it. Blocks are padded to their full size, which takes time: so they cannot be larger than
-    /// `max_block_bytes`.
+    /// Joins the packets into a set, or says why they are unusable. Blocks larger than `max_block_bytes` are refused, because
+    /// padding them would take too long.
     pub(super) fn assemble(mut self, max_block_bytes: u64) -> Result<RecoverySet, String> {
         let main = self.main.ok_or("no main packet is intact")?;
         let block_bytes = le_u64(&main, 0);

@@ -173,7 +173,7 @@ impl MessageKey {
             decryptor.decrypt_blocks(&ciphertext, &mut plaintext);
             let start = packets.bytes();
             packets.add(plaintext.get(..piece.len()).unwrap_or_default(), Condition::Unproved)?;
-            // Zeros are what is left of a sector that could not be read.
+            // Ciphertext looks random, so a sector of zeros stands for one that could not be read.
             for (offset, sector) in (start..).step_by(ZERO_BYTES).zip(piece.chunks(ZERO_BYTES)) {
                 let range = offset..offset.saturating_add(to_u64(sector.len()));
                 if sector == [0; ZERO_BYTES] || body.proof.condition(&range) == Condition::Damaged {
