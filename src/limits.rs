@@ -104,6 +104,8 @@ limits! {
     bbolt_overlaps: "bbolt-overlaps" = 64;
     /// Pages of an SQLite database that are checked, at about 60 bytes each: 64 GiB with pages of 4 KiB.
     sqlite_pages: "sqlite-pages" = 16 * MIB;
+    /// Bytes of memory for the changed pages in an SQLite log, and for databases and logs that wait for each other in an archive. A larger `probe-bytes` applies instead. SQLite normally restarts a log at 4 MiB.
+    sqlite_log_bytes: "sqlite-log-bytes" = 256 * MIB;
     /// Names and references between members that are remembered to detect missing ones, at about 50 bytes each. A registry has 25 for each image.
     references: "references" = 16 * MIB;
     /// Bytes of the layers in the storage of a registry that are unpacked, as engines do. Others are only compared with their digests.

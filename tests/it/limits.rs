@@ -108,6 +108,8 @@ fn every_limit_can_be_reached() {
     }
     // Covered by other tests: below, and in `tar`, `cpio`, `rule`, `rules_init`, `diff`, `nested`, `probe` and `rehearse`.
     covered.extend(["hole-bytes", "ratio", "rule-file-bytes", "nested-archives", "bbolt-pages", "bbolt-overlaps"]);
+    // `probe::sqlite_logs` reaches this one.
+    covered.extend(["sqlite-log-bytes"]);
     covered.extend(["probe-bytes", "references", "certificates", "raft-held-bytes", "draft-bytes", "checksum-bytes"]);
     covered.extend(["compared-bytes", "extracted-members", "extracted-bytes", "hard-link-bytes"]);
     let all: BTreeSet<&str> = Limits::ALL.iter().map(|(name, ..)| *name).collect();

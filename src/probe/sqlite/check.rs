@@ -111,7 +111,8 @@ impl<'a> DatabaseCheck<'a> {
             if root > 0 {
                 let object_type = if is_table { "table" } else { "index" };
                 let owner = format!("{object_type} {}", escaped_short(name.unwrap_or_default().as_bytes()));
-                let tree = self.check_tree(root, &owner, (!is_table).then_some(false));
+                let has_table_pages = if is_table { row.has_row_ids.then_some(true) } else { Some(false) };
+                let tree = self.check_tree(root, &owner, has_table_pages);
                 if let Some(table) = row.indexed_table.as_deref() {
                     index_rows.push((owner, root, table, tree.rows));
                 } else if is_table {

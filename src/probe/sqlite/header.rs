@@ -116,11 +116,16 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Header, HeaderError> {
     })
 }
 
+/// The number of the page at [`LOCK_OFFSET`].
+pub(super) fn lock_page(page_bytes: usize) -> u32 {
+    let page_bytes = u32::try_from(page_bytes).unwrap_or(u32::MAX);
+    LOCK_OFFSET.checked_div(page_bytes).unwrap_or_default().saturating_add(1)
+}
+
 impl Header {
     /// The page that is never used, in databases that are large enough.
     pub(super) fn lock_page(&self) -> u32 {
-        let page_bytes = u32::try_from(self.page_bytes).unwrap_or(u32::MAX);
-        LOCK_OFFSET.checked_div(page_bytes).unwrap_or_default().saturating_add(1)
+        lock_page(self.page_bytes)
     }
 
     /// The page of the pointer map with the entry of page `number`, which is from 2 on, and the number of map pages before it. The

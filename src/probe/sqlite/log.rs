@@ -1,84 +1,127 @@
-//! A database and its log or journal as two members of an archive: SQLite reads both, so faults of the first may not matter.
+//! The sidecar files that SQLite applies when it opens a database: the rollback journal and the write-ahead log.
 
-use super::{RollbackJournal, SqliteProbe};
-use crate::code;
+use std::collections::BTreeMap;
+
+use super::header;
+use super::journal::JournalReader;
+use super::wal::WalReader;
 use crate::integer::to_u64;
-use crate::probe::{ContentBuffer, Evidence, Probe, ProbeInput, ProbeResult};
+use crate::limits::Limits;
 
-/// How the names of a write-ahead log and of a rollback journal end, after that of their database.
-pub(super) const SUFFIXES: [&[u8]; 2] = [b"-wal", b"-journal"];
+/// The two kinds of log, in the order in which SQLite applies them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LogKind {
+    /// `DATABASE-journal` has the original content of the pages that an unfinished transaction changed.
+    Journal,
+    /// `DATABASE-wal` has the pages of the last transactions.
+    WriteAhead,
+}
 
-/// Keeps the changes of a log or journal. What it lacks is no fault: SQLite ignores the rest.
-pub(super) struct LogProbe(ContentBuffer);
+impl LogKind {
+    pub(crate) const ALL: [Self; 2] = [Self::Journal, Self::WriteAhead];
 
-impl LogProbe {
-    pub(super) fn new(input: &ProbeInput<'_>) -> Self {
-        Self(ContentBuffer::new(input))
+    /// What SQLite appends to the name of the database.
+    pub(crate) fn suffix(self) -> &'static str {
+        match self {
+            Self::Journal => "-journal",
+            Self::WriteAhead => "-wal",
+        }
+    }
+
+    pub(super) fn of_path(path: &[u8]) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| path.ends_with(kind.suffix().as_bytes()))
     }
 }
 
-impl Probe for LogProbe {
-    fn update(&mut self, bytes: &[u8]) {
-        self.0.extend(bytes);
+/// The changes that a log makes to its database.
+#[derive(Debug, PartialEq, Eq)]
+pub struct DatabaseLog {
+    pub(super) kind: LogKind,
+    /// The pages to replace, by number.
+    pub(super) pages: BTreeMap<u32, Vec<u8>>,
+    pub(super) page_bytes: usize,
+    pub(super) page_count: u32,
+}
+
+impl DatabaseLog {
+    /// Which file the changes come from.
+    pub fn kind(&self) -> LogKind {
+        self.kind
     }
 
-    fn finish(self: Box<Self>) -> ProbeResult {
-        let part = match self.0.into_bytes() {
-            Ok(bytes) => {
-                let log = RollbackJournal::parse(&bytes).or_else(|| RollbackJournal::parse_log(&bytes));
-                log.map(DatabasePart::Log)
-            }
-            Err(_) => Some(DatabasePart::UnreadLog),
-        };
-        let mut result = ProbeResult::default();
-        result.evidence.extend(part.map(Evidence::DatabasePart));
-        result
+    /// The new content of a page, or `None` if the log does not change it.
+    pub fn page(&self, number: u32) -> Option<&[u8]> {
+        self.pages.get(&number).map(Vec::as_slice)
+    }
+
+    /// The size of a page.
+    pub fn page_bytes(&self) -> usize {
+        self.page_bytes
+    }
+
+    /// The number of pages in the database after the log is applied.
+    pub fn page_count(&self) -> u32 {
+        self.page_count
+    }
+
+    /// The page that SQLite reserves for file locks. It is in no log, even if the database grows past it.
+    pub fn lock_page(&self) -> u32 {
+        header::lock_page(self.page_bytes)
+    }
+
+    /// Whether a database that begins with `header` has pages of the same size.
+    pub fn has_page_size_of(&self, header: &[u8]) -> bool {
+        header::parse(header).is_ok_and(|header| header.page_bytes == self.page_bytes)
+    }
+
+    pub(super) fn held_bytes(&self) -> u64 {
+        to_u64(self.pages.len()).saturating_mul(to_u64(self.page_bytes))
     }
 }
 
-/// What is kept of an SQLite database and its log, to judge them together.
-pub enum DatabasePart {
-    /// A database in which something is wrong.
-    Faulty(Box<SqliteProbe>),
-    /// Its log.
-    Log(RollbackJournal),
-    /// A log that is too large.
-    UnreadLog,
+/// The changes in a log exceed [`Limits::sqlite_log_bytes`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LogTooLarge;
+
+/// Collects the changes in a log as it streams by. A damaged end is not a fault, because SQLite ignores it.
+pub struct LogReader(Reader);
+
+enum Reader {
+    Journal(JournalReader),
+    WriteAhead(WalReader),
 }
 
-impl std::fmt::Debug for DatabasePart {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Faulty(_) => "Faulty",
-            Self::Log(_) => "Log",
-            Self::UnreadLog => "UnreadLog",
+impl LogReader {
+    /// Starts at the beginning of the file.
+    pub fn new(kind: LogKind, limits: &Limits) -> Self {
+        let max_bytes = max_bytes(limits);
+        Self(match kind {
+            LogKind::Journal => Reader::Journal(JournalReader::new(max_bytes)),
+            LogKind::WriteAhead => Reader::WriteAhead(WalReader::new(max_bytes)),
         })
     }
+
+    /// Takes the next piece of the file.
+    pub fn feed(&mut self, bytes: &[u8]) {
+        match &mut self.0 {
+            Reader::Journal(reader) => reader.feed(bytes),
+            Reader::WriteAhead(reader) => reader.feed(bytes),
+        }
+    }
+
+    /// Returns the changes, or `None` if SQLite would ignore the file.
+    ///
+    /// # Errors
+    /// The changes do not fit into the memory that the limits allow.
+    pub fn finish(self) -> Result<Option<DatabaseLog>, LogTooLarge> {
+        match self.0 {
+            Reader::Journal(reader) => reader.finish(),
+            Reader::WriteAhead(reader) => reader.finish(),
+        }
+    }
 }
 
-impl DatabasePart {
-    /// Checks the database as SQLite reads it with `log`. `None` if these are no such parts.
-    pub(crate) fn with_log(&self, log: &Self) -> Option<ProbeResult> {
-        let Self::Faulty(database) = self else { return None };
-        match log {
-            Self::Faulty(_) => None,
-            Self::Log(log) => Some(Box::new(database.with_log(log)).finish()),
-            Self::UnreadLog => {
-                let mut result = ProbeResult::default();
-                let message =
-                    "not checked: its last changes are in its log, which is too large; raise --limit probe-bytes=N";
-                result.add_fault(&code::LIMIT_REACHED, None, message);
-                Some(result)
-            }
-        }
-    }
-
-    /// Memory that this takes, about.
-    pub(crate) fn held_bytes(&self) -> u64 {
-        match self {
-            Self::Faulty(database) => database.reader.held_bytes(),
-            Self::Log(log) => to_u64(log.pages.len()).saturating_mul(to_u64(log.page_bytes)),
-            Self::UnreadLog => 0,
-        }
-    }
+/// The memory that one log may take. A log is a member that a probe buffers, so `probe-bytes` can raise this, too.
+pub(super) fn max_bytes(limits: &Limits) -> u64 {
+    limits.sqlite_log_bytes.max(limits.probe_bytes)
 }

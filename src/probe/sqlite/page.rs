@@ -217,6 +217,12 @@ impl PageContents {
         self.references.len().saturating_add(self.free_pages.len())
     }
 
+    /// The memory that the rows of the schema take.
+    pub(super) fn schema_bytes(&self) -> usize {
+        let names = self.schema_rows.iter().flat_map(|row| [&row.name, &row.indexed_table]).flatten();
+        names.map(|name| name.len()).fold(size_of_val(self.schema_rows.as_slice()), usize::saturating_add)
+    }
+
     pub(super) fn has_dropped_rows(&self) -> bool {
         self.schema_rows.len() > MAX_SCHEMA_ROWS
     }

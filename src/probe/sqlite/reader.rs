@@ -1,7 +1,7 @@
 //! Reads a database as it streams by, and keeps a few dozen bytes for each page.
 
 use super::header::{self, Header, HeaderError};
-use super::journal::RollbackJournal;
+use super::log::DatabaseLog;
 use super::page::{PageContents, PageInfo};
 use crate::integer::{be_u32, to_u64, to_usize};
 use crate::limits::Limits;
@@ -97,18 +97,21 @@ impl DatabaseReader {
         }
     }
 
-    /// The same database with the pages of its log.
-    pub(super) fn with_log(&self, log: &RollbackJournal) -> Self {
-        let mut reader = self.clone();
-        if matches!(&self.header, Some(Ok(header)) if header.page_bytes != log.page_bytes) {
-            return reader;
+    /// Replaces pages by those of a log, which must have the same page size.
+    pub(super) fn apply(&mut self, log: &DatabaseLog) {
+        self.contents.drop_schema_rows(|page| log.pages.contains_key(&page));
+        for (number, page) in &log.pages {
+            let next = self.page_count().saturating_add(1);
+            if next == log.lock_page() && *number > next {
+                self.pages.push(PageInfo::default());
+            }
+            self.replace_page(*number, page);
         }
-        reader.contents.drop_schema_rows(|page| log.pages.contains_key(&page));
-        log.pages.iter().for_each(|(number, page)| reader.replace_page(*number, page));
-        reader.contents.sort_schema_rows();
-        reader.pages.truncate(to_usize(log.page_count));
-        reader.bytes = to_u64(reader.pages.len()).saturating_mul(to_u64(log.page_bytes));
-        reader
+        self.contents.sort_schema_rows();
+        self.is_limit_reached |= self.contents.has_dropped_rows();
+
+        self.pages.truncate(to_usize(log.page_count));
+        self.bytes = to_u64(self.pages.len()).saturating_mul(to_u64(log.page_bytes));
     }
 
     /// Replaces a page, or adds the next one. After a gap, the database stays truncated.
@@ -138,7 +141,9 @@ impl DatabaseReader {
 
     /// Memory that the pages take, about.
     pub(super) fn held_bytes(&self) -> u64 {
-        to_u64(self.pages.len().saturating_add(self.contents.len())).saturating_mul(to_u64(size_of::<PageInfo>()))
+        let pages = self.pages.len().saturating_add(self.contents.len()).saturating_mul(size_of::<PageInfo>());
+        let buffers = self.partial.capacity().saturating_add(self.pointer_map.len());
+        to_u64(pages.saturating_add(buffers).saturating_add(self.contents.schema_bytes()))
     }
 
     /// Pages that were read.

@@ -77,6 +77,8 @@ pub(super) struct SchemaRow {
     pub(super) name: Option<Box<str>>,
     /// The table of an index that has an entry for each row. `None` for a partial index, and where that is unknown.
     pub(super) indexed_table: Option<Box<str>>,
+    /// Whether this is known to be an ordinary table. A table `WITHOUT ROWID` is stored like an index instead.
+    pub(super) has_row_ids: bool,
     /// The first page of a table or index; 0 for others, and for virtual tables. `None` if it is in an overflow page.
     pub(super) root: Option<u32>,
 }
@@ -116,11 +118,15 @@ pub(super) fn schema_row(page: u32, local: &[u8], encoding: Encoding) -> Option<
         }),
         _ => return None,
     };
-    // Only partial indexes have a WHERE clause. A column with such a name only leaves out the comparison.
-    let is_complete = sql.is_some_and(|sql| !decode(sql, encoding).to_ascii_lowercase().contains("where"));
+    let sql = sql.map(|sql| decode(sql, encoding).to_ascii_lowercase());
+    // A column whose name contains one of these words only switches off the check that depends on it.
+    let lacks = |word: &str| sql.as_ref().is_some_and(|sql| !sql.contains(word));
+    // Only partial indexes have a WHERE clause.
+    let is_complete = lacks("where");
+    let has_row_ids = object_type == ObjectType::Table && lacks("without");
     let text = |text: Option<&[u8]>| text.map(|text| decode(text, encoding).into_boxed_str());
     let indexed_table = text(*table).filter(|_| object_type == ObjectType::Index && is_complete);
-    Some(SchemaRow { page, object_type, name: text(*name), indexed_table, root })
+    Some(SchemaRow { page, object_type, name: text(*name), indexed_table, has_row_ids, root })
 }
 
 fn decode(text: &[u8], encoding: Encoding) -> String {

@@ -27,6 +27,7 @@ mod registry_tags;
 mod secrets;
 mod sql_dump;
 mod sqlite;
+mod sqlite_logs;
 mod swarm_damage_live;
 mod swarm_key;
 mod swarm_live;

@@ -42,7 +42,7 @@ analyze;
 ";
 
 /// Runs `sqlite3` on these commands, and returns what it writes. Errors are part of the tests.
-fn sqlite3(folder: &Path, commands: &str) -> String {
+pub(super) fn sqlite3(folder: &Path, commands: &str) -> String {
     let mut child = Command::new("sqlite3")
         .args(["-batch", "-init", "/dev/null"])
         .current_dir(folder)
@@ -134,7 +134,8 @@ pragma encoding;
 }
 
 /// What `integrity_check` finds only by comparing values. Such a database passes.
-const CONTENT_ONLY: [&str; 3] = ["missing from index", "not in PRIMARY KEY order", "wrong # of entries in index"];
+pub(super) const CONTENT_ONLY: [&str; 3] =
+    ["missing from index", "not in PRIMARY KEY order", "wrong # of entries in index"];
 
 #[test]
 fn damage_is_found_as_by_integrity_check() {

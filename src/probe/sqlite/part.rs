@@ -1,0 +1,66 @@
+//! What the probe keeps of a database or a log, so that both can be checked together.
+
+use super::SqliteProbe;
+use super::log::{DatabaseLog, LogKind, LogReader, LogTooLarge};
+use crate::limits::Limits;
+use crate::probe::{Evidence, Probe, ProbeResult};
+
+/// A database or one of its logs.
+pub enum DatabasePart {
+    /// The structure of a database. Even an intact database is kept, because a log that does not match damages it.
+    Database(Box<SqliteProbe>),
+    /// A log that SQLite would apply.
+    Log(LogKind, Result<DatabaseLog, LogTooLarge>),
+}
+
+impl DatabasePart {
+    pub(super) fn of(result: &ProbeResult) -> Option<&Self> {
+        result.evidence.iter().find_map(|evidence| match evidence {
+            Evidence::DatabasePart(part) => Some(part),
+            _ => None,
+        })
+    }
+
+    /// The approximate memory that this takes.
+    pub(super) fn held_bytes(&self) -> u64 {
+        match self {
+            Self::Database(database) => database.reader.held_bytes(),
+            Self::Log(_, log) => log.as_ref().map_or(0, DatabaseLog::held_bytes),
+        }
+    }
+}
+
+impl std::fmt::Debug for DatabasePart {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Database(_) => f.write_str("Database"),
+            Self::Log(kind, _) => write!(f, "Log({kind:?})"),
+        }
+    }
+}
+
+/// The probe for a member that has the name of a log.
+pub(super) struct LogProbe {
+    kind: LogKind,
+    reader: LogReader,
+}
+
+impl LogProbe {
+    pub(super) fn new(kind: LogKind, limits: &Limits) -> Self {
+        Self { kind, reader: LogReader::new(kind, limits) }
+    }
+}
+
+impl Probe for LogProbe {
+    fn update(&mut self, bytes: &[u8]) {
+        self.reader.feed(bytes);
+    }
+
+    fn finish(self: Box<Self>) -> ProbeResult {
+        let mut result = ProbeResult::default();
+        if let Some(log) = self.reader.finish().transpose() {
+            result.evidence.push(Evidence::DatabasePart(DatabasePart::Log(self.kind, log)));
+        }
+        result
+    }
+}
