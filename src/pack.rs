@@ -7,10 +7,14 @@
 //! changes meanwhile cannot lead the packer out of the root. A file that shrinks while it is read is an error, because its
 //! size is already written; other changes are reported in the [`PackSummary`].
 //!
+//! With [`Options::databases`], an SQLite database is read together with its sidecar files, which follow it directly.
+//!
 //! The same tree always gives the same members in the same order, with owners, modes, times, links, devices, attributes and
 //! holes. Memory use grows with the largest directory and the number of open hard links, not with the tree.
 
 mod attributes;
+mod database;
+mod database_members;
 mod estimate;
 mod owners;
 mod output;
@@ -38,6 +42,9 @@ use attributes::AttributeReader;
 use output::{CopyError, Output};
 use owners::OwnerNames;
 
+pub use database::DatabaseLimits;
+#[cfg(feature = "backup")]
+pub(crate) use database::{DatabaseFile, DatabaseSnapshot, is_database};
 pub use error::{Change, ChangedFile, PackError, SkipReason, SkippedFile};
 pub use estimate::estimate;
 
@@ -58,6 +65,8 @@ pub struct Options<'a> {
     pub reverse_order: bool,
     /// Waits for files that another program is just writing, and reads small ones again if they change meanwhile.
     pub wait_for_writers: bool,
+    /// Reads each SQLite database and its log in a consistent state, or fails. This has no effect with `reverse_order`.
+    pub databases: Option<DatabaseLimits>,
     /// Stop flag, checked for every entry and every buffer.
     pub stop: Option<&'a AtomicBool>,
 }
@@ -72,6 +81,7 @@ impl Default for Options<'_> {
             exclude: Vec::new(),
             reverse_order: false,
             wait_for_writers: false,
+            databases: None,
             stop: None,
         }
     }
@@ -195,7 +205,7 @@ impl Packer<'_, '_> {
             match directory.entries.pop() {
                 Some((name, file_type)) => {
                     self.path.extend_from_slice(name.as_bytes());
-                    if let Some(subdirectory) = self.pack_entry(&directory.file, &name, file_type)? {
+                    if let Some(subdirectory) = self.pack_entry(directory, &name, file_type)? {
                         directories.push(subdirectory);
                     }
                 }
@@ -235,7 +245,7 @@ impl Packer<'_, '_> {
     /// Packs one entry. A directory gets only its header, and is returned to be packed next.
     fn pack_entry(
         &mut self,
-        parent: &File,
+        parent: &mut OpenDirectory,
         name: &CString,
         file_type: FileType,
     ) -> Result<Option<OpenDirectory>, PackError> {
@@ -244,7 +254,7 @@ impl Packer<'_, '_> {
             self.skip(SkipReason::Socket);
             return Ok(None);
         }
-        let Some(OpenEntry { file, metadata, file_type }) = self.open(parent, name, file_type)? else {
+        let Some(OpenEntry { file, metadata, file_type }) = self.open(&parent.file, name, file_type)? else {
             return Ok(None);
         };
         if self.options.exclude.contains(&(metadata.dev(), metadata.ino())) {
@@ -270,7 +280,15 @@ impl Packer<'_, '_> {
             return Ok(None);
         }
         match file_type {
-            FileType::RegularFile => self.pack_file(&file, &metadata)?,
+            FileType::RegularFile => match self.database_limits(&file)? {
+                Some(limits) => {
+                    if !self.pack_database(parent, name, limits)? {
+                        self.report_change(Change::Gone);
+                        return Ok(None);
+                    }
+                }
+                None => self.pack_file(&file, &metadata)?,
+            },
             FileType::Symlink => {
                 let target = rustix::fs::readlinkat(&file, c"", Vec::new());
                 let target = target.map_err(|error| PackError::read(&self.path, "read link", error))?;
@@ -353,6 +371,12 @@ impl Packer<'_, '_> {
             self.out.write(&content)?;
             return self.out.write_zeros(padding_bytes(metadata.size()));
         }
+        self.write_file(file, metadata)?;
+        self.report_changes(file, metadata)
+    }
+
+    /// Writes the header and the content of a regular file, with the size in `metadata`.
+    fn write_file(&mut self, file: &File, metadata: &Metadata) -> Result<(), PackError> {
         let size = metadata.size();
         let regions = sparse::regions(file, size, Limits::default().sparse_regions)
             .map_err(|error| PackError::read(&self.path, "find holes in", error))?;
@@ -366,7 +390,7 @@ impl Packer<'_, '_> {
                 self.write_content(file, size, &[Region { offset: 0, bytes: size }])?;
             }
         }
-        self.report_changes(file, metadata)
+        Ok(())
     }
 
     /// Writes all blocks before the payload.
@@ -374,6 +398,20 @@ impl Packer<'_, '_> {
         &mut self,
         file: &File,
         metadata: &Metadata,
+        kind: EntryKind,
+        link: &[u8],
+        regions: &[Region],
+    ) -> Result<(), PackError> {
+        let size = if kind.is_file() { metadata.size() } else { 0 };
+        self.write_header_with_size(file, metadata, size, kind, link, regions)
+    }
+
+    /// The same for content whose size differs from that in `metadata`.
+    fn write_header_with_size(
+        &mut self,
+        file: &File,
+        metadata: &Metadata,
+        size: u64,
         kind: EntryKind,
         link: &[u8],
         regions: &[Region],
@@ -388,7 +426,7 @@ impl Packer<'_, '_> {
         };
         let is_device = matches!(kind, EntryKind::Character | EntryKind::Block);
         let entry = Entry {
-            size: if kind.is_file() { metadata.size() } else { 0 },
+            size,
             mode: metadata.mode() & 0o7777,
             uid: u64::from(metadata.uid()),
             gid: u64::from(metadata.gid()),

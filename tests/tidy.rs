@@ -209,6 +209,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
         &[
             "source/",
             "backup/dtr/ucp_ca.rs",
+            "backup/command/",
             "backup/images",
             "backup/kubernetes",
             "pack",
@@ -225,11 +226,22 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ),
     (
         "fs::File",
-        &["source/", "pack", "place/", "verify/folder.rs", "backup/publish", "backup/swarm", "rehearse/", "cli/"],
+        &[
+            "source/",
+            "pack",
+            "place/",
+            "verify/folder.rs",
+            "backup/command/",
+            "backup/publish",
+            "backup/swarm",
+            "rehearse/",
+            "cli/",
+        ],
     ),
     (
         "rustix::",
         &[
+            "backup/command/",
             "backup/naming",
             "pack",
             "place/",

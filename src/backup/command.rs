@@ -4,7 +4,14 @@
 //! command ──► standard output ──────┐
 //!       └───► file or folder ──► read ──► archive
 //! ```
-//! Only the content tells what it is, so all rule sets apply. A file or folder that the command made is removed after it was read.
+//! Only the content tells what it is, so all rule sets apply. A file or directory that the command created is
+//! deleted after it was read.
+
+mod cleanup;
+mod created;
+mod database_file;
+mod file_clock;
+mod mounts;
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -12,9 +19,11 @@ use std::path::{Path, PathBuf};
 use super::naming::{archive_name, hostname, sanitize};
 use super::pack::{self, pack};
 use super::product_file::{self, Written};
+use super::publish::Target;
 use super::run::Command;
 use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport};
 use crate::text::escaped_path;
+use cleanup::Cleanup;
 
 const BACKUP_ACTION: &str = "run the backup command";
 
@@ -29,20 +38,22 @@ pub struct Options {
     pub path: Option<PathBuf>,
     /// Suffix of the archive, such as `sql`; `None` is that of the file at `path`, or `tar` for a folder.
     pub suffix: Option<String>,
-    /// Directory for the archive, which must not be inside `path`; `None` skips the check.
-    pub target: Option<PathBuf>,
+    /// Where the archive is written, which must not be inside `path`. With `None`, that is not checked, and later runs
+    /// cannot report a `path` that a crash left behind.
+    pub target: Option<Target>,
 }
 
 /// Backs up what a command writes.
 #[derive(Debug)]
 pub struct CommandBackup {
     options: Options,
+    cleanup: Cleanup,
 }
 
 impl CommandBackup {
     /// Creates the backup with these options.
     pub fn new(options: Options) -> Self {
-        Self { options }
+        Self { options, cleanup: Cleanup::default() }
     }
 
     fn suffix(&self) -> String {
@@ -82,9 +93,13 @@ impl Product for CommandBackup {
             suffix: Some(self.suffix()),
             ..Inspection::default()
         };
+        if let Some(target) = target {
+            self.cleanup = Cleanup::read(target, name)?;
+            inspection.warnings = self.cleanup.warnings();
+        }
         if let Some(path) = path {
             inspection.facts.push(("path", escaped_path(path).to_string()));
-            product_file::check_target(target.as_deref(), path)?;
+            product_file::check_target(target.as_ref().and_then(Target::folder), path)?;
         }
         if let (Some(path), None) = (path, command) {
             let size = if path.is_dir() {
@@ -106,34 +121,21 @@ impl Product for CommandBackup {
     }
 
     fn write_archive(&mut self, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
-        match &self.options {
-            Options { command: Some(command), path: None, .. } => {
-                context.stream(BACKUP_ACTION, command, out)?;
-                Ok(ProductReport::default())
-            }
-            Options { command: Some(command), path: Some(path), .. } => {
-                let before = Written::at(path);
-                let command = command.clone().writing_to(path);
-                let written = context.stream(BACKUP_ACTION, &command, &mut io::sink()).and_then(|_| {
-                    if Written::at(path) == before {
-                        return Err(BackupError::Refused(format!(
-                            "`{}` succeeded, but wrote nothing to {}; check the path in both",
-                            command.describe(),
-                            escaped_path(path)
-                        )));
-                    }
-                    copy(path, context, out)
-                });
-                if before.is_none()
-                    && let Err(error) = product_file::remove_all(path)
-                {
-                    context.add_error(error);
-                }
-                written
-            }
-            Options { command: None, path: Some(path), .. } => copy(path, context, out),
-            Options { command: None, path: None, .. } => Err(BackupError::not_inspected()),
+        let Options { command, path, .. } = &self.options;
+        let output = path.as_deref().filter(|_| command.is_some());
+        let pending_removal = self.cleanup.begin(output, context)?;
+
+        let written = match (command, path) {
+            (Some(command), None) => context.stream(BACKUP_ACTION, command, out).map(|_| ProductReport::default()),
+            (Some(command), Some(path)) => run_and_copy(command, path, context, out),
+            (None, Some(path)) => copy(path, context, out),
+            (None, None) => Err(BackupError::not_inspected()),
+        };
+
+        if let Some(pending_removal) = pending_removal {
+            self.cleanup.finish(pending_removal, context);
         }
+        written
     }
 }
 
@@ -143,7 +145,33 @@ pub fn family(name: &str) -> String {
 }
 
 fn pack_options(context: &Context) -> pack::Options<'_> {
-    pack::Options { wait_for_writers: true, stop: Some(&context.stop), ..pack::Options::default() }
+    pack::Options {
+        wait_for_writers: true,
+        databases: Some(pack::DatabaseLimits::default()),
+        stop: Some(&context.stop),
+        ..pack::Options::default()
+    }
+}
+
+/// Runs a command that writes to `path`, and copies what it wrote.
+fn run_and_copy(
+    command: &Command,
+    path: &Path,
+    context: &Context,
+    out: &mut dyn Write,
+) -> Result<ProductReport, BackupError> {
+    let before = Written::at(path);
+    let command = command.clone().writing_to(path);
+    context.stream(BACKUP_ACTION, &command, &mut io::sink())?;
+
+    if Written::at(path) == before {
+        return Err(BackupError::Refused(format!(
+            "`{}` succeeded, but wrote nothing to {}; check the path in both",
+            command.describe(),
+            escaped_path(path)
+        )));
+    }
+    copy(path, context, out)
 }
 
 /// Writes a file as it is, or packs a folder.
@@ -155,6 +183,10 @@ fn copy(path: &Path, context: &Context, out: &mut dyn Write) -> Result<ProductRe
     } else {
         let file = product_file::open(path)?;
         let file = file.ok_or_else(|| BackupError::Refused(format!("{} does not exist", escaped_path(path))))?;
+        // A read error is reported when the file is copied.
+        if pack::is_database(&file).unwrap_or(false) {
+            return database_file::copy(path, context, out);
+        }
         product_file::copy(path, &file, context, out)?;
     }
     Ok(report)

@@ -94,18 +94,6 @@ impl Written {
     }
 }
 
-/// Removes a file, or a folder with everything in it.
-pub(super) fn remove_all(path: &Path) -> Result<(), BackupError> {
-    let removed = if path.is_dir() { std::fs::remove_dir_all(path) } else { std::fs::remove_file(path) };
-    match removed {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(BackupError::Refused(format!(
-            "failed to remove {}: {error}; it has the data of the backup, so remove it by hand",
-            escaped_path(path)
-        ))),
-        _ => Ok(()),
-    }
-}
-
 /// Device and inode number.
 pub(super) type FileId = (u64, u64);
 

@@ -23,6 +23,7 @@ mod keep;
 mod retention;
 mod receipts;
 mod parity;
+mod path_record;
 mod error;
 mod writer;
 
@@ -31,7 +32,9 @@ pub(crate) use files::Files;
 pub(in crate::backup) use keep::GoodArchive;
 pub use keep::{KeepReason, Retention};
 pub use mount::check_mounted;
+pub(in crate::backup) use mount::decode_mount_path;
 pub use partial::Leftover;
+pub(in crate::backup) use path_record::{PathRecord, RecordedPath};
 pub use receipts::{FoundReceipt, History, MAX_RECEIPT_BYTES, survey};
 pub(super) use retention::expired_after;
 pub use retention::{Expired, expired, expired_failed};

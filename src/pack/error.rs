@@ -131,6 +131,16 @@ pub enum PackError {
         /// Bytes that could be read.
         actual: u64,
     },
+    /// An SQLite database and its log could not be read in a consistent state.
+    #[error(
+        "the SQLite database {} kept changing while it was read, so a copy could be corrupt; back it up with \
+         `sqlite3 DATABASE \".backup FILE\"`, or stop the program that writes it",
+        escaped(.path)
+    )]
+    DatabaseInUse {
+        /// Path of the database.
+        path: Vec<u8>,
+    },
     /// A file cannot be represented in tar.
     #[error("cannot store {} in a tar: {error}; rename or move it", escaped(.path))]
     Header {

@@ -24,15 +24,18 @@ pub(super) fn wait_until_settled(file: &File) -> io::Result<Metadata> {
     let begin = Instant::now();
     loop {
         let metadata = file.metadata()?;
-        let changed = u64::try_from(metadata.ctime()).unwrap_or_default();
-        let changed = Duration::new(changed, u32::try_from(metadata.ctime_nsec()).unwrap_or_default());
-        // `None` for a change in the future, by a clock that was set back.
-        let age = SystemTime::UNIX_EPOCH.elapsed().ok().and_then(|now| now.checked_sub(changed));
-        if age.is_none_or(|age| age >= SETTLED_AFTER) || begin.elapsed() >= MAX_WAIT {
+        if age(&metadata).is_none_or(|age| age >= SETTLED_AFTER) || begin.elapsed() >= MAX_WAIT {
             return Ok(metadata);
         }
         std::thread::sleep(POLL_INTERVAL);
     }
+}
+
+/// The time since the last change. `None` if the change is in the future, because the clock was set back.
+pub(super) fn age(metadata: &Metadata) -> Option<Duration> {
+    let seconds = u64::try_from(metadata.ctime()).unwrap_or_default();
+    let changed = Duration::new(seconds, u32::try_from(metadata.ctime_nsec()).unwrap_or_default());
+    SystemTime::UNIX_EPOCH.elapsed().ok()?.checked_sub(changed)
 }
 
 /// The content of a small file, and its metadata at that time. `None` if the file is too large or keeps changing.

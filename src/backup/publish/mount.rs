@@ -25,7 +25,7 @@ pub fn check_mounted(folder: &Path, fstab: &Path, required: Option<&Path>) -> Re
     let fstab_bytes = fs::read(fstab).unwrap_or_default();
     let listed = fstab_bytes.split(|byte| *byte == b'\n').filter_map(|line| {
         let [source, mount_point, ..] = fields(line)[..] else { return None };
-        (!source.starts_with(b"#")).then(|| path(mount_point))
+        (!source.starts_with(b"#")).then(|| decode_mount_path(mount_point))
     });
     let listed = listed.filter(|listed| *listed != Path::new("/") && folder.starts_with(real_path(listed)));
     let listed = listed.map(|listed| (listed, format!("although {} lists it", escaped_path(fstab))));
@@ -56,7 +56,7 @@ fn mount_point_of(folder: &Path) -> std::io::Result<PathBuf> {
     let mount_point = |fields: Vec<&[u8]>| {
         let type_index = fields.iter().position(|field| *field == b"-")? + 1;
         let is_placeholder = fields.get(type_index).is_none_or(|name| *name == b"autofs");
-        fields.get(4).filter(|_| !is_placeholder).map(|field| path(field))
+        fields.get(4).filter(|_| !is_placeholder).map(|field| decode_mount_path(field))
     };
     let above = lines.filter_map(mount_point).filter(|mount_point| folder.starts_with(mount_point));
     Ok(above.max_by_key(|mount_point| mount_point.components().count()).unwrap_or_default())
@@ -67,7 +67,7 @@ fn fields(line: &[u8]) -> Vec<&[u8]> {
 }
 
 /// Decodes a path, in which spaces and some other characters are written as `\040`.
-fn path(mut field: &[u8]) -> PathBuf {
+pub(in crate::backup) fn decode_mount_path(mut field: &[u8]) -> PathBuf {
     let mut bytes = Vec::new();
     while let Some((first, rest)) = field.split_first() {
         let code = rest.first_chunk::<3>().and_then(|digits| std::str::from_utf8(digits).ok());

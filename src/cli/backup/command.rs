@@ -1,7 +1,7 @@
 //! Options of `veritar backup command`.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Arg, Args as ClapArgs};
@@ -72,7 +72,7 @@ impl CommandArgs {
             command,
             path: self.path.clone(),
             suffix: self.suffix.clone(),
-            target: self.common.to.folder().map(Path::to_owned),
+            target: Some(self.common.to.clone()),
         })))
     }
 }

@@ -3,6 +3,7 @@
 mod all;
 mod any_command;
 mod by_command;
+pub mod command_path;
 mod downtime;
 mod downtime_live;
 mod dtr;
@@ -10,6 +11,7 @@ mod encrypt;
 mod fake_client;
 mod fixture;
 mod images;
+mod live_sqlite;
 mod msr;
 mod new_warnings;
 mod notify;

@@ -217,3 +217,29 @@ fn print_names() {
         println!("object {}", object.unwrap().0.file_name());
     }
 }
+
+#[test]
+fn a_path_that_a_killed_run_left_is_recorded_in_a_store() {
+    let Some(server) = servers::seaweed("a_path_that_a_killed_run_left_is_recorded_in_a_store") else { return };
+    let directory = scratch();
+    let back_up = |script: &str| {
+        let mut command = crate::cli::veritar();
+        command.args(["backup", "command", "--to", "s3://backups/killed", "--unencrypted", "--name", "app", "--quiet"]);
+        command.args(["--path", "dump", "--", "sh", "-ec", script]).current_dir(directory.path());
+        let output = command.envs(server.environment.clone()).output().unwrap();
+        let text = String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
+        (output.status.code(), text.contains("/dump was left behind"))
+    };
+    let dump = "mkdir dump; echo rows > dump/rows";
+
+    assert_eq!(back_up(crate::backup::command_path::CRASH), (None, false));
+    // The killed run has reserved the archive name of its second.
+    std::thread::sleep(std::time::Duration::from_secs(1));
+    assert_eq!(back_up(dump), (Some(4), true));
+    std::fs::remove_dir_all(directory.path().join("dump")).unwrap();
+    assert_eq!(back_up(dump), (Some(0), false));
+
+    // The record is gone, so a directory that appears later is not reported.
+    std::fs::create_dir(directory.path().join("dump")).unwrap();
+    assert_eq!(back_up(dump), (Some(4), false));
+}

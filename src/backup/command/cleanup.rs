@@ -1,0 +1,120 @@
+//! Deletes the output of a command after the run, and reports output that earlier runs left behind.
+//!
+//! The path is recorded in the target before the command starts. If the run is killed, later runs find the record and
+//! warn. They never delete the path, because real data may have been put there since.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use super::created::{AbsentPath, Doubt};
+use crate::backup::publish::{PathRecord, RecordedPath, Target};
+use crate::backup::{BackupError, Context};
+use crate::text::escaped_path;
+
+/// What one run knows about paths that are to be deleted.
+#[derive(Debug, Default)]
+pub(super) struct Cleanup {
+    /// `None` if the backup has no target.
+    record: Option<PathRecord>,
+    /// The paths of earlier runs that still exist, with this run counted.
+    leftovers: Vec<RecordedPath>,
+}
+
+/// A path that did not exist before the command, and that [`Cleanup::finish`] tries to delete.
+pub(super) struct PendingRemoval {
+    path: PathBuf,
+    observed: Result<AbsentPath, Doubt>,
+}
+
+impl Cleanup {
+    /// Reads the record of earlier runs, and changes nothing.
+    pub(super) fn read(target: &Target, backup_name: &str) -> Result<Self, BackupError> {
+        let record = PathRecord::read(target, backup_name)?;
+        let remaining = record.paths().iter().filter(|recorded| !is_absent(&recorded.path));
+        let leftovers = remaining
+            .map(|recorded| RecordedPath { later_runs: recorded.later_runs.saturating_add(1), ..recorded.clone() })
+            .collect();
+        Ok(Self { record: Some(record), leftovers })
+    }
+
+    /// One warning for each path that an earlier run left behind. The count makes it a new warning in every run, so
+    /// `--quiet` and notifications repeat it until somebody acts.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let Some(record) = &self.record else { return Vec::new() };
+        let warning = |leftover: &RecordedPath| {
+            format!(
+                "{} was left behind by a run that did not finish, and may contain an unencrypted backup (reminder {}); \
+                 check it and delete it, or delete {} to keep it without this warning",
+                escaped_path(&leftover.path),
+                leftover.later_runs,
+                escaped_path(&record.location())
+            )
+        };
+        self.leftovers.iter().map(warning).collect()
+    }
+
+    /// Updates the record before the command starts. `output` is the path that the command writes, if any. It is to be
+    /// deleted only if it does not exist yet.
+    pub(super) fn begin(
+        &mut self,
+        output: Option<&Path>,
+        context: &Context,
+    ) -> Result<Option<PendingRemoval>, BackupError> {
+        let Some(output) = output.filter(|output| is_absent(output)) else {
+            self.record_only_leftovers(context);
+            return Ok(None);
+        };
+
+        let absolute = std::path::absolute(output).map_err(|error| {
+            BackupError::Refused(format!("failed to resolve {}: {error}; check --path", escaped_path(output)))
+        })?;
+        // This drops a trailing slash, which would make the system follow a symbolic link.
+        let path: PathBuf = absolute.components().collect();
+        self.write_record(Some(&path))?;
+        Ok(Some(PendingRemoval { observed: AbsentPath::observe(&path), path }))
+    }
+
+    /// Deletes the path if the command created it, and warns if that cannot be proved.
+    pub(super) fn finish(&mut self, pending: PendingRemoval, context: &Context) {
+        let PendingRemoval { path, observed } = pending;
+        let shown = escaped_path(&path);
+
+        if !is_absent(&path) {
+            match observed.and_then(AbsentPath::prove_created) {
+                Err(doubt) => context.add_warning(format!(
+                    "{shown} was not deleted, because veritar cannot prove that the command created it: {doubt}; \
+                     if it is only a copy, delete it yourself"
+                )),
+                Ok(created) => {
+                    if let Err(error) = created.remove() {
+                        // The path stays in the record, so that later runs report it.
+                        return context.add_error(BackupError::Refused(format!(
+                            "failed to remove {shown}: {error}; it has the data of the backup, so remove it by hand"
+                        )));
+                    }
+                }
+            }
+        }
+
+        self.record_only_leftovers(context);
+    }
+
+    /// A failure is only a warning, because an outdated record causes nothing worse than another warning.
+    fn record_only_leftovers(&mut self, context: &Context) {
+        if let Err(error) = self.write_record(None) {
+            context.add_warning(error.to_string());
+        }
+    }
+
+    fn write_record(&mut self, pending: Option<&Path>) -> Result<(), BackupError> {
+        let Some(record) = &mut self.record else { return Ok(()) };
+        let mut paths = self.leftovers.clone();
+        paths.extend(pending.map(|path| RecordedPath { path: path.to_owned(), later_runs: 0 }));
+        Ok(record.replace(paths)?)
+    }
+}
+
+/// Whether nothing has this name. A path that cannot be examined may exist.
+fn is_absent(path: &Path) -> bool {
+    path.symlink_metadata().is_err_and(|error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
+}

@@ -1,0 +1,216 @@
+//! Proves that a command created a file or directory, and deletes it.
+//!
+//! ```text
+//! AbsentPath::observe ──► the command runs ──► AbsentPath::prove_created ──► CreatedPath::remove
+//! ```
+//! A path that did not exist before the command is not necessarily new data. The command may have mounted, moved or
+//! linked existing data there. Only a [`CreatedPath`] can be deleted, and it can only be built from evidence.
+
+use std::collections::BTreeSet;
+use std::ffi::{OsStr, OsString};
+use std::fs::{File, Metadata};
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use rustix::fs::{AtFlags, CWD, Mode, OFlags};
+use thiserror::Error;
+
+use super::file_clock;
+use super::mounts::{self, Mount};
+use crate::text::escaped_path;
+
+/// Opens an entry of any type without reading it and without following a symbolic link.
+const OPEN_ENTRY: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
+
+/// Why a path must not be deleted.
+#[derive(Debug, Error)]
+pub(super) enum Doubt {
+    #[error("a file system was mounted or unmounted at {} during the run", escaped_path(.0))]
+    Mount(PathBuf),
+    #[error("{} was not created during the run", escaped_path(.0))]
+    Older(PathBuf),
+    #[error("{} has other hard links, and its file system does not record when it was created", escaped_path(.0))]
+    Linked(PathBuf),
+    #[error("it now leads to {}", escaped_path(.0))]
+    Redirected(PathBuf),
+    #[error("{}: {}", escaped_path(.0), .1)]
+    Io(PathBuf, io::Error),
+}
+
+impl Doubt {
+    fn io<E: Into<io::Error>>(path: &Path) -> impl Fn(E) -> Self {
+        move |error| Self::Io(path.to_owned(), error.into())
+    }
+}
+
+/// A path that did not exist before the command started, and the state of its surroundings at that time.
+#[derive(Debug)]
+pub(super) struct AbsentPath {
+    /// The absolute path as the user gave it.
+    given: PathBuf,
+    /// The same path, with the symbolic links in its existing part resolved.
+    resolved: PathBuf,
+    mounts: BTreeSet<Mount>,
+    /// Everything that existed before the command was created at or before this time.
+    start: SystemTime,
+}
+
+impl AbsentPath {
+    /// Call this right before the command starts, with an absolute path that does not exist.
+    pub(super) fn observe(path: &Path) -> Result<Self, Doubt> {
+        let existing = path.ancestors().find(|ancestor| ancestor.is_dir()).unwrap_or(Path::new("/"));
+        let missing = path.strip_prefix(existing).unwrap_or(path);
+        let existing = existing.canonicalize().map_err(Doubt::io(existing))?;
+        let resolved: PathBuf = existing.components().chain(missing.components()).collect();
+
+        let start = file_clock::boundary(&existing);
+        let mounts = mounts::around(&resolved).map_err(Doubt::io(Path::new("/proc/self/mountinfo")))?;
+
+        match resolved.symlink_metadata() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(Doubt::Io(resolved, error)),
+            Ok(_) => return Err(Doubt::Older(resolved)),
+        }
+        Ok(Self { given: path.to_owned(), resolved, mounts, start })
+    }
+
+    /// Checks that no mount has changed around the path, and that every entry in it was created since [`Self::observe`].
+    pub(super) fn prove_created(self) -> Result<CreatedPath, Doubt> {
+        let (Some(parent_path), Some(name)) = (self.given.parent(), self.given.file_name()) else {
+            return Err(Doubt::Older(self.given));
+        };
+        let parent_path = parent_path.canonicalize().map_err(Doubt::io(parent_path))?;
+        let path = parent_path.join(name);
+        if path != self.resolved {
+            return Err(Doubt::Redirected(path));
+        }
+
+        // The directory is opened first, so that a mount after the comparison cannot replace it.
+        let parent = rustix::fs::openat(CWD, &parent_path, OPEN_ENTRY | OFlags::DIRECTORY, Mode::empty());
+        let parent = File::from(parent.map_err(Doubt::io(&parent_path))?);
+        let mounts = mounts::around(&path).map_err(Doubt::io(Path::new("/proc/self/mountinfo")))?;
+        if let Some(mount) = mounts.symmetric_difference(&self.mounts).next() {
+            return Err(Doubt::Mount(mount.mount_point.clone()));
+        }
+
+        let tree = Tree {
+            mount_id: mounts::id_of(&parent).map_err(Doubt::io(&parent_path))?,
+            start: self.start,
+            end: file_clock::now(&parent_path),
+            name: name.to_owned(),
+            parent,
+            parent_path,
+        };
+        tree.walk(|_, _, _| Ok(()))?;
+        Ok(CreatedPath(tree))
+    }
+}
+
+/// A file or directory in which everything was created during the run.
+#[derive(Debug)]
+pub(super) struct CreatedPath(Tree);
+
+impl CreatedPath {
+    /// Deletes the path. Each entry is checked again first, because other programs may still change the directory.
+    pub(super) fn remove(self) -> Result<(), Doubt> {
+        self.0.walk(|parent, name, flags| Ok(rustix::fs::unlinkat(parent, name, flags)?))
+    }
+}
+
+/// An entry of an open directory with everything below it, and the conditions that all of them must meet.
+#[derive(Debug)]
+struct Tree {
+    parent: File,
+    parent_path: PathBuf,
+    name: OsString,
+    mount_id: u64,
+    start: SystemTime,
+    /// A later creation time means that the clock was set back, so the entry may be old.
+    end: SystemTime,
+}
+
+/// A directory whose entries are being visited.
+struct OpenDirectory {
+    file: File,
+    name: OsString,
+    path: PathBuf,
+    unvisited: Vec<OsString>,
+}
+
+impl Tree {
+    /// Checks each entry and calls `visit` with its parent, its name and the flags that would unlink it. A directory is
+    /// visited after its content. The walk stops at the first entry that fails a check.
+    fn walk(&self, visit: impl Fn(&File, &OsStr, AtFlags) -> io::Result<()>) -> Result<(), Doubt> {
+        let mut open: Vec<OpenDirectory> = Vec::new();
+        open.extend(self.enter(&self.parent, &self.parent_path, &self.name, &visit)?);
+
+        while let Some(mut directory) = open.pop() {
+            if let Some(name) = directory.unvisited.pop() {
+                let subdirectory = self.enter(&directory.file, &directory.path, &name, &visit)?;
+                open.push(directory);
+                open.extend(subdirectory);
+            } else {
+                let parent = open.last().map_or(&self.parent, |parent| &parent.file);
+                visit(parent, &directory.name, AtFlags::REMOVEDIR).map_err(Doubt::io(&directory.path))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks one entry. A directory is listed and returned, and anything else is visited at once.
+    fn enter(
+        &self,
+        parent: &File,
+        parent_path: &Path,
+        name: &OsStr,
+        visit: &impl Fn(&File, &OsStr, AtFlags) -> io::Result<()>,
+    ) -> Result<Option<OpenDirectory>, Doubt> {
+        let path = parent_path.join(name);
+        let file = File::from(rustix::fs::openat(parent, name, OPEN_ENTRY, Mode::empty()).map_err(Doubt::io(&path))?);
+        let metadata = file.metadata().map_err(Doubt::io(&path))?;
+
+        if mounts::id_of(&file).map_err(Doubt::io(&path))? != self.mount_id {
+            return Err(Doubt::Mount(path));
+        }
+        self.check_age(&path, &metadata)?;
+
+        if !metadata.is_dir() {
+            visit(parent, name, AtFlags::empty()).map_err(Doubt::io(&path))?;
+            return Ok(None);
+        }
+        let unvisited = list(&file).map_err(Doubt::io(&path))?;
+        Ok(Some(OpenDirectory { file, name: name.to_owned(), path, unvisited }))
+    }
+
+    fn check_age(&self, path: &Path, metadata: &Metadata) -> Result<(), Doubt> {
+        let created = file_clock::creation_time(metadata);
+        if created <= self.start || created > self.end {
+            return Err(Doubt::Older(path.to_owned()));
+        }
+
+        // A new hard link updates the ctime of an old file.
+        let has_other_links = !metadata.is_dir() && metadata.nlink() > 1;
+        if has_other_links && file_clock::birth_time(metadata).is_none() {
+            return Err(Doubt::Linked(path.to_owned()));
+        }
+        Ok(())
+    }
+}
+
+fn list(directory: &File) -> io::Result<Vec<OsString>> {
+    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
+    let readable = rustix::fs::openat(directory, c".", flags, Mode::empty())?;
+
+    let mut names = Vec::new();
+    for entry in rustix::fs::Dir::new(readable)? {
+        let entry = entry?;
+        let name = entry.file_name().to_bytes();
+        if !matches!(name, b"." | b"..") {
+            names.push(OsStr::from_bytes(name).to_owned());
+        }
+    }
+    Ok(names)
+}

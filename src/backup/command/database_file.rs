@@ -1,0 +1,141 @@
+//! Backs up an SQLite database that `--path` names directly.
+//!
+//! The archive is a single file, so it has no room for the `-wal` or `-journal` file. Their pages are written in place
+//! of those of the database instead, which gives the file that SQLite would have after recovery and a checkpoint.
+
+use std::ffi::CString;
+use std::fs::File;
+use std::io::{self, Read as _, Write};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use crate::backup::product_file::write_error;
+use crate::backup::{BackupError, Context, ProductReport};
+use crate::limits::Limits;
+use crate::pack::{DatabaseFile, DatabaseLimits, DatabaseSnapshot, PackError};
+use crate::probe::{DatabaseLog, LogKind, LogReader};
+use crate::text::escaped_path;
+
+const BUFFER_BYTES: usize = 256 << 10;
+
+/// Writes the database at `path` with its log applied.
+pub(super) fn copy(path: &Path, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+    let shown = path.as_os_str().as_bytes();
+    let (parent, name) = open_parent(path).map_err(|error| read_error(path, &error))?;
+    let snapshot = DatabaseSnapshot::take(&parent, &name, shown, DatabaseLimits::default(), Some(&context.stop))?;
+    let snapshot = snapshot.ok_or_else(|| BackupError::Refused(format!("{} does not exist", escaped_path(path))))?;
+
+    let mut logs = Vec::new();
+    for kind in LogKind::ALL {
+        if let Some(file) = snapshot.sidecar(kind.suffix()) {
+            logs.extend(read_log(path, kind, file)?);
+        }
+    }
+
+    let mut report = ProductReport::default();
+    match logs.as_slice() {
+        [] => copy_unchanged(path, &snapshot.database, context, out)?,
+        [log] => {
+            copy_with_log(path, &snapshot.database, log, context, out)?;
+            report.facts.push(("applied", format!("{}{}", escaped_path(path), log.kind().suffix())));
+        }
+        _ => return Err(refusal(path, "it has both a -wal file and a -journal file")),
+    }
+
+    // The log was read before the database, so a large database must not have changed at all.
+    if !snapshot.is_in_memory() && !snapshot.is_unchanged().map_err(|error| read_error(path, &error))? {
+        return Err(PackError::DatabaseInUse { path: shown.to_vec() }.into());
+    }
+    Ok(report)
+}
+
+fn open_parent(path: &Path) -> io::Result<(File, CString)> {
+    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let parent = File::options().read(true).custom_flags(libc::O_PATH | libc::O_DIRECTORY).open(parent)?;
+    Ok((parent, CString::new(path.file_name().unwrap_or_default().as_bytes())?))
+}
+
+/// Returns `None` if SQLite would ignore the file.
+fn read_log(path: &Path, kind: LogKind, file: &DatabaseFile) -> Result<Option<DatabaseLog>, BackupError> {
+    let mut log = LogReader::new(kind, &Limits::default());
+    let mut content = file.reader();
+    let mut buffer = vec![0; BUFFER_BYTES];
+    loop {
+        let count = content.read(&mut buffer).map_err(|error| read_error(path, &error))?;
+        if count == 0 {
+            return log.finish().map_err(|_| refusal(path, &format!("its {} file is too large", kind.suffix())));
+        }
+        log.feed(buffer.get(..count).unwrap_or_default());
+    }
+}
+
+fn copy_unchanged(
+    path: &Path,
+    database: &DatabaseFile,
+    context: &Context,
+    out: &mut dyn Write,
+) -> Result<(), BackupError> {
+    let mut content = database.reader();
+    let mut buffer = vec![0; BUFFER_BYTES];
+    loop {
+        context.check_stop()?;
+        let count = content.read(&mut buffer).map_err(|error| read_error(path, &error))?;
+        if count == 0 {
+            return Ok(());
+        }
+        out.write_all(buffer.get(..count).unwrap_or_default()).map_err(|error| write_error(error, context))?;
+    }
+}
+
+fn copy_with_log(
+    path: &Path,
+    database: &DatabaseFile,
+    log: &DatabaseLog,
+    context: &Context,
+    out: &mut dyn Write,
+) -> Result<(), BackupError> {
+    let mut header = Vec::new();
+    database.reader().take(100).read_to_end(&mut header).map_err(|error| read_error(path, &error))?;
+    if !log.has_page_size_of(&header) {
+        return Err(refusal(path, &format!("its {} file has another page size", log.kind().suffix())));
+    }
+
+    let mut content = io::BufReader::with_capacity(BUFFER_BYTES, database.reader());
+    let mut out = io::BufWriter::with_capacity(BUFFER_BYTES, out);
+    let mut stored = vec![0; log.page_bytes()];
+    for number in 1..=log.page_count() {
+        context.check_stop()?;
+        let is_stored = match content.read_exact(&mut stored) {
+            Ok(()) => true,
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => false,
+            Err(error) => return Err(read_error(path, &error)),
+        };
+
+        let page = match log.page(number) {
+            Some(page) => page,
+            None if is_stored => &stored,
+            None if number == log.lock_page() => {
+                stored.fill(0);
+                &stored
+            }
+            None => {
+                let reason = format!("page {number} is neither in it nor in its {} file", log.kind().suffix());
+                return Err(refusal(path, &reason));
+            }
+        };
+        out.write_all(page).map_err(|error| write_error(error, context))?;
+    }
+    out.flush().map_err(|error| write_error(error, context))
+}
+
+fn read_error(path: &Path, error: &io::Error) -> BackupError {
+    BackupError::Refused(format!("failed to read {}: {error}; check the disk or network share", escaped_path(path)))
+}
+
+fn refusal(path: &Path, reason: &str) -> BackupError {
+    BackupError::Refused(format!(
+        "cannot copy the SQLite database {}, because {reason}; back it up with `sqlite3 DATABASE \".backup FILE\"`",
+        escaped_path(path)
+    ))
+}

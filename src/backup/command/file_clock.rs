@@ -1,0 +1,51 @@
+//! Reads the clock that stamps the files in a directory.
+//!
+//! That clock differs from the system time. The kernel advances it only every few milliseconds, some file systems round
+//! it to seconds, and a file server has its own.
+
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::time::{Duration, Instant, SystemTime};
+
+/// The longest wait for the clock to advance. FAT, the coarsest file system, counts in steps of two seconds.
+const MAX_STEP: Duration = Duration::from_millis(2_100);
+
+/// The kernel advances its clock at least this often.
+const KERNEL_STEP: Duration = Duration::from_millis(10);
+
+/// The time that a new file in `directory` gets, or the system time if no file can be created there.
+pub(super) fn now(directory: &Path) -> SystemTime {
+    let metadata = tempfile::tempfile_in(directory).and_then(|file| file.metadata());
+    metadata.map_or_else(|_| SystemTime::now(), |metadata| creation_time(&metadata))
+}
+
+/// Returns a time that separates the existing files from those that are created after this call, which are later.
+pub(super) fn boundary(directory: &Path) -> SystemTime {
+    // A file that was created a moment ago can have a more precise, and therefore later, time than a new one.
+    std::thread::sleep(KERNEL_STEP);
+    let boundary = now(directory);
+
+    let begin = Instant::now();
+    loop {
+        std::thread::sleep(KERNEL_STEP);
+        if now(directory) > boundary || begin.elapsed() >= MAX_STEP {
+            return boundary;
+        }
+    }
+}
+
+/// The birth time, if the file system stores it. Some report zero instead of nothing.
+pub(super) fn birth_time(metadata: &Metadata) -> Option<SystemTime> {
+    metadata.created().ok().filter(|time| *time > SystemTime::UNIX_EPOCH)
+}
+
+/// The birth time, or else the ctime. The mtime is of no use, because `cp -a` preserves it.
+pub(super) fn creation_time(metadata: &Metadata) -> SystemTime {
+    birth_time(metadata).unwrap_or_else(|| {
+        let seconds = u64::try_from(metadata.ctime()).unwrap_or_default();
+        let nanoseconds = u32::try_from(metadata.ctime_nsec()).unwrap_or_default();
+        let since_epoch = Duration::new(seconds, nanoseconds);
+        SystemTime::UNIX_EPOCH.checked_add(since_epoch).unwrap_or(SystemTime::UNIX_EPOCH)
+    })
+}
