@@ -110,7 +110,10 @@ impl DatabaseReader {
         self.contents.sort_schema_rows();
         self.is_limit_reached |= self.contents.has_dropped_rows();
 
-        self.pages.truncate(to_usize(log.page_count));
+        // SQLite ignores pages beyond the size in the header, even if the log has them.
+        let header = self.header.as_ref().and_then(|header| header.as_ref().ok());
+        let stated_count = header.and_then(|header| header.page_count).unwrap_or(log.page_count);
+        self.pages.truncate(to_usize(log.page_count.min(stated_count)));
         self.bytes = to_u64(self.pages.len()).saturating_mul(to_u64(log.page_bytes));
     }
 

@@ -81,8 +81,9 @@ fn pairs_from_any_two_moments_get_the_verdict_of_sqlite() {
     }
     let options = without_rules();
     let (mut intact, mut damaged, mut only_values_differ) = (0, 0, 0);
-    // Seed 35 puts a page of an index where the schema expects a table.
-    for seed in by_tier(vec![0, 4, 35], (0..90).collect()) {
+    // Seed 35 puts a page of an index where the schema expects a table. With seed 86, a log has more pages
+    // than the header of the database states.
+    for seed in by_tier(vec![0, 4, 35, 86], (0..90).collect()) {
         let directory = tempfile::tempdir().unwrap();
         let copies = history(directory.path(), seed);
         let pairs: Vec<(usize, usize)> = (0..MOMENTS * MOMENTS).map(|pair| (pair / MOMENTS, pair % MOMENTS)).collect();
