@@ -51,7 +51,7 @@ impl Freshness {
         }
         let now = options.read.effective_restore_time().unwrap_or_else(|| Timestamp::now().as_second());
         let named = || named_time(path.file_name()?, outcome.modified);
-        let time = outcome.made().or_else(named).or(outcome.newest_member).or(outcome.modified);
+        let time = outcome.backup_time().or_else(named).or(outcome.newest_member).or(outcome.modified);
         let age = time.map(|time| now.saturating_sub(time));
         let message = match age {
             Some(age) if age <= self.max_age => return,

@@ -37,6 +37,8 @@ pub struct Record {
     is_older: bool,
     /// Whether it is a list of a folder, which may be left over from earlier archives.
     is_of_folder: bool,
+    /// When the backup started according to a receipt, in seconds since 1970.
+    backup_time: Option<i64>,
 }
 
 #[derive(Clone)]
@@ -67,6 +69,8 @@ pub struct Comparison {
     pub agrees: Option<bool>,
     /// What the comparison proves, or why there was none.
     pub meaning: &'static str,
+    /// When the backup started, in seconds since 1970. Only a receipt whose digest matches the archive provides this time.
+    pub backup_time: Option<i64>,
 }
 
 impl Record {
@@ -89,9 +93,9 @@ impl Record {
         Self { is_required: scope == Scope::Given, is_of_folder, ..Self::new(origin, list.find(paths, scope)) }
     }
 
-    /// The size and digests in a receipt.
+    /// The size, the digests and the time in a receipt.
     pub fn from_receipt(origin: &str, json: &[u8]) -> Self {
-        Self::new(origin, receipt::parse(json))
+        receipt::parse(origin, json)
     }
 
     /// The detached signatures in a file, to be verified with `certificates`. `None` if the file contains something else.
@@ -111,7 +115,14 @@ impl Record {
     }
 
     fn new(origin: &str, content: Content) -> Self {
-        Self { origin: origin.to_owned(), content, is_required: false, is_older: false, is_of_folder: false }
+        Self {
+            origin: origin.to_owned(),
+            content,
+            is_required: false,
+            is_older: false,
+            is_of_folder: false,
+            backup_time: None,
+        }
     }
 
     /// Sets whether the record is older than the archive, for a hint in messages.
@@ -207,7 +218,11 @@ impl Record {
                 (None, "cannot be read", vec![found.with_severity(severity)])
             }
         };
-        (Comparison { with: with.clone(), agrees, meaning }, findings)
+
+        // An equal size does not show that a receipt belongs to this archive, because tar pads archives to whole blocks.
+        let has_same_digest = agrees == Some(true) && self.hashes().any();
+        let backup_time = self.backup_time.filter(|_| has_same_digest);
+        (Comparison { with: with.clone(), agrees, meaning, backup_time }, findings)
     }
 
     fn mismatch(&self, recorded: &[RecordedDigest], digests: &Digests, bytes: u64) -> String {

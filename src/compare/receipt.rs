@@ -1,17 +1,26 @@
-//! The digests in a receipt, `NAME.manifest.json`, as `veritar backup` writes it.
+//! The digests and the time in a receipt, `NAME.manifest.json`, as `veritar backup` writes it.
 
 use serde_json::error::Category;
 
-use super::{Content, RecordedDigest};
+use super::{Content, Record, RecordedDigest};
 use crate::document::Receipt;
 use crate::text::from_hex;
 
-pub(super) fn parse(json: &[u8]) -> Content {
-    let receipt = match Receipt::parse(json) {
-        Ok(receipt) => receipt,
-        Err(error) if error.classify() == Category::Data => return Content::None("it is not a receipt by veritar"),
-        Err(error) => return Content::Unreadable(format!("damaged receipt: {error}")),
-    };
+pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
+    match Receipt::parse(json) {
+        Ok(receipt) => {
+            // A receipt without a time is parsed as if it had been written in 1970.
+            let backup_time = Some(receipt.created.as_second()).filter(|time| *time > 0);
+            Record { backup_time, ..Record::new(origin, digests(&receipt)) }
+        }
+        Err(error) if error.classify() == Category::Data => {
+            Record::new(origin, Content::None("it is not a receipt by veritar"))
+        }
+        Err(error) => Record::unreadable(origin, format!("damaged receipt: {error}")),
+    }
+}
+
+fn digests(receipt: &Receipt) -> Content {
     if receipt.archive.is_empty() {
         return Content::None("it is the receipt of a backup without an archive");
     }

@@ -31,7 +31,7 @@ pub struct ArchiveRecord {
     pub seconds: Option<f64>,
     /// Size of the archive file.
     pub bytes: u64,
-    /// When the backup was taken, as the archive itself states it (RFC 3339).
+    /// When the backup was taken, as the archive itself or a receipt with its digest states it (RFC 3339).
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub made: Option<Timestamp>,

@@ -31,6 +31,8 @@ pub struct Archive {
     pub(super) is_member: bool,
     pub(super) manifest: Option<BackupManifest>,
     pub(super) has_write_ahead_log: bool,
+    /// When the backup that is writing this archive started, in seconds since 1970.
+    pub(super) backup_time: Option<i64>,
 }
 
 enum Input {
@@ -74,6 +76,7 @@ impl Archive {
             is_member: false,
             manifest: None,
             has_write_ahead_log: false,
+            backup_time: None,
         }
     }
 
@@ -199,6 +202,13 @@ impl Archive {
     pub fn encrypted_later(mut self, is_encrypted_later: bool) -> Self {
         self.is_encrypted_later = is_encrypted_later;
         self
+    }
+
+    /// Sets the start time of the backup that is writing this archive, in seconds since 1970. The archive has no receipt yet, so
+    /// rules compute its age from this time.
+    #[cfg(feature = "backup")]
+    pub(crate) fn with_backup_time(self, time: i64) -> Self {
+        Self { backup_time: Some(time), ..self }
     }
 
     /// Whether nothing in the archive shows how its content is protected.

@@ -108,5 +108,5 @@ pub(super) fn comparison(name: String, is_compared: bool, findings: &[Finding]) 
         (true, false) if is_undecided => (None, "not all members were compared with checksums, so they may be damaged"),
         (true, false) => (Some(true), "the members have these checksums, which excludes bit rot but not tampering"),
     };
-    Comparison { with: name, agrees, meaning }
+    Comparison { with: name, agrees, meaning, backup_time: None }
 }

@@ -190,7 +190,7 @@ fn read_alone(
 ) -> Result<ReadArchive, Error> {
     let (file_name, modified) = (archive.file_name().map(str::to_owned), archive.modified());
     let (manifest, has_write_ahead_log) = (archive.manifest.take(), archive.has_write_ahead_log);
-    let is_member = archive.is_member;
+    let (is_member, backup_time) = (archive.is_member, archive.backup_time);
     let reader = ArchiveReader::open_for(archive, &options.read, secrets, true)?;
     let read = &options.read;
     let (rules, selection) = rules_for(&reader, options, is_member);
@@ -210,11 +210,17 @@ fn read_alone(
         verifier.add_manifest(manifest);
     }
     let result = reader.walk(verifier)?.try_map(Verifier::finish)?;
-    let (outcome, mut verified) = result.settle().into_parts();
-    if let Some(evaluator) = verified.as_mut().and_then(|verified| verified.evaluator.as_mut())
-        && evaluator.needs_unlock_key()
-    {
-        evaluator.set_unlock_keys(secrets.unlock_keys().map_err(Error::Secret)?);
+    let (mut outcome, mut verified) = result.settle().into_parts();
+    if let Some(now) = read.now {
+        outcome.records.discard_future_times(now);
+    }
+    if let Some(evaluator) = verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
+        if let Some(time) = backup_time.or(outcome.records.backup_time()) {
+            evaluator.set_backup_time(time);
+        }
+        if evaluator.needs_unlock_key() {
+            evaluator.set_unlock_keys(secrets.unlock_keys().map_err(Error::Secret)?);
+        }
     }
     let manifest = manifest.and_then(BackupManifest::into_name);
     let read = ReadArchive { outcome, verified, file_name, ..ReadArchive::default() };

@@ -86,6 +86,13 @@ impl Outcome {
         number("epoch").or_else(|| Some(number("epoch_ms")? / 1000))
     }
 
+    /// When the backup was taken, in seconds since 1970. This is the time that the archive itself states ([`made`](Self::made)), or
+    /// else the time in a receipt whose digest matches the archive.
+    #[must_use]
+    pub fn backup_time(&self) -> Option<i64> {
+        self.made().or_else(|| self.compared.iter().find_map(|comparison| comparison.backup_time))
+    }
+
     /// The content digest in hexadecimal.
     #[must_use]
     pub fn content_hex(&self) -> Option<String> {

@@ -15,6 +15,9 @@ use crate::secret::ExpectedEncryption;
 use crate::tar;
 use crate::walk::WalkSummary;
 
+/// How far the time in a receipt may lie in the future. A day covers a clock that was set to the wrong time zone.
+const CLOCK_TOLERANCE_SECONDS: i64 = 24 * 60 * 60;
+
 /// The result of reading an archive, not checked against the verdicts of its layers yet.
 #[must_use = "nothing is known about the archive until this is settled"]
 pub struct Unsettled<T> {
@@ -167,6 +170,20 @@ impl ComparedRecords {
             let results = record.signatures().and_then(|_| signatures.next());
             record.compare(&digests, file.bytes(), results.map_or(&[], Vec::as_slice))
         })
+    }
+
+    /// Discards backup times that lie in the future. They come from a wrong clock, and would make the backup look new for as long
+    /// as the clock was ahead.
+    pub(super) fn discard_future_times(&mut self, now: i64) {
+        let latest = now.saturating_add(CLOCK_TOLERANCE_SECONDS);
+        for comparison in &mut self.comparisons {
+            comparison.backup_time.take_if(|time| *time > latest);
+        }
+    }
+
+    /// The time in a receipt that matches the archive, in seconds since 1970.
+    pub(super) fn backup_time(&self) -> Option<i64> {
+        self.comparisons.iter().find_map(|comparison| comparison.backup_time)
     }
 
     /// The results of `compare` for each record. A match excuses the mismatch of an outdated list.

@@ -368,8 +368,9 @@ fn run(
     let InspectedBackup { folder, series, inspection: Inspection { format, .. }, .. } = inspected;
     let PreparedBackup { mut archive, writer, encoding, verified, verify } = prepared;
     let name = result.receipt.archive.clone();
+    let created = result.receipt.created;
     let stream_options =
-        StreamOptions { name: &name, verified, encoding: &encoding, verify: &verify, stop: &context.stop };
+        StreamOptions { name: &name, created, verified, encoding: &encoding, verify: &verify, stop: &context.stop };
     let streamed = stream(&stream_options, writer, secrets, |out| product.write_archive(context, out));
     let product_bytes = streamed.product_bytes;
     // First, because an engine that is down is more urgent than a missing archive.

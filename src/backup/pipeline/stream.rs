@@ -29,6 +29,8 @@ const MAX_QUEUED_CHUNKS: usize = 256;
 /// How to process an archive.
 pub(super) struct StreamOptions<'a> {
     pub(super) name: &'a str,
+    /// The start time of the backup, as its receipt will state it.
+    pub(super) created: jiff::Timestamp,
     pub(super) verified: VerifiedBytes,
     pub(super) encoding: &'a ArchiveEncoding,
     pub(super) verify: &'a VerifyOptions,
@@ -53,6 +55,7 @@ pub(super) fn stream(
 ) -> StreamResult {
     let (sender, receiver) = chunk_queue();
     let archive = Archive::from_source(options.name, Box::new(BufferedSource::new(receiver)))
+        .with_backup_time(options.created.as_second())
         .encrypted_later(options.verified == VerifiedBytes::BeforeEncryption);
     std::thread::scope(|scope| {
         let builder = std::thread::Builder::new().name("verify".to_owned());

@@ -59,7 +59,7 @@ fn of_outcome(outcome: &Outcome) -> ArchiveRecord {
     ArchiveRecord {
         source: outcome.source.clone(),
         bytes: outcome.bytes,
-        made: outcome.made().and_then(time),
+        made: outcome.backup_time().and_then(time),
         newest_member: outcome.newest_member.and_then(time),
         modified: outcome.modified.and_then(time),
         entries: outcome.inventory.entries,

@@ -1,5 +1,6 @@
 //! Backups: writing archives, running products and publishing.
 
+mod age;
 mod all;
 mod any_command;
 mod by_command;
