@@ -1,7 +1,7 @@
 //! `veritar audit`: verifies the archives of clusters, and judges whether these can be restored from them.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::io;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
@@ -20,7 +20,7 @@ use super::signals::Signals;
 use super::{options, output, receipts};
 use crate::audit::{Audit, AuditOptions, PackedRecord, PackedRecords, PartKind, Readiness, audit};
 use crate::document::{ArchiveRecord, Finding, Unverified, reported_archives};
-use crate::report::{self, Claim, Overall, Run, SigningKey, Summary, json};
+use crate::report::{self, Claim, Overall, Run, SigningKey, Summary, TextWriter, json};
 use crate::verify::VerifyOptions;
 
 /// Larger files are no reports.
@@ -207,7 +207,7 @@ struct Document<'a> {
 }
 
 impl Document<'_> {
-    fn write(&self, out: &mut dyn Write, format: VerdictFormat, key: Option<&SigningKey>) -> io::Result<()> {
+    fn write(&self, out: &mut dyn TextWriter, format: VerdictFormat, key: Option<&SigningKey>) -> io::Result<()> {
         let (verdict, finished) = (self.audit.verdict, Timestamp::now());
         if let Some(write) = pipeline_writer(format) {
             let mut summary = Summary::default();

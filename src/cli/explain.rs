@@ -5,13 +5,12 @@ use std::io::Write as _;
 use super::args::Explain;
 use super::exit::{CliError, Exit};
 use super::output;
-use super::wrap::Wrapped;
 use crate::code::{self, Code};
 use crate::report;
 use crate::rule::closest;
 
 pub(super) fn run(args: &Explain) -> Result<Exit, CliError> {
-    let mut out = Wrapped::stdout(output::standard());
+    let mut out = output::text();
     let written = match &args.code {
         // As it stands in reports: error[tar/truncated].
         Some(id) => report::explain(&mut out, find(id.split(['[', ']']).nth(1).unwrap_or(id))?),

@@ -66,7 +66,6 @@ mod typing_errors;
 mod unlock_swarm;
 mod values;
 mod verify;
-mod wrap;
 
 use std::ffi::OsString;
 use std::process::ExitCode;

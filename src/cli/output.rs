@@ -1,15 +1,20 @@
 //! Standard output and standard error, with or without colours.
 
-use std::fmt::Display;
 use std::io::{self, BufWriter, Write};
+use std::os::fd::AsFd;
 
 use anstream::{AutoStream, ColorChoice, StripStream};
 use anstyle::{AnsiColor, Style};
 use clap::ValueEnum;
 
+use super::closed_stdout;
 use super::shown_bar::without_bar;
-use super::{closed_stdout, wrap};
+use crate::report::{TextOutput, TextWriter};
 use crate::rule::RuleErrors;
+
+const ERROR: Style = AnsiColor::Red.on_default().bold();
+const WARNING: Style = AnsiColor::Yellow.on_default().bold();
+const NOTE: Style = AnsiColor::Cyan.on_default();
 
 /// When to do what depends on the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -50,6 +55,11 @@ pub(super) fn standard() -> BufWriter<Stdout<AutoStream<io::StdoutLock<'static>>
     BufWriter::with_capacity(64 << 10, Stdout(AutoStream::auto(io::stdout().lock())))
 }
 
+/// Like [`standard`], for reports whose prose is wrapped at the width of the terminal.
+pub(super) fn text() -> impl TextWriter {
+    TextOutput::new(standard(), terminal_width(io::stdout()))
+}
+
 /// Buffered standard output for documents.
 pub(super) fn buffered() -> BufWriter<Stdout<io::StdoutLock<'static>>> {
     BufWriter::with_capacity(64 << 10, Stdout(io::stdout().lock()))
@@ -60,47 +70,73 @@ pub(super) fn raw() -> Stdout<io::StdoutLock<'static>> {
     Stdout(io::stdout().lock())
 }
 
-/// Prints an error.
+/// Prints an error. The message is prose, so commands in it must be quoted in backticks.
 pub(super) fn print_error(message: &str) {
-    print(AnsiColor::Red.on_default().bold(), "error", message);
+    print_prose(&label(ERROR, "error"), message);
 }
 
-/// Prints a warning.
+/// Prints an error without wrapping it, for messages that may contain unquoted commands.
+pub(super) fn print_error_verbatim(message: &str) {
+    print_message(&format!("{}{message}", label(ERROR, "error")));
+}
+
+/// Prints a warning. The message is prose.
 pub(super) fn print_warning(message: &str) {
-    print(AnsiColor::Yellow.on_default().bold(), "warning", message);
+    print_prose(&label(WARNING, "warning"), message);
 }
 
-/// Prints what is good to know.
+/// Prints what is good to know. The message is prose.
 pub(super) fn print_note(message: &str) {
-    print(AnsiColor::Cyan.on_default(), "note", message);
+    print_prose(&label(NOTE, "note"), message);
 }
 
-/// Prints a message without a prefix on standard error.
+/// Prints a note without wrapping it, for messages that contain an unquoted command.
+pub(super) fn print_note_verbatim(message: &str) {
+    print_message(&format!("{}{message}", label(NOTE, "note")));
+}
+
+/// Prints a message on standard error, without a prefix and without wrapping it.
 pub(super) fn print_message(message: &str) {
-    print_line(message);
+    print_bytes(format!("{message}\n").as_bytes());
 }
 
 /// Prints all problems of a rule file.
 pub(super) fn print_rule_errors(errors: &RuleErrors) {
-    print_text(&format!("{errors}\n"));
+    print_message(&errors.to_string());
 }
 
-fn print(style: Style, word: &str, message: &str) {
-    print_line(format_args!("{style}{word}{style:#}: {message}"));
-}
-
-fn print_line(line: impl Display) {
-    print_text(&wrap::for_stderr(format!("{line}\n")));
-}
-
-fn print_text(text: &str) {
-    // If standard error is closed, there is no way to report it.
-    let _ = without_bar(|| AutoStream::auto(io::stderr().lock()).write_all(text.as_bytes()));
-}
-
-/// The text that `write` writes, without styles.
-pub(super) fn plain_text(write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<String> {
+/// Prints the text that `write` writes on standard error, without styles.
+pub(super) fn print_report(write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) {
     let mut text = Vec::new();
-    write(&mut StripStream::new(&mut text))?;
+    // Writing to memory cannot fail.
+    let _ = write(&mut TextOutput::new(StripStream::new(&mut text), terminal_width(io::stderr())));
+    print_bytes(&text);
+}
+
+fn label(style: Style, word: &str) -> String {
+    format!("{style}{word}{style:#}: ")
+}
+
+fn print_prose(label: &str, message: &str) {
+    let mut text = Vec::new();
+    // Writing to memory cannot fail.
+    let _ = TextOutput::new(&mut text, terminal_width(io::stderr())).headline(label, message);
+    print_bytes(&text);
+}
+
+fn print_bytes(text: &[u8]) {
+    // If standard error is closed, there is no way to report it.
+    let _ = without_bar(|| AutoStream::auto(io::stderr().lock()).write_all(text));
+}
+
+/// The number of columns of `stream`, or `None` if it is not a terminal.
+fn terminal_width(stream: impl AsFd) -> Option<usize> {
+    terminal_size::terminal_size_of(stream).map(|(width, _)| usize::from(width.0))
+}
+
+/// The text that `write` writes, without styles and without wrapping.
+pub(super) fn plain_text(write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> io::Result<String> {
+    let mut text = Vec::new();
+    write(&mut TextOutput::new(StripStream::new(&mut text), None))?;
     String::from_utf8(text).map_err(io::Error::other)
 }

@@ -12,8 +12,7 @@ use super::output;
 use super::report_file::ReportFile;
 use super::secrets::whole_secret;
 use super::shown_bar::without_bar;
-use super::wrap::Wrapped;
-use crate::report::{self, Claim, ReportedArchives, Run, SigningKey, json};
+use crate::report::{self, Claim, ReportedArchives, Run, SigningKey, TextOutput, TextWriter, json};
 use crate::text::escaped_path;
 
 /// Names the file with the summary of a step in a GitHub workflow.
@@ -60,13 +59,13 @@ impl<'a> Reports<'a> {
     }
 
     /// Writes to standard output. After an error, nothing more is written there.
-    pub(super) fn print(&mut self, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) {
+    pub(super) fn print(&mut self, write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) {
         if !self.errors.is_empty() {
             return;
         }
         let written = without_bar(|| match self.format {
-            VerdictFormat::Text => flushed(Wrapped::stdout(output::standard()), write),
-            _ => flushed(output::buffered(), write),
+            VerdictFormat::Text => flushed(output::text(), write),
+            _ => flushed(TextOutput::new(output::buffered(), None), write),
         });
         self.errors.extend(written.err().map(|error| CliError::output(&error)));
     }
@@ -83,7 +82,7 @@ impl<'a> Reports<'a> {
         verdict: Exit,
         is_printed: bool,
         errors: Vec<CliError>,
-        mut write: impl FnMut(&mut dyn Write, VerdictFormat, Option<&SigningKey>) -> io::Result<()>,
+        mut write: impl FnMut(&mut dyn TextWriter, VerdictFormat, Option<&SigningKey>) -> io::Result<()>,
     ) -> Exit {
         let (format, key) = (self.format, self.key.take());
         if !is_printed {
@@ -99,14 +98,16 @@ impl<'a> Reports<'a> {
                     write(&mut metrics, file.format, None)?;
                     out.write_all(report::with_run_label(&String::from_utf8_lossy(&metrics), &file.name()).as_bytes())
                 }
-                _ => write(out, file.format, key.as_ref()),
+                _ => write(&mut TextOutput::new(out, None), file.format, key.as_ref()),
             });
             self.errors.extend(written.err());
         }
         if let Some(path) = &self.step_summary {
             let file = OpenOptions::new().create(true).append(true).open(path);
-            let written = file
-                .and_then(|file| flushed(BufWriter::new(file), |out| write(out, VerdictFormat::GithubSummary, None)));
+            let written = file.and_then(|file| {
+                let out = TextOutput::new(BufWriter::new(file), None);
+                flushed(out, |out| write(out, VerdictFormat::GithubSummary, None))
+            });
             self.errors.extend(written.err().map(|error| {
                 let path = escaped_path(Path::new(path));
                 CliError::InputOutput(format!(
@@ -123,7 +124,7 @@ impl<'a> Reports<'a> {
     }
 }
 
-fn flushed(mut out: impl Write, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<()> {
+fn flushed(mut out: impl TextWriter, write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> io::Result<()> {
     write(&mut out).and_then(|()| out.flush())
 }
 

@@ -18,7 +18,7 @@ use super::output;
 use super::reports::{Reports, current_folder, pipeline_writer, write_evidence};
 use super::spool::Spool;
 use crate::document::Report;
-use crate::report::{self, ArchiveReport, Claim, Overall, Run, SigningKey, Summary, json};
+use crate::report::{self, ArchiveReport, Claim, Overall, Run, SigningKey, Summary, TextWriter, json};
 
 pub(super) struct RunLog<'a> {
     reports: Reports<'a>,
@@ -102,7 +102,7 @@ impl<'a> RunLog<'a> {
         let overall = self.summary.overall();
         let prints_text = self.prints_text(overall) && !(self.quiet && self.single.is_some());
         let Self { mut reports, verbose, started, summary, single, mut record, unchecked, .. } = self;
-        let last = |out: &mut dyn Write| match &single {
+        let last = |out: &mut dyn TextWriter| match &single {
             Some(single) => report::text(out, single, verbose),
             None => report::summary_line(out, &summary),
         };
@@ -127,7 +127,7 @@ impl Record {
         }
     }
 
-    fn keep_text(&mut self, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) {
+    fn keep_text(&mut self, write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) {
         self.keep(|record| {
             let text = output::plain_text(write)?;
             record.text.write_all(text.as_bytes())

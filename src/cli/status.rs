@@ -10,7 +10,6 @@ use super::exit::{CliError, Exit};
 use super::inputs::Inputs;
 use super::report_file::ReportFile;
 use super::selection::SelectionArgs;
-use super::wrap::Wrapped;
 use super::{output, values};
 use crate::backup::publish::Target;
 use crate::backup::status::{Expectations, Status, write_prometheus, write_text};
@@ -67,7 +66,7 @@ pub(super) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
     let is_silent = args.quiet && exit == Exit::Pass && args.format == StatusFormat::Text;
     if !is_silent {
         let written = match args.format {
-            StatusFormat::Text => write(&mut Wrapped::stdout(output::standard()), args.format, &status),
+            StatusFormat::Text => write(&mut output::standard(), args.format, &status),
             _ => write(&mut output::buffered(), args.format, &status),
         };
         errors.extend(written.err().map(|error| CliError::output(&error)));

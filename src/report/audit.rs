@@ -1,8 +1,9 @@
 //! An audit as text for people.
 
 use std::collections::BTreeSet;
-use std::io::{self, Write};
+use std::io;
 
+use super::TextWriter;
 use super::json::RestoreStep;
 use super::text::{DIMMED, GREEN, RED, YELLOW, explain_finding, write_message};
 use crate::audit::{Audit, BackupSet, Part, PartStatus, Readiness};
@@ -22,9 +23,10 @@ const TIME_FORMAT: &str = "%Y-%m-%d %H:%M UTC";
 ///
 /// # Errors
 /// The output could not be written.
-pub fn audit(out: &mut dyn Write, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
+pub fn audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
     let total = total_line(audit, records);
-    writeln!(out, "{total}\n")?;
+    out.headline("", &total)?;
+    writeln!(out)?;
     let mut explained = Explained::new();
     match &audit.sets[..] {
         [] => {}
@@ -62,26 +64,26 @@ pub fn audit(out: &mut dyn Write, audit: &Audit, records: &[ArchiveRecord]) -> i
     for record in audit.unassigned.iter().filter_map(|index| records.get(*index)) {
         writeln!(out, "  ignored {}: belongs to no part of a cluster", escaped(record.source.as_bytes()))?;
     }
-    writeln!(out, "{total}")
+    out.headline("", &total)
 }
 
 /// Writes which archives could not be recognised, and what to do.
-fn write_unidentified(out: &mut dyn Write, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
+fn write_unidentified(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
     for record in audit.unidentified.iter().filter_map(|index| records.get(*index)) {
         let finding = record.findings.iter().find(|finding| finding.severity == Severity::Error);
         let reason = record.error.as_deref().or(finding.map(|finding| &*finding.message)).unwrap_or_default();
         let source = escaped(record.source.as_bytes());
-        writeln!(out, "  unidentified {source}: {}", escaped_message(reason))?;
+        out.headline(&format!("  unidentified {source}: "), &escaped_message(reason))?;
     }
     if !audit.unidentified.is_empty() {
-        writeln!(out, "     why it may be a backup of a part that is missing here")?;
-        writeln!(out, "     fix make it readable, or move it away; or name the parts of the cluster with --parts")?;
+        out.prose("     why ", "it may be a backup of a part that is missing here")?;
+        out.prose("     fix ", "make it readable, or move it away; or name the parts of the cluster with --parts")?;
     }
     Ok(())
 }
 
 /// Writes which archives have no verdict, and why. If no run has verified any, there can be thousands.
-fn write_unverified(out: &mut dyn Write, records: &[ArchiveRecord]) -> io::Result<()> {
+fn write_unverified(out: &mut dyn TextWriter, records: &[ArchiveRecord]) -> io::Result<()> {
     let of = |state| records.iter().filter(move |record| record.unverified == Some(state));
     let (failed, missing) = (of(Unverified::Failed).count(), of(Unverified::Missing).count());
     if failed + missing == 0 {
@@ -90,7 +92,7 @@ fn write_unverified(out: &mut dyn Write, records: &[ArchiveRecord]) -> io::Resul
     for (state, word) in [(Unverified::Failed, "failed"), (Unverified::Missing, "missing")] {
         for record in of(state).take(MAX_UNVERIFIED) {
             let reason = escaped_message(record.error.as_deref().unwrap_or_default());
-            writeln!(out, "  {word} {}: {reason}", escaped(record.source.as_bytes()))?;
+            out.headline(&format!("  {word} {}: ", escaped(record.source.as_bytes())), &reason)?;
         }
         let more = of(state).skip(MAX_UNVERIFIED).count();
         if more > 0 {
@@ -136,7 +138,7 @@ fn why_undecided(audit: &Audit, records: &[ArchiveRecord]) -> Option<String> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn audited_archives(out: &mut dyn Write, records: &[ArchiveRecord]) -> io::Result<()> {
+pub fn audited_archives(out: &mut dyn TextWriter, records: &[ArchiveRecord]) -> io::Result<()> {
     writeln!(out, "\narchives")?;
     records.iter().filter(|record| !record.is_deleted).try_for_each(|record| {
         let verdict = record.verdict.as_str();
@@ -162,7 +164,7 @@ fn styled(verdict: Readiness) -> String {
 }
 
 /// The verdict, the cluster and the time of its newest archive.
-fn write_header(out: &mut dyn Write, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
+fn write_header(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
     let cluster = set
         .cluster
         .as_deref()
@@ -175,7 +177,7 @@ fn write_header(out: &mut dyn Write, set: &BackupSet, records: &[ArchiveRecord])
 }
 
 fn write_set<'a>(
-    out: &mut dyn Write,
+    out: &mut dyn TextWriter,
     set: &'a BackupSet,
     records: &[ArchiveRecord],
     explained: &mut Explained<'a>,
@@ -192,7 +194,7 @@ fn write_set<'a>(
 }
 
 fn write_findings<'a>(
-    out: &mut dyn Write,
+    out: &mut dyn TextWriter,
     set: &'a BackupSet,
     severity: Severity,
     explained: &mut Explained<'a>,
@@ -206,7 +208,7 @@ fn write_findings<'a>(
 }
 
 /// What to do after a disaster.
-fn write_steps(out: &mut dyn Write, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
+fn write_steps(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
     let steps = set.lossy_steps(records);
     if steps.is_empty() {
         return Ok(());
@@ -223,37 +225,37 @@ fn write_steps(out: &mut dyn Write, set: &BackupSet, records: &[ArchiveRecord]) 
 ///
 /// # Errors
 /// The output could not be written.
-pub fn restore_losses(out: &mut dyn Write, losses: &[String]) -> io::Result<()> {
+pub fn restore_losses(out: &mut dyn TextWriter, losses: &[String]) -> io::Result<()> {
     if !losses.is_empty() {
         writeln!(out, "{YELLOW}This restore loses:{YELLOW:#}")?;
     }
-    losses.iter().try_for_each(|loss| writeln!(out, "  - {}", escaped_message(loss)))
+    losses.iter().try_for_each(|loss| out.prose("  - ", &escaped_message(loss)))
 }
 
 /// Writes a step of a restore. Its commands are indented but otherwise unchanged, so that they can be copied.
 ///
 /// # Errors
 /// The output could not be written.
-pub fn restore_step(out: &mut dyn Write, number: usize, step: &RestoreStep) -> io::Result<()> {
-    writeln!(out, "  {number:>2}. {}", escaped_message(&step.action))?;
+pub fn restore_step(out: &mut dyn TextWriter, number: usize, step: &RestoreStep) -> io::Result<()> {
+    out.prose(&format!("  {number:>2}. "), &escaped_message(&step.action))?;
     if let Some(warning) = &step.warning {
-        writeln!(out, "      {YELLOW}warning{YELLOW:#} {}", escaped_message(warning))?;
+        out.prose(&format!("      {YELLOW}warning{YELLOW:#} "), &escaped_message(warning))?;
     }
     let label = if step.command.is_none() { "-" } else { "needs" };
     for need in &step.needs {
-        writeln!(out, "      {DIMMED}{label}{DIMMED:#} {}", escaped_message(need))?;
+        out.prose(&format!("      {DIMMED}{label}{DIMMED:#} "), &escaped_message(need))?;
     }
     for line in step.command.iter().flat_map(|script| script.lines()) {
         writeln!(out, "        {}", escaped_message(line))?;
     }
     if let Some(check) = &step.check {
-        writeln!(out, "      {DIMMED}check{DIMMED:#} {}", escaped_message(check))?;
+        out.prose(&format!("      {DIMMED}check{DIMMED:#} "), &escaped_message(check))?;
     }
     Ok(())
 }
 
 /// How long the last restore of each part took.
-fn write_rehearsals(out: &mut dyn Write, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
+fn write_rehearsals(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
     let describe = |index: &usize| {
         let record = records.get(*index)?;
         let (part, rehearsal) = (record.part()?.title(), record.rehearsed.as_ref()?);
@@ -264,10 +266,10 @@ fn write_rehearsals(out: &mut dyn Write, set: &BackupSet, records: &[ArchiveReco
         })
     };
     let rehearsals: Vec<String> = set.rehearsed.iter().filter_map(describe).collect();
-    if rehearsals.is_empty() { Ok(()) } else { writeln!(out, "  rehearsals: {}", rehearsals.join(", ")) }
+    if rehearsals.is_empty() { Ok(()) } else { out.prose("  rehearsals: ", &rehearsals.join(", ")) }
 }
 
-fn write_part(out: &mut dyn Write, part: &Part, records: &[ArchiveRecord]) -> io::Result<()> {
+fn write_part(out: &mut dyn TextWriter, part: &Part, records: &[ArchiveRecord]) -> io::Result<()> {
     let style = if part.status == PartStatus::Present { GREEN } else { RED };
     write!(out, "  {:<12} {style}{:<9}{style:#}", part.kind.title(), part.status.as_str())?;
     if let Some(record) = part.archive.and_then(|index| records.get(index)) {

@@ -1,15 +1,14 @@
 //! Any number of archives as text: a line for each, written as it ends, details for those that do not pass, and a last line that counts.
 
-use std::io::{self, BufRead, Write};
+use std::io::{self, BufRead};
 
 use super::text::{
-    count_problems, deciding_finding, explain_finding, is_only_unjudged, location, verdict, verdict_reason,
+    count_problems, deciding_finding, explain_finding, is_only_unjudged, location, subject, verdict_reason,
     write_finding_at, write_report,
 };
-use super::{ArchiveReport, Overall, Summary, text};
+use super::{ArchiveReport, Overall, Summary, TextWriter, text};
 use crate::code;
 use crate::finding::{Finding, Severity};
-use crate::text::escaped;
 
 /// Findings that are explained for each archive, besides the one that decided the verdict.
 const MAX_FINDINGS: usize = 9;
@@ -18,15 +17,15 @@ const MAX_FINDINGS: usize = 9;
 ///
 /// # Errors
 /// The output could not be written.
-pub fn archive_lines(out: &mut dyn Write, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
+pub fn archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
     let ArchiveReport::Outcome(outcome) = report else { return write_report(out, report, verbose) };
     if verbose {
         return write_report(out, report, verbose);
     }
     let overall = Overall::of(report);
-    let source = escaped(outcome.source.as_bytes());
+    let subject = subject(report);
     if is_only_unjudged(outcome) {
-        return writeln!(out, "{} {source}: {}", verdict(overall), count_problems(outcome));
+        return out.headline(&subject, &count_problems(outcome));
     }
     let count = |severity| outcome.findings.iter().filter(|finding| finding.severity == severity).count();
     let warnings = match count(Severity::Warning) {
@@ -35,7 +34,7 @@ pub fn archive_lines(out: &mut dyn Write, report: &ArchiveReport, verbose: bool)
         1 => ", 1 warning".to_owned(),
         warnings => format!(", {warnings} warnings"),
     };
-    writeln!(out, "{} {source}: {}{warnings}", verdict(overall), verdict_reason(outcome))?;
+    out.headline(&subject, &format!("{}{warnings}", verdict_reason(outcome)))?;
     let Some(deciding) = deciding_finding(outcome) else { return Ok(()) };
     explain_finding(out, deciding, &location(deciding, outcome))?;
     let is_other = |finding: &&Finding| finding.severity == deciding.severity && !std::ptr::eq(*finding, deciding);
@@ -58,10 +57,10 @@ pub fn archive_lines(out: &mut dyn Write, report: &ArchiveReport, verbose: bool)
 ///
 /// # Errors
 /// The output could not be written.
-pub fn summary_line(out: &mut dyn Write, summary: &Summary) -> io::Result<()> {
+pub fn summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Result<()> {
     if !summary.warnings.is_empty() {
         let warnings = summary.warnings.iter().map(|(title, archives)| format!("{title}: {archives}"));
-        writeln!(out, "warnings: {}", warnings.collect::<Vec<_>>().join(", "))?;
+        out.prose("warnings: ", &warnings.collect::<Vec<_>>().join(", "))?;
     }
     writeln!(out, "{}", text::summary_line(summary))
 }

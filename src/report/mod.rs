@@ -17,6 +17,7 @@ mod lines;
 pub mod listing;
 mod pipeline;
 mod prometheus;
+mod prose;
 mod sarif;
 pub mod schema;
 mod summary;
@@ -37,9 +38,10 @@ pub use pipeline::{ReportedArchives, Run};
 #[cfg(feature = "backup")]
 pub(crate) use prometheus::Metrics;
 pub use prometheus::{prometheus, with_run_label};
+pub use prose::{TextOutput, TextWriter};
 pub use sarif::sarif;
 pub use summary::Summary;
-pub use text::{explain, prose_start, text, verdict};
+pub use text::{explain, text, verdict};
 
 use crate::audit::Readiness;
 pub use crate::document::Overall;

@@ -3,11 +3,11 @@
 //! It contains styles, which the caller strips if the output is no terminal. The lines also make sense without them.
 
 use std::fmt::Write as _;
-use std::io::{self, BufRead, Write};
+use std::io::{self, BufRead};
 
 use anstyle::{AnsiColor, Style};
 
-use super::{ArchiveReport, Overall, Summary};
+use super::{ArchiveReport, Overall, Summary, TextWriter};
 use crate::code::{self, Code, OnError};
 use crate::finding::{Finding, Severity};
 use crate::rule::{CoverageStatus, catalog};
@@ -30,7 +30,7 @@ const MAX_ALIKE: usize = 5;
 ///
 /// # Errors
 /// The output could not be written.
-pub fn text(out: &mut dyn Write, reports: &[ArchiveReport], verbose: bool) -> io::Result<()> {
+pub fn text(out: &mut dyn TextWriter, reports: &[ArchiveReport], verbose: bool) -> io::Result<()> {
     let total = (reports.len() > 1).then(|| summary_line(&Summary::of(reports)));
     if let Some(total) = &total {
         writeln!(out, "{total}\n")?;
@@ -110,13 +110,12 @@ pub(super) fn count_archives(summary: &Summary) -> String {
     format!("{archives}{of} {noun}: {}{interrupted}", counts.join(", "))
 }
 
-pub(super) fn write_report(out: &mut dyn Write, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
-    let verdict = verdict(Overall::of(report));
-    let source = escaped(report.source().as_bytes());
+pub(super) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
+    let subject = subject(report);
     let ArchiveReport::Outcome(outcome) = report else {
-        return writeln!(out, "{verdict} {source}: {}", escaped_message(report.error().unwrap_or_default()));
+        return out.headline(&subject, &escaped_message(report.error().unwrap_or_default()));
     };
-    writeln!(out, "{verdict} {source}: {}", count_problems(outcome))?;
+    out.headline(&subject, &count_problems(outcome))?;
     write_facts(out, outcome)?;
     write_secrets(out, outcome, verbose)?;
     let mut findings: Vec<&Finding> = outcome.findings.iter().collect();
@@ -139,7 +138,12 @@ pub(super) fn write_report(out: &mut dyn Write, report: &ArchiveReport, verbose:
         writeln!(out, "{DIMMED}{} {noun} not shown (--verbose){DIMMED:#}", notes.len())?;
     }
     write_coverage(out, outcome, verbose)?;
-    writeln!(out, "{verdict} {source}: {}", verdict_reason(outcome))
+    out.headline(&subject, &verdict_reason(outcome))
+}
+
+/// The beginning of a line about an archive: its verdict and its name.
+pub(super) fn subject(report: &ArchiveReport) -> String {
+    format!("{} {}: ", verdict(Overall::of(report)), escaped(report.source().as_bytes()))
 }
 
 /// The verdict in capitals and in colour.
@@ -220,8 +224,8 @@ fn count_entries(count: u64) -> String {
     if count == 1 { "1 entry".to_owned() } else { format!("{count} entries") }
 }
 
-fn write_facts(out: &mut dyn Write, outcome: &Outcome) -> io::Result<()> {
-    let write_row = |out: &mut dyn Write, name: &str, value: &str| writeln!(out, "  {name:<9} {value}");
+fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+    let write_row = |out: &mut dyn TextWriter, name: &str, value: &str| writeln!(out, "{}{value}", fact_label(name));
     for layer in &outcome.layers {
         let value = match layer.integrity {
             Some(integrity) => {
@@ -251,9 +255,8 @@ fn write_facts(out: &mut dyn Write, outcome: &Outcome) -> io::Result<()> {
         write_row(out, "content", &content)?;
     }
     if has_no_checksums(outcome) {
-        write_row(
-            out,
-            "checksums",
+        out.prose(
+            &fact_label("checksums"),
             "none of the content, as in any plain tar: a changed file is found only by comparing it",
         )?;
     }
@@ -263,12 +266,16 @@ fn write_facts(out: &mut dyn Write, outcome: &Outcome) -> io::Result<()> {
             let _ = write!(value, ", {} {}", escaped(name.as_bytes()), escaped(captured.as_bytes()));
         }
         let _ = write!(value, ": {}", escaped_message(&applied.why));
-        write_row(out, "rules", &value)?;
+        out.prose(&fact_label("rules"), &value)?;
     }
     for setting in &outcome.relaxed {
         write_row(out, "relaxed", &escaped_message(setting))?;
     }
     Ok(())
+}
+
+fn fact_label(name: &str) -> String {
+    format!("  {name:<9} ")
 }
 
 /// Whether nothing would show that a file was changed: neither a layer around the tar, a record beside it, nor rules for its content.
@@ -279,14 +286,14 @@ fn has_no_checksums(outcome: &Outcome) -> bool {
 }
 
 /// Members with private keys or tokens: anyone who can read the archive has these.
-fn write_secrets(out: &mut dyn Write, outcome: &Outcome, verbose: bool) -> io::Result<()> {
+fn write_secrets(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let secrets = &outcome.secrets;
     if secrets.members == 0 {
         return Ok(());
     }
     let members = if secrets.members == 1 { "1 member holds" } else { &format!("{} members hold", secrets.members) };
     let encryption = if secrets.encrypted { "is encrypted" } else { "is not encrypted" };
-    writeln!(out, "  {:<9} {members} private keys or tokens; the archive {encryption}", "secrets")?;
+    out.prose(&fact_label("secrets"), &format!("{members} private keys or tokens; the archive {encryption}"))?;
     if !verbose {
         return Ok(());
     }
@@ -323,7 +330,7 @@ fn has_same_explanation(one: &Finding, other: &Finding) -> bool {
 }
 
 /// Writes findings with the same explanation, which follows the first.
-fn write_findings(out: &mut dyn Write, findings: &[&Finding], outcome: &Outcome, verbose: bool) -> io::Result<()> {
+fn write_findings(out: &mut dyn TextWriter, findings: &[&Finding], outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let count = if verbose { findings.len() } else { MAX_ALIKE.min(findings.len()) };
     let (shown, more) = findings.split_at(count);
     for (index, finding) in shown.iter().enumerate() {
@@ -360,40 +367,39 @@ pub(super) fn location(finding: &Finding, outcome: &Outcome) -> String {
 }
 
 /// Writes a finding with its explanation. `location` may be empty.
-pub(super) fn write_finding_at(out: &mut dyn Write, finding: &Finding, location: &str) -> io::Result<()> {
+pub(super) fn write_finding_at(out: &mut dyn TextWriter, finding: &Finding, location: &str) -> io::Result<()> {
     write_message(out, finding)?;
     explain_finding(out, finding, location)
 }
 
 /// Writes a finding without its explanation.
-pub(super) fn write_message(out: &mut dyn Write, finding: &Finding) -> io::Result<()> {
+pub(super) fn write_message(out: &mut dyn TextWriter, finding: &Finding) -> io::Result<()> {
     let style = match finding.severity {
         Severity::Error => RED,
         Severity::Warning => YELLOW,
         Severity::Info => CYAN,
     };
     let (severity, id) = (finding.severity.as_str(), finding.code.id);
-    writeln!(out, "{style}{severity}[{id}]{style:#} {}", escaped_message(&finding.message))
+    out.headline(&format!("{style}{severity}[{id}]{style:#} "), &escaped_message(&finding.message))
 }
 
 /// Writes where a finding is, why it matters and what to do.
-pub(super) fn explain_finding(out: &mut dyn Write, finding: &Finding, location: &str) -> io::Result<()> {
+pub(super) fn explain_finding(out: &mut dyn TextWriter, finding: &Finding, location: &str) -> io::Result<()> {
     write_location(out, location)?;
     write_explanation(out, finding)
 }
 
-fn write_location(out: &mut dyn Write, location: &str) -> io::Result<()> {
+fn write_location(out: &mut dyn TextWriter, location: &str) -> io::Result<()> {
     if location.is_empty() { Ok(()) } else { writeln!(out, "{}{location}", label("at")) }
 }
 
-fn write_explanation(out: &mut dyn Write, finding: &Finding) -> io::Result<()> {
-    let write_row = |out: &mut dyn Write, name: &str, text: &str| writeln!(out, "{}{text}", label(name));
+fn write_explanation(out: &mut dyn TextWriter, finding: &Finding) -> io::Result<()> {
     if let Some(rule) = &finding.rule {
-        write_row(out, "rule", &escaped_message(rule))?;
+        writeln!(out, "{}{}", label("rule"), escaped_message(rule))?;
     }
-    write_row(out, "why", &escaped_message(finding.why()))?;
+    out.prose(&label("why"), &escaped_message(finding.why()))?;
     if finding.fix() != "nothing" {
-        write_row(out, "fix", &escaped_message(finding.fix()))?;
+        out.prose(&label("fix"), &escaped_message(finding.fix()))?;
     }
     Ok(())
 }
@@ -402,17 +408,8 @@ fn label(name: &str) -> String {
     format!("    {DIMMED}{name:>4}{DIMMED:#} ")
 }
 
-/// Where the text of `line` begins if it says why a finding matters or what to do: the byte and the column.
-pub fn prose_start(line: &str) -> Option<(usize, usize)> {
-    ["why", "fix"].iter().find_map(|name| {
-        // As in a report, and as in `explain`.
-        let labels = [(label(name), 9), (format!("{name:<10}"), 10)];
-        labels.iter().find(|(label, _)| line.starts_with(label)).map(|(label, column)| (label.len(), *column))
-    })
-}
-
 /// Data that this kind of backup never contains, and that must be restored from elsewhere.
-fn write_coverage(out: &mut dyn Write, outcome: &Outcome, verbose: bool) -> io::Result<()> {
+fn write_coverage(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let is_shown = |status| verbose || status == CoverageStatus::AbsentByDesign;
     let lines: Vec<_> = outcome.coverage.iter().filter(|line| is_shown(line.status)).collect();
     if lines.is_empty() {
@@ -439,7 +436,7 @@ fn write_coverage(out: &mut dyn Write, outcome: &Outcome, verbose: bool) -> io::
 ///
 /// # Errors
 /// The output could not be written.
-pub fn explain(out: &mut dyn Write, code: &Code) -> io::Result<()> {
+pub fn explain(out: &mut dyn TextWriter, code: &Code) -> io::Result<()> {
     let effect = match code.on_error {
         OnError::Fail => "fails the archive (exit 1)",
         OnError::Inconclusive => "leaves the verdict inconclusive (exit 3)",
@@ -448,10 +445,10 @@ pub fn explain(out: &mut dyn Write, code: &Code) -> io::Result<()> {
     writeln!(out, "{}: {}\n", code.id, code.title)?;
     let severity = code.severity.as_str();
     if code.severity == Severity::Error {
-        writeln!(out, "severity  error: {effect}{fixed}")?;
+        out.prose("severity  ", &format!("error: {effect}{fixed}"))?;
     } else {
-        writeln!(out, "severity  {severity}; if set to error, {effect}")?;
+        out.prose("severity  ", &format!("{severity}; if set to error, {effect}"))?;
     }
-    writeln!(out, "why       {}", code.why)?;
-    writeln!(out, "fix       {}", code.fix)
+    out.prose("why       ", code.why)?;
+    out.prose("fix       ", code.fix)
 }

@@ -93,6 +93,7 @@ mod schema;
 mod shell;
 mod support;
 mod tar;
+mod terminal;
 mod threads;
 mod unlock_swarm;
 mod verdicts;

@@ -156,7 +156,7 @@ impl PreparedBackup {
         match preview(self.product.as_mut(), &self.options, &context) {
             Ok(preview) => show::preview(&preview, &self.options, common.format).map(|()| Exit::Pass),
             Err(error) => {
-                output::print_error(&escaped_message(&error.to_string()));
+                output::print_error_verbatim(&escaped_message(&error.to_string()));
                 if matches!(error, BackupError::Command(_)) && common.format == ReportFormat::Text {
                     show::outline(&self.product.plan())?;
                 }
@@ -205,7 +205,7 @@ fn error_exit_code(error: &BackupError) -> Exit {
 fn progress_handler(quiet: bool, product: &'static str, notifiers: Vec<Arc<Notifier>>) -> ProgressHandler {
     Arc::new(move |progress| match progress {
         Progress::Alarm(message) => {
-            output::print_error(message);
+            output::print_error_verbatim(message);
             notifiers.iter().for_each(|notifier| notifier.alarm(product, message));
         }
         _ if quiet => {}

@@ -1,4 +1,6 @@
 //! Prints the result of a backup, or the preview of one.
+//!
+//! The errors and warnings of a backup contain commands and the output of other programs, so they are not written as prose.
 
 use std::io::Write;
 
@@ -9,9 +11,8 @@ use crate::cli::args::ReportFormat;
 use crate::cli::backup::args::CommonArgs;
 use crate::cli::exit::CliError;
 use crate::cli::output;
-use crate::cli::wrap::Wrapped;
 use crate::document::VerifiedBytes;
-use crate::report::{self, Overall};
+use crate::report::{self, Overall, TextOutput, TextWriter};
 use crate::text::{duration, escaped_message, escaped_path, human_bytes};
 use crate::verify::Verdict;
 
@@ -20,9 +21,9 @@ pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), C
     let written = match common.format {
         ReportFormat::Text if common.effort.quiet && result.is_success() => match &result.receipt.new_warnings[..] {
             [] => Ok(()),
-            _ => new_warnings(&mut Wrapped::stdout(output::standard()), result),
+            _ => new_warnings(&mut output::standard(), result),
         },
-        ReportFormat::Text => result_text(&mut Wrapped::stdout(output::standard()), result, common.verbose),
+        ReportFormat::Text => result_text(&mut output::text(), result, common.verbose),
         ReportFormat::Json => {
             let mut out = output::buffered();
             out.write_all(&result.receipt.to_json()).and_then(|()| out.flush())
@@ -32,10 +33,10 @@ pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), C
 }
 
 /// Writes the result as text. The first and the last line are the verdict, unless there is nothing between them.
-pub(super) fn result_text(out: &mut dyn Write, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
+pub(super) fn result_text(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
     let verdict = format!("{} {}", report::verdict(overall(result)), escaped_message(&summary(result)));
     let mut details = Vec::new();
-    write_details(&mut details, result, verbose)?;
+    write_details(&mut TextOutput::new(&mut details, out.width()), result, verbose)?;
     writeln!(out, "{verdict}")?;
     if !details.is_empty() {
         out.write_all(&details)?;
@@ -54,7 +55,7 @@ pub(super) fn new_warnings(out: &mut dyn Write, result: &BackupResult) -> std::i
     out.flush()
 }
 
-fn write_details(out: &mut dyn Write, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
+fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
     for (name, value) in &result.receipt.facts {
         writeln!(out, "  {name:<9} {value}")?;
     }

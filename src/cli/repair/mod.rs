@@ -72,7 +72,7 @@ pub(super) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
             RepairError::Read(error) => error.into(),
             RepairError::Write(error) => write_error(error),
         })?;
-    let mut out = output::standard();
+    let mut out = output::text();
     let (exit, shown) = match result {
         Repaired::Intact { is_checked, file } => {
             // Dumps and databases show damage that no layer does.

@@ -6,12 +6,12 @@ use std::path::Path;
 use anstyle::AnsiColor;
 
 use super::{RepairArgs, lacks_secret};
-use crate::cli::wrap::Wrapped;
 use crate::code;
 use crate::condition::Condition;
 use crate::envelope::Format;
 use crate::finding::Finding;
 use crate::repair::{Change, Evidence, NewArchive, Recovered};
+use crate::report::TextWriter;
 use crate::text::{escaped, escaped_message, escaped_path, shell_quoted};
 use crate::verify::Outcome;
 
@@ -19,24 +19,53 @@ use crate::verify::Outcome;
 const MAX_SHOWN: usize = 10;
 
 /// A heading and the rows below it.
-struct Text(String);
+struct Text {
+    subject: String,
+    sentence: String,
+    rows: Vec<Row>,
+}
+
+struct Row {
+    label: String,
+    content: Content,
+}
+
+enum Content {
+    Prose(String),
+    Path(String),
+}
 
 impl Text {
     fn new(colour: AnsiColor, word: &str, name: &str, sentence: &str) -> Self {
         let style = colour.on_default().bold();
-        Self(format!("{style}{word}{style:#} {}: {sentence}\n", escaped(name.as_bytes())))
+        let subject = format!("{style}{word}{style:#} {}: ", escaped(name.as_bytes()));
+        Self { subject, sentence: sentence.to_owned(), rows: Vec::new() }
     }
 
+    fn add(&mut self, label: &str, content: Content) {
+        self.rows.push(Row { label: format!("  {label:9} "), content });
+    }
+
+    /// Adds a row of prose.
     fn row(&mut self, label: &str, text: impl std::fmt::Display) {
-        self.0 += &format!("  {label:9} {text}\n");
+        self.add(label, Content::Prose(text.to_string()));
     }
 
-    /// The first few of `lines`.
+    /// Adds the first few of `lines` as prose.
     fn rows(&mut self, label: &str, lines: impl Iterator<Item = String>) {
+        self.add_first(label, lines.map(Content::Prose));
+    }
+
+    /// Adds the first few of `paths`, which are never wrapped.
+    fn paths(&mut self, label: &str, paths: impl Iterator<Item = String>) {
+        self.add_first(label, paths.map(Content::Path));
+    }
+
+    fn add_first(&mut self, label: &str, contents: impl Iterator<Item = Content>) {
         let mut count = 0;
-        for line in lines {
+        for content in contents {
             if count < MAX_SHOWN {
-                self.row(if count == 0 { label } else { "" }, line);
+                self.add(if count == 0 { label } else { "" }, content);
             }
             count += 1;
         }
@@ -45,9 +74,15 @@ impl Text {
         }
     }
 
-    fn write(self, out: &mut dyn Write) -> io::Result<()> {
-        let mut out = Wrapped::stdout(out);
-        out.write_all(self.0.as_bytes()).and_then(|()| out.flush())
+    fn write(self, out: &mut dyn TextWriter) -> io::Result<()> {
+        out.headline(&self.subject, &self.sentence)?;
+        for Row { label, content } in self.rows {
+            match content {
+                Content::Prose(text) => out.prose(&label, &text)?,
+                Content::Path(path) => writeln!(out, "{label}{path}")?,
+            }
+        }
+        out.flush()
     }
 }
 
@@ -62,7 +97,7 @@ fn count(number: usize, noun: &str) -> String {
 }
 
 pub(super) fn intact(
-    out: &mut dyn Write,
+    out: &mut dyn TextWriter,
     args: &RepairArgs,
     is_checked: bool,
     errors: &[Finding],
@@ -86,7 +121,12 @@ pub(super) fn intact(
     text.write(out)
 }
 
-pub(super) fn nothing(out: &mut dyn Write, args: &RepairArgs, damage: &[Finding], notes: &[String]) -> io::Result<()> {
+pub(super) fn nothing(
+    out: &mut dyn TextWriter,
+    args: &RepairArgs,
+    damage: &[Finding],
+    notes: &[String],
+) -> io::Result<()> {
     let mut text = Text::new(
         AnsiColor::Red,
         "NOT REPAIRED",
@@ -130,13 +170,13 @@ pub(super) struct Written<'a> {
 }
 
 impl Written<'_> {
-    pub(super) fn show(&self, out: &mut dyn Write, args: &RepairArgs) -> io::Result<()> {
+    pub(super) fn show(&self, out: &mut dyn TextWriter, args: &RepairArgs) -> io::Result<()> {
         let (colour, word, sentence) = self.summary();
         let mut text = Text::new(colour, word, &args.to.to_string_lossy(), &sentence);
         text.rows("damage", self.main_damage().map(described).into_iter());
         if let Change::Members(new) = self.change {
             add_members(&mut text, new);
-            text.row("list", escaped_path(self.list));
+            text.add("list", Content::Path(escaped_path(self.list).to_string()));
             let has_chunks =
                 self.outcome.layers.iter().any(|layer| layer.details.iter().any(|(name, _)| *name == "aead"));
             if has_chunks && new.members.iter().any(Recovered::is_loss) && !args.reading.allow_unauthenticated {
@@ -262,8 +302,8 @@ fn add_members(text: &mut Text, new: &NewArchive) {
             text.row(condition.as_str(), format_args!("{}: {meaning}", count(files, "file")));
         }
     }
-    text.rows("", files(Condition::Damaged));
-    text.rows("missing", new.missing.iter().map(|path| escaped(path).to_string()));
+    text.paths("", files(Condition::Damaged));
+    text.paths("missing", new.missing.iter().map(|path| escaped(path).to_string()));
     text.rows("gaps", gaps(new).map(|place| format!("members can be missing {place}")));
 }
 

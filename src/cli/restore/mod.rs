@@ -9,6 +9,7 @@ mod host;
 mod plan;
 mod terminal;
 
+use std::io;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -25,7 +26,7 @@ use super::{options, output, receipts};
 use crate::audit::{Audit, AuditOptions, BackupSet, PartKind, Readiness, audit};
 use crate::document::ArchiveRecord;
 use crate::finding::Severity;
-use crate::report;
+use crate::report::{self, TextWriter};
 use crate::text::{escaped, escaped_message, escaped_path, shell_quoted};
 use plan::{Plan, PlannedStep};
 use terminal::Answer;
@@ -90,7 +91,7 @@ pub(super) fn run(args: &RestoreArgs) -> Result<Exit, CliError> {
                 }
                 plan.write(folder)?;
             }
-            output::print_note(&format!("to continue: {}", again(args)));
+            output::print_note_verbatim(&format!("to continue: {}", again(args)));
             return Ok(exit);
         }
         step.done = Some(Timestamp::now());
@@ -111,9 +112,7 @@ fn new_plan(args: &RestoreArgs) -> Result<Result<Plan, Exit>, CliError> {
     let set = match &judged.sets[..] {
         [set] => set,
         sets => {
-            output::print_message(
-                &output::plain_text(|text| report::audit(text, &judged, &records)).unwrap_or_default(),
-            );
+            print_audit(&judged, &records);
             if sets.is_empty() {
                 return Ok(Err(Exit::Inconclusive));
             }
@@ -123,7 +122,7 @@ fn new_plan(args: &RestoreArgs) -> Result<Result<Plan, Exit>, CliError> {
     };
     let plan = Plan::new(set, &records);
     if plan.steps.is_empty() {
-        output::print_message(&output::plain_text(|text| report::audit(text, &judged, &records)).unwrap_or_default());
+        print_audit(&judged, &records);
         let (message, exit) = match set.verdict {
             Readiness::Undecided => {
                 ("no archive could be opened or judged; the errors above say what is missing", Exit::Inconclusive)
@@ -138,7 +137,7 @@ fn new_plan(args: &RestoreArgs) -> Result<Result<Plan, Exit>, CliError> {
         output::print_error(&reason);
         return Ok(Err(Exit::Fail));
     }
-    describe(set, &records, &plan);
+    output::print_report(|out| describe(out, set, &records, &plan));
     let losses = set.losses(&records);
     if args.yes && !losses.is_empty() {
         let state =
@@ -190,33 +189,46 @@ fn judge(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), CliError> {
     Ok((audit(&records, &expected), records))
 }
 
+fn print_audit(judged: &Audit, records: &[ArchiveRecord]) {
+    output::print_report(|out| {
+        report::audit(out, judged, records)?;
+        writeln!(out)
+    });
+}
+
 /// Says which archives are restored, in how many steps, and what is lost.
-fn describe(set: &BackupSet, records: &[ArchiveRecord], plan: &Plan) {
+fn describe(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord], plan: &Plan) -> io::Result<()> {
     let cluster = set.cluster.as_deref().unwrap_or("without identifier");
-    let mut lines = vec![format!("Restoring cluster {} {}", escaped(cluster.as_bytes()), set.origin(records))];
+    writeln!(out, "Restoring cluster {} {}", escaped(cluster.as_bytes()), set.origin(records))?;
     for part in &set.to_restore {
         let Some(record) = part.archive.and_then(|index| records.get(index)) else { continue };
         let taken =
             record.taken().map_or_else(String::new, |time| format!(", {}", time.strftime("%Y-%m-%d %H:%M UTC")));
-        lines.push(format!("  {:<12} {}{taken}", part.kind.title(), escaped(record.source.as_bytes())));
+        writeln!(out, "  {:<12} {}{taken}", part.kind.title(), escaped(record.source.as_bytes()))?;
     }
-    let losses = output::plain_text(|text| report::restore_losses(text, &set.losses(records))).unwrap_or_default();
-    lines.extend(losses.lines().map(str::to_owned));
-    let errors = set.findings.iter().filter(|finding| finding.severity == Severity::Error);
-    let errors: Vec<String> = errors.map(|finding| format!("  - {}", escaped_message(&finding.message))).collect();
-    if !errors.is_empty() {
-        lines.push(format!("These backups are {}:", set.verdict.as_str().replace('-', " ")));
-        lines.extend(errors);
+
+    report::restore_losses(out, &set.losses(records))?;
+    let mut errors = set.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
+    if errors.peek().is_some() {
+        writeln!(out, "These backups are {}:", set.verdict.as_str().replace('-', " "))?;
     }
-    lines.push(format!("in {} steps, each after a question:", plan.steps.len()));
-    lines.extend(plan.steps.iter().zip(1..).map(|(step, number)| format!("  {number:>2}. {}", step.step.action)));
-    output::print_message(&lines.join("\n"));
+    for error in errors {
+        out.prose("  - ", &escaped_message(&error.message))?;
+    }
+
+    writeln!(out, "in {} steps, each after a question:", plan.steps.len())?;
+    for (step, number) in plan.steps.iter().zip(1_usize..) {
+        out.prose(&format!("  {number:>2}. "), &step.step.action)?;
+    }
+    Ok(())
 }
 
 /// Runs a step. `Some` ends the restore for now.
 fn perform(step: &mut PlannedStep, number: usize, args: &RestoreArgs) -> Result<Option<Exit>, CliError> {
-    let text = output::plain_text(|text| report::restore_step(text, number, &step.step)).unwrap_or_default();
-    output::print_message(&format!("\n{}", text.trim_end()));
+    output::print_report(|out| {
+        writeln!(out)?;
+        report::restore_step(out, number, &step.step)
+    });
     let Some(mut command) = step.step.command.clone() else { return Ok(None) };
     if !step.is_read_only && !args.yes {
         match terminal::ask("Run it? [y]es, [s]kip because it is done or not needed, or stop here:")? {

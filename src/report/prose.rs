@@ -1,0 +1,198 @@
+//! Writes text in which only prose is wrapped.
+//!
+//! Everything that goes through [`Write`] is passed on unchanged, so commands, tables and paths can be copied from the screen. The
+//! author of a report marks the lines that may be wrapped by writing them with [`TextWriter::prose`] or [`TextWriter::headline`].
+
+use std::io::{self, Write};
+
+/// Narrower terminals have no room for an indented column, so nothing is wrapped on them.
+const MIN_WIDTH: usize = 40;
+
+/// The indentation of the continuation lines of a headline.
+const HEADLINE_INDENT: usize = 6;
+
+/// A destination for text that people read.
+pub trait TextWriter: Write {
+    /// The number of columns at which prose is wrapped, or `None` if the destination is not a terminal.
+    fn width(&self) -> Option<usize>;
+
+    /// Writes `label` and `text` as one line. If the line is too long, `text` is wrapped and stays aligned after the label.
+    ///
+    /// The label is never wrapped, and neither is a command that `text` quotes in backticks. A text that contains line breaks already
+    /// has a layout, and is written unchanged.
+    ///
+    /// # Errors
+    /// The output could not be written.
+    fn prose(&mut self, label: &str, text: &str) -> io::Result<()> {
+        let line = layout(label, text, columns(label), self.width());
+        writeln!(self, "{line}")
+    }
+
+    /// Like [`prose`](Self::prose), but with a small fixed indentation. Use it after a long subject, such as a verdict and a path.
+    ///
+    /// # Errors
+    /// The output could not be written.
+    fn headline(&mut self, subject: &str, text: &str) -> io::Result<()> {
+        let line = layout(subject, text, HEADLINE_INDENT, self.width());
+        writeln!(self, "{line}")
+    }
+}
+
+impl TextWriter for Vec<u8> {
+    fn width(&self) -> Option<usize> {
+        None
+    }
+}
+
+/// Makes a [`TextWriter`] of any writer.
+#[derive(Debug)]
+pub struct TextOutput<W> {
+    inner: W,
+    width: Option<usize>,
+}
+
+impl<W: Write> TextOutput<W> {
+    /// Wraps prose at `width` columns, or not at all if `width` is `None`.
+    pub fn new(inner: W, width: Option<usize>) -> Self {
+        Self { inner, width }
+    }
+}
+
+impl<W: Write> Write for TextOutput<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.inner.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush()
+    }
+}
+
+impl<W: Write> TextWriter for TextOutput<W> {
+    fn width(&self) -> Option<usize> {
+        self.width
+    }
+}
+
+/// Joins `prefix` and `text`, and breaks `text` between words so that the lines fit into `width` where possible.
+fn layout(prefix: &str, text: &str, indent: usize, width: Option<usize>) -> String {
+    let width = width.filter(|width| *width >= MIN_WIDTH);
+    let Some(width) = width.filter(|_| !text.contains('\n') && has_paired_backticks(text)) else {
+        return format!("{prefix}{text}");
+    };
+
+    // The space at the end of the prefix is a place to break like any other.
+    let (prefix, mut separator) = prefix.strip_suffix(' ').map_or((prefix, ""), |prefix| (prefix, " "));
+    let mut lines = prefix.to_owned();
+    let mut column = columns(prefix);
+    for word in words(text) {
+        let end = column.saturating_add(separator.len()).saturating_add(columns(word));
+        let can_break = !separator.is_empty() && !word.is_empty() && column > indent;
+        if end > width && can_break {
+            lines.push('\n');
+            lines.push_str(&" ".repeat(indent));
+            column = indent.saturating_add(columns(word));
+        } else {
+            lines.push_str(separator);
+            column = end;
+        }
+        lines.push_str(word);
+        separator = " ";
+    }
+    lines
+}
+
+/// Splits `text` at the spaces that are outside of backticks.
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    let mut is_quoted = false;
+    text.split(move |character| {
+        if character == '`' {
+            is_quoted = !is_quoted;
+        }
+        character == ' ' && !is_quoted
+    })
+}
+
+/// Whether it is clear where each quoted command ends. A file name or a shell command can contain backticks of its own. Then the
+/// number of backticks is odd, or one that should close a quotation stands before a word or after a space.
+fn has_paired_backticks(text: &str) -> bool {
+    let mut parts = text.split('`').skip(1);
+    while let Some(quoted) = parts.next() {
+        let Some(after) = parts.next() else { return false };
+        if quoted.ends_with(' ') || after.starts_with(char::is_alphanumeric) {
+            return false;
+        }
+    }
+    true
+}
+
+/// The number of characters in `text`, without the escape sequences for styles.
+fn columns(text: &str) -> usize {
+    let mut parts = text.split('\x1b');
+    let before_first_style = parts.next();
+    // A style is an escape character, parameters and the letter `m`.
+    let after_styles = parts.map(|part| part.split_once('m').map_or(part, |(_, visible)| visible));
+    before_first_style.into_iter().chain(after_styles).map(|visible| visible.chars().count()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LONG: &str = "one two three four five six seven eight nine";
+
+    fn written(width: Option<usize>, write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> String {
+        let mut bytes = Vec::new();
+        write(&mut TextOutput::new(&mut bytes, width)).unwrap();
+        String::from_utf8(bytes).unwrap()
+    }
+
+    #[test]
+    fn prose_stays_aligned_after_its_label() {
+        let wrapped = written(Some(40), |out| out.prose("why       ", LONG));
+        assert_eq!(wrapped, "why       one two three four five six\n          seven eight nine\n");
+    }
+
+    #[test]
+    fn styles_take_no_columns() {
+        let wrapped = written(Some(40), |out| out.prose("\x1b[2mwhy\x1b[0m ", LONG));
+        assert_eq!(wrapped, "\x1b[2mwhy\x1b[0m one two three four five six seven\n    eight nine\n");
+    }
+
+    #[test]
+    fn the_subject_of_a_headline_is_not_wrapped() {
+        let wrapped = written(Some(40), |out| out.headline(&format!("FAIL {LONG}: "), "truncated"));
+        assert_eq!(wrapped, format!("FAIL {LONG}:\n      truncated\n"));
+    }
+
+    #[test]
+    fn a_quoted_command_is_not_wrapped() {
+        let wrapped =
+            written(Some(40), |out| out.prose("fix ", "run `veritar list --salvage --hash sha256 a.tar` now"));
+        assert_eq!(wrapped, "fix run\n    `veritar list --salvage --hash sha256 a.tar`\n    now\n");
+    }
+
+    #[test]
+    fn prose_with_ambiguous_quotes_or_its_own_layout_is_not_wrapped() {
+        let texts = [
+            format!("a`b.tar is damaged; run `echo {LONG}`"),
+            format!("`sh -c 'name=`echo {LONG}`'` failed"),
+            format!("run this:\n\n    echo {LONG}"),
+        ];
+        for text in texts {
+            assert_eq!(written(Some(40), |out| out.prose("fix ", &text)), format!("fix {text}\n"));
+        }
+    }
+
+    #[test]
+    fn ordinary_writes_are_not_wrapped() {
+        assert_eq!(written(Some(40), |out| writeln!(out, "echo {LONG}")), format!("echo {LONG}\n"));
+    }
+
+    #[test]
+    fn nothing_is_wrapped_without_a_terminal_or_on_a_very_narrow_one() {
+        for width in [None, Some(10)] {
+            assert_eq!(written(width, |out| out.prose("why ", LONG)), format!("why {LONG}\n"));
+        }
+    }
+}
