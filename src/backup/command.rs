@@ -137,6 +137,11 @@ impl Product for CommandBackup {
         }
         written
     }
+
+    fn clean_up(&mut self, context: &Context, is_published: bool) -> ProductReport {
+        let warning = self.cleanup.finish_postponed(is_published, context);
+        ProductReport { warnings: warning.into_iter().collect(), ..ProductReport::default() }
+    }
 }
 
 /// The series of the backups with this name.

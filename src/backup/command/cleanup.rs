@@ -6,7 +6,7 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use super::created::{AbsentPath, Doubt};
+use super::created::{AbsentPath, CreatedPath, Doubt};
 use crate::backup::publish::{PathRecord, RecordedPath, Target};
 use crate::backup::{BackupError, Context};
 use crate::text::escaped_path;
@@ -18,6 +18,8 @@ pub(super) struct Cleanup {
     record: Option<PathRecord>,
     /// The paths of earlier runs that still exist, with this run counted.
     leftovers: Vec<RecordedPath>,
+    /// The path of this run, if it may be deleted only after the archive is published.
+    postponed: Option<(PathBuf, CreatedPath)>,
 }
 
 /// A path that did not exist before the command, and that [`Cleanup::finish`] tries to delete.
@@ -34,7 +36,7 @@ impl Cleanup {
         let leftovers = remaining
             .map(|recorded| RecordedPath { later_runs: recorded.later_runs.saturating_add(1), ..recorded.clone() })
             .collect();
-        Ok(Self { record: Some(record), leftovers })
+        Ok(Self { record: Some(record), leftovers, postponed: None })
     }
 
     /// One warning for each path that an earlier run left behind. The count makes it a new warning in every run, so
@@ -77,26 +79,48 @@ impl Cleanup {
     /// Deletes the path if the command created it, and warns if that cannot be proved.
     pub(super) fn finish(&mut self, pending: PendingRemoval, context: &Context) {
         let PendingRemoval { path, observed } = pending;
-        let shown = escaped_path(&path);
-
-        if !is_absent(&path) {
-            match observed.and_then(AbsentPath::prove_created) {
-                Err(doubt) => context.add_warning(format!(
-                    "{shown} was not deleted, because veritar cannot prove that the command created it: {doubt}; \
-                     if it is only a copy, delete it yourself"
-                )),
-                Ok(created) => {
-                    if let Err(error) = created.remove() {
-                        // The path stays in the record, so that later runs report it.
-                        return context.add_error(BackupError::Refused(format!(
-                            "failed to remove {shown}: {error}; it has the data of the backup, so remove it by hand"
-                        )));
-                    }
-                }
-            }
+        if is_absent(&path) {
+            return self.record_only_leftovers(context);
         }
 
-        self.record_only_leftovers(context);
+        match observed.and_then(AbsentPath::prove_created) {
+            Ok(created) if created.may_be_the_only_copy() => self.postponed = Some((path, created)),
+            Ok(created) => self.remove(&path, created, context),
+            Err(doubt) => {
+                context.add_warning(format!(
+                    "{} was not deleted, because veritar cannot prove that the command created it: {doubt}; \
+                     if it is only a copy, delete it yourself",
+                    escaped_path(&path)
+                ));
+                self.record_only_leftovers(context);
+            }
+        }
+    }
+
+    /// Deletes a path whose removal was postponed. Without an archive, keeps it and returns a warning.
+    pub(super) fn finish_postponed(&mut self, is_published: bool, context: &Context) -> Option<String> {
+        let (path, created) = self.postponed.take()?;
+        if is_published {
+            self.remove(&path, created, context);
+            return None;
+        }
+        // The path stays in the record, so that later runs report it.
+        Some(format!(
+            "{} was not deleted, because the backup failed and its files may have been moved there; if it is only a \
+             copy, delete it yourself",
+            escaped_path(&path)
+        ))
+    }
+
+    fn remove(&mut self, path: &Path, created: CreatedPath, context: &Context) {
+        match created.remove() {
+            Ok(()) => self.record_only_leftovers(context),
+            // The path stays in the record, so that later runs report it.
+            Err(error) => context.add_error(BackupError::Refused(format!(
+                "failed to remove {}: {error}; it has the data of the backup, so remove it by hand",
+                escaped_path(path)
+            ))),
+        }
     }
 
     /// A failure is only a warning, because an outdated record causes nothing worse than another warning.

@@ -104,21 +104,47 @@ impl AbsentPath {
             parent,
             parent_path,
         };
-        tree.walk(|_, _, _| Ok(()))?;
-        Ok(CreatedPath(tree))
+        let mut has_older_content = false;
+        tree.walk(&mut |entry| {
+            has_older_content |= !entry.is_directory && entry.modified.is_none_or(|time| time <= tree.start);
+            Ok(())
+        })?;
+        Ok(CreatedPath { tree, has_older_content })
     }
 }
 
 /// A file or directory in which everything was created during the run.
 #[derive(Debug)]
-pub(super) struct CreatedPath(Tree);
+pub(super) struct CreatedPath {
+    tree: Tree,
+    has_older_content: bool,
+}
 
 impl CreatedPath {
+    /// Whether a file has a modification time from before the run. Such a file was copied, or moved from another file
+    /// system. The two cannot be told apart, so it may be the only copy of its data.
+    pub(super) fn may_be_the_only_copy(&self) -> bool {
+        self.has_older_content
+    }
+
     /// Deletes the path. Each entry is checked again first, because other programs may still change the directory.
     pub(super) fn remove(self) -> Result<(), Doubt> {
-        self.0.walk(|parent, name, flags| Ok(rustix::fs::unlinkat(parent, name, flags)?))
+        self.tree.walk(&mut |entry| {
+            let flags = if entry.is_directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
+            Ok(rustix::fs::unlinkat(entry.parent, entry.name, flags)?)
+        })
     }
 }
+
+/// An entry that has passed the checks.
+struct CheckedEntry<'a> {
+    parent: &'a File,
+    name: &'a OsStr,
+    is_directory: bool,
+    modified: Option<SystemTime>,
+}
+
+type Visitor<'v> = dyn FnMut(CheckedEntry<'_>) -> io::Result<()> + 'v;
 
 /// An entry of an open directory with everything below it, and the conditions that all of them must meet.
 #[derive(Debug)]
@@ -141,20 +167,21 @@ struct OpenDirectory {
 }
 
 impl Tree {
-    /// Checks each entry and calls `visit` with its parent, its name and the flags that would unlink it. A directory is
-    /// visited after its content. The walk stops at the first entry that fails a check.
-    fn walk(&self, visit: impl Fn(&File, &OsStr, AtFlags) -> io::Result<()>) -> Result<(), Doubt> {
+    /// Checks each entry and passes it to `visit`. A directory is visited after its content. The walk stops at the first
+    /// entry that fails a check.
+    fn walk(&self, visit: &mut Visitor<'_>) -> Result<(), Doubt> {
         let mut open: Vec<OpenDirectory> = Vec::new();
-        open.extend(self.enter(&self.parent, &self.parent_path, &self.name, &visit)?);
+        open.extend(self.enter(&self.parent, &self.parent_path, &self.name, visit)?);
 
         while let Some(mut directory) = open.pop() {
             if let Some(name) = directory.unvisited.pop() {
-                let subdirectory = self.enter(&directory.file, &directory.path, &name, &visit)?;
+                let subdirectory = self.enter(&directory.file, &directory.path, &name, visit)?;
                 open.push(directory);
                 open.extend(subdirectory);
             } else {
                 let parent = open.last().map_or(&self.parent, |parent| &parent.file);
-                visit(parent, &directory.name, AtFlags::REMOVEDIR).map_err(Doubt::io(&directory.path))?;
+                let entry = CheckedEntry { parent, name: &directory.name, is_directory: true, modified: None };
+                visit(entry).map_err(Doubt::io(&directory.path))?;
             }
         }
         Ok(())
@@ -166,7 +193,7 @@ impl Tree {
         parent: &File,
         parent_path: &Path,
         name: &OsStr,
-        visit: &impl Fn(&File, &OsStr, AtFlags) -> io::Result<()>,
+        visit: &mut Visitor<'_>,
     ) -> Result<Option<OpenDirectory>, Doubt> {
         let path = parent_path.join(name);
         let file = File::from(rustix::fs::openat(parent, name, OPEN_ENTRY, Mode::empty()).map_err(Doubt::io(&path))?);
@@ -178,7 +205,8 @@ impl Tree {
         self.check_age(&path, &metadata)?;
 
         if !metadata.is_dir() {
-            visit(parent, name, AtFlags::empty()).map_err(Doubt::io(&path))?;
+            let entry = CheckedEntry { parent, name, is_directory: false, modified: metadata.modified().ok() };
+            visit(entry).map_err(Doubt::io(&path))?;
             return Ok(None);
         }
         let unvisited = list(&file).map_err(Doubt::io(&path))?;

@@ -99,6 +99,15 @@ fn data_that_was_moved_or_linked_there_is_kept() {
     }
 }
 
+/// `mv` copies and deletes when it crosses file systems, so the files are new and only their modification times are old.
+#[test]
+fn data_that_may_have_been_moved_from_another_file_system_is_kept_without_an_archive() {
+    let machine = Machine::new();
+    let (code, text) = machine.back_up("out", "cp -a live out; rm -r live; exit 1");
+    assert!(code == Some(4) && text.contains("/out was not deleted"), "{text}");
+    assert!(machine.has_data_at("out/data/file"));
+}
+
 /// Starts a program in a mount namespace of its own.
 const NAMESPACE: [&str; 2] = ["unshare", "-rm"];
 
