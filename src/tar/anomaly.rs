@@ -471,7 +471,7 @@ impl fmt::Display for AnomalyKind {
             Self::LongName(bytes) => write!(f, "name in the path is {bytes} bytes long; file systems allow 255"),
             Self::EmptyLink => f.write_str("symbolic link has no target"),
             Self::AccessTimes => f.write_str(
-                "members have an access time, as in incremental backups (tar -G): extract the archive with GNU tar or \
+                "members have an access time, as in incremental backups (`tar -G`): extract the archive with GNU tar or \
                  bsdtar, because Python restores members below numeric folders",
             ),
             Self::Sparse { stored, size: Some(size) } => {
