@@ -46,6 +46,19 @@ impl BackupError {
         Self::Refused("the product was not inspected before its backup; please report this".to_owned())
     }
 
+    /// Whether the target directory is full or its quota is exceeded. A product reports that as a failed write.
+    pub(super) fn is_target_full(&self) -> bool {
+        let write_error = match self {
+            Self::Publish(error) => return error.is_out_of_space(),
+            Self::Command(CommandError { cause: CommandFailure::Output(error), .. })
+            | Self::Pack(PackError::Write(error))
+            | Self::Encrypt(EncryptError::Write(error)) => error,
+            _ => return false,
+        };
+        let of_target = write_error.get_ref().and_then(|cause| cause.downcast_ref::<PublishError>());
+        of_target.is_some_and(PublishError::is_out_of_space)
+    }
+
     /// Whether the stop flag caused the error.
     pub fn is_stopped(&self) -> bool {
         match self {

@@ -27,6 +27,18 @@ fn time_suffix(time: &jiff::ZonedDateTime) -> String {
     time.strftime("%s%z").to_string()
 }
 
+/// Whether a file name contains the time as [`archive_name`] writes it, such as `-1631549510+0200`.
+pub(super) fn has_time_suffix(name: &str) -> bool {
+    const SHAPE: &[u8] = b"-9999999999+9999";
+    name.as_bytes().windows(SHAPE.len()).any(|window| {
+        window.iter().zip(SHAPE).all(|(byte, shape)| match shape {
+            b'9' => byte.is_ascii_digit(),
+            b'+' => matches!(byte, b'+' | b'-'),
+            _ => byte == shape,
+        })
+    })
+}
+
 /// Replaces every character that needs quoting by `_`, and truncates the result.
 pub(super) fn sanitize(part: &str) -> String {
     let is_allowed = |letter: &char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-' | '+' | '~');

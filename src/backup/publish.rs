@@ -20,24 +20,30 @@ mod lock;
 mod mount;
 mod names;
 mod keep;
+mod deletion_plan;
 mod retention;
+mod recheck;
+mod holds;
+mod failed;
+mod unmanaged;
 mod receipts;
 mod parity;
 mod path_record;
 mod error;
 mod writer;
 
+pub use deletion_plan::{ArchiveCondition, Deletion, DeletionPlan, Inventory, StoredArchive, Witness, plan_deletions};
 pub use error::PublishError;
+pub use failed::expired_failed;
 pub(crate) use files::Files;
-pub(in crate::backup) use keep::GoodArchive;
+pub use holds::held_archives;
 pub use keep::{KeepReason, Retention};
 pub use mount::check_mounted;
 pub(in crate::backup) use mount::decode_mount_path;
 pub use partial::Leftover;
 pub(in crate::backup) use path_record::{PathRecord, RecordedPath};
 pub use receipts::{FoundReceipt, History, MAX_RECEIPT_BYTES, survey};
-pub(super) use retention::expired_after;
-pub use retention::{Expired, expired, expired_failed};
+pub use retention::{Expired, Pruner};
 pub use writer::{ArchiveWriter, WrittenArchive};
 
 use std::ffi::OsString;
@@ -49,7 +55,6 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use super::series::this_machine;
 use crate::digest::{Digests, HashAlgorithms, Hasher};
 use crate::document::{Receipt, SeriesDecisions, SeriesId};
 use crate::source::{ChunkStream as _, ObjectLock, ObjectUrl, ReaderStream};
@@ -57,7 +62,6 @@ use crate::text::hex;
 use crate::verify::Archive;
 use dir::Dir;
 use objects::ObjectFolder;
-use receipts::{ArchiveState, archive_state};
 
 /// Space that must stay free next to an archive, for its receipt and for other programs.
 pub const RESERVE_BYTES: u64 = 8 << 20;
@@ -196,24 +200,15 @@ impl TargetFolder {
         Arc::clone(&self.files).create_archive(name, expected_bytes, hashes)
     }
 
-    /// The receipts of the newest `count` archives of `series` that `is_wanted`, the newest first. Archives whose size differs from their
-    /// receipt are ignored.
-    ///
-    /// # Errors
-    /// The folder cannot be read.
-    pub fn newest_of(
-        &self,
-        series: &SeriesId,
-        count: usize,
-        is_wanted: impl Fn(&Receipt) -> bool,
-    ) -> Result<Vec<Receipt>, PublishError> {
-        let dir = &*self.files;
-        let is_present =
-            |known: &Receipt| archive_state(dir, &known.archive, Some(known.bytes)) == ArchiveState::Present;
-        let present = History::of(dir)?.into_series(series).into_iter().rev().filter(is_present);
-        let whole =
-            present.filter_map(|known| receipts::read(dir, &names::receipt(&known.archive), &known.archive).ok());
-        Ok(whole.filter(is_wanted).take(count).collect())
+    /// The complete receipt of an archive, including the details that [`History`] leaves out.
+    pub(super) fn full_receipt(&self, archive: &str) -> Option<Receipt> {
+        receipts::read(&*self.files, &names::receipt(archive), archive).ok()
+    }
+
+    /// Whether the disk is known to have too little space for an archive of this size and [`RESERVE_BYTES`].
+    pub(super) fn lacks_space_for(&self, bytes: u64) -> bool {
+        let free = self.files.free_bytes().ok().flatten();
+        free.is_some_and(|free| free < bytes.saturating_add(RESERVE_BYTES))
     }
 
     /// Writes what people have decided about the series.
@@ -239,7 +234,7 @@ impl TargetFolder {
     /// # Errors
     /// The folder cannot be read.
     pub fn next_sequence(&self, series: &SeriesId) -> Result<u64, PublishError> {
-        receipts::next_sequence(&*self.files, series)
+        Ok(History::of(&*self.files)?.next_sequence(&series.name))
     }
 }
 
@@ -327,7 +322,6 @@ pub fn leave_trace(mut receipt: Receipt, target: &Target, required_mount: Option
     let is_mounted =
         target.folder().is_none_or(|path| check_mounted(path, Path::new("/etc/fstab"), required_mount).is_ok());
     receipt.archive = String::new();
-    receipt.machine = receipt.machine.or_else(this_machine);
     // The caller that waits for the result gets the error itself.
     if is_mounted && let Ok(folder) = target.files() {
         let _ = folder.write(&names::refused(&receipt), &receipt.to_json());
@@ -366,7 +360,7 @@ fn check_receipt(
         return Err(rejected("its receipt names no series".to_owned()));
     }
     check_sidecar(&data, written.bytes(), written.digests()).map_err(rejected)?;
-    if data.sequence < receipts::next_sequence(folder, &data.family.as_str().into())? {
+    if data.sequence < History::of(folder)?.next_sequence(&data.family) {
         return Err(rejected(format!(
             "another backup of this series ended meanwhile, with sequence number {}; run this one again",
             data.sequence

@@ -16,6 +16,7 @@ use jiff::Timestamp;
 use super::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
 use super::publish::{MAX_RECEIPT_BYTES, WrittenArchive};
 use super::run::{CommandRun, ExitStatus};
+use super::series::this_machine;
 use super::{BackupError, CommandRecord, Inspection, ProductFormat, ProductReport};
 use crate::document::{CommandInfo, EncodingInfo, LockInfo, Overall, Receipt, Redundancy, VerifiedBytes};
 use crate::finding::Severity;
@@ -25,7 +26,7 @@ use crate::source::ObjectLock;
 use crate::text::{escaped_message, escaped_short, hex};
 use crate::verify::{Outcome, Verdict};
 
-pub(super) use earlier::EarlierBackups;
+pub(super) use earlier::EarlierWarnings;
 use encryption_header::encryption_header;
 
 /// Lines of stderr kept for a successful command. Of a failed one, all are kept.
@@ -37,8 +38,15 @@ impl Receipt {
         let now = Timestamp::now();
         let mut receipt = Self::new(product, now);
         receipt.finished = Some(now);
+        receipt.machine = this_machine();
         receipt.troubles.push(escaped_message(&error.to_string()));
         receipt
+    }
+
+    /// Puts the backup into the series that the user has named. Such a series belongs to all machines.
+    pub fn set_named_series(&mut self, name: &str) {
+        self.family = named_family(&self.product, name);
+        self.machine = None;
     }
 
     /// The JSON document.
@@ -68,11 +76,6 @@ impl Receipt {
         self.family.clone_from(&inspection.family);
         inspection.facts.iter().for_each(|(name, value)| self.add_fact(name, value.clone()));
         self.warnings.extend(inspection.warnings.iter().cloned());
-    }
-
-    pub(super) fn set_archive(&mut self, name: &str, sequence: u64) {
-        name.clone_into(&mut self.archive);
-        self.sequence = sequence;
     }
 
     pub(super) fn set_verified(&mut self, verified: VerifiedBytes) {
@@ -120,16 +123,6 @@ impl Receipt {
         }
     }
 
-    /// Warns if a good archive contains much less than the earlier ones.
-    pub(super) fn compare_content(&mut self, outcome: &Outcome, earlier: &EarlierBackups) {
-        // The log of a swarm shrinks regularly, because the engine replaces it by a snapshot.
-        if self.product != "swarm"
-            && let Some(warning) = outcome.totals.and_then(|totals| earlier.shrinkage(totals.payload_bytes))
-        {
-            self.add_warning(warning);
-        }
-    }
-
     pub(super) fn add_report(&mut self, report: &ProductReport) {
         report.facts.iter().for_each(|(name, value)| self.add_fact(name, value.clone()));
         self.warnings.extend(report.warnings.iter().cloned());
@@ -150,7 +143,7 @@ impl Receipt {
         errors: &[BackupError],
         verdict: Option<Verdict>,
         outcome: Option<&Outcome>,
-        earlier: &EarlierBackups,
+        earlier: &EarlierWarnings,
     ) {
         self.finished = Some(Timestamp::now());
         self.ran = commands.iter().map(CommandInfo::new).collect();
@@ -166,6 +159,11 @@ impl Receipt {
         self.report =
             outcome.map(|outcome| report::json::document(&[report::ArchiveReport::Outcome(Box::new(outcome.clone()))]));
     }
+}
+
+/// The family of the backups of `product` in a series that the user has named.
+pub(super) fn named_family(product: &str, series: &str) -> String {
+    format!("{product}/{series}")
 }
 
 impl EncodingInfo {

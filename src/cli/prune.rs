@@ -1,7 +1,8 @@
-//! `veritar prune`: deletes the archives that no keep option names, without a backup.
+//! `veritar prune`: deletes old archives according to the `--keep` options, without running a backup.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
+use std::sync::Arc;
 
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
@@ -10,7 +11,7 @@ use super::backup::args::KeepArgs;
 use super::exit::{CliError, Exit};
 use super::inspect::worse;
 use super::output;
-use crate::backup::publish::{Expired, History, Retention, Target, TargetFolder, expired};
+use crate::backup::publish::{Expired, History, Pruner, Retention, Target, TargetFolder};
 use crate::document::SeriesId;
 use crate::text::{escaped, escaped_path};
 
@@ -41,7 +42,11 @@ pub(super) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
     let (mut exit, mut seen) = (Exit::Pass, BTreeSet::new());
     for target in &args.folders {
         // As long as it is locked, no backup adds archives.
-        let folder = if args.dry_run { None } else { Some(TargetFolder::open(target)?) };
+        let mut pruner = if args.dry_run {
+            Pruner::dry_run(target, retention, Arc::default())?
+        } else {
+            Pruner::new(&TargetFolder::open(target)?, retention, Arc::default())
+        };
         let history = History::read(target)?.with_decisions()?;
         if history.receipts.is_empty() {
             let path = target.path();
@@ -53,17 +58,20 @@ pub(super) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
             if !args.series.is_empty() && !args.series.contains(&series.name) {
                 continue;
             }
-            let result = match &folder {
-                Some(folder) => folder.delete_expired(&retention, &series),
-                None => expired(target, &retention, &series)?,
-            };
+            let result = pruner.prune(&series);
             if !result.warnings.is_empty() {
                 exit = worse(exit, Exit::InputOutput);
+            }
+            if !result.damaged.is_empty() {
+                exit = worse(exit, Exit::Fail);
             }
             let mut out = output::standard();
             let written = show(&mut out, &series, &result, args).and_then(|()| out.flush());
             written.map_err(|error| CliError::output(&error))?;
         }
+        let mut out = output::standard();
+        let written = show_warnings(&mut out, &history.unmanaged_warnings(&target.path())).and_then(|()| out.flush());
+        written.map_err(|error| CliError::output(&error))?;
     }
     match args.series.iter().find(|name| !seen.contains(*name)) {
         Some(name) => Err(CliError::Usage(format!(
@@ -78,7 +86,12 @@ fn show(out: &mut dyn Write, series: &SeriesId, result: &Expired, args: &PruneAr
     if !args.quiet {
         let word = if args.dry_run { "would be deleted" } else { "deleted" };
         let (gone, kept) = (result.archives.len(), result.kept.len());
-        writeln!(out, "{}: {gone} {word}, {kept} kept", escaped(series.name.as_bytes()))?;
+        let details: Vec<&str> = series.host.iter().chain(&series.plan_entry).map(String::as_str).collect();
+        let title = match details.is_empty() {
+            true => series.name.clone(),
+            false => format!("{} ({})", series.name, details.join(", ")),
+        };
+        writeln!(out, "{}: {gone} {word}, {kept} kept", escaped(title.as_bytes()))?;
         for path in &result.archives {
             writeln!(out, "  {word:<9} {}", escaped_path(path))?;
         }
@@ -87,5 +100,9 @@ fn show(out: &mut dyn Write, series: &SeriesId, result: &Expired, args: &PruneAr
             writeln!(out, "  {:<9} {} ({})", "kept", escaped_path(path), reasons.join(", "))?;
         }
     }
-    result.warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))
+    show_warnings(out, &result.all_warnings())
+}
+
+fn show_warnings(out: &mut dyn Write, warnings: &[String]) -> io::Result<()> {
+    warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))
 }

@@ -49,9 +49,10 @@ pub(super) fn of_all(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
             let mut summary = ReceiptSummary::from((*receipt).clone());
             summary.ended = decisions.on(&id.name).ended.is_some_and(|ended| receipt.created <= ended);
             let has_namesake = ids.iter().any(|other| other.name == id.name && other.machine != id.machine);
-            summary.series = match id.machine.as_ref().filter(|_| has_namesake) {
-                Some(machine) => format!("{} (machine {machine})", id.name),
-                None => id.name.clone(),
+            summary.series = match (&id.host, id.machine.as_ref().filter(|_| has_namesake)) {
+                (Some(host), _) => format!("{} (host {host})", id.name),
+                (None, Some(machine)) => format!("{} (machine {machine})", id.name),
+                (None, None) => id.name.clone(),
             };
             if let Some(place) = summaries.get_mut(*index) {
                 *place = Some(summary);

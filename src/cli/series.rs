@@ -9,7 +9,7 @@ use jiff::Timestamp;
 
 use super::exit::{CliError, Exit};
 use super::output;
-use crate::backup::publish::{History, Target, TargetFolder};
+use crate::backup::publish::{History, Target, TargetFolder, held_archives};
 use crate::backup::status::{Expectations, Status, write_text};
 use crate::document::SeriesDecisions;
 use crate::text::escaped;
@@ -20,7 +20,7 @@ pub(super) struct SeriesArgs {
     #[arg(value_name = "FOLDER", value_hint = ValueHint::DirPath)]
     #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
     folder: Target,
-    /// Accept what has changed in a series: its machines continue each other, and earlier passphrases and keys are no longer needed (repeatable)
+    /// Let the host and the passphrase or key of the newest archive replace those of the older archives that exist now (repeatable)
     #[arg(long, value_name = "SERIES")]
     accept: Vec<String>,
     /// Let a series go on under the name of a later one, such as that of a new host (repeatable)
@@ -43,10 +43,17 @@ pub(super) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
     if has_decisions {
         let folder = TargetFolder::open(&args.folder)?;
         let history = History::read(&args.folder)?.with_decisions()?;
-        folder.decide(&decide(args, &history)?)?;
+        let decisions = decide(args, &history)?;
+        for (archive, reason) in args.hold.iter().map(|typed| parse_hold(typed)) {
+            folder.write_hold(archive, reason)?;
+        }
+        folder.decide(&decisions)?;
+        for archive in &args.release {
+            folder.remove_hold(file_name(archive))?;
+        }
     }
     let status = Status::read(std::slice::from_ref(&args.folder), &Expectations::default(), Timestamp::now());
-    let held = History::read(&args.folder)?.decisions.held;
+    let held = held_archives(&args.folder)?;
     let mut out = output::standard();
     let write = |out: &mut dyn std::io::Write| {
         write_text(out, &status)?;
@@ -84,35 +91,31 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
         decisions.series.entry(old).or_default().continued_as = Some(new);
     }
     for name in &args.accept {
-        let name = decisions.current_name(&known(name)?).to_owned();
-        let mut receipts = history.receipts.iter().filter(|receipt| decisions.current_name(&receipt.family) == name);
-        let machines = receipts.clone().filter_map(|receipt| Some(receipt.machine.as_ref()?.id.clone())).collect();
-        let mut released_secrets: BTreeSet<String> =
-            receipts.clone().map(|receipt| receipt.secret_id().to_owned()).collect();
-        if let Some(newest) = receipts.next_back() {
-            released_secrets.remove(newest.secret_id());
-        }
-        let decision = decisions.series.entry(name).or_default();
-        (decision.machines, decision.released_secrets) = (machines, released_secrets);
+        decisions.accept(&known(name)?, &history.receipts);
     }
     for name in &args.end {
         let name = decisions.current_name(&known(name)?).to_owned();
         decisions.series.entry(name).or_default().ended = Some(Timestamp::now());
     }
     for typed in &args.hold {
-        let (archive, reason) = typed.split_once('=').unwrap_or((typed, ""));
-        let archive = file_name(archive);
+        let (archive, reason) = parse_hold(typed);
         if !history.receipts.iter().any(|receipt| receipt.archive == archive) {
             return Err(CliError::Usage(format!("no archive here has the name {archive:?} and a receipt")));
         }
         decisions.held.insert(archive.to_owned(), reason.to_owned());
     }
     for archive in &args.release {
-        if decisions.held.remove(file_name(archive)).is_none() {
+        if decisions.held.remove(file_name(archive)).is_none() && !history.is_held(file_name(archive)) {
             return Err(CliError::Usage(format!("nobody holds an archive with the name {archive:?}")));
         }
     }
     Ok(decisions)
+}
+
+/// Splits `ARCHIVE=REASON` into the file name of the archive and the reason, which may be empty.
+fn parse_hold(typed: &str) -> (&str, &str) {
+    let (archive, reason) = typed.split_once('=').unwrap_or((typed, ""));
+    (file_name(archive), reason)
 }
 
 /// People also type the path of an archive.

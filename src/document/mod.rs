@@ -5,6 +5,7 @@
 
 mod archive;
 mod blobs;
+mod lineage;
 mod receipt;
 mod rehearsal;
 mod series;
@@ -25,9 +26,10 @@ pub use archive::{
 };
 pub(crate) use blobs::first;
 pub use blobs::{Blob, RegistryBlobs, TaggedImage};
-pub use receipt::{CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
+pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
+pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use rehearsal::{RehearsalReport, RehearsedArchive, Restored, Step};
-pub use series::{Decision, SeriesDecisions, SeriesId};
+pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};
 
 /// The report on one or several archives. `A` is a list of them.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -35,6 +35,9 @@ pub struct Receipt {
     #[serde(default)]
     #[schemars(skip_serializing_if = "Option::is_none")]
     pub machine: Option<Machine>,
+    /// The entry of the plan that wrote it, if several entries of that plan share the series.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan_entry: Option<String>,
     /// The secrets that open the archive; `null` in receipts of the first release.
     #[serde(default)]
     #[schemars(skip_serializing_if = "Option::is_none")]
@@ -52,6 +55,13 @@ pub struct Receipt {
     pub verdict: Overall,
     /// Size of the archive; 0 if it is incomplete.
     pub bytes: u64,
+    /// Size of the archive's content before compression, if the archive passed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content_bytes: Option<u64>,
+    /// The content sizes of the good backups before this one, the oldest first. They are repeated here because
+    /// retention deletes the receipts of those backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier_content_bytes: Vec<u64>,
     /// Digests of the archive file.
     #[serde(default)]
     pub digests: BTreeMap<String, String>,
@@ -98,7 +108,7 @@ pub struct Receipt {
 }
 
 /// The machine that wrote a backup. Hosts can share a name.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Machine {
     /// Digest of its identifier.
     pub id: String,
@@ -107,6 +117,25 @@ pub struct Machine {
     /// Whether the receipts of the series that name no machine belong to this one, because it has continued them first.
     #[serde(default)]
     pub owns_unnamed: bool,
+    /// A number that stays the same when the host is renamed, and differs between clones with one identifier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lineage: Option<u64>,
+    /// The names that the host had before, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_hosts: Vec<String>,
+    /// The last start of the machine. Two machines that run at the same time are not one renamed host.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<Boot>,
+}
+
+/// One start of a machine's kernel.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Boot {
+    /// Digest of the random identifier that the kernel chose.
+    pub id: String,
+    /// When the kernel started (RFC 3339).
+    #[schemars(with = "String")]
+    pub started: Timestamp,
 }
 
 /// Stands for the secrets that open an archive, and says nothing about them.
@@ -117,6 +146,9 @@ pub struct SecretId {
     /// The first backup with them (RFC 3339).
     #[schemars(with = "String")]
     pub since: Timestamp,
+    /// The identifiers of further archives of the series that these secrets were seen to open.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub also_opens: Vec<String>,
     /// Digests of the keys that the archive is encrypted to.
     #[serde(default)]
     pub recipients: Vec<String>,
@@ -225,9 +257,34 @@ impl Receipt {
         self.facts.get(name).map_or("", String::as_str)
     }
 
-    /// The [identifier](SecretId::id) of its secrets; empty for those of the first release.
-    pub fn secret_id(&self) -> &str {
+    /// The [identifier](SecretId::id) of its secrets as it is stored. It is empty in some receipts of earlier releases.
+    pub fn stored_secret_id(&self) -> &str {
         self.secret.as_ref().map_or("", |secret| &secret.id)
+    }
+
+    /// The [identifier](SecretId::id) of its secrets. Receipts without one share an identifier within their family.
+    pub fn secret_id(&self) -> Cow<'_, str> {
+        match self.stored_secret_id() {
+            "" => Cow::Owned(format!("first:{}", self.family)),
+            id => Cow::Borrowed(id),
+        }
+    }
+
+    /// Whether the receipts show that the secrets of this archive open the archive of `other`, too.
+    pub fn secret_opens(&self, other: &Self) -> bool {
+        let other_id = other.secret_id();
+        let mut further_ids = self.secret.iter().flat_map(|secret| &secret.also_opens);
+        self.secret_id() == other_id || further_ids.any(|id| *id == other_id)
+    }
+
+    /// Sorts the receipts of a series. The sequence number comes first, because clocks can be set back.
+    pub fn order_in_series(&self) -> (u64, Timestamp, &str) {
+        (self.sequence, self.created, &self.archive)
+    }
+
+    /// The name of the host that wrote the archive, if the receipt names a machine.
+    pub fn host(&self) -> Option<&str> {
+        self.machine.as_ref().map(|machine| machine.host.as_str())
     }
 
     /// What is known about its origin: the facts, and the name and identifier of the machine as `host` and `machine`.
@@ -262,10 +319,10 @@ impl Receipt {
         self.report.as_ref()?.archives.first()
     }
 
-    /// The size of the archive's files before compression: 0 if it is unknown, `None` if the archive did not pass.
-    pub fn content_bytes(&self) -> Option<u64> {
-        let accounts = self.archive_report().and_then(|archive| archive.accounts);
-        self.has_passed().then(|| accounts.map_or(0, |accounts| accounts.payload_bytes))
+    /// The size of the archive's content before compression, if it is known. Receipts of earlier releases have it only
+    /// in their report.
+    pub fn content_size(&self) -> Option<u64> {
+        self.content_bytes.or_else(|| Some(self.archive_report()?.accounts?.payload_bytes))
     }
 }
 

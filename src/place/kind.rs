@@ -21,6 +21,9 @@ const DOCUMENTS: [&str; 20] = [
     "yml", "yaml", "sh", "md", "txt",
 ];
 
+/// A file with this suffix protects the archive of the same name from deletion.
+pub const HOLD_SUFFIX: &str = ".hold";
+
 /// The size of the SHA-256 at the end of a snapshot by `etcdctl`.
 const SNAPSHOT_DIGEST_BYTES: u64 = 32;
 
@@ -55,15 +58,19 @@ pub fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
     let is_folder_mark = path.file().is_none() && !name.contains('.') && path.bytes() == Some(0);
     // Reports of other programs are no archives, and those of veritar count only if they are named themselves.
     let is_record = records::is_record(path) || file_name == records::POSTGRES_MANIFEST || par2_base(&name).is_some();
-    if is_folder_mark || is_record || is_log(file_name) || name.ends_with(".json") {
+    if is_folder_mark || is_record || is_log(file_name) || name.ends_with(".json") || name.ends_with(HOLD_SUFFIX) {
         return Some(FileKind::Record);
     }
-    // Rotated files end with a number.
+    let is_backup = has_archive_suffix(&name) || name == "snapshot.db" || name.starts_with("etcd-snapshot");
+    is_backup.then_some(FileKind::Backup)
+}
+
+/// Whether a file name ends like that of an archive, or of a rotated archive such as `site.tar.1`. Logs do not.
+pub fn has_archive_suffix(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
     let rotated = name.trim_end_matches(|letter: char| letter == '.' || letter.is_ascii_digit());
     let has_suffix = |name: &str| name.rsplit_once('.').is_some_and(|(_, suffix)| SUFFIXES.contains(&suffix));
-    let is_backup =
-        has_suffix(&name) || has_suffix(rotated) || name == "snapshot.db" || name.starts_with("etcd-snapshot");
-    is_backup.then_some(FileKind::Backup)
+    !is_log(&name) && (has_suffix(&name) || has_suffix(rotated))
 }
 
 /// What the file is, by its first bytes.

@@ -20,7 +20,7 @@ use crate::text::escaped;
 
 pub use file_version::{add_times, add_times_if_there, file_version};
 pub use folder_checksums::FolderChecksums;
-pub use kind::{FileKind, kind_by_content, kind_by_name, kind_of};
+pub use kind::{FileKind, HOLD_SUFFIX, has_archive_suffix, kind_by_content, kind_by_name, kind_of};
 pub use record_names::par2_base;
 pub use stored_object::StoredObject;
 

@@ -356,15 +356,26 @@ fn receipts_are_valid() {
 fn receipts_have_all_fields_of_their_schema() {
     let schema = schema::receipt();
     let machine = Machine::new();
+    // Only a later backup has earlier sizes, and only an entry of a plan has `plan_entry`.
+    machine.backup(&["--name", "first"]);
     machine.backup(&["--name", "a", "--redundancy", "1%"]);
     let stored = std::fs::read(machine.target().join("a.tar.gpg.manifest.json")).unwrap();
     let stored: Value = serde_json::from_slice(&stored).unwrap();
     assert_eq!(validate(&schema, &stored, &schema), None);
     let keys = |value: &Value| value.as_object().unwrap().keys().cloned().collect::<BTreeSet<_>>();
-    assert_eq!(keys(&stored), keys(&schema["properties"]));
+    assert_eq!(&keys(&schema["properties"]) - &keys(&stored), BTreeSet::from(["plan_entry".to_owned()]));
     // Receipts of the first release lack some.
     let required = schema["required"].as_array().unwrap().iter().map(|key| key.as_str().unwrap().to_owned());
-    let later = ["encryption_header", "machine", "new_warnings", "redundancy", "secret"].map(str::to_owned);
+    let later = [
+        "content_bytes",
+        "earlier_content_bytes",
+        "encryption_header",
+        "machine",
+        "new_warnings",
+        "redundancy",
+        "secret",
+    ]
+    .map(str::to_owned);
     assert_eq!(required.chain(later).collect::<BTreeSet<_>>(), keys(&stored), "all other fields are required");
 }
 

@@ -30,6 +30,11 @@ released_series() {
     _back_up released --unencrypted --name a && _back_up veritar --unencrypted --name b --keep-last 1
     [ ! -e backups/a.tar ]
 }
+released_encrypted_series_without_new_warnings() {
+    echo secret > passphrase && chmod 600 passphrase
+    for name in a b c; do _back_up released --passphrase-file passphrase --name $name || return; done
+    printed=$(_back_up veritar --passphrase-file passphrase --name d --keep-last 2) && [ -z "$printed" ] && [ ! -e backups/b.tar.gpg ]
+}
 released_listing() {
     released list --format jsonl --hash sha256 "$corpus/good/swarm.tgz" > old.jsonl
     veritar diff old.jsonl "$corpus/good/swarm.tgz" --format json

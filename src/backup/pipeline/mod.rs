@@ -10,28 +10,31 @@
 //! An archive that is encrypted to certificates only cannot be decrypted here. It is verified before the encryption then.
 
 mod stream;
+mod succession;
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::encrypt::ArchiveEncoding;
 use super::naming::later_name;
 use super::publish::{
-    ArchiveWriter, Expired, GoodArchive, History, PendingArchive, PublishError, PublishedArchive, ReadBack, Retention,
-    Target, TargetFolder, WrittenArchive, check_mounted, expired_after, expired_failed, leave_trace,
+    ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, Retention, Target,
+    TargetFolder, WrittenArchive, check_mounted, expired_failed, leave_trace,
 };
-use super::receipt::EarlierBackups;
-use super::series::BackupSecrets;
-use super::{BackupError, CommandRecord, Context, Inspection, PlannedStep, Product, ProductFormat, series};
+use super::receipt::{EarlierWarnings, named_family};
+use super::series::JoinedSeries;
+use super::{BackupError, CommandRecord, Context, Inspection, PlannedStep, Product, ProductFormat};
 use crate::digest::HashAlgorithms;
-use crate::document::{EncodingInfo, Receipt, SeriesId, VerifiedBytes};
+use crate::document::{EncodingInfo, Receipt, VerifiedBytes};
 use crate::parity::{Layout, Percent};
 use crate::secret::SecretProvider;
 use crate::source::ObjectLock;
 use crate::text::{escaped_path, escaped_short};
 use crate::verify::{Layer, Outcome, Verdict, VerifyOptions};
 use stream::{StreamOptions, StreamResult, stream};
+use succession::{assume_passed, identify_secrets, join_series, latest_good};
 
 /// Time between two attempts to lock the target folder.
 const LOCK_INTERVAL: Duration = Duration::from_millis(500);
@@ -51,6 +54,8 @@ pub struct BackupOptions {
     pub name: Option<String>,
     /// The series that the archive belongs to; `None` uses [`Inspection::family`].
     pub series: Option<String>,
+    /// Tells this backup from the other entries of its plan that share its series.
+    pub plan_entry: Option<String>,
     /// Compression and encryption. Ignored if the product encrypts.
     pub encoding: ArchiveEncoding,
     /// Options of the verifier.
@@ -99,13 +104,24 @@ pub struct BackupResult {
     pub errors: Vec<BackupError>,
     /// Whether the archive file is complete.
     is_complete: bool,
-    earlier: EarlierBackups,
+    earlier: EarlierWarnings,
 }
 
 impl BackupResult {
     /// Whether the archive was published, and nothing else failed.
     pub fn is_success(&self) -> bool {
         self.published.is_some() && self.errors.is_empty()
+    }
+
+    /// Whether the run failed because the disk is full or the quota is exceeded.
+    fn is_out_of_space(&self) -> bool {
+        self.errors.first().is_some_and(BackupError::is_target_full)
+    }
+
+    /// Adds the result of a later round of deletions in the same run.
+    fn add_expired(&mut self, mut later: Expired) {
+        later.archives.splice(..0, std::mem::take(&mut self.expired.archives));
+        self.expired = later;
     }
 
     fn set_written(&mut self, written: &WrittenArchive) {
@@ -131,7 +147,9 @@ pub struct Preview {
     pub steps: Vec<PlannedStep>,
     /// Path of the archive.
     pub archive: PathBuf,
-    /// Archives that would be deleted.
+    /// The warnings that the backup would have, as far as they are known before it runs.
+    pub warnings: Vec<String>,
+    /// Archives that would be deleted if the new archive passes and is as large as the latest one.
     pub expired: Expired,
     /// Failed archives and reports that would be deleted.
     pub expired_failed: Expired,
@@ -145,25 +163,43 @@ pub fn preview(product: &mut dyn Product, options: &BackupOptions, context: &Con
     options.encoding.check()?;
     options.check_mounted()?;
     let inspection = inspect(product, options, context)?;
-    let mut receipt = Receipt::new(product.name(), context.now.timestamp());
+    let mut receipt = new_receipt(product, options, context);
     receipt.add_inspection(&inspection);
-    let series = series::join(
-        &mut receipt,
-        context.machine.clone().filter(|_| !inspection.is_shared),
-        &History::read(&options.target)?,
-        &options.target.path(),
-    );
-    let encoding = options.encoding_for(inspection.format);
-    let archive = options.target.path().join(options.file_name(&inspection.name, &inspection, &encoding));
-    // Probably not much smaller than the others.
-    let next = GoodArchive { created: context.now.timestamp(), content_bytes: u64::MAX };
-    let expired = expired_after(&options.target, &options.retention, &series, Some(next))?;
+    receipt.archive = options.file_name(&inspection.name, &inspection, &options.encoding_for(inspection.format));
+
+    let mut pruner = Pruner::dry_run(&options.target, options.retention, Arc::clone(&context.stop))?;
+    let series = join_series(&mut receipt, &inspection, &pruner, options, context)?;
+    identify_secrets(&mut receipt, &inspection, &series, &mut pruner, options)?;
+    let expired = pruner.predict_after(&assume_passed(&receipt, &series));
     let expired_failed = match options.on_failure {
-        OnFailure::KeepNewest(max_count) => expired_failed(&options.target, max_count, &series)?,
+        OnFailure::KeepNewest(max_count) => expired_failed(&options.target, max_count, &series.id)?,
         OnFailure::Keep | OnFailure::Discard => Expired::default(),
     };
-    let steps = product.plan();
-    Ok(Preview { commands: context.commands(), steps, archive, expired, expired_failed, inspection })
+    for warning in expired.all_warnings().into_iter().chain(expired_failed.all_warnings()) {
+        receipt.add_warning(warning);
+    }
+
+    Ok(Preview {
+        commands: context.commands(),
+        steps: product.plan(),
+        archive: options.target.path().join(&receipt.archive),
+        warnings: receipt.warnings,
+        expired,
+        expired_failed,
+        inspection,
+    })
+}
+
+/// The receipt of a run that has not looked at the product or the target yet.
+fn new_receipt(product: &dyn Product, options: &BackupOptions, context: &Context) -> Receipt {
+    let mut receipt = Receipt::new(product.name(), context.now.timestamp());
+    receipt.family = product.family();
+    receipt.machine.clone_from(&context.machine);
+    receipt.plan_entry.clone_from(&options.plan_entry);
+    if let Some(series) = &options.series {
+        receipt.set_named_series(series);
+    }
+    receipt
 }
 
 /// Runs a backup. Errors are part of the result, so that there is always a receipt.
@@ -174,7 +210,7 @@ pub fn back_up(
     secrets: &mut dyn SecretProvider,
 ) -> BackupResult {
     let mut result = BackupResult {
-        receipt: Receipt::new(product.name(), context.now.timestamp()),
+        receipt: new_receipt(product, options, context),
         outcome: None,
         published: None,
         failed_file: None,
@@ -182,21 +218,21 @@ pub fn back_up(
         expired_failed: Expired::default(),
         errors: Vec::new(),
         is_complete: false,
-        earlier: EarlierBackups::default(),
+        earlier: EarlierWarnings::default(),
     };
-    result.receipt.family = product.family();
     match lock_and_inspect(product, options, context, &mut result.receipt) {
-        Ok(inspected) => {
-            match prepare(&inspected, options, context, &mut result) {
-                Ok(prepared) => run(product, options, context, secrets, &inspected, prepared, &mut result),
+        Ok(mut inspected) => {
+            match prepare(&mut inspected, options, context, &mut result) {
+                Ok(prepared) => run(product, options, context, secrets, &mut inspected, prepared, &mut result),
                 Err(error) => result.errors.push(error),
             }
+            delete_expired(&mut inspected, options, &mut result);
+            result.finish_receipt(context);
             if result.published.is_some() {
                 inspected.folder.remove_trace(&result.receipt);
             } else if result.failed_file.is_none() {
                 leave_trace(result.receipt.clone(), &options.target, options.required_mount.as_deref());
             }
-            delete_expired(&inspected.folder, &inspected.series, options, &mut result);
         }
         Err(error) => {
             result.errors.push(error);
@@ -204,7 +240,6 @@ pub fn back_up(
             leave_trace(result.receipt.clone(), &options.target, options.required_mount.as_deref());
         }
     }
-    result.finish_receipt(context);
     result
 }
 
@@ -214,7 +249,7 @@ fn inspect(product: &mut dyn Product, options: &BackupOptions, context: &Context
     }
     let mut inspection = product.inspect(context)?;
     if let Some(series) = &options.series {
-        inspection.family = format!("{}/{series}", product.name());
+        inspection.family = named_family(product.name(), series);
         inspection.is_shared = true;
     }
     Ok(inspection)
@@ -224,9 +259,8 @@ fn inspect(product: &mut dyn Product, options: &BackupOptions, context: &Context
 struct InspectedBackup {
     inspection: Inspection,
     folder: TargetFolder,
-    series: SeriesId,
-    /// The receipts of the series, the oldest first.
-    receipts: Vec<Receipt>,
+    series: JoinedSeries,
+    pruner: Pruner,
 }
 
 /// Locks the folder first, because waiting for it can take long.
@@ -248,17 +282,9 @@ fn lock_and_inspect(
             Some(reason) => format!("partial file of another run: {path} (kept: {reason})"),
         });
     }
-    let history = History::read(&options.target)?;
-    if let Some(error) = history.unreadable.first() {
-        receipt.add_warning(format!(
-            "unreadable receipts: {}; their archives do not count and are never deleted; the first one: {error}",
-            history.unreadable.len()
-        ));
-    }
-    let series =
-        series::join(receipt, context.machine.clone().filter(|_| !inspection.is_shared), &history, folder.path());
-    let receipts = history.into_series(&series);
-    Ok(InspectedBackup { inspection, folder, series, receipts })
+    let pruner = Pruner::new(&folder, options.retention, Arc::clone(&context.stop));
+    let series = join_series(receipt, &inspection, &pruner, options, context)?;
+    Ok(InspectedBackup { inspection, folder, series, pruner })
 }
 
 fn lock(options: &BackupOptions, context: &Context) -> Result<TargetFolder, BackupError> {
@@ -287,32 +313,26 @@ struct PreparedBackup {
 }
 
 fn prepare(
-    inspected: &InspectedBackup,
+    inspected: &mut InspectedBackup,
     options: &BackupOptions,
     context: &Context,
     result: &mut BackupResult,
 ) -> Result<PreparedBackup, BackupError> {
-    let InspectedBackup { inspection, folder, series, receipts } = inspected;
-    result.earlier = EarlierBackups::read(folder, series)?;
-    let receipt = &mut result.receipt;
-    let encoding = options.encoding_for(inspection.format);
-    let sequence = folder.next_sequence(series)?;
-    receipt.set_archive(&options.file_name(&inspection.name, inspection, &encoding), sequence);
-    let secrets = BackupSecrets::new(options.encoding.encryption.as_ref(), inspection.unlock_key.as_ref())?;
-    let (secret, unopened) = secrets.identify(receipts, &options.target, &options.verify.read, context.now.timestamp());
-    if let Some(archive) = unopened {
-        let (archive, name) = (escaped_short(archive.as_bytes()), escaped_short(series.name.as_bytes()));
-        let change = match &options.encoding.encryption {
-            Some(_) => format!("the passphrase or key of this backup does not open {archive}"),
-            None => format!("this backup is not encrypted, but {archive} is"),
-        };
-        receipt.add_warning(format!(
-            "{change}; if that is right, keep the secrets as long as you need the earlier archives, and run `veritar series {} --accept \
-             {name}`; else mend it at once, because only the newest archive with the earlier secrets is sure to stay",
-            escaped_path(folder.path())
-        ));
+    let InspectedBackup { inspection, folder, series, pruner } = inspected;
+    if let Some(latest) = latest_good(series).and_then(|latest| folder.full_receipt(&latest.archive)) {
+        result.earlier = EarlierWarnings::of(&latest);
     }
-    receipt.secret = Some(secret);
+    let encoding = options.encoding_for(inspection.format);
+    result.receipt.archive = options.file_name(&inspection.name, inspection, &encoding);
+    identify_secrets(&mut result.receipt, inspection, series, pruner, options)?;
+
+    // If the product cannot estimate its size, the archive is probably as large as the latest one.
+    let probable_bytes = inspection.expected_bytes.or(latest_good(series).map(|latest| latest.bytes));
+    if folder.lacks_space_for(probable_bytes.unwrap_or(0)) {
+        result.add_expired(pruner.make_room(&assume_passed(&result.receipt, series)));
+    }
+
+    let receipt = &mut result.receipt;
     let can_verify_file = encoding.encryption.is_none() || options.can_decrypt;
     let verified = if can_verify_file { VerifiedBytes::AsWritten } else { VerifiedBytes::BeforeEncryption };
     // The receipt and the read-back need at least one digest.
@@ -326,19 +346,10 @@ fn prepare(
     // Several backups of a host can start in the same second.
     let mut later_names = options.later_names(inspection, context);
     let (archive, writer) = loop {
-        let create = || folder.create_archive(&receipt.archive, inspection.expected_bytes, writer_hashes);
-        let mut created = create();
-        if matches!(created, Err(PublishError::NoSpace { .. })) {
-            // Probably not much smaller than the others.
-            let next = GoodArchive { created: context.now.timestamp(), content_bytes: u64::MAX };
-            result.expired = folder.make_room(&options.retention, series, next);
-            if !result.expired.archives.is_empty() {
-                created = create();
-            }
-        }
+        let created = folder.create_archive(&receipt.archive, inspection.expected_bytes, writer_hashes);
         let is_taken = matches!(created, Err(PublishError::Exists { .. }));
         match later_names.next().filter(|_| is_taken) {
-            Some(name) => receipt.set_archive(&options.file_name(&name, inspection, &encoding), sequence),
+            Some(name) => receipt.archive = options.file_name(&name, inspection, &encoding),
             None => break created?,
         }
     };
@@ -347,8 +358,8 @@ fn prepare(
     receipt.sealed = Some(EncodingInfo::new(&encoding, inspection.format));
     receipt.set_verified(verified);
     if verify.previous_bytes.is_none() {
-        let is_comparable = |previous: &Receipt| receipt.comparable_bytes(previous).is_some();
-        if let Some(previous) = folder.newest_of(series, 1, is_comparable)?.first() {
+        let mut present = series.receipts.iter().rev().filter(|previous| pruner.is_present(previous));
+        if let Some(previous) = present.find(|previous| receipt.comparable_bytes(previous).is_some()) {
             verify.previous_bytes = receipt.comparable_bytes(previous);
             receipt.add_fact("previous", escaped_short(previous.archive.as_bytes()));
         }
@@ -361,11 +372,11 @@ fn run(
     options: &BackupOptions,
     context: &Context,
     secrets: &mut dyn SecretProvider,
-    inspected: &InspectedBackup,
+    inspected: &mut InspectedBackup,
     prepared: PreparedBackup,
     result: &mut BackupResult,
 ) {
-    let InspectedBackup { folder, series, inspection: Inspection { format, .. }, .. } = inspected;
+    let InspectedBackup { folder, series, pruner, inspection: Inspection { format, .. } } = inspected;
     let PreparedBackup { mut archive, writer, encoding, verified, verify } = prepared;
     let name = result.receipt.archive.clone();
     let created = result.receipt.created;
@@ -379,10 +390,11 @@ fn run(
     let written = record_stream(streamed, verified, result);
     let has_passed = has_passed(*format, result);
     if let Some(outcome) = result.outcome.as_ref().filter(|_| has_passed) {
-        result.receipt.compare_content(outcome, &result.earlier);
-        let content_bytes = outcome.totals.map_or(0, |totals| totals.payload_bytes);
-        let archive = GoodArchive { created: context.now.timestamp(), content_bytes };
-        for warning in folder.retention_warnings(&options.retention, series, archive) {
+        if let Some(totals) = outcome.totals {
+            result.receipt.set_content_bytes(totals.payload_bytes);
+        }
+        // The receipt is written before anything is deleted, and must already have the warnings about that.
+        for warning in pruner.predict_after(&assume_passed(&result.receipt, series)).all_warnings() {
             result.receipt.add_warning(warning);
         }
     }
@@ -404,11 +416,12 @@ fn run(
     let report = result.receipt.to_json();
     let is_unencrypted = *format == ProductFormat::OpenPgp
         && result.outcome.as_ref().is_some_and(|outcome| outcome.layers.iter().all(|layer| layer.format != "openpgp"));
+    let has_filled_disk = result.is_out_of_space() && !result.is_complete;
     let kept = match options.on_failure {
         OnFailure::Discard => archive.discard().map(|()| None),
         // Without a byte from the product, the file has only the headers of the encoder. And what the product was to encrypt, but
-        // did not, must not stay on the target.
-        OnFailure::Keep | OnFailure::KeepNewest(_) if product_bytes == 0 || is_unencrypted => {
+        // did not, must not stay on the target. Nor must a fragment that has filled the disk.
+        OnFailure::Keep | OnFailure::KeepNewest(_) if product_bytes == 0 || is_unencrypted || has_filled_disk => {
             archive.keep_report(&report).map(Some)
         }
         OnFailure::Keep | OnFailure::KeepNewest(_) => archive.keep_failed(&report),
@@ -436,22 +449,24 @@ fn write_parity(
 
 /// Deletes older archives, after the files of this run have been synced. Failures are warnings, because they do not affect
 /// the archive of this run.
-fn delete_expired(folder: &TargetFolder, series: &SeriesId, options: &BackupOptions, result: &mut BackupResult) {
-    // If something failed, such as the lock of this archive, the older ones may still be needed.
+fn delete_expired(inspected: &mut InspectedBackup, options: &BackupOptions, result: &mut BackupResult) {
+    let InspectedBackup { folder, series, pruner, .. } = inspected;
+    let is_out_of_space = result.published.is_none() && result.is_out_of_space();
+    // If something else failed, such as the object lock of this archive, the older ones may still be needed.
     if result.is_success() {
-        let earlier = std::mem::take(&mut result.expired.archives);
-        result.expired = folder.delete_expired(&options.retention, series);
-        result.expired.archives.splice(..0, earlier);
+        result.add_expired(pruner.prune_after(&result.receipt));
+    } else if is_out_of_space {
+        result.add_expired(pruner.make_room(&assume_passed(&result.receipt, series)));
     }
+
     // A run that left no file deletes no failed archives, unless they may be what fills the disk.
-    let is_out_of_space = matches!(result.errors.first(), Some(BackupError::Publish(PublishError::NoSpace { .. })));
     if let OnFailure::KeepNewest(max_count) = options.on_failure
         && (result.published.is_some() || result.failed_file.is_some() || is_out_of_space)
     {
-        result.expired_failed = folder.delete_expired_failed(max_count, series, result.failed_file.as_deref());
+        result.expired_failed = folder.delete_expired_failed(max_count, &series.id, result.failed_file.as_deref());
     }
-    for warning in result.expired.warnings.iter().chain(&result.expired_failed.warnings) {
-        result.receipt.add_warning(warning.clone());
+    for warning in result.expired.all_warnings().into_iter().chain(result.expired_failed.all_warnings()) {
+        result.receipt.add_warning(warning);
     }
 }
 

@@ -45,12 +45,6 @@ impl Dir {
         Ok(is_same(&rustix::fs::fstat(&self.file)?, &rustix::fs::stat(&self.path)?))
     }
 
-    /// Free space for this user; `None` if the file system reports no size.
-    pub(super) fn free_bytes(&self) -> io::Result<Option<u64>> {
-        let stat = rustix::fs::fstatvfs(&self.file)?;
-        Ok((stat.f_blocks > 0).then(|| stat.f_bavail.saturating_mul(stat.f_frsize)))
-    }
-
     /// Creates a file for reading and writing. It must not exist.
     pub(super) fn create(&self, name: &str) -> io::Result<File> {
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;

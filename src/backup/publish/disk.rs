@@ -1,7 +1,7 @@
 //! A folder on a disk. The hidden file of an archive gets its name once everything else has succeeded.
 
 use std::fs::File;
-use std::io::{self, Read as _, Seek as _};
+use std::io::{self, Read, Seek as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -53,6 +53,18 @@ impl Files for Dir {
 
     fn read_at(&self, name: &str) -> io::Result<Box<dyn ReadAt>> {
         Ok(Box::new(SizedFile::new(self.open_file(name)?)?))
+    }
+
+    fn read_from_storage(&self, name: &str) -> io::Result<Box<dyn Read + Send>> {
+        let file = self.open_file(name)?;
+        // Dropping the cached pages is only advice, which some file systems do not take.
+        let _ = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed);
+        Ok(Box::new(file))
+    }
+
+    fn free_bytes(&self) -> io::Result<Option<u64>> {
+        let stat = rustix::fs::fstatvfs(&self.file)?;
+        Ok((stat.f_blocks > 0).then(|| stat.f_bavail.saturating_mul(stat.f_frsize)))
     }
 
     fn write_large(&self, name: &str, write: WriteContent<'_>) -> Result<(), PublishError> {

@@ -107,8 +107,9 @@ impl PublishError {
     }
 
     /// Whether the disk is full or the quota exceeded.
-    pub(super) fn is_out_of_space(&self) -> bool {
-        matches!(self.kind(), Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
+    pub(in crate::backup) fn is_out_of_space(&self) -> bool {
+        matches!(self, Self::NoSpace { .. })
+            || matches!(self.kind(), Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
     }
 
     /// The system's error, for messages that name the operation and the file themselves.

@@ -1,7 +1,7 @@
 //! A folder of files with names, on a disk or in an object store: all that publishing, retention and the results of audits need of it.
 
 use std::fmt::Debug;
-use std::io::{self, Seek, Write};
+use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -53,6 +53,12 @@ pub(crate) trait Files: Debug + Send + Sync {
 
     /// Opens a file of any size.
     fn read_at(&self, name: &str) -> io::Result<Box<dyn ReadAt>>;
+
+    /// Opens a file to read it from start to end, from the disk or store itself and not from a cache.
+    fn read_from_storage(&self, name: &str) -> io::Result<Box<dyn Read + Send>>;
+
+    /// The free space for this user, if the storage has a size.
+    fn free_bytes(&self) -> io::Result<Option<u64>>;
 
     /// Writes a file of any size that does not exist yet. It gets its name only if `write` succeeds.
     fn write_large(&self, name: &str, write: WriteContent<'_>) -> Result<(), PublishError>;

@@ -1,7 +1,7 @@
-//! Decides which archives of a series stay.
+//! The retention policy: which archives the `--keep` options keep.
 //!
-//! Rules protect, as in restic: an archive stays if any rule names it. Only the archives are compared with each other. The
-//! current time does not count, so nothing goes because backups stopped or a clock is wrong.
+//! As in restic, an archive is kept if any option keeps it. Archives are only compared with each other, never with the
+//! current time, so nothing expires because backups stopped or a clock is wrong.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +10,8 @@ use jiff::tz::TimeZone;
 
 const DAY: i64 = 86_400;
 
-/// Which good archives of a series stay; 0 turns a rule off. Without any rule, all stay.
-///
-/// The newest good archive always stays. So does one that holds more than twice as much as any newer one that stays: the
-/// newer ones may lack data.
+/// Which good archives of a series are kept. A count of 0 turns a rule off, and without any rule all archives are kept.
+/// The newest good archive is always kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Retention {
     /// The newest archives.
@@ -29,14 +27,6 @@ pub struct Retention {
     /// Archives younger than this many days. The age is the time between an archive and the newest one, without what a wrong clock
     /// or a pause may have added.
     pub within_days: u32,
-}
-
-/// An archive that passed.
-#[derive(Clone, Copy)]
-pub(in crate::backup) struct GoodArchive {
-    pub(in crate::backup) created: Timestamp,
-    /// Size of its files, before compression; 0 if unknown.
-    pub(in crate::backup) content_bytes: u64,
 }
 
 /// Why an archive stays.
@@ -56,10 +46,14 @@ pub enum KeepReason {
     Yearly,
     /// [`Retention::within_days`].
     Within,
-    /// No rule names it, but it holds more than twice as much as any newer archive that stays.
+    /// It has expired, but holds more than twice as much as any newer archive that could replace it.
     Larger,
-    /// It is the newest that an earlier secret opens.
+    /// It has expired, but no newer archive opens with the same secret.
     Secret,
+    /// It has expired, but is the newest archive of the previous host name.
+    PreviousHost,
+    /// It has expired, but no archive that is certainly newer is known to be intact.
+    NoIntactSuccessor,
     /// `veritar series --hold` keeps it.
     Held,
 }
@@ -77,14 +71,15 @@ impl KeepReason {
             Self::Within => "within",
             Self::Larger => "larger",
             Self::Secret => "earlier secret",
+            Self::PreviousHost => "previous host name",
+            Self::NoIntactSuccessor => "no newer intact archive",
             Self::Held => "held",
         }
     }
 }
 
-/// Why each of the `archives` stays. One without a reason can go. They are in the order of their sequence numbers, because
-/// clocks can be set back.
-fn keep(archives: &[GoodArchive], retention: &Retention) -> Vec<Vec<KeepReason>> {
+/// The rules that keep each of the archives that were created at `times`, which lists the oldest archive first.
+fn keep(times: &[Timestamp], retention: &Retention) -> Vec<Vec<KeepReason>> {
     let calendar = [
         (KeepReason::Daily, retention.daily),
         (KeepReason::Weekly, retention.weekly),
@@ -93,22 +88,15 @@ fn keep(archives: &[GoodArchive], retention: &Retention) -> Vec<Vec<KeepReason>>
     ];
     let mut seen = [const { BTreeSet::new() }; 4];
     let max_age = i64::from(retention.within_days) * DAY;
-    let mut largest = 0_u64;
     let mut reasons = Vec::new();
-    for ((newer, archive), age) in (0_u32..).zip(archives.iter().rev()).zip(ages(archives)) {
+    for ((newer, created), age) in (0_u32..).zip(times.iter().rev()).zip(ages(times)) {
         let mut why = Vec::new();
         why.extend((newer == 0).then_some(KeepReason::Newest));
         why.extend((newer < retention.last).then_some(KeepReason::Last));
         why.extend((age < max_age).then_some(KeepReason::Within));
-        for (((reason, count), seen), period) in calendar.iter().zip(&mut seen).zip(periods(archive.created)) {
+        for (((reason, count), seen), period) in calendar.iter().zip(&mut seen).zip(periods(*created)) {
             let is_newest = seen.len() < *count as usize && seen.insert(period);
             why.extend(is_newest.then_some(*reason));
-        }
-        if why.is_empty() && archive.content_bytes > largest.saturating_mul(2) {
-            why.push(KeepReason::Larger);
-        }
-        if !why.is_empty() {
-            largest = largest.max(archive.content_bytes);
         }
         reasons.push(why);
     }
@@ -118,12 +106,14 @@ fn keep(archives: &[GoodArchive], retention: &Retention) -> Vec<Vec<KeepReason>>
 
 /// As [`keep`], but in two orders: that of the sequence numbers, and that of the times. Where they disagree, because a clock was
 /// wrong or folders were merged, an archive stays if either order keeps it.
-pub(super) fn keep_in_both_orders(archives: &[GoodArchive], retention: &Retention) -> Vec<Vec<KeepReason>> {
-    let mut reasons = keep(archives, retention);
-    let mut by_time: Vec<(&mut Vec<KeepReason>, GoodArchive)> =
-        reasons.iter_mut().zip(archives.iter().copied()).collect();
-    by_time.sort_by_key(|(_, archive)| archive.created);
-    let sorted: Vec<GoodArchive> = by_time.iter().map(|(_, archive)| *archive).collect();
+pub(super) fn keep_in_both_orders(times: &[Timestamp], retention: &Retention) -> Vec<Vec<KeepReason>> {
+    let mut reasons = keep(times, retention);
+    if times.is_sorted() {
+        return reasons;
+    }
+    let mut by_time: Vec<(&mut Vec<KeepReason>, Timestamp)> = reasons.iter_mut().zip(times.iter().copied()).collect();
+    by_time.sort_by_key(|(_, created)| *created);
+    let sorted: Vec<Timestamp> = by_time.iter().map(|(_, created)| *created).collect();
     for ((why, _), other) in by_time.into_iter().zip(keep(&sorted, retention)) {
         if why.is_empty() {
             *why = other;
@@ -144,8 +134,8 @@ fn periods(time: Timestamp) -> [(i16, i16); 4] {
 /// An archive whose time does not fit the order had a wrong clock, and is as old as the next newer one. A clock that was wrong only
 /// from or until some run leaves one long gap, as a pause does. So the longest gap counts as the usual interval, and any other as two
 /// of them and a day at most.
-fn ages(archives: &[GoodArchive]) -> Vec<i64> {
-    let times: Vec<i64> = archives.iter().map(|archive| archive.created.as_second()).collect();
+fn ages(times: &[Timestamp]) -> Vec<i64> {
+    let times: Vec<i64> = times.iter().map(|created| created.as_second()).collect();
     let fits = longest_ascent(&times);
     let ascent: Vec<i64> = times.iter().zip(&fits).filter_map(|(time, fits)| fits.then_some(*time)).collect();
     let mut gaps: Vec<i64> = ascent.iter().zip(ascent.iter().skip(1)).map(|(older, newer)| newer - older).collect();

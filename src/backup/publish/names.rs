@@ -6,7 +6,7 @@ use std::hash::BuildHasher as _;
 
 use super::PublishError;
 use crate::backup::naming::{hostname, sanitize};
-use crate::place::par2_base;
+use crate::place::{HOLD_SUFFIX, par2_base};
 
 /// The folder's lock file.
 pub(super) const LOCK: &str = ".veritar.lock";
@@ -60,6 +60,16 @@ pub(super) fn receipt(archive: &str) -> String {
 /// The archive of a receipt.
 pub(super) fn archive_of(receipt: &str) -> Option<&str> {
     receipt.strip_suffix(RECEIPT_SUFFIX).filter(|name| check(name).is_ok())
+}
+
+/// The file that protects an archive from deletion.
+pub(super) fn hold(archive: &str) -> String {
+    format!("{archive}{HOLD_SUFFIX}")
+}
+
+/// The archive of a [`hold`].
+pub(super) fn held_archive_of(hold: &str) -> Option<&str> {
+    hold.strip_suffix(HOLD_SUFFIX).filter(|archive| !archive.is_empty())
 }
 
 /// The PAR2 files that a receipt names. A changed receipt cannot make other files those of its archive.

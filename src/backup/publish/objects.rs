@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
-use std::io::{self, Seek as _};
+use std::io::{self, Read, Seek as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -120,6 +120,14 @@ impl Files for ObjectFolder {
         Ok(Box::new(Arc::new(self.url_of(name)?.object()?)))
     }
 
+    fn read_from_storage(&self, name: &str) -> io::Result<Box<dyn Read + Send>> {
+        Ok(Box::new(SourceReader(self.url_of(name)?.object()?.open().source)))
+    }
+
+    fn free_bytes(&self) -> io::Result<Option<u64>> {
+        Ok(None)
+    }
+
     fn write_large(&self, name: &str, write: WriteContent<'_>) -> Result<(), PublishError> {
         let mut spool = tempfile::spooled_tempfile(MAX_SPOOLED_BYTES);
         write(&mut spool).map_err(|error| {
@@ -157,7 +165,10 @@ impl Files for ObjectFolder {
     }
 
     fn write(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError> {
-        self.url_of(name).and_then(|url| url.put(bytes.to_vec())).map_err(PublishError::io("write", self.path_of(name)))
+        let written = self.url_of(name).and_then(|url| url.put(bytes.to_vec()));
+        written.map_err(PublishError::io("write", self.path_of(name)))?;
+        lock(&self.listed).insert(name.to_owned(), bytes.len() as u64);
+        Ok(())
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {

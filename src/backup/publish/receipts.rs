@@ -40,15 +40,11 @@ pub(super) fn decisions(folder: &dyn Files) -> Result<SeriesDecisions, PublishEr
     })
 }
 
-/// The sequence number for the next archive of a series: greater than all existing ones, those of other machines included.
-pub(super) fn next_sequence(folder: &dyn Files, series: &SeriesId) -> Result<u64, PublishError> {
-    let newest = History::of(folder)?.into_series(&SeriesId { machine: None, ..series.clone() }).pop();
-    Ok(newest.map_or(1, |newest| newest.sequence.saturating_add(1)))
-}
-
 /// What the receipts in a folder say about earlier backups.
 #[derive(Debug, Default)]
 pub struct History {
+    /// The names of all files in the directory, sorted.
+    pub names: Vec<String>,
     /// All that can be read, without details, the oldest first.
     pub receipts: Vec<Receipt>,
     /// One for each that cannot be read. It may be another host's, and must not prevent the backups of this one.
@@ -69,14 +65,16 @@ impl History {
     }
 
     pub(super) fn of(folder: &dyn Files) -> Result<Self, PublishError> {
+        // First, because a store answers questions about single files from its last listing.
+        let names = folder.names()?;
         let (decisions, invalid_decisions) = match decisions(folder) {
             Ok(decisions) => (decisions, None),
             Err(error) => (SeriesDecisions::default(), Some(error)),
         };
-        let mut history = Self { decisions, invalid_decisions, ..Self::default() };
-        for file in folder.names()? {
-            let Some(archive) = names::archive_of(&file) else { continue };
-            match read_file(folder, &file) {
+        let mut history = Self { names, decisions, invalid_decisions, ..Self::default() };
+        for file in &history.names {
+            let Some(archive) = names::archive_of(file) else { continue };
+            match read_file(folder, file) {
                 Ok(json) => {
                     let receipt = json.and_then(|json| parse(archive, &json).ok());
                     history.receipts.extend(receipt.map(Receipt::without_details));
@@ -96,22 +94,21 @@ impl History {
         self.invalid_decisions.map_or(Ok(Self { invalid_decisions: None, ..self }), Err)
     }
 
-    /// All series, sorted. Receipts that no machine has continued are left out if other machines write to a series with the same name.
+    /// All series, sorted.
     pub fn series(&self) -> BTreeSet<SeriesId> {
-        let mut ids: BTreeSet<SeriesId> = self.decisions.ids(self.receipts.iter()).into_iter().collect();
-        let of_machines: BTreeSet<String> =
-            ids.iter().filter(|id| id.machine.is_some()).map(|id| id.name.clone()).collect();
-        ids.retain(|id| id.machine.is_some() || !of_machines.contains(&id.name));
-        ids
+        self.decisions.ids(self.receipts.iter()).into_iter().collect()
     }
 
-    /// The receipts of a series, in order of their sequence numbers, because clocks can be set back.
-    pub fn into_series(self, series: &SeriesId) -> Vec<Receipt> {
-        let ids = self.decisions.ids(self.receipts.iter());
-        let own = self.receipts.into_iter().zip(ids).filter(|(_, id)| series.includes(id));
-        let mut receipts: Vec<Receipt> = own.map(|(receipt, _)| receipt).collect();
-        receipts.sort_by(|a, b| (a.sequence, a.created, &a.archive).cmp(&(b.sequence, b.created, &b.archive)));
-        receipts
+    /// The sequence number for the next archive of the series `name`. It is greater than all existing ones, including
+    /// those of other machines.
+    pub fn next_sequence(&self, name: &str) -> u64 {
+        let own = self.receipts.iter().filter(|receipt| self.decisions.current_name(&receipt.family) == name);
+        own.map(|receipt| receipt.sequence.saturating_add(1)).max().unwrap_or(1)
+    }
+
+    /// Whether anything in the directory has this name.
+    pub(super) fn has_file(&self, name: &str) -> bool {
+        self.names.binary_search_by(|known| known.as_str().cmp(name)).is_ok()
     }
 }
 

@@ -1,264 +1,261 @@
-//! Deletes archives that no keep rule names, and older failed ones.
+//! Applies a retention policy to a directory: collects the facts for the [deletion plan](super::deletion_plan), reads
+//! the archives that the plan asks for, and deletes what the plan allows.
 //!
-//! Archives are found and ordered by their receipts, failed ones by their reports; files without one are never touched.
-//! [`keep_in_both_orders`] decides about the good archives. What cannot be read or deleted stays, and the others are deleted all the same.
+//! Archives are found by their receipts, so a file without a receipt is never touched. If one archive cannot be read or
+//! deleted, the others are still processed.
 
-use std::collections::BTreeSet;
-use std::num::NonZeroUsize;
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
+use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, plan_deletions};
 use super::files::Files;
-use super::keep::{GoodArchive, KeepReason, Retention, keep_in_both_orders};
-use super::receipts::{self, ArchiveState, History, archive_state, is_file};
-use super::{PublishError, Target, TargetFolder, names};
-use crate::document::{Receipt, SeriesDecisions, SeriesId};
+use super::keep::{KeepReason, Retention};
+use super::receipts::{ArchiveState, History, archive_state, is_file};
+use super::{PublishError, Target, TargetFolder, holds, names, recheck};
+use crate::document::{Receipt, SeriesId};
 use crate::text::escaped_path;
 
-/// What was deleted, or would be, the oldest first.
+/// Stands for an archive that is not published yet. Its real name may still be taken by an existing archive, whereas no
+/// archive has a name that starts with a dot.
+const NEXT_ARCHIVE: &str = ".next";
+
+/// The result of applying a retention policy. All lists have the oldest archive first.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Expired {
-    /// Archives that were deleted together with their receipts and PAR2 files, or would be.
+    /// Archives that were deleted together with their receipts and PAR2 files, or would be in a dry run.
     pub archives: Vec<PathBuf>,
-    /// Archives that are kept, because they differ from their receipts.
+    /// Archives that are kept because they have another size than their receipts say.
     pub mismatched: Vec<PathBuf>,
-    /// Good archives that stay, and why.
+    /// Archives that are kept because they have another digest than their receipts say.
+    pub damaged: Vec<PathBuf>,
+    /// Good archives that are kept, with the reasons.
     pub kept: Vec<(PathBuf, Vec<KeepReason>)>,
-    /// Messages about archives that should go but stay.
+    /// Messages about archives that have expired, but could not be deleted.
     pub warnings: Vec<String>,
 }
 
-/// The archives that [`TargetFolder::delete_expired`] would delete. Takes no lock.
-///
-/// # Errors
-/// The folder cannot be opened.
-pub fn expired(target: &Target, retention: &Retention, series: &SeriesId) -> Result<Expired, PublishError> {
-    expired_after(target, retention, series, None)
-}
-
-/// The same once the archive `next` is published.
-pub(in crate::backup) fn expired_after(
-    target: &Target,
-    retention: &Retention,
-    series: &SeriesId,
-    next: Option<GoodArchive>,
-) -> Result<Expired, PublishError> {
-    let (dir, mut expired) = (target.files()?, Expired::default());
-    let candidates = select_expired(&*dir, retention, series, next, &mut expired);
-    expired.add(&*dir, candidates, |_, _| Ok(()));
-    Ok(expired)
-}
-
-/// The failed archives that [`TargetFolder::delete_expired_failed`] would delete. Takes no lock.
-///
-/// # Errors
-/// The folder cannot be opened.
-pub fn expired_failed(target: &Target, max_count: NonZeroUsize, series: &SeriesId) -> Result<Expired, PublishError> {
-    let (dir, mut expired) = (target.files()?, Expired::default());
-    expired.add(&*dir, select_failed(&*dir, max_count, series, None), |_, _| Ok(()));
-    Ok(expired)
-}
-
-impl TargetFolder {
-    /// Deletes the archives of `series` that `retention` does not keep.
-    pub fn delete_expired(&self, retention: &Retention, series: &SeriesId) -> Expired {
-        let mut expired = Expired::default();
-        let candidates = select_expired(&*self.files, retention, series, None, &mut expired);
-        expired.add(&*self.files, candidates, delete);
-        expired
-    }
-
-    /// The warnings of [`Self::delete_expired`] after the archive `next` is published: its receipt is to have them, too.
-    pub(in crate::backup) fn retention_warnings(
-        &self,
-        retention: &Retention,
-        series: &SeriesId,
-        next: GoodArchive,
-    ) -> Vec<String> {
-        let mut expired = Expired::default();
-        // An error is reported when the archives are deleted.
-        let _ = select_expired(&*self.files, retention, series, Some(next), &mut expired);
-        expired.warnings
-    }
-
-    /// Makes room for the archive `next`: deletes what [`Self::delete_expired`] would delete after it, but never the newest good archive.
-    pub(in crate::backup) fn make_room(&self, retention: &Retention, series: &SeriesId, next: GoodArchive) -> Expired {
-        let mut expired = Expired::default();
-        let candidates = select_expired(&*self.files, retention, series, Some(next), &mut expired);
-        let newest = self.newest_of(series, 1, Receipt::has_passed);
-        let candidates = newest.and_then(|newest| {
-            let is_newest = |candidate: &Candidate| newest.iter().any(|newest| newest.archive == candidate.archive);
-            Ok(candidates?.into_iter().filter(|candidate| !is_newest(candidate)).collect())
-        });
-        expired.add(&*self.files, candidates, delete);
-        expired
-    }
-
-    /// Deletes all but the newest `max_count` failed archives of `series`. `current` is the file that this run left; it
-    /// always counts as the newest.
-    pub fn delete_expired_failed(&self, max_count: NonZeroUsize, series: &SeriesId, current: Option<&Path>) -> Expired {
-        let mut expired = Expired::default();
-        expired.add(&*self.files, select_failed(&*self.files, max_count, series, current), delete);
-        expired
-    }
-}
-
-/// An archive to delete.
-struct Candidate {
-    archive: String,
-    /// Its receipt or report.
-    receipt: String,
-    /// The PAR2 files that its receipt names.
-    parity: Vec<String>,
-    /// The file to report: the archive, or the report of a failed run without one.
-    label: String,
-    state: ArchiveState,
-}
-
 impl Expired {
-    /// Calls `delete` for the candidates that match their receipts, and adds the results.
-    fn add(
-        &mut self,
-        dir: &dyn Files,
-        candidates: Result<Vec<Candidate>, PublishError>,
-        delete: impl Fn(&dyn Files, &Candidate) -> Result<(), PublishError>,
-    ) {
-        let candidates = candidates.unwrap_or_else(|error| {
-            self.warnings.push(error.to_string());
-            Vec::new()
+    /// The warnings, and one more for each mismatched or damaged archive.
+    pub fn all_warnings(&self) -> Vec<String> {
+        let damaged = self.damaged.iter().map(|path| damage_warning(path));
+        let mismatched = self.mismatched.iter().map(|path| {
+            format!(
+                "{} does not match its receipt, so it is neither counted nor deleted; check it with `veritar verify`",
+                escaped_path(path)
+            )
         });
-        for candidate in candidates {
-            let path = dir.path_of(&candidate.label);
-            if candidate.state == ArchiveState::Mismatched {
-                self.mismatched.push(path);
-                continue;
+        damaged.chain(mismatched).chain(self.warnings.iter().cloned()).collect()
+    }
+}
+
+fn damage_warning(path: &std::path::Path) -> String {
+    format!(
+        "{} is damaged: its digest differs from its receipt; it does not count as a backup; check the disk or the store",
+        escaped_path(path)
+    )
+}
+
+/// Applies one retention policy to one directory. It remembers which archives it has read, so that a run reads each at
+/// most once.
+#[derive(Debug)]
+pub struct Pruner {
+    files: Arc<dyn Files>,
+    policy: Retention,
+    mode: Mode,
+    checked: BTreeMap<String, ArchiveCondition>,
+    stop: Arc<AtomicBool>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Delete,
+    DryRun,
+}
+
+impl Pruner {
+    /// Creates a pruner for a directory that this run has opened for writing. Setting `stop` ends any reading.
+    pub fn new(folder: &TargetFolder, policy: Retention, stop: Arc<AtomicBool>) -> Self {
+        Self { files: Arc::clone(&folder.files), policy, mode: Mode::Delete, checked: BTreeMap::new(), stop }
+    }
+
+    /// Creates a pruner that reports what it would delete, takes no lock and changes nothing.
+    ///
+    /// # Errors
+    /// The directory cannot be opened.
+    pub fn dry_run(target: &Target, policy: Retention, stop: Arc<AtomicBool>) -> Result<Self, PublishError> {
+        Ok(Self { files: target.files()?.into(), policy, mode: Mode::DryRun, checked: BTreeMap::new(), stop })
+    }
+
+    /// Deletes the expired archives of `series`.
+    pub fn prune(&mut self, series: &SeriesId) -> Expired {
+        self.run(self.mode, None, |_| Some(series.clone()))
+    }
+
+    /// Deletes the expired archives in the series of `published`, which this run has written and verified.
+    pub(in crate::backup) fn prune_after(&mut self, published: &Receipt) -> Expired {
+        self.checked.insert(published.archive.clone(), ArchiveCondition::Intact);
+        self.run(self.mode, None, |inventory| inventory.series_of(&published.archive))
+    }
+
+    /// Reports what [`Self::prune_after`] will do once `next` is published.
+    pub(in crate::backup) fn predict_after(&mut self, next: &Receipt) -> Expired {
+        let mut expired = self.run_with_next(Mode::DryRun, next, ArchiveCondition::Intact);
+        let own_path = self.files.path_of(NEXT_ARCHIVE);
+        expired.kept.retain(|(path, _)| *path != own_path);
+        expired
+    }
+
+    /// Deletes the archives that expire when `next` is written, as far as existing archives are their witnesses.
+    pub(in crate::backup) fn make_room(&mut self, next: &Receipt) -> Expired {
+        self.run_with_next(self.mode, next, ArchiveCondition::NotWritten)
+    }
+
+    /// Reads an archive and compares it with its receipt, unless this run has done so already.
+    pub(in crate::backup) fn check(&mut self, receipt: &Receipt) -> &ArchiveCondition {
+        let checked = self.checked.entry(receipt.archive.clone());
+        checked.or_insert_with(|| recheck::compare_with_receipt(&*self.files, receipt, &self.stop))
+    }
+
+    /// Whether the archive of `receipt` exists with the right size.
+    pub(in crate::backup) fn is_present(&self, receipt: &Receipt) -> bool {
+        archive_state(&*self.files, &receipt.archive, Some(receipt.bytes)) == ArchiveState::Present
+    }
+
+    /// Reads the receipts in the directory.
+    pub(in crate::backup) fn history(&self) -> Result<History, PublishError> {
+        History::of(&*self.files)
+    }
+
+    /// A warning for each archive that [`Self::check`] found damaged.
+    pub(in crate::backup) fn damage_warnings(&self) -> Vec<String> {
+        let damaged = self.checked.iter().filter(|(_, condition)| **condition == ArchiveCondition::Damaged);
+        damaged.map(|(name, _)| damage_warning(&self.files.path_of(name))).collect()
+    }
+
+    fn run_with_next(&mut self, mode: Mode, next: &Receipt, condition: ArchiveCondition) -> Expired {
+        let mut receipt = next.clone();
+        NEXT_ARCHIVE.clone_into(&mut receipt.archive);
+        let next = StoredArchive { receipt, condition, is_held: false };
+        self.run(mode, Some(next), |inventory| inventory.series_of(NEXT_ARCHIVE))
+    }
+
+    fn run(
+        &mut self,
+        mode: Mode,
+        next: Option<StoredArchive>,
+        select: impl Fn(&Inventory) -> Option<SeriesId>,
+    ) -> Expired {
+        if self.policy == Retention::default() {
+            return Expired::default();
+        }
+        let mut inventory = match self.inventory(mode) {
+            Ok(inventory) => inventory,
+            Err(reason) => {
+                return Expired { warnings: vec![format!("no archive was deleted: {reason}")], ..Expired::default() };
             }
-            match delete(dir, &candidate) {
-                Ok(()) => self.archives.push(path),
-                Err(error) => self.warnings.push(error.to_string()),
+        };
+        inventory.archives.extend(next);
+        let Some(series) = select(&inventory) else { return Expired::default() };
+
+        // Each round settles the condition of one archive, so the loop ends.
+        loop {
+            let plan = plan_deletions(&inventory, &series, &self.policy);
+            let Some(receipt) = plan.to_check.first() else { return self.apply(&plan, mode) };
+            let (name, condition) = (receipt.archive.clone(), self.check(receipt).clone());
+            for stored in inventory.archives.iter_mut().filter(|stored| stored.receipt.archive == name) {
+                stored.condition = condition.clone();
             }
         }
     }
-}
 
-/// Deletes an archive and its PAR2 files, and then its receipt. In another order, a crash could leave files that are never deleted.
-fn delete(dir: &dyn Files, candidate: &Candidate) -> Result<(), PublishError> {
-    let Candidate { archive, receipt, parity, state, .. } = candidate;
-    let mut files: Vec<&String> = parity.iter().filter(|file| is_file(dir, file)).collect();
-    files.splice(..0, (*state == ArchiveState::Present).then_some(archive));
-    for file in &files {
-        dir.remove(file).map_err(PublishError::io("delete", dir.path_of(file)))?;
-    }
-    if !files.is_empty() {
-        dir.sync()?;
-    }
-    dir.remove(receipt).map_err(PublishError::io("delete", dir.path_of(receipt)))
-}
-
-/// The archives to delete, once `next` is there, too. Adds the others to `expired`.
-fn select_expired(
-    dir: &dyn Files,
-    retention: &Retention,
-    series: &SeriesId,
-    next: Option<GoodArchive>,
-    expired: &mut Expired,
-) -> Result<Vec<Candidate>, PublishError> {
-    if *retention == Retention::default() {
-        return Ok(Vec::new());
-    }
-    if dir.is_writable_by_all().map_err(PublishError::io("stat", dir.path().to_owned()))? {
-        expired.warnings.push(format!(
-            "no archive was deleted, because all users can write to {}, and could forge receipts; run `chmod o-w` on it",
-            escaped_path(dir.path())
-        ));
-        return Ok(Vec::new());
-    }
-    let (mut archives, mut good) = (Vec::new(), Vec::new());
-    let history = History::of(dir)?;
-    if let Some(error) = history.invalid_decisions {
-        expired.warnings.push(format!("no archive was deleted: {error}"));
-        return Ok(Vec::new());
-    }
-    let decisions = history.decisions.clone();
-    for receipt in history.into_series(series) {
-        let state = archive_state(dir, &receipt.archive, Some(receipt.bytes));
-        let content_bytes = (state == ArchiveState::Present).then(|| receipt.content_bytes()).flatten();
-        good.extend(content_bytes.map(|content_bytes| GoodArchive { created: receipt.created, content_bytes }));
-        archives.push((content_bytes.is_some(), state, receipt));
-    }
-    good.extend(next);
-    if good.is_empty() {
-        return Ok(Vec::new());
-    }
-    let mut reasons = keep_in_both_orders(&good, retention);
-    let released = decisions.on(&series.name).released_secrets;
-    let of_good = archives.iter().filter(|(is_good, ..)| *is_good).map(|(_, _, receipt)| receipt);
-    keep_held_and_unopened(&mut reasons, &of_good.collect::<Vec<_>>(), &decisions, &released);
-    let (mut candidates, mut reasons) = (Vec::new(), reasons.into_iter());
-    for (is_good, state, receipt) in archives {
-        let (parity, archive) = (names::parity(&receipt).cloned().collect(), receipt.archive);
-        let (label, receipt) = (archive.clone(), names::receipt(&archive));
-        let candidate = Candidate { label, archive, receipt, parity, state };
-        match is_good.then(|| reasons.next()).flatten() {
-            Some(why) if !why.is_empty() => expired.kept.push((dir.path_of(&candidate.archive), why)),
-            Some(_) => candidates.push(candidate),
-            // A lost or replaced archive goes when no older good one stays. One that did not pass never goes.
-            None if expired.kept.is_empty() && candidate.state != ArchiveState::Present => candidates.push(candidate),
-            None => {}
+    /// Collects the facts about the directory, or returns the reason why they cannot be trusted.
+    fn inventory(&self, mode: Mode) -> Result<Inventory, String> {
+        let files = &*self.files;
+        let is_writable_by_all = files.is_writable_by_all().map_err(PublishError::io("stat", files.path().to_owned()));
+        if is_writable_by_all.map_err(|error| error.to_string())? {
+            return Err(format!(
+                "all users can write to {}, and could forge receipts; run `chmod o-w` on it",
+                escaped_path(files.path())
+            ));
         }
-    }
-    expired.warnings.extend(expired.kept.iter().filter(|(_, why)| *why == [KeepReason::Larger]).map(|(path, _)| {
-        format!(
-            "{} stays although no --keep option names it, because all newer archives contain less than half as much data; \
-             check them, then delete this one and its receipt",
-            escaped_path(path)
-        )
-    }));
-    Ok(candidates)
-}
 
-/// Keeps the archives of `veritar series --hold`, and the newest archive of each earlier secret, because the present secret may be mistyped.
-fn keep_held_and_unopened(
-    reasons: &mut [Vec<KeepReason>],
-    receipts: &[&Receipt],
-    decisions: &SeriesDecisions,
-    released: &BTreeSet<String>,
-) {
-    let mut seen: BTreeSet<&str> = receipts.last().map(|newest| newest.secret_id()).into_iter().collect();
-    for (why, receipt) in reasons.iter_mut().zip(receipts).rev() {
-        if seen.insert(receipt.secret_id()) && !released.contains(receipt.secret_id()) {
-            why.push(KeepReason::Secret);
+        let history = History::of(files).and_then(History::with_decisions).map_err(|error| error.to_string())?;
+        if mode == Mode::Delete {
+            holds::add_missing_files(files, &history);
         }
-        why.extend(decisions.held.contains_key(&receipt.archive).then_some(KeepReason::Held));
+
+        let mut archives = Vec::new();
+        for receipt in &history.receipts {
+            let condition = match archive_state(files, &receipt.archive, Some(receipt.bytes)) {
+                ArchiveState::Missing => ArchiveCondition::Missing,
+                ArchiveState::Mismatched => ArchiveCondition::Mismatched,
+                ArchiveState::Present => {
+                    self.checked.get(&receipt.archive).cloned().unwrap_or(ArchiveCondition::Unchecked)
+                }
+            };
+            let is_held = history.is_held(&receipt.archive);
+            archives.push(StoredArchive { receipt: receipt.clone(), condition, is_held });
+        }
+        Ok(Inventory { archives, decisions: history.decisions })
+    }
+
+    fn apply(&self, plan: &DeletionPlan<'_>, mode: Mode) -> Expired {
+        let path_of = |receipt: &Receipt| self.files.path_of(&receipt.archive);
+        let mut expired = Expired::default();
+
+        let archives = plan.deletions.iter().map(|deletion| (deletion.receipt, Some(&deletion.receipt.archive)));
+        let receipts_only = plan.obsolete_receipts.iter().map(|receipt| (*receipt, None));
+        let mut removals: Vec<(&Receipt, Option<&String>)> = archives.chain(receipts_only).collect();
+        removals.sort_by_key(|(receipt, _)| receipt.order_in_series());
+        for (receipt, archive) in removals {
+            let parity = names::parity(receipt).filter(|file| is_file(&*self.files, file));
+            let contents: Vec<&str> = archive.into_iter().chain(parity).map(String::as_str).collect();
+            let deleted = match mode {
+                Mode::Delete => delete(&*self.files, &contents, &names::receipt(&receipt.archive)),
+                Mode::DryRun => Ok(()),
+            };
+            match deleted {
+                Ok(()) => expired.archives.push(path_of(receipt)),
+                Err(error) => expired.warnings.push(error.to_string()),
+            }
+        }
+
+        for (receipt, reasons) in &plan.kept {
+            expired.kept.push((path_of(receipt), reasons.clone()));
+            if *reasons == [KeepReason::Larger] {
+                expired.warnings.push(format!(
+                    "{} stays although no --keep option names it, because all newer archives contain less than half as much data; \
+                     check them, then delete this one and its receipt",
+                    escaped_path(&path_of(receipt))
+                ));
+            }
+        }
+
+        for archive in &plan.suspect {
+            let path = path_of(&archive.receipt);
+            match &archive.condition {
+                ArchiveCondition::Damaged => expired.damaged.push(path),
+                ArchiveCondition::Unverifiable(reason) => expired.warnings.push(format!(
+                    "{} could not be checked, so it does not replace older archives: {reason}",
+                    escaped_path(&path)
+                )),
+                _ => expired.mismatched.push(path),
+            }
+        }
+        expired
     }
 }
 
-/// Failed archives are ordered like others, by sequence number and time. Several failures in a row have the same number, so
-/// the `current` one is put last in case the clock was set back.
-fn select_failed(
-    dir: &dyn Files,
-    max_count: NonZeroUsize,
-    series: &SeriesId,
-    current: Option<&Path>,
-) -> Result<Vec<Candidate>, PublishError> {
-    let current = current.and_then(Path::file_name);
-    let mut failed = Vec::new();
-    // Without a name, the product was never inspected, and the report belongs to no series.
-    let reports = if series.name.is_empty() { Vec::new() } else { dir.names()? };
-    let decisions = receipts::decisions(dir)?;
-    for report in reports {
-        let Some((name, number)) = names::failed_of(&report) else { continue };
-        let is_own = |data: &Receipt| decisions.ids([data].into_iter()).iter().any(|id| series.includes(id));
-        let data = receipts::read(dir, &report, name).ok().filter(is_own);
-        let Some(data) = data else { continue };
-        let archive = names::failed(name, number);
-        // The report of an incomplete archive has no size.
-        let state = archive_state(dir, &archive, (data.bytes > 0).then_some(data.bytes));
-        let is_current = current.is_some_and(|current| current == archive.as_str() || current == report.as_str());
-        let label = if state == ArchiveState::Missing { report.clone() } else { archive.clone() };
-        let order = (is_current, data.sequence, data.created, number, archive.clone());
-        failed.push((order, Candidate { archive, receipt: report, parity: Vec::new(), label, state }));
+/// Deletes the files of a backup, and then its receipt. In the other order, a crash could leave files that no later run
+/// deletes.
+pub(super) fn delete(files: &dyn Files, contents: &[&str], receipt: &str) -> Result<(), PublishError> {
+    for name in contents {
+        files.remove(name).map_err(PublishError::io("delete", files.path_of(name)))?;
     }
-    failed.sort_by(|(one, _), (other, _)| one.cmp(other));
-    failed.truncate(failed.len().saturating_sub(max_count.get()));
-    Ok(failed.into_iter().map(|(_, candidate)| candidate).collect())
+    if !contents.is_empty() {
+        files.sync()?;
+    }
+    files.remove(receipt).map_err(PublishError::io("delete", files.path_of(receipt)))
 }

@@ -1,57 +1,74 @@
-//! Compares a backup with the earlier ones of its series, by their receipts: is the data less than usual, and which warnings are new?
+//! Compares a backup with the earlier ones of its series: has the data shrunk, and which warnings are new?
 
 use std::collections::BTreeSet;
 
-use crate::backup::publish::{PublishError, TargetFolder};
-use crate::document::{Receipt, SeriesId, VerifiedBytes};
+use crate::document::{Receipt, VerifiedBytes};
 use crate::text::human_bytes;
 
-/// How many archives show what is usual.
+/// The number of earlier backups that show what size is usual.
 const MAX_COMPARED: usize = 9;
 
-/// The last archives of a series that passed.
+/// The warnings of the last good backup of a series.
 #[derive(Debug, Clone, Default)]
-pub(in crate::backup) struct EarlierBackups {
-    /// Sizes of their files before compression; 0 if unknown.
-    content_bytes: Vec<u64>,
-    /// The warnings of the newest one, and the codes of its findings.
+pub(in crate::backup) struct EarlierWarnings {
+    /// The warnings in its receipt, and the codes of its findings.
     warnings: BTreeSet<String>,
 }
 
-impl EarlierBackups {
-    pub(in crate::backup) fn read(folder: &TargetFolder, series: &SeriesId) -> Result<Self, PublishError> {
-        let newest = folder.newest_of(series, MAX_COMPARED, Receipt::has_passed)?;
-        let content_bytes = newest.iter().filter_map(Receipt::content_bytes).collect();
-        let mut earlier = Self { content_bytes, warnings: BTreeSet::new() };
-        if let Some(newest) = newest.first() {
-            let findings = newest.archive_report().into_iter().flat_map(|archive| &archive.findings);
-            earlier.warnings.extend(findings.map(|finding| finding.code.to_string()));
-            earlier.warnings.extend(newest.warnings.iter().cloned());
-        }
-        Ok(earlier)
+impl EarlierWarnings {
+    pub(in crate::backup) fn of(receipt: &Receipt) -> Self {
+        let findings = receipt.archive_report().into_iter().flat_map(|archive| &archive.findings);
+        let codes = findings.map(|finding| finding.code.to_string());
+        Self { warnings: codes.chain(receipt.warnings.iter().cloned()).collect() }
     }
 
-    /// Whether the newest one had this warning, or a finding with this code.
+    /// Whether that backup had this warning, or a finding with this code.
     pub(super) fn had(&self, warning: &str) -> bool {
         self.warnings.contains(warning)
-    }
-
-    /// A warning if an archive with files of this size has less than half as much as usual.
-    pub(super) fn shrinkage(&self, content_bytes: u64) -> Option<String> {
-        let mut usual = self.content_bytes.clone();
-        usual.sort_unstable();
-        let usual = *usual.get(usual.len().checked_sub(1)? / 2)?;
-        (content_bytes < usual / 2).then(|| {
-            format!(
-                "the data shrank: {} instead of {} as usual; check whether something is missing, while older archives still have it",
-                human_bytes(content_bytes),
-                human_bytes(usual)
-            )
-        })
     }
 }
 
 impl Receipt {
+    /// Copies the sizes of the last good backups into this receipt. `series` lists the oldest receipt first.
+    pub(in crate::backup) fn inherit_sizes(&mut self, series: &[Receipt]) {
+        let mut sizes = Vec::new();
+        for earlier in series.iter().filter(|earlier| earlier.has_passed()) {
+            // A receipt that carries a history also knows the backups whose receipts are gone.
+            if !earlier.earlier_content_bytes.is_empty() {
+                sizes.clone_from(&earlier.earlier_content_bytes);
+            }
+            sizes.extend(earlier.content_size());
+        }
+        sizes.drain(..sizes.len().saturating_sub(MAX_COMPARED));
+        self.earlier_content_bytes = sizes;
+    }
+
+    /// Whether the size of this product's backups says how much data they hold. The log of a swarm shrinks regularly,
+    /// because the engine replaces it with a snapshot.
+    pub(in crate::backup) fn has_steady_size(&self) -> bool {
+        self.product != "swarm"
+    }
+
+    /// The median size of the earlier backups, if this backup holds less than half as much.
+    pub(in crate::backup) fn usual_size_if_shrunk(&self) -> Option<u64> {
+        let mut sizes = self.earlier_content_bytes.clone();
+        sizes.sort_unstable();
+        let usual = *sizes.get(sizes.len().checked_sub(1)? / 2)?;
+        (self.has_steady_size() && self.content_size()? < usual / 2).then_some(usual)
+    }
+
+    /// Records the size of a good archive's content, and warns if it is much less than usual.
+    pub(in crate::backup) fn set_content_bytes(&mut self, bytes: u64) {
+        self.content_bytes = Some(bytes);
+        if let Some(usual) = self.usual_size_if_shrunk() {
+            self.add_warning(format!(
+                "the data shrank: {} instead of {} as usual; check whether something is missing, while older archives still have it",
+                human_bytes(bytes),
+                human_bytes(usual)
+            ));
+        }
+    }
+
     /// The verified size of an earlier archive, for the rule `min-size-ratio`. `None` if the sizes are not comparable: it did
     /// not pass, or its compression, encryption or verification differ.
     pub(in crate::backup) fn comparable_bytes(&self, previous: &Self) -> Option<u64> {

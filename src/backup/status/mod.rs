@@ -7,6 +7,7 @@
 
 mod prometheus;
 mod receipts;
+mod shrinkage;
 mod text;
 
 pub use prometheus::write_prometheus;
@@ -24,6 +25,7 @@ use crate::document::{SeriesId, Tool, is_origin};
 use crate::report::{self, Overall};
 use crate::text::escaped_path;
 use receipts::{FoundRun, RunKind};
+use shrinkage::Shrinkage;
 
 /// The clocks of two machines can differ by this much.
 const MAX_CLOCK_DIFFERENCE: i64 = 5 * 60;
@@ -34,6 +36,9 @@ const NOT_LOCKED: &str =
 
 /// The problem of a backup whose run ended before its PAR2 files were written, or whose files were deleted.
 const NO_PARITY: &str = "the last good backup was to have PAR2 files, and they are missing; run the backup again";
+
+/// The problem of a series whose last run published no archive.
+const LAST_RUN_FAILED: &str = "the last run failed";
 
 /// What is expected of the backups.
 #[derive(Debug, Clone, Default)]
@@ -55,7 +60,7 @@ pub struct Expectations {
 pub struct Status {
     schema: u32,
     tool: Tool,
-    /// `fail` if a series is missing, or has no good backup that is recent enough; `error` if a folder or receipt could not be
+    /// `fail` if a series is missing, or has no good backup that is recent enough, or its last run failed; `error` if a folder or receipt could not be
     /// read; `inconclusive` if a folder has no receipts, or an age is unknown.
     verdict: &'static str,
     /// When the receipts were read.
@@ -119,6 +124,12 @@ struct Series {
     failures_since: usize,
     /// The last of them.
     last_failure: Option<Run>,
+    /// Present while the last good backup holds less than half as much data as earlier ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shrank: Option<Shrinkage>,
+    /// Whether another host writes the series with the same machine identifier.
+    #[serde(skip)]
+    is_clone: bool,
 }
 
 /// A run that left a receipt or a report.
@@ -268,42 +279,44 @@ impl Series {
     fn new(
         folder: &str,
         product: String,
-        SeriesId { name, machine }: SeriesId,
+        SeriesId { name, machine, host: clone_host, .. }: SeriesId,
         mut runs: Vec<FoundRun>,
         ended: Option<jiff::Timestamp>,
         max_age: Option<Duration>,
         now: jiff::Timestamp,
     ) -> Self {
         runs.sort_by(|one, other| one.run.archive.cmp(&other.run.archive));
-        let position = |run: &FoundRun| Position { numbered: Some(("", run.sequence)), taken: Some(run.created) };
+        let position =
+            |run: &FoundRun| Position { numbered: Some(("", run.sequence)), taken: Some(run.receipt.created) };
         let positions: Vec<Position<'_>> = runs.iter().map(position).collect();
         let runs: Vec<&FoundRun> = in_order(&positions, now).into_iter().filter_map(|index| runs.get(index)).collect();
         let fact = |name: &str| runs.iter().rev().find_map(|run| run.facts.get(name).cloned());
-        let (host, cluster) = (fact("host"), fact("cluster"));
+        let (host, cluster) = (clone_host.clone().or_else(|| fact("host")), fact("cluster"));
         let count = |kind: RunKind| runs.iter().filter(|run| run.kind == kind).count();
         let (good_archives, lost_archives) = (count(RunKind::Good), count(RunKind::Lost));
         let last_lost = runs.iter().rfind(|run| run.kind == RunKind::Lost).map(|run| run.run.archive.clone());
-        let last_good = runs.iter().rposition(|run| run.kind == RunKind::Good);
-        // A failed run has the number that the next good one gets.
-        let sequence = last_good.and_then(|index| runs.get(index)).map(|run| run.sequence);
-        let is_failure_since = |run: &&&FoundRun| run.kind == RunKind::Failed && Some(run.sequence) > sequence;
-        let failures_since = runs.iter().filter(is_failure_since).count();
-        let last_failure = runs.iter().rev().find(is_failure_since).map(|run| run.run.clone());
-        let last_good = last_good.and_then(|index| runs.get(index));
-        let is_unlocked = last_good.is_some_and(|run| run.is_unlocked);
+        let last_good = runs.iter().copied().rfind(|run| run.kind == RunKind::Good);
+        let failures = failures_after(&runs, last_good);
+        // An archive that passed and was moved away still ends a row of failures.
+        let last_passed = runs.iter().copied().rfind(|run| run.kind != RunKind::Failed);
+        let has_last_run_failed = !failures_after(&runs, last_passed).is_empty();
+        let is_unlocked = last_good.is_some_and(|run| run.receipt.is_unlocked());
         let lacks_parity = last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty());
-        let secret = last_good.and_then(|run| run.secret.clone());
-        let id = |run: &FoundRun| run.secret.as_ref().map_or(String::new(), |secret| secret.id.clone());
-        let is_unopened =
-            |run: &&&FoundRun| run.kind == RunKind::Good && last_good.is_some_and(|last| id(run) != id(last));
-        let unopened = runs.iter().filter(is_unopened).count();
+        let good_runs = || runs.iter().copied().filter(|run| run.kind == RunKind::Good);
+        let is_unopened = |run: &&FoundRun| last_good.is_some_and(|last| !last.receipt.secret_opens(&run.receipt));
+        let unopened = good_runs().filter(is_unopened).count();
+        let secret = last_good.and_then(|run| run.receipt.secret.as_ref());
         let secret_changed =
             secret.filter(|_| unopened > 0).map(|secret| secret.since.strftime("%Y-%m-%dT%H:%M:%SZ").to_string());
+        let shrank = Shrinkage::find(&good_runs().collect::<Vec<_>>());
         // A backup after that continues the series.
-        let ended = ended.filter(|ended| last_good.is_none_or(|run| run.created <= *ended));
+        let ended = ended.filter(|ended| last_good.is_none_or(|run| run.receipt.created <= *ended));
         let last_good = last_good.map(|run| run.run.clone());
         let (overall, problem) = match judge(last_good.as_ref(), max_age) {
             _ if ended.is_some() => (Overall::Pass, None),
+            (Overall::Pass | Overall::Inconclusive, _) if has_last_run_failed => {
+                (Overall::Fail, Some(LAST_RUN_FAILED.to_owned()))
+            }
             (Overall::Pass, _) if is_unlocked => (Overall::Fail, Some(NOT_LOCKED.to_owned())),
             (Overall::Pass, _) if lacks_parity => (Overall::Fail, Some(NO_PARITY.to_owned())),
             judged => judged,
@@ -325,10 +338,18 @@ impl Series {
             good_archives,
             lost_archives,
             last_lost,
-            failures_since,
-            last_failure,
+            failures_since: failures.len(),
+            last_failure: failures.last().map(|run| run.run.clone()),
+            shrank,
+            is_clone: clone_host.is_some(),
         }
     }
+}
+
+/// The failed runs that started after `success`, or all failed runs if there is no such run.
+fn failures_after<'r>(runs: &[&'r FoundRun], success: Option<&FoundRun>) -> Vec<&'r FoundRun> {
+    let failures = runs.iter().copied().filter(|run| run.kind == RunKind::Failed);
+    failures.filter(|run| success.is_none_or(|success| run.is_after(success))).collect()
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

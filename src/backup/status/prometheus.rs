@@ -42,6 +42,7 @@ pub fn write_prometheus(out: &mut dyn Write, status: &Status) -> io::Result<()> 
             // Two samples with the same labels are an error for Prometheus.
             labels
                 .extend(status.has_namesake(series).then(|| ("machine", series.machine.as_deref().unwrap_or("none"))));
+            labels.extend(series.host.as_deref().filter(|_| series.is_clone).map(|host| ("host", host)));
             metric.sample(&labels, value);
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Run;
 use crate::backup::publish::{PublishError, Target, survey};
-use crate::document::{Receipt, SecretId, SeriesDecisions, SeriesId};
+use crate::document::{Receipt, SeriesDecisions, SeriesId};
 use crate::text::{escaped_message, escaped_path, escaped_short};
 
 /// The runs of all series, by product and series.
@@ -16,11 +16,8 @@ pub(super) struct FoundRun {
     pub(super) kind: RunKind,
     /// Its number in the series.
     pub(super) sequence: u64,
-    pub(super) created: jiff::Timestamp,
-    /// Whether a lock was requested, and the archive has none.
-    pub(super) is_unlocked: bool,
     pub(super) facts: BTreeMap<String, String>,
-    pub(super) secret: Option<SecretId>,
+    pub(super) receipt: Receipt,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,6 +61,8 @@ pub(super) fn read(
     let mut series = RunsBySeries::new();
     for ((kind, missing_parity, receipt), mut id) in receipts.into_iter().zip(ids) {
         id.name = escaped_message(&id.name);
+        // The entries of a plan that share a series are reported together, under the name that the user gave them.
+        id.plan_entry = None;
         series.entry((escaped_message(&receipt.product), id)).or_default().push(FoundRun::new(
             kind,
             &missing_parity,
@@ -89,8 +88,7 @@ fn add_refused(series: &mut RunsBySeries) {
             continue;
         }
         for known in &mut own {
-            let last_good = known.iter().filter(|run| run.kind == RunKind::Good).map(|run| run.created).max();
-            known.extend(runs.iter().filter(|run| Some(run.created) > last_good).cloned());
+            known.extend(runs.iter().cloned());
         }
     }
 }
@@ -113,10 +111,18 @@ impl FoundRun {
             },
             // What has no archive is the last run.
             sequence: if receipt.archive.is_empty() { u64::MAX } else { receipt.sequence },
-            created,
-            is_unlocked: receipt.is_unlocked(),
             facts: receipt.origin(),
-            secret: receipt.secret,
+            receipt: receipt.without_details(),
+        }
+    }
+
+    /// Whether this run started after `other`. A run that was refused has no sequence number, so only its time can tell.
+    pub(super) fn is_after(&self, other: &Self) -> bool {
+        if self.receipt.archive.is_empty() {
+            self.receipt.created > other.receipt.created
+        } else {
+            // A failed run has the number that the next good one gets.
+            self.sequence > other.sequence
         }
     }
 }

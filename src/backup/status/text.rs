@@ -70,6 +70,7 @@ fn write_series(out: &mut dyn Write, series: &Series, has_namesake: bool) -> io:
             ),
         )
     }));
+    rows.extend(series.shrank.as_ref().map(|shrinkage| ("size", shrinkage.to_string())));
     rows.push(("kept", format!("{} good {}", series.good_archives, archives(series.good_archives))));
     if let Some(last) = &series.last_lost {
         let lost = series.lost_archives;

@@ -4,7 +4,6 @@
 //! parser of the command line reads, so plan and command line have the same options. The whole plan is checked before
 //! the first backup starts.
 
-use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -16,6 +15,7 @@ use toml::{Table, Value};
 
 use super::args::ProductCommand;
 use super::notify::{Notifier, NotifyArgs, NotifyOn, RunEnd};
+use super::shared_series::{PlanEntry, find_shared_series};
 use super::{PreparedBackup, show};
 use crate::backup::pipeline::BackupResult;
 use crate::cli::args::{Global, ReportFormat};
@@ -173,29 +173,22 @@ fn write_all(out: &mut dyn Write, bytes: &[u8]) -> std::io::Result<()> {
 
 /// Checks the whole plan.
 fn prepare(args: &AllArgs, config: &Config) -> Result<Vec<PlannedBackup>, CliError> {
-    let (mut backups, mut named) = (Vec::new(), BTreeSet::new());
-    for (table, command) in read_plan(args, config)? {
+    let entries = read_plan(args, config)?;
+    let shared = find_shared_series(&entries);
+    let mut backups = Vec::new();
+    for (entry, shared) in entries.into_iter().zip(shared) {
+        let title = entry.title();
+        let PlanEntry { table, command, .. } = entry;
         let notifier = Notifier::new(&command.common().notify).map(Arc::new);
         let prepared = notifier.and_then(|notifier| Ok((PreparedBackup::new(&command)?, notifier)));
         let (mut prepared, notifier) = prepared.map_err(|error| add_location(&args.plan, table, error))?;
-        if let Some(series) = command.series().filter(|series| !named.insert((table, (*series).clone()))) {
-            let series = escaped_message(series);
-            prepared.warnings.push(format!(
-                "several backups of the plan belong to the series {series}, so their archives count together and replace each other; \
-                 give each its own"
-            ));
+        if let Some(shared) = shared {
+            prepared.options.plan_entry = Some(shared.plan_entry);
+            prepared.warnings.extend(shared.warning);
         }
-        backups.push((title(table, &command), command, prepared, notifier));
+        backups.push((title, command, prepared, notifier));
     }
     Ok(backups)
-}
-
-/// The table of a backup and, if a plan usually has several, its name.
-fn title(table: &str, command: &ProductCommand) -> String {
-    match (command, &command.common().name) {
-        (ProductCommand::Command(_), Some(name)) => format!("{table} {}", escaped_message(name)),
-        _ => table.to_owned(),
-    }
 }
 
 /// Prints what the backups would do.
@@ -212,7 +205,7 @@ fn preview(backups: Vec<PlannedBackup>, keep_going: bool, signals: &Signals) -> 
 }
 
 /// Reads the backups of a plan, in the order in which they run.
-fn read_plan(args: &AllArgs, config: &Config) -> Result<Vec<(&'static str, ProductCommand)>, CliError> {
+fn read_plan(args: &AllArgs, config: &Config) -> Result<Vec<PlanEntry>, CliError> {
     let path = escaped_path(&args.plan);
     let invalid = |reason: String| CliError::Usage(format!("invalid plan {path}: {reason}"));
     let text = files::read_text("plan", &args.plan, MAX_PLAN_BYTES)?;
@@ -237,10 +230,10 @@ fn read_plan(args: &AllArgs, config: &Config) -> Result<Vec<(&'static str, Produ
                 return Err(invalid(format!("{table} is not a table; write [{table}]")));
             };
             let mut keys = common.clone();
-            keys.extend(own);
+            keys.extend(own.clone());
             let command =
                 parse_keys(args, table, &keys, config).map_err(|error| add_location(&args.plan, table, error))?;
-            commands.push((*table, command));
+            commands.push(PlanEntry { table, keys: own, command });
         }
     }
     if commands.is_empty() {

@@ -101,7 +101,7 @@ pub(super) struct CommonArgs {
     pub(super) keep: KeepArgs,
     /// Name of the series, instead of one made of product, cluster and host. For containers, whose host name changes
     #[arg(long, help_heading = KEEP_HEADING, value_name = "NAME")]
-    pub(super) series: Option<String>,
+    series: Option<String>,
     /// Delete an archive that fails, instead of keeping it as NAME.failed
     #[arg(long, help_heading = "Publishing")]
     pub(super) discard_failed: bool,
@@ -175,6 +175,12 @@ impl KeepArgs {
 }
 
 impl CommonArgs {
+    /// The value of `--series`. An empty value, as from an unset variable, must not put the archives of all hosts into
+    /// one series.
+    pub(super) fn series(&self) -> Option<&str> {
+        self.series.as_deref().filter(|name| !name.trim().is_empty())
+    }
+
     /// For archives that the product encrypts: encrypted data does not compress.
     pub(super) fn check_not_compressed(&self) -> Result<(), CliError> {
         if self.compress == "none" {
@@ -205,12 +211,6 @@ impl ProductCommand {
             Self::Images(_) => "images",
             Self::Command(_) => "command",
         }
-    }
-
-    /// The name that the user gives to the series.
-    pub(super) fn series(&self) -> Option<&String> {
-        let common = self.common();
-        common.series.as_ref().or(common.name.as_ref().filter(|_| matches!(self, Self::Command(_))))
     }
 
     pub(super) fn common(&self) -> &CommonArgs {

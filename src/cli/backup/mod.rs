@@ -11,6 +11,7 @@ mod kubernetes;
 mod msr;
 mod dtr;
 mod notify;
+mod shared_series;
 mod show;
 mod swarm;
 mod ucp;
@@ -108,6 +109,9 @@ fn report_refusal(command: &ProductCommand, notifier: &Notifier, error: &CliErro
         let mut receipt = Receipt::not_started(command.product_name(), &BackupError::Usage(error.message()));
         if let (ProductCommand::Command(_), Some(name)) = (command, &common.name) {
             receipt.family = family(name);
+        }
+        if let Some(series) = common.series() {
+            receipt.set_named_series(series);
         }
         leave_trace(receipt.clone(), &common.to, common.require_mount.as_deref());
         notifier.finish(&RunEnd::not_started(error, receipt.to_json()));
@@ -282,8 +286,8 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
         required_mount: common.require_mount.clone(),
         lock_timeout: Duration::from_secs(common.retry_lock.into()),
         name: common.name.clone(),
-        // An unset variable does not put the archives of all hosts into one series, where each would delete those of the others.
-        series: common.series.clone().filter(|name| !name.trim().is_empty()),
+        series: common.series().map(str::to_owned),
+        plan_entry: None,
         can_decrypt: secrets.has_passphrase || !secrets.known.secret_keys.is_empty(),
         encoding,
         verify,

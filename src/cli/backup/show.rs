@@ -83,9 +83,6 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
     for path in result.expired.archives.iter().chain(&result.expired_failed.archives) {
         writeln!(out, "  {:<9} {}", "deleted", escaped_path(path))?;
     }
-    for path in result.expired.mismatched.iter().chain(&result.expired_failed.mismatched) {
-        writeln!(out, "  {:<9} {}: expired, but does not match its receipt", "not deleted", escaped_path(path))?;
-    }
     for warning in &result.receipt.warnings {
         writeln!(out, "warning: {}", escaped_message(warning))?;
     }
@@ -185,8 +182,11 @@ fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions)
     for (name, value) in &preview.inspection.facts {
         writeln!(out, "  {name:<9} {value}")?;
     }
-    for warning in preview.inspection.warnings.iter().chain(&preview.expired.warnings) {
+    for warning in &preview.warnings {
         writeln!(out, "warning: {}", escaped_message(warning))?;
+    }
+    if !preview.expired.archives.is_empty() {
+        writeln!(out, "the deletions assume that the new archive passes and is as large as the latest one")?;
     }
     let queries = if preview.commands.is_empty() { "" } else { "; these queries were run:" };
     writeln!(out, "nothing was changed{queries}")?;
@@ -209,7 +209,7 @@ fn preview_json(out: &mut dyn Write, preview: &Preview) -> std::io::Result<()> {
         "archive": escaped_path(&preview.archive).to_string(),
         "family": preview.inspection.family,
         "facts": facts,
-        "warnings": preview.inspection.warnings.iter().chain(&preview.expired.warnings).collect::<Vec<_>>(),
+        "warnings": preview.warnings,
         "queries": queries.collect::<Vec<_>>(),
         "steps": steps.collect::<Vec<_>>(),
         "expired": paths(&preview.expired),

@@ -158,7 +158,7 @@ fn a_refused_run_is_that_of_its_own_command() {
     let failed = |series: &str| {
         let (_, text) = folder.veritar(&["status", "backups"]);
         let start = text.find(&format!("/{series}: ")).unwrap_or_else(|| panic!("{series}: {text}"));
-        let end = text[start..].find("\nPASS ").map_or(text.len(), |length| start + length);
+        let end = text[start..].find("\n\n").map_or(text.len(), |length| start + length);
         text[start..end].contains("No such file")
     };
     assert_eq!([failed("shop"), failed("www")], [false, true]);

@@ -46,6 +46,7 @@ pub fn backup_options(folder: &Path) -> BackupOptions {
         required_mount: None,
         lock_timeout: Duration::ZERO,
         series: None,
+        plan_entry: None,
         name: None,
         encoding: ArchiveEncoding::default(),
         verify: options(1),

@@ -136,6 +136,7 @@ impl Fixture {
             required_mount: None,
             lock_timeout: Duration::ZERO,
             series: None,
+            plan_entry: None,
             name: None,
             encoding: self.encoding.clone(),
             verify: options,

@@ -26,6 +26,8 @@ mod publish_mount;
 mod publish_retention;
 mod publish_shared;
 mod retention_history;
+mod retention_incidents;
+mod retention_model;
 mod run;
 mod series;
 pub mod status;

@@ -88,6 +88,7 @@ pub fn options(folder: &Path, name: &str, rules: &str) -> BackupOptions {
         required_mount: None,
         lock_timeout: Duration::ZERO,
         series: None,
+        plan_entry: None,
         name: Some(name.to_owned()),
         encoding: ArchiveEncoding::default(),
         verify,

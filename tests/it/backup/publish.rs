@@ -5,11 +5,12 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 use std::time::Duration;
 
 use veritar::backup::publish::{
-    ArchiveWriter, PendingArchive, PublishError, PublishedArchive, RESERVE_BYTES, ReadBack, TargetFolder,
-    WrittenArchive,
+    ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, RESERVE_BYTES, ReadBack, Retention,
+    TargetFolder, WrittenArchive,
 };
 use veritar::digest::{Digests, HashAlgorithms, Hasher};
 use veritar::text::hex;
@@ -71,6 +72,11 @@ fn write(folder: &TargetFolder, name: &str, bytes: &[u8]) -> (PendingArchive, Wr
 pub fn run(folder: &TargetFolder, name: &str, bytes: &[u8], receipt: &[u8]) -> Result<PublishedArchive, PublishError> {
     let (mut archive, written) = write(folder, name, bytes);
     archive.publish(written, receipt, ReadBack::Digests)
+}
+
+/// Deletes the archives of `series` that `retention` does not keep.
+pub fn prune(folder: &TargetFolder, retention: Retention, series: &str) -> Expired {
+    Pruner::new(folder, retention, Arc::default()).prune(&series.into())
 }
 
 pub fn names(folder: &Path) -> Vec<String> {

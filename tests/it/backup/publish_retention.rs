@@ -2,10 +2,11 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::sync::Arc;
 
-use veritar::backup::publish::{Expired, KeepReason, Retention, TargetFolder, expired};
+use veritar::backup::publish::{Expired, KeepReason, Pruner, Retention, TargetFolder};
 
-use super::publish::{LOCK, manifest, names, run, with_content};
+use super::publish::{LOCK, manifest, names, prune, run, with_content};
 
 const BYTES: &[u8] = b"an archive";
 const HOUR: i64 = 3600;
@@ -49,15 +50,15 @@ impl Series {
             let receipt = folder.path().join(format!("{name}.manifest.json"));
             fs::write(&receipt, with_content(&fs::read(&receipt).unwrap(), content_bytes(name))).unwrap();
         }
-        let preview = expired(&folder.path().into(), &retention, &"f".into()).unwrap();
+        let preview = Pruner::dry_run(&folder.path().into(), retention, Arc::default()).unwrap().prune(&"f".into());
         assert_eq!(names(folder.path()), before, "the preview deletes nothing");
-        let result = folder.delete_expired(&retention, &"f".into());
+        let result = prune(folder, retention, "f");
         assert_eq!(preview, result);
         let deleted = file_names(&result.archives);
         let is_left =
             |name: &&String| !deleted.iter().any(|deleted| name.trim_end_matches(".manifest.json") == deleted);
         assert_eq!(names(folder.path()), before.iter().filter(is_left).cloned().collect::<Vec<_>>());
-        assert_eq!(folder.delete_expired(&retention, &"f".into()).archives, [""; 0].map(PathBuf::from), "repeated");
+        assert_eq!(prune(folder, retention, "f").archives, [""; 0].map(PathBuf::from), "repeated");
         deleted
     }
 
@@ -221,7 +222,7 @@ fn a_larger_archive_stays_until_a_newer_one_holds_half_as_much() {
     // The data shrank after a4. One of the larger archives is enough.
     let sizes = |name: &str| Some(if name <= "a4" { 1001 } else { 500 });
     assert_eq!(series.delete_expired(retention, sizes), ["a1", "a2", "a3"]);
-    let result = series.folder.delete_expired(&retention, &"f".into());
+    let result = prune(&series.folder, retention, "f");
     let reasons: Vec<_> = result.kept.iter().map(|(_, reasons)| reasons.as_slice()).collect();
     assert_eq!(reasons, [&[KeepReason::Larger][..], &[KeepReason::Last], &[KeepReason::Newest, KeepReason::Last]]);
     let [warning] = &result.warnings[..] else { panic!("{:?}", result.warnings) };
@@ -249,7 +250,7 @@ fn unknown_files_are_not_deleted() {
     // An archive that was replaced.
     fs::write(at("a2"), "something else").unwrap();
     let retention = Retention { last: 1, ..NONE };
-    let result = series.folder.delete_expired(&retention, &"f".into());
+    let result = prune(&series.folder, retention, "f");
     assert_eq!((result.archives, result.mismatched), (vec![at("a1")], vec![at("a2")]));
     assert_eq!(
         names(series.target.path()),
@@ -270,7 +271,7 @@ fn unknown_files_are_not_deleted() {
             "other.manifest.json"
         ]
     );
-    assert_eq!(series.folder.delete_expired(&retention, &"h".into()), Expired::default());
+    assert_eq!(prune(&series.folder, retention, "h"), Expired::default());
 }
 
 #[test]

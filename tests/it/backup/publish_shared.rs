@@ -24,7 +24,7 @@ fn a_run_of_another_user() {
     for error in History::read(&folder.path().into()).unwrap().unreadable {
         println!("unreadable: {error}");
     }
-    let result = folder.delete_expired(&Retention { last: 1, ..Retention::default() }, &"f".into());
+    let result = super::publish::prune(&folder, Retention { last: 1, ..Retention::default() }, "f");
     println!("{} deleted, {:?}", result.archives.len(), result.warnings);
     println!("END");
 }

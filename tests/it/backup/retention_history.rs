@@ -9,7 +9,7 @@ use std::path::Path;
 use proptest::prelude::*;
 use veritar::backup::publish::{Retention, TargetFolder};
 
-use super::publish::{names, with_content};
+use super::publish::{manifest, names, prune, with_content};
 
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
@@ -95,12 +95,10 @@ fn retention() -> impl Strategy<Value = Retention> {
 fn publish(folder: &TargetFolder, archive: &Archive) {
     let family = format!("swarm-{}", archive.cluster);
     let created = jiff::Timestamp::from_second(archive.created).unwrap();
-    let receipt = serde_json::json!({
-        "archive": archive.name, "family": family, "sequence": folder.next_sequence(&family.as_str().into()).unwrap(),
-        "created": created.to_string(), "bytes": 3,
-    });
+    let sequence = folder.next_sequence(&family.as_str().into()).unwrap();
+    let receipt = manifest(&archive.name, &family, sequence, &created.to_string(), b"tar");
     fs::write(folder.path().join(&archive.name), "tar").unwrap();
-    let receipt = with_content(receipt.to_string().as_bytes(), Some(archive.bytes));
+    let receipt = with_content(&receipt, Some(archive.bytes));
     fs::write(receipt_of(folder.path(), &archive.name), receipt).unwrap();
 }
 
@@ -204,7 +202,7 @@ proptest! {
             whole.push(archive);
 
             let rules = &rules[night.rules];
-            let result = folder.delete_expired(rules, &format!("swarm-{}", night.cluster).as_str().into());
+            let result = prune(&folder, *rules, &format!("swarm-{}", night.cluster));
             let left = names(target.path());
             prop_assert!(damaged.iter().all(|name| left.contains(name)), "a damaged archive was deleted");
             let series: Vec<&Archive> = whole.iter().filter(|archive| archive.cluster == night.cluster).collect();

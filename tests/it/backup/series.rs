@@ -6,7 +6,7 @@ use std::path::Path;
 use veritar::backup::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
 use veritar::backup::pipeline::{BackupOptions, BackupResult, back_up};
 use veritar::backup::publish::{History, Retention};
-use veritar::document::{Machine, Receipt};
+use veritar::document::{Boot, Machine, Receipt};
 use veritar::secret::{KnownSecrets, Secret};
 
 use super::encrypt::{by_certificates, by_passphrase, new_certificate};
@@ -23,9 +23,11 @@ struct Host {
     machine: &'static str,
     name: &'static str,
     passphrase: &'static str,
+    /// Identifies its kernel, which has been running since before the first night.
+    boot: Option<&'static str>,
 }
 
-const WEB: Host = Host { machine: "one", name: "web", passphrase: "right" };
+const WEB: Host = Host { machine: "one", name: "web", passphrase: "right", boot: None };
 
 impl Host {
     /// The backup of a night, of which the last two stay.
@@ -48,7 +50,8 @@ impl Host {
     fn try_to_back_up(&self, folder: &Path, night: i64, encoding: ArchiveEncoding, needed_bytes: u64) -> BackupResult {
         let mut context = context(night * DAY);
         let (id, host) = (self.machine.to_owned(), self.name.to_owned());
-        context.machine = Some(Machine { id, host, owns_unnamed: false });
+        let boot = self.boot.map(|id| Boot { id: id.to_owned(), started: jiff::Timestamp::UNIX_EPOCH });
+        context.machine = Some(Machine { id, host, boot, ..Machine::default() });
         let name = format!("{}-{}-{night}", self.machine, self.name);
         let retention = Retention { last: 2, ..Retention::default() };
         let can_decrypt = encoding.encryption.as_ref().is_none_or(|encryption| !encryption.passphrases.is_empty());
@@ -223,16 +226,63 @@ fn damaged_decisions_stop_no_backup_and_delete_nothing() {
 #[test]
 fn a_renamed_host_continues_its_series() {
     let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
+    let (path, folder) = (folder.path().to_str().unwrap(), folder.path());
     for night in 1..=2 {
         WEB.back_up(folder, night);
     }
     let renamed = Host { name: "shop", ..WEB };
-    for night in 3..=4 {
+    for night in 3..=5 {
+        let receipt = renamed.back_up(folder, night).receipt;
+        assert_eq!((receipt.family.as_str(), receipt.warnings.len()), ("product/web/srv/web", usize::from(night == 3)));
+    }
+    assert_eq!(archives(folder), set(&["one-web-2", "one-shop-4", "one-shop-5"]));
+
+    // The link between the names outlives the last receipt of the old one.
+    assert_eq!(run(&["series", path, "--accept", "product/web/srv/web"]).0, 0);
+    for night in 6..=8 {
         let receipt = renamed.back_up(folder, night).receipt;
         assert_eq!((receipt.family.as_str(), receipt.warnings.len()), ("product/web/srv/web", 0));
     }
-    assert_eq!(archives(folder), set(&["one-shop-3", "one-shop-4"]));
+    assert_eq!(archives(folder), set(&["one-shop-7", "one-shop-8"]));
+}
+
+#[test]
+fn a_host_whose_name_always_changes_keeps_only_the_usual_archives() {
+    let folder = tempfile::tempdir().unwrap();
+    for (night, name) in (1..).zip(["a", "b", "c", "d", "e", "f"]) {
+        Host { name, ..WEB }.back_up_as(folder.path(), night, ArchiveEncoding::default());
+    }
+    assert_eq!(archives(folder.path()), set(&["one-e-5", "one-f-6"]));
+}
+
+#[test]
+fn clones_with_one_machine_identifier_keep_their_own_archives() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, folder) = (folder.path().to_str().unwrap(), folder.path());
+    let mut warnings = Vec::new();
+    for night in 1..=4 {
+        for name in ["web", "copy"] {
+            let receipt = Host { name, ..WEB }.back_up_as(folder, night, ArchiveEncoding::default()).receipt;
+            warnings.extend(receipt.new_warnings.iter().map(|_| (night, name)));
+        }
+    }
+    assert_eq!(warnings, [(1, "copy"), (2, "web"), (2, "copy")]);
+    assert_eq!(archives(folder), set(&["one-web-3", "one-web-4", "one-copy-3", "one-copy-4"]));
+    assert_eq!(run(&["prune", path, "--keep-last", "1"]).0, 0);
+    assert_eq!(archives(folder), set(&["one-web-4", "one-copy-4"]));
+
+    let (_, metrics, _) = run(&["status", path, "--format", "prometheus"]);
+    assert!(["web", "copy"].iter().all(|host| metrics.contains(&format!("host=\"{host}\"}} 1\n"))), "{metrics}");
+}
+
+/// Three names in a row would look like two renames, after which the first name has no archive left.
+#[test]
+fn clones_that_run_at_the_same_time_are_never_taken_for_a_renamed_host() {
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["a", "b", "c", "d"] {
+        Host { name, boot: Some(name), ..WEB }.back_up_as(folder.path(), 1, ArchiveEncoding::default());
+    }
+    assert_eq!(archives(folder.path()), set(&["one-a-1", "one-b-1", "one-c-1", "one-d-1"]));
 }
 
 #[test]
@@ -306,7 +356,6 @@ enum Event {
 /// night, and people are told of each change that matters, and of no other.
 #[test]
 fn a_month_of_changes_loses_no_series() {
-    const NAMES: [&str; 4] = ["web", "shop", "mail", "git"];
     const PASSPHRASES: [&str; 4] = ["right", "second", "third", "fourth"];
     for seed in 0..by_tier(2_u64, 40) {
         let mut random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
@@ -330,10 +379,13 @@ fn a_month_of_changes_loses_no_series() {
                 5 => Event::DiskFull,
                 _ => Event::Nothing,
             };
-            let mut must_tell = BTreeSet::new();
+            let (mut must_tell, mut is_renamed) = (BTreeSet::new(), false);
             match event {
                 Event::Nothing | Event::DiskFull => {}
-                Event::Renamed => hosts[0].name = NAMES[next(4)],
+                Event::Renamed => {
+                    hosts[0].name = format!("web{night}").leak();
+                    is_renamed = true;
+                }
                 Event::PassphraseChanged => {
                     let passphrase = PASSPHRASES[next(4)];
                     must_tell.extend((passphrase != hosts[0].passphrase).then_some(hosts[0].machine));
@@ -357,12 +409,13 @@ fn a_month_of_changes_loses_no_series() {
                 let is_about_secret = told.iter().any(|warning| warning.contains("does not open"));
                 assert_eq!(
                     is_about_secret,
-                    must_tell.contains(host.machine),
+                    must_tell.contains(host.machine) && last_good.contains_key(host.machine),
                     "seed {seed}, {night}: {event:?}, {told:?}"
                 );
                 let others = told.iter().filter(|warning| !warning.contains("does not open"));
                 let is_alone = last_good.keys().all(|machine| *machine == host.machine);
-                assert!(others.count() == 0 || !is_alone, "seed {seed}, {night}: {event:?}, {told:?}");
+                let expected = usize::from(is_renamed && !last_good.is_empty());
+                assert!(others.count() == expected || !is_alone, "seed {seed}, {night}: {event:?}, {told:?}");
                 last_good.insert(host.machine, (name, host.passphrase));
             }
             // Also the series of machines that have left.

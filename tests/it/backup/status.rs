@@ -140,7 +140,7 @@ fn only_failures_after_the_last_good_backup_are_shown() {
     folder.failure("d.tar", "swarm", "swarm-a", 2, HOUR, "last error");
     let (code, status) = folder.json(&[]);
     let series = &status["series"][0];
-    assert_eq!((code, &series["failures_since"]), (0, &json!(2)));
+    assert_eq!((code, &series["failures_since"]), (1, &json!(2)));
     assert_eq!(series["last_failure"]["error"], "last error");
     assert_eq!((&series["host"], &series["cluster"]), (&json!("node one"), &json!("c1uster")));
     let (_, out) = folder.status(&[]);
@@ -205,7 +205,7 @@ fn refused_runs_and_stopped_engines_are_shown() {
     refuse("--secret-key");
     refuse("--secret-key");
     let (code, out, _) = status();
-    assert!(code == 0 && out.contains("failed") && out.contains("/nowhere"), "{out}");
+    assert!(code == 1 && out.contains("the last run failed") && out.contains("/nowhere"), "{out}");
     // The archive is good, and the engine is down.
     machine.script("start", "exit 1");
     machine.script("stop", "touch \"$ROOT/down\"");
@@ -223,7 +223,7 @@ fn status_reads_what_backups_write() {
     let (code, out, _) = run(&["status", machine.target().to_str().unwrap(), "--max-age", "1h", "--format", "json"]);
     let status: Value = serde_json::from_str(&out).unwrap();
     let series = &status["series"][0];
-    assert_eq!((code, &status["verdict"], &series["product"]), (0, &json!("pass"), &json!("swarm")), "{out}");
+    assert_eq!((code, &status["verdict"], &series["product"]), (1, &json!("fail"), &json!("swarm")), "{out}");
     assert_eq!(series["last_good"]["archive"], "good.tar.gpg");
     let size = std::fs::metadata(machine.target().join("good.tar.gpg")).unwrap().len();
     assert_eq!(series["last_good"]["bytes"], size);

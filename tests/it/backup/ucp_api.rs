@@ -117,6 +117,7 @@ impl Setup {
             required_mount: None,
             lock_timeout: Duration::ZERO,
             series: None,
+            plan_entry: None,
             retention: Retention::default(),
             on_failure: OnFailure::Keep,
         }

@@ -1,0 +1,111 @@
+//! Relates a new backup to the earlier ones in the target directory. A real run and a dry run do this in the same way.
+
+use super::BackupOptions;
+use crate::backup::publish::{ArchiveCondition, Pruner, Retention};
+use crate::backup::secret_change::{BackupSecrets, EarlierArchives, Opening, compare_secrets};
+use crate::backup::series::{self, JoinedSeries};
+use crate::backup::{BackupError, Context, Inspection};
+use crate::document::{Overall, Receipt};
+use crate::text::{escaped_path, escaped_short};
+
+/// Finds the series of the backup, and records it in `receipt` together with warnings about the directory.
+pub(super) fn join_series(
+    receipt: &mut Receipt,
+    inspection: &Inspection,
+    pruner: &Pruner,
+    options: &BackupOptions,
+    context: &Context,
+) -> Result<JoinedSeries, BackupError> {
+    let directory = options.target.path();
+    let history = pruner.history()?;
+    if let Some(error) = history.unreadable.first() {
+        receipt.add_warning(format!(
+            "unreadable receipts: {}; their archives do not count and are never deleted; the first one: {error}",
+            history.unreadable.len()
+        ));
+    }
+    if options.retention != Retention::default() {
+        for warning in history.unmanaged_warnings(&directory) {
+            receipt.add_warning(warning);
+        }
+    }
+
+    let machine = context.machine.clone().filter(|_| !inspection.is_shared);
+    let series = series::join(receipt, machine, &history, &directory);
+    receipt.inherit_sizes(&series.receipts);
+    Ok(series)
+}
+
+/// Records in `receipt` which earlier archives its secrets open, and warns if the secrets have changed.
+pub(super) fn identify_secrets(
+    receipt: &mut Receipt,
+    inspection: &Inspection,
+    series: &JoinedSeries,
+    pruner: &mut Pruner,
+    options: &BackupOptions,
+) -> Result<(), BackupError> {
+    let secrets = BackupSecrets::new(options.encoding.encryption.as_ref(), inspection.unlock_key.as_ref())?;
+    let mut archives = StoredArchives { secrets: &secrets, pruner, options };
+    let mut comparison = compare_secrets(&series.receipts, &mut archives, receipt.created);
+    comparison.secret.recipients = secrets.recipients;
+    comparison.secret.unlock_key = secrets.unlock_key;
+    receipt.secret = Some(comparison.secret);
+
+    for warning in pruner.damage_warnings() {
+        receipt.add_warning(warning);
+    }
+    if let Some(archive) = comparison.changed_since {
+        let (archive, name) = (escaped_short(archive.as_bytes()), escaped_short(series.id.name.as_bytes()));
+        let change = match &options.encoding.encryption {
+            Some(_) => format!("the passphrase or key of this backup does not open {archive}"),
+            None => format!("this backup is not encrypted, but {archive} is"),
+        };
+        receipt.add_warning(format!(
+            "{change}; if the change is intended, keep the old secret as long as you need the earlier archives, and run \
+             `veritar series {} --accept {name}`; otherwise correct it now, because veritar keeps only the newest archive \
+             with the old secret",
+            escaped_path(&options.target.path())
+        ));
+    }
+    Ok(())
+}
+
+/// The archives in the target directory.
+struct StoredArchives<'a> {
+    secrets: &'a BackupSecrets,
+    pruner: &'a mut Pruner,
+    options: &'a BackupOptions,
+}
+
+impl EarlierArchives for StoredArchives<'_> {
+    fn open(&mut self, receipt: &Receipt) -> Opening {
+        if let Some(opening) = self.secrets.compare_with(receipt) {
+            return opening;
+        }
+        match self.options.target.archive(&receipt.archive).filter(|_| self.pruner.is_present(receipt)) {
+            Some(archive) => self.secrets.try_on(archive, &self.options.verify.read),
+            None => Opening::Missing,
+        }
+    }
+
+    fn is_intact(&mut self, receipt: &Receipt) -> bool {
+        *self.pruner.check(receipt) == ArchiveCondition::Intact
+    }
+}
+
+/// The receipt of the last backup of the series that passed.
+pub(super) fn latest_good(series: &JoinedSeries) -> Option<&Receipt> {
+    series.receipts.iter().rfind(|receipt| receipt.has_passed())
+}
+
+/// The receipt that the backup will have if it passes. Until its size is known, it has that of the latest backup.
+pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt {
+    let mut assumed = receipt.clone();
+    assumed.verdict = Overall::Pass;
+    assumed.report = None;
+    if let Some(latest) = latest_good(series).filter(|_| receipt.content_bytes.is_none()) {
+        assumed.bytes = latest.bytes;
+        assumed.content_bytes = latest.content_size();
+    }
+    assumed
+}

@@ -1,0 +1,269 @@
+//! Decides which archives of a series can be deleted. Backups, making room, dry runs and `prune` all use this plan.
+//!
+//! Every archive is kept unless the retention policy lets it expire **and** it has a [`Witness`]: a newer archive that
+//! is kept, is intact now, backs up the same thing, opens with the same secret, and is not much smaller. This module
+//! does no I/O. When it needs to know whether an archive is intact, it asks for that in [`DeletionPlan::to_check`].
+
+use std::collections::BTreeSet;
+
+use super::keep::{KeepReason, Retention, keep_in_both_orders};
+use crate::document::{Receipt, SeriesDecisions, SeriesId};
+
+/// What is known about an archive file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ArchiveCondition {
+    /// It has the size in its receipt, and has not been read.
+    Unchecked,
+    /// This run wrote and verified it, or read it and found the digest in its receipt.
+    Intact,
+    /// It has the size in its receipt, but another digest.
+    Damaged,
+    /// It has another size, or is not a regular file.
+    Mismatched,
+    /// Its digest could not be compared, for this reason.
+    Unverifiable(String),
+    /// Only its receipt exists.
+    Missing,
+    /// It is about to be written. The policy counts it, but it cannot be a witness.
+    NotWritten,
+}
+
+/// An archive that has a receipt.
+#[derive(Debug, Clone)]
+pub struct StoredArchive {
+    /// The receipt.
+    pub receipt: Receipt,
+    /// The condition of the archive file.
+    pub condition: ArchiveCondition,
+    /// Whether the user has put a hold on it.
+    pub is_held: bool,
+}
+
+impl StoredArchive {
+    /// Whether the policy counts it as a backup. Only such an archive is ever deleted.
+    fn is_counted(&self) -> bool {
+        use ArchiveCondition::{Intact, NotWritten, Unchecked};
+        self.receipt.has_passed() && matches!(self.condition, Unchecked | Intact | NotWritten)
+    }
+}
+
+/// The facts about a directory.
+#[derive(Debug, Clone, Default)]
+pub struct Inventory {
+    /// The archives of all series.
+    pub archives: Vec<StoredArchive>,
+    /// The user's decisions about the series.
+    pub decisions: SeriesDecisions,
+}
+
+impl Inventory {
+    /// The series of the archive with this name.
+    pub fn series_of(&self, archive: &str) -> Option<SeriesId> {
+        let position = self.archives.iter().position(|stored| stored.receipt.archive == archive)?;
+        self.ids().into_iter().nth(position)
+    }
+
+    fn ids(&self) -> Vec<SeriesId> {
+        self.decisions.ids(self.archives.iter().map(|stored| &stored.receipt))
+    }
+
+    /// The archives of a series, the oldest first. Archives of other machines, of clones and of other plan entries are
+    /// in other series, and so never meet in one plan.
+    fn archives_of(&self, series: &SeriesId) -> Vec<&StoredArchive> {
+        let own = self.archives.iter().zip(self.ids()).filter(|(_, id)| id == series);
+        let mut archives: Vec<&StoredArchive> = own.map(|(archive, _)| archive).collect();
+        archives.sort_by_key(|archive| archive.receipt.order_in_series());
+        archives
+    }
+}
+
+/// A newer archive that meets all conditions for replacing an older one. Only [`plan_deletions`] can create it.
+#[derive(Debug, Clone, Copy)]
+pub struct Witness<'i>(&'i Receipt);
+
+impl<'i> Witness<'i> {
+    /// The receipt of the newer archive.
+    pub fn receipt(&self) -> &'i Receipt {
+        self.0
+    }
+}
+
+/// An archive that can be deleted, with the evidence for that.
+#[derive(Debug, Clone, Copy)]
+pub struct Deletion<'i> {
+    /// The receipt of the archive.
+    pub receipt: &'i Receipt,
+    /// The archive that replaces it.
+    pub witness: Witness<'i>,
+}
+
+/// What to do with the archives of a series. All lists have the oldest archive first.
+#[derive(Debug, Default)]
+pub struct DeletionPlan<'i> {
+    /// The archives to delete.
+    pub deletions: Vec<Deletion<'i>>,
+    /// The good archives to keep, with the reasons.
+    pub kept: Vec<(&'i Receipt, Vec<KeepReason>)>,
+    /// Archives that would be witnesses if they were intact. The caller checks them, and plans again.
+    pub to_check: Vec<&'i Receipt>,
+    /// Receipts whose archive is gone, and that are older than every archive that is kept.
+    pub obsolete_receipts: Vec<&'i Receipt>,
+    /// Archives that differ from their receipts or cannot be read. They are neither counted nor deleted.
+    pub suspect: Vec<&'i StoredArchive>,
+}
+
+/// Plans which archives of `series` to delete under `policy`.
+pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &Retention) -> DeletionPlan<'i> {
+    let mut plan = DeletionPlan::default();
+    if *policy == Retention::default() {
+        return plan;
+    }
+
+    let archives = inventory.archives_of(series);
+    let conditions = Conditions::new(&archives, &inventory.decisions, series);
+    let counted: Vec<&StoredArchive> = archives.iter().copied().filter(|archive| archive.is_counted()).collect();
+    let times: Vec<_> = counted.iter().map(|archive| archive.receipt.created).collect();
+    let by_policy = keep_in_both_orders(&times, policy);
+
+    // From the newest archive to the oldest, so that it is known which of the newer ones are kept.
+    let mut survivors: Vec<&StoredArchive> = Vec::new();
+    for (archive, mut reasons) in counted.into_iter().zip(by_policy).rev() {
+        if archive.condition == ArchiveCondition::NotWritten {
+            continue;
+        }
+        reasons.extend(archive.is_held.then_some(KeepReason::Held));
+        if reasons.is_empty() {
+            match conditions.find_witness(&archive.receipt, &survivors) {
+                Search::Found(witness) => {
+                    plan.deletions.push(Deletion { receipt: &archive.receipt, witness });
+                    continue;
+                }
+                Search::NeedsCheck(candidate) => {
+                    if !plan.to_check.iter().any(|known| known.archive == candidate.archive) {
+                        plan.to_check.push(candidate);
+                    }
+                    reasons.push(KeepReason::NoIntactSuccessor);
+                }
+                Search::NotFound(reason) => reasons.push(reason),
+            }
+        }
+        survivors.push(archive);
+        plan.kept.push((&archive.receipt, reasons));
+    }
+    plan.deletions.reverse();
+    plan.kept.reverse();
+
+    let oldest_kept = plan.kept.first().map(|(receipt, _)| receipt.order_in_series());
+    for archive in archives {
+        match archive.condition {
+            ArchiveCondition::Damaged | ArchiveCondition::Mismatched | ArchiveCondition::Unverifiable(_) => {
+                plan.suspect.push(archive);
+            }
+            ArchiveCondition::Missing => {
+                let is_older = oldest_kept.is_some_and(|oldest| archive.receipt.order_in_series() < oldest);
+                plan.obsolete_receipts.extend((is_older && !archive.is_held).then_some(&archive.receipt));
+            }
+            ArchiveCondition::Unchecked | ArchiveCondition::Intact | ArchiveCondition::NotWritten => {}
+        }
+    }
+    plan
+}
+
+/// The result of looking for a witness.
+enum Search<'i> {
+    Found(Witness<'i>),
+    /// This archive meets the other conditions, but has not been read.
+    NeedsCheck(&'i Receipt),
+    NotFound(KeepReason),
+}
+
+/// The conditions that a witness must meet within one series.
+struct Conditions<'a> {
+    decisions: &'a SeriesDecisions,
+    /// The name that the host had before its last rename. It may be another host that has not written again yet.
+    previous_host: Option<&'a str>,
+    released: Option<ReleasedSecrets<'a>>,
+}
+
+impl<'a> Conditions<'a> {
+    fn new(archives: &[&'a StoredArchive], decisions: &'a SeriesDecisions, series: &SeriesId) -> Self {
+        // A host name counts from its first published archive, because the run that makes room may still fail.
+        let published = || archives.iter().filter(|archive| archive.condition != ArchiveCondition::NotWritten);
+        let newest_first = || published().rev().filter_map(|archive| decisions.host_of(&archive.receipt));
+        let current_host = newest_first().next();
+        let previous_host = newest_first().find(|host| Some(*host) != current_host);
+        Self { decisions, previous_host, released: ReleasedSecrets::new(archives, decisions, series) }
+    }
+
+    /// Looks for a witness among `survivors`, which lists the newest archive first.
+    fn find_witness<'i>(&self, old: &Receipt, survivors: &[&'i StoredArchive]) -> Search<'i> {
+        let mut candidates = survivors.to_vec();
+
+        // The survivors have higher sequence numbers. If their times disagree, it is unknown which archive is newer.
+        candidates.retain(|newer| newer.receipt.created >= old.created);
+        if candidates.is_empty() {
+            return Search::NotFound(KeepReason::NoIntactSuccessor);
+        }
+
+        candidates.retain(|newer| self.backs_up_the_same(&newer.receipt, old));
+        if candidates.is_empty() {
+            return Search::NotFound(KeepReason::PreviousHost);
+        }
+
+        candidates.retain(|newer| self.has_the_same_secret(&newer.receipt, old));
+        if candidates.is_empty() {
+            return Search::NotFound(KeepReason::Secret);
+        }
+
+        candidates.retain(|newer| !is_much_smaller(&newer.receipt, old));
+        let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
+        match (intact, candidates.first()) {
+            (Some(intact), _) => Search::Found(Witness(&intact.receipt)),
+            (None, Some(unchecked)) => Search::NeedsCheck(&unchecked.receipt),
+            (None, None) => Search::NotFound(KeepReason::Larger),
+        }
+    }
+
+    /// Both archives are in one series. That is enough unless the older one is from the previous host name.
+    fn backs_up_the_same(&self, newer: &Receipt, old: &Receipt) -> bool {
+        let Some((new_machine, old_machine)) = newer.machine.as_ref().zip(old.machine.as_ref()) else { return true };
+        // Two machine identifiers are only in one series if the user has joined them.
+        let are_joined = new_machine.id != old_machine.id;
+        let old_host = self.decisions.host_of(old);
+        are_joined || old_host == self.decisions.host_of(newer) || old_host != self.previous_host
+    }
+
+    fn has_the_same_secret(&self, newer: &Receipt, old: &Receipt) -> bool {
+        let is_accepted =
+            self.decisions.acceptance_of(old).is_some_and(|accepted| accepted.secret == newer.secret_id());
+        let is_released = self.released.as_ref().is_some_and(|released| released.allows(newer, old));
+        newer.secret_opens(old) || is_accepted || is_released
+    }
+}
+
+/// A change of secret that an earlier release recorded as accepted. It stored only the identifiers of the old secrets,
+/// so the accepted change is taken to be the first one that led away from them.
+struct ReleasedSecrets<'a> {
+    ids: &'a BTreeSet<String>,
+    /// The oldest archive with another secret.
+    successor: &'a Receipt,
+}
+
+impl<'a> ReleasedSecrets<'a> {
+    fn new(archives: &[&'a StoredArchive], decisions: &'a SeriesDecisions, series: &SeriesId) -> Option<Self> {
+        let ids = &decisions.series.get(&series.name)?.released_secrets;
+        let successor = archives.iter().find(|archive| !ids.contains(archive.receipt.stored_secret_id()))?;
+        Some(Self { ids, successor: &successor.receipt })
+    }
+
+    fn allows(&self, newer: &Receipt, old: &Receipt) -> bool {
+        let existed_before = old.order_in_series() < self.successor.order_in_series();
+        existed_before && self.ids.contains(old.stored_secret_id()) && newer.secret_opens(self.successor)
+    }
+}
+
+/// Whether `newer` holds less than half as much as `old`. If a content size is unknown, the files are compared.
+fn is_much_smaller(newer: &Receipt, old: &Receipt) -> bool {
+    let (new_bytes, old_bytes) = newer.content_size().zip(old.content_size()).unwrap_or((newer.bytes, old.bytes));
+    new_bytes.saturating_mul(2) < old_bytes
+}

@@ -1,0 +1,97 @@
+//! Deletes older failed archives and their reports, for `--keep-failed`.
+
+use std::num::NonZeroUsize;
+use std::path::Path;
+
+use super::files::Files;
+use super::receipts::{self, ArchiveState, History, archive_state};
+use super::retention::{Expired, delete};
+use super::{PublishError, Target, TargetFolder, names};
+use crate::document::{Receipt, SeriesId};
+
+/// The failed archives that [`TargetFolder::delete_expired_failed`] would delete. Takes no lock.
+///
+/// # Errors
+/// The directory cannot be opened.
+pub fn expired_failed(target: &Target, max_count: NonZeroUsize, series: &SeriesId) -> Result<Expired, PublishError> {
+    Ok(expire(&*target.files()?, max_count, series, None, |_| Ok(())))
+}
+
+impl TargetFolder {
+    /// Deletes all but the newest `max_count` failed archives of `series`. `current` is the file that this run left; it
+    /// always counts as the newest.
+    pub fn delete_expired_failed(&self, max_count: NonZeroUsize, series: &SeriesId, current: Option<&Path>) -> Expired {
+        expire(&*self.files, max_count, series, current, |run| {
+            let archive = (run.state == ArchiveState::Present).then_some(run.archive.as_str());
+            delete(&*self.files, archive.as_slice(), &run.report)
+        })
+    }
+}
+
+/// The files that a failed run left.
+struct FailedRun {
+    archive: String,
+    report: String,
+    /// The number in the file names, which tells runs with one archive name apart.
+    number: u32,
+    state: ArchiveState,
+    receipt: Receipt,
+}
+
+fn expire(
+    files: &dyn Files,
+    max_count: NonZeroUsize,
+    series: &SeriesId,
+    current: Option<&Path>,
+    delete: impl Fn(&FailedRun) -> Result<(), PublishError>,
+) -> Expired {
+    let mut expired = Expired::default();
+    let mut runs = failed_runs(files, series).unwrap_or_else(|error| {
+        expired.warnings.push(error.to_string());
+        Vec::new()
+    });
+
+    // Several failures in a row have one sequence number, so the current run is put last in case the clock was set back.
+    let current = current.and_then(Path::file_name);
+    runs.sort_by_cached_key(|run| {
+        let is_current = current.is_some_and(|name| name == run.archive.as_str() || name == run.report.as_str());
+        (is_current, run.receipt.sequence, run.receipt.created, run.number, run.archive.clone())
+    });
+    runs.truncate(runs.len().saturating_sub(max_count.get()));
+
+    for run in runs {
+        let path = files.path_of(if run.state == ArchiveState::Missing { &run.report } else { &run.archive });
+        if run.state == ArchiveState::Mismatched {
+            expired.mismatched.push(path);
+            continue;
+        }
+        match delete(&run) {
+            Ok(()) => expired.archives.push(path),
+            Err(error) => expired.warnings.push(error.to_string()),
+        }
+    }
+    expired
+}
+
+/// The failed runs of `series` that are not held.
+fn failed_runs(files: &dyn Files, series: &SeriesId) -> Result<Vec<FailedRun>, PublishError> {
+    // Without a name, the product was never inspected, and the run belongs to no series.
+    if series.name.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let history = History::of(files)?.with_decisions()?;
+    let mut runs = Vec::new();
+    for report in &history.names {
+        let Some((name, number)) = names::failed_of(report) else { continue };
+        let Ok(receipt) = receipts::read(files, report, name) else { continue };
+        let archive = names::failed(name, number);
+        // The report of an incomplete archive has no size.
+        let state = archive_state(files, &archive, (receipt.bytes > 0).then_some(receipt.bytes));
+        runs.push(FailedRun { archive, report: report.clone(), number, state, receipt: receipt.without_details() });
+    }
+
+    let ids = history.decisions.ids(runs.iter().map(|run| &run.receipt).chain(&history.receipts));
+    let own = runs.into_iter().zip(ids).filter(|(run, id)| series.may_include(id) && !history.is_held(&run.archive));
+    Ok(own.map(|(run, _)| run).collect())
+}

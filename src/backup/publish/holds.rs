@@ -1,0 +1,68 @@
+//! Holds protect archives from deletion. A hold is the visible file `ARCHIVE.hold`, which contains the reason, so that
+//! it is copied together with the archive. It is also listed in the series decisions, where earlier releases look.
+
+use std::collections::BTreeMap;
+
+use super::files::Files;
+use super::receipts::{History, read_file};
+use super::{PublishError, Target, TargetFolder, names};
+use crate::text::decode;
+
+impl History {
+    /// Whether the archive has a hold file, or a hold in the series decisions.
+    pub fn is_held(&self, archive: &str) -> bool {
+        self.decisions.held.contains_key(archive) || self.has_file(&names::hold(archive))
+    }
+}
+
+impl TargetFolder {
+    /// Writes the hold file of an archive.
+    ///
+    /// # Errors
+    /// The directory cannot be written.
+    pub fn write_hold(&self, archive: &str, reason: &str) -> Result<(), PublishError> {
+        write_hold(&*self.files, archive, reason)
+    }
+
+    /// Removes the hold file of an archive, if there is one.
+    ///
+    /// # Errors
+    /// The file cannot be removed.
+    pub fn remove_hold(&self, archive: &str) -> Result<(), PublishError> {
+        let name = names::hold(archive);
+        if self.files.exists(&name)? {
+            self.files.remove(&name).map_err(PublishError::io("remove", self.files.path_of(&name)))?;
+        }
+        Ok(())
+    }
+}
+
+/// The held archives in `target`, each with the reason.
+///
+/// # Errors
+/// The directory cannot be read.
+pub fn held_archives(target: &Target) -> Result<BTreeMap<String, String>, PublishError> {
+    let files = target.files()?;
+    let history = History::of(&*files)?;
+    let mut held = history.decisions.held.clone();
+    for name in &history.names {
+        let Some(archive) = names::held_archive_of(name) else { continue };
+        let reason = read_file(&*files, name).ok().flatten().unwrap_or_default();
+        held.insert(archive.to_owned(), String::from_utf8_lossy(&decode(&reason)).trim().to_owned());
+    }
+    Ok(held)
+}
+
+/// Writes a hold file for each hold that an earlier release recorded only in the series decisions.
+pub(super) fn add_missing_files(files: &dyn Files, history: &History) {
+    for (archive, reason) in &history.decisions.held {
+        if history.has_file(archive) && !history.has_file(&names::hold(archive)) {
+            // The decisions still protect the archive, and the next run tries again.
+            let _ = write_hold(files, archive, reason);
+        }
+    }
+}
+
+fn write_hold(files: &dyn Files, archive: &str, reason: &str) -> Result<(), PublishError> {
+    files.write(&names::hold(archive), format!("{reason}\n").as_bytes())
+}

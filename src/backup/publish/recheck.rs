@@ -1,0 +1,43 @@
+//! Reads a stored archive again, and compares it with the digest in its receipt. This needs no passphrase.
+
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::deletion_plan::ArchiveCondition;
+use super::files::Files;
+use crate::digest::{HashAlgorithms, Hasher};
+use crate::document::Receipt;
+use crate::source::{ChunkStream as _, ReaderStream};
+use crate::text::hex;
+
+/// Returns whether the archive is intact or damaged, or why that is unknown.
+pub(super) fn compare_with_receipt(files: &dyn Files, receipt: &Receipt, stop: &AtomicBool) -> ArchiveCondition {
+    let (algorithms, expected) = match (receipt.digests.get("sha256"), receipt.digests.get("blake3")) {
+        (Some(digest), _) => (HashAlgorithms::SHA256, digest),
+        (None, Some(digest)) => (HashAlgorithms { sha256: false, blake3: true }, digest),
+        (None, None) => return ArchiveCondition::Unverifiable("its receipt has no digest".to_owned()),
+    };
+    match digest_of(files, &receipt.archive, algorithms, stop) {
+        Ok(actual) if actual.as_ref() == Some(expected) => ArchiveCondition::Intact,
+        Ok(_) => ArchiveCondition::Damaged,
+        Err(error) => ArchiveCondition::Unverifiable(error.to_string()),
+    }
+}
+
+fn digest_of(
+    files: &dyn Files,
+    name: &str,
+    algorithms: HashAlgorithms,
+    stop: &AtomicBool,
+) -> io::Result<Option<String>> {
+    let mut content = ReaderStream::new(files.read_from_storage(name)?);
+    let mut hasher = Hasher::new(algorithms);
+    while let Some(chunk) = content.next()? {
+        if stop.load(Ordering::Relaxed) {
+            return Err(io::Error::other("the run was interrupted"));
+        }
+        hasher.update(&chunk);
+    }
+    let digests = hasher.finish();
+    Ok(digests.sha256.or(digests.blake3).map(|digest| hex(&digest)))
+}

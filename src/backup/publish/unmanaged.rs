@@ -1,0 +1,43 @@
+//! Finds archives that have no usable receipt. Retention neither counts nor deletes them, so the user must be told.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::names;
+use super::receipts::History;
+use crate::backup::naming::has_time_suffix;
+use crate::place::{has_archive_suffix, par2_base};
+use crate::text::escaped_path;
+
+/// The number of such archives that get a warning of their own.
+const MAX_NAMED: usize = 20;
+
+impl History {
+    /// A warning for each archive in `directory` whose receipt is missing or invalid.
+    pub fn unmanaged_warnings(&self, directory: &Path) -> Vec<String> {
+        let managed: BTreeSet<&str> = self.receipts.iter().map(|receipt| receipt.archive.as_str()).collect();
+        let is_unmanaged = |name: &&String| !managed.contains(name.as_str()) && self.is_archive(name);
+        let unmanaged: Vec<&String> = self.names.iter().filter(is_unmanaged).collect();
+
+        let mut warnings = Vec::new();
+        for name in unmanaged.iter().take(MAX_NAMED) {
+            warnings.push(format!(
+                "{} has no valid receipt, so it is neither counted nor deleted; restore its receipt, or move it away",
+                escaped_path(&directory.join(name))
+            ));
+        }
+        if unmanaged.len() > MAX_NAMED {
+            warnings.push(format!("more than {MAX_NAMED} archives have no valid receipt; only the first are named"));
+        }
+        warnings
+    }
+
+    /// Whether a name is that of an archive, and not of a sidecar file, a failed archive or an unrelated file.
+    fn is_archive(&self, name: &str) -> bool {
+        if names::check(name).is_err() || names::held_archive_of(name).is_some() || par2_base(name).is_some() {
+            return false;
+        }
+        let is_sidecar = name.rsplit_once('.').is_some_and(|(archive, _)| self.has_file(archive));
+        self.has_file(&names::receipt(name)) || has_archive_suffix(name) || (has_time_suffix(name) && !is_sidecar)
+    }
+}

@@ -1,0 +1,49 @@
+//! Reports data that has shrunk, for as long as the receipts or a kept archive show it.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::receipts::FoundRun;
+use crate::text::human_bytes;
+
+/// The last good backup holds less than half as much data as earlier ones.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub(super) struct Shrinkage {
+    /// Size of the content of the last good backup.
+    content_bytes: u64,
+    /// The size that it is compared with: that of `archive`, or else the usual one.
+    earlier_content_bytes: u64,
+    /// The newest archive that still holds the larger data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    archive: Option<String>,
+}
+
+impl Shrinkage {
+    /// Compares the last of the good `runs` with the others, and with the sizes that its receipt remembers.
+    pub(super) fn find(runs: &[&FoundRun]) -> Option<Self> {
+        let (last, earlier) = runs.split_last()?;
+        let content_bytes = last.receipt.content_size().filter(|_| last.receipt.has_steady_size())?;
+
+        for run in earlier.iter().rev() {
+            let Some(earlier_content_bytes) = run.receipt.content_size() else { continue };
+            if earlier_content_bytes > content_bytes.saturating_mul(2) {
+                return Some(Self { content_bytes, earlier_content_bytes, archive: Some(run.run.archive.clone()) });
+            }
+        }
+        let earlier_content_bytes = last.receipt.usual_size_if_shrunk()?;
+        Some(Self { content_bytes, earlier_content_bytes, archive: None })
+    }
+}
+
+impl fmt::Display for Shrinkage {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (now, before) = (human_bytes(self.content_bytes), human_bytes(self.earlier_content_bytes));
+        write!(out, "the data shrank from {before} to {now}")?;
+        match &self.archive {
+            Some(archive) => write!(out, "; {archive} still has the larger data"),
+            None => Ok(()),
+        }
+    }
+}

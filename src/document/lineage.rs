@@ -1,0 +1,118 @@
+//! Tells a renamed host from a clone, when several host names write one series with one machine identifier.
+//!
+//! A *lineage* is one host under all the names that it has had. A new name is taken for a rename at first, and joins
+//! the lineage of the name that wrote last. If an earlier name writes again, it must be another host, and it starts a
+//! lineage of its own. Each receipt records its lineage, so the result does not change when receipts are pruned.
+
+use std::collections::BTreeMap;
+
+use super::{Machine, Receipt};
+
+/// The lineage of the first host of a series. Later lineages are numbered with the sequence number of their first
+/// backup.
+pub const FIRST_LINEAGE: u64 = 0;
+
+/// The hosts that have written one series with one machine identifier.
+#[derive(Debug, Default)]
+pub struct Lineages<'r> {
+    hosts: BTreeMap<&'r str, LastBackup<'r>>,
+    /// The number of backups that were added.
+    count: usize,
+}
+
+/// The newest backup that was written under a host name.
+#[derive(Debug, Clone, Copy)]
+pub struct LastBackup<'r> {
+    /// The receipt of the backup.
+    pub receipt: &'r Receipt,
+    /// The machine in the receipt.
+    pub machine: &'r Machine,
+    /// The lineage that the host name belongs to.
+    pub lineage: u64,
+    /// A later backup has a higher position.
+    position: usize,
+}
+
+/// How the host that writes the next backup relates to the earlier hosts.
+#[derive(Debug, Clone, Copy)]
+pub enum Succession<'r> {
+    /// No host has written the series yet.
+    First,
+    /// The name is the current name of a lineage.
+    Continues(LastBackup<'r>),
+    /// The name is new, and there is only one lineage that it can continue.
+    Renamed(LastBackup<'r>),
+    /// The name was thought to be replaced, or it is new and there are several lineages.
+    OtherHost,
+}
+
+impl Succession<'_> {
+    /// The lineage of the backup with this sequence number.
+    pub fn lineage(&self, sequence: u64) -> u64 {
+        match self {
+            Self::First => FIRST_LINEAGE,
+            Self::Continues(last) | Self::Renamed(last) => last.lineage,
+            Self::OtherHost => sequence,
+        }
+    }
+}
+
+impl<'r> Lineages<'r> {
+    /// Adds the next backup. Backups must be added in the order in which they were written.
+    pub fn add(&mut self, receipt: &'r Receipt, machine: &'r Machine) {
+        // Receipts of earlier releases record no lineage, so it is derived in the same way as for a new backup.
+        let lineage = machine.lineage.unwrap_or_else(|| self.succession(&machine.host).lineage(receipt.sequence));
+        self.count += 1;
+        self.hosts.insert(&machine.host, LastBackup { receipt, machine, lineage, position: self.count });
+    }
+
+    /// How a backup that `host` writes now relates to the backups that were added.
+    pub fn succession(&self, host: &str) -> Succession<'r> {
+        if let Some(own) = self.hosts.get(host) {
+            let is_current_name = self.names_of(own.lineage).last() == Some(&host);
+            return if is_current_name { Succession::Continues(*own) } else { Succession::OtherHost };
+        }
+
+        let Some(newest) = self.hosts.values().max_by_key(|last| last.position) else {
+            return Succession::First;
+        };
+        let is_former_name = newest.machine.former_hosts.iter().any(|former| former == host);
+        if is_former_name || self.has_several() { Succession::OtherHost } else { Succession::Renamed(*newest) }
+    }
+
+    /// The newest backup that was written under the name `host`.
+    pub fn last_backup_of(&self, host: &str) -> Option<LastBackup<'r>> {
+        self.hosts.get(host).copied()
+    }
+
+    /// Whether the machine identifier is known to be shared by several hosts.
+    pub fn has_several(&self) -> bool {
+        let mut lineages = self.hosts.values().map(|last| last.lineage);
+        let first = lineages.next();
+        lineages.any(|lineage| Some(lineage) != first)
+    }
+
+    /// The names of a lineage that still have a receipt, from the oldest to the current one.
+    pub fn names_of(&self, lineage: u64) -> Vec<&'r str> {
+        let mut members: Vec<&LastBackup<'r>> = self.hosts.values().filter(|last| last.lineage == lineage).collect();
+        members.sort_by_key(|last| last.position);
+        members.into_iter().map(|last| last.machine.host.as_str()).collect()
+    }
+
+    /// The current name of each host name that has a receipt.
+    pub(super) fn current_names(&self) -> BTreeMap<&'r str, &'r str> {
+        let mut newest = BTreeMap::<u64, &LastBackup<'r>>::new();
+        for last in self.hosts.values() {
+            let known = newest.entry(last.lineage).or_insert(last);
+            if last.position > known.position {
+                *known = last;
+            }
+        }
+
+        let mut names = BTreeMap::new();
+        for (host, last) in &self.hosts {
+            names.extend(newest.get(&last.lineage).map(|newest| (*host, newest.machine.host.as_str())));
+        }
+        names
+    }
+}

@@ -1,0 +1,79 @@
+//! Runs the deletion plan through random histories of backups and incidents, without any file.
+//!
+//! [`world`] knows the truth about each archive: who wrote it, which passphrase opens it, and whether it has rotted.
+//! [`site`] passes only the receipts to veritar. [`oracle`] then compares each deletion with the truth.
+
+mod oracle;
+mod site;
+mod world;
+
+use std::collections::BTreeSet;
+
+use crate::support::{by_tier, is_nightly};
+use site::{Blindness, Site};
+use world::{Event, Random};
+
+const EVENTS_PER_HISTORY: usize = 16;
+
+/// Plays one history. Returns the number of deletions, or the first violation.
+fn play(seed: u64, blindness: Blindness) -> Result<usize, String> {
+    let mut random = Random::new(seed);
+    let mut site = Site::new(random.policy(), blindness);
+    let mut events = Vec::new();
+    for _ in 0..EVENTS_PER_HISTORY {
+        let event = random.event();
+        events.push(event);
+        site.play(event).map_err(|violation| format!("seed {seed}: {violation}\n{:?}\n{events:?}", site.policy))?;
+    }
+    Ok(site.deletions)
+}
+
+fn first_seed() -> u64 {
+    if is_nightly() { jiff::Timestamp::now().as_second().unsigned_abs() << 20 } else { 0 }
+}
+
+#[test]
+fn no_archive_is_deleted_without_an_intact_survivor() {
+    let (first, count) = (first_seed(), by_tier(10_000, 100_000));
+    let mut deletions = 0;
+    for seed in first..first + count {
+        deletions += play(seed, Blindness::None).unwrap_or_else(|violation| panic!("{violation}"));
+    }
+    // A planner that never deletes would be safe, too.
+    assert!(deletions as u64 > count, "only {deletions} deletions in {count} histories");
+}
+
+/// Hiding a fact from the planner makes its condition always true. The oracle must notice each of the four.
+#[test]
+fn the_oracle_notices_each_missing_condition() {
+    for blindness in [Blindness::Damage, Blindness::Origin, Blindness::Secret, Blindness::Size] {
+        assert!((0..1000).any(|seed| play(seed, blindness).is_err()), "{blindness:?}");
+    }
+}
+
+#[test]
+fn a_history_without_incidents_keeps_exactly_what_the_options_say() {
+    let first = first_seed();
+    for seed in first..first + by_tier(300, 10_000) {
+        let mut random = Random::new(seed);
+        let mut site = Site::new(random.policy(), Blindness::None);
+        site.world.has_machine_id = random.below(4) > 0;
+        // `--keep-within` measures age in usual intervals, so it is exact only on a regular schedule.
+        let interval = [6, 24, 24 * 7, 24 * 40][random.below(4)];
+        let is_regular = site.policy.within_days > 0;
+
+        let mut times = Vec::new();
+        for _ in 0..40 {
+            let hours = if is_regular { interval } else { 1 + random.below(2 * interval) };
+            site.play(Event::Backup { host: 0, hours }).unwrap();
+            times.push(site.world.now);
+        }
+
+        let kept: BTreeSet<i64> = site.world.archives.iter().map(|archive| archive.time).collect();
+        let expected = oracle::kept_by_options(&times, &site.policy);
+        // Two archives do not show which interval is usual, so `--keep-within` may keep one more.
+        let is_too_short = is_regular && expected.len() == 1 && kept.len() == 2 && kept.is_superset(&expected);
+        assert!(kept == expected || is_too_short, "seed {seed}: {:?}: {kept:?} instead of {expected:?}", site.policy);
+        assert_eq!(site.warnings, [""; 0], "seed {seed}");
+    }
+}
