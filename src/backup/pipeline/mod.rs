@@ -9,28 +9,30 @@
 //!
 //! An archive that is encrypted to certificates only cannot be decrypted here. It is verified before the encryption then.
 
+mod dry_run;
+mod options;
 mod stream;
 mod succession;
 
-use std::num::NonZeroUsize;
-use std::path::{Path, PathBuf};
+pub use dry_run::{Preview, preview};
+pub use options::{BackupOptions, OnFailure};
+
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::encrypt::ArchiveEncoding;
-use super::naming::later_name;
 use super::publish::{
-    ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, Retention, Target,
-    TargetFolder, WrittenArchive, check_mounted, expired_failed, leave_trace,
+    ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, TargetFolder,
+    WrittenArchive, leave_trace,
 };
 use super::receipt::{EarlierWarnings, named_family};
 use super::series::JoinedSeries;
-use super::{BackupError, CommandRecord, Context, Inspection, PlannedStep, Product, ProductFormat};
+use super::{BackupError, Context, Inspection, Product, ProductFormat};
 use crate::digest::HashAlgorithms;
 use crate::document::{EncodingInfo, Receipt, VerifiedBytes};
-use crate::parity::{Layout, Percent};
+use crate::parity::Layout;
 use crate::secret::SecretProvider;
-use crate::source::ObjectLock;
 use crate::text::{escaped_path, escaped_short};
 use crate::verify::{Layer, Outcome, Verdict, VerifyOptions};
 use stream::{StreamOptions, StreamResult, stream};
@@ -38,52 +40,6 @@ use succession::{assume_passed, identify_secrets, join_series, latest_good};
 
 /// Time between two attempts to lock the target folder.
 const LOCK_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Limit for backups of a host that start in the same second.
-const MAX_SAME_SECOND: i64 = 60;
-
-/// Options that are the same for all products.
-pub struct BackupOptions {
-    /// The target folder.
-    pub target: Target,
-    /// A mount point that must hold the folder.
-    pub required_mount: Option<PathBuf>,
-    /// How long to wait while another run has locked the folder.
-    pub lock_timeout: Duration,
-    /// File name of the archive, without extension; `None` uses [`Inspection::name`].
-    pub name: Option<String>,
-    /// The series that the archive belongs to; `None` uses [`Inspection::family`].
-    pub series: Option<String>,
-    /// Tells this backup from the other entries of its plan that share its series.
-    pub plan_entry: Option<String>,
-    /// Compression and encryption. Ignored if the product encrypts.
-    pub encoding: ArchiveEncoding,
-    /// Options of the verifier.
-    pub verify: VerifyOptions,
-    /// Whether there is a passphrase or secret key that decrypts the archive.
-    pub can_decrypt: bool,
-    /// Whether the archive is read back from the disk before it is published.
-    pub read_back: bool,
-    /// Protection of the archive and its receipt in a store. Ignored for a folder on a disk.
-    pub object_lock: Option<ObjectLock>,
-    /// The size of the PAR2 recovery data that is written beside the archive.
-    pub redundancy: Option<Percent>,
-    /// Which older archives are kept.
-    pub retention: Retention,
-    /// What to do with a failed archive.
-    pub on_failure: OnFailure,
-}
-
-/// What to do with failed archives.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OnFailure {
-    /// Delete it.
-    Discard,
-    /// Keep it with a report.
-    Keep,
-    /// Keep it with a report, and delete older failed archives beyond this number.
-    KeepNewest(NonZeroUsize),
-}
 
 /// The result of a backup.
 #[derive(Debug)]
@@ -134,60 +90,6 @@ impl BackupResult {
         let verdict = outcome.filter(|_| self.is_complete).map(|outcome| outcome.verdict);
         self.receipt.finish(&context.commands(), &self.errors, verdict, outcome, &self.earlier);
     }
-}
-
-/// The result of a dry run.
-#[derive(Debug)]
-pub struct Preview {
-    /// Read-only commands that were run for it.
-    pub commands: Vec<CommandRecord>,
-    /// What they found out.
-    pub inspection: Inspection,
-    /// The steps that a backup would take.
-    pub steps: Vec<PlannedStep>,
-    /// Path of the archive.
-    pub archive: PathBuf,
-    /// The warnings that the backup would have, as far as they are known before it runs.
-    pub warnings: Vec<String>,
-    /// Archives that would be deleted if the new archive passes and is as large as the latest one.
-    pub expired: Expired,
-    /// Failed archives and reports that would be deleted.
-    pub expired_failed: Expired,
-}
-
-/// Reports what [`back_up`] would do. Runs read-only commands only.
-///
-/// # Errors
-/// The backup would fail.
-pub fn preview(product: &mut dyn Product, options: &BackupOptions, context: &Context) -> Result<Preview, BackupError> {
-    options.encoding.check()?;
-    options.check_mounted()?;
-    let inspection = inspect(product, options, context)?;
-    let mut receipt = new_receipt(product, options, context);
-    receipt.add_inspection(&inspection);
-    receipt.archive = options.file_name(&inspection.name, &inspection, &options.encoding_for(inspection.format));
-
-    let mut pruner = Pruner::dry_run(&options.target, options.retention, Arc::clone(&context.stop))?;
-    let series = join_series(&mut receipt, &inspection, &pruner, options, context)?;
-    identify_secrets(&mut receipt, &inspection, &series, &mut pruner, options)?;
-    let expired = pruner.predict_after(&assume_passed(&receipt, &series));
-    let expired_failed = match options.on_failure {
-        OnFailure::KeepNewest(max_count) => expired_failed(&options.target, max_count, &series.id)?,
-        OnFailure::Keep | OnFailure::Discard => Expired::default(),
-    };
-    for warning in expired.all_warnings().into_iter().chain(expired_failed.all_warnings()) {
-        receipt.add_warning(warning);
-    }
-
-    Ok(Preview {
-        commands: context.commands(),
-        steps: product.plan(),
-        archive: options.target.path().join(&receipt.archive),
-        warnings: receipt.warnings,
-        expired,
-        expired_failed,
-        inspection,
-    })
 }
 
 /// The receipt of a run that has not looked at the product or the target yet.
@@ -284,6 +186,8 @@ fn lock_and_inspect(
     }
     let pruner = Pruner::new(&folder, options.retention, Arc::clone(&context.stop));
     let series = join_series(receipt, &inspection, &pruner, options, context)?;
+    // Receipts may have been moved away since a run failed. Its number must not make it look later than this run.
+    receipt.sequence = receipt.sequence.max(folder.last_failed_sequence(&series.id));
     Ok(InspectedBackup { inspection, folder, series, pruner })
 }
 
@@ -558,39 +462,5 @@ fn publish(
             result.published = Some(published);
         }
         Err(error) => result.errors.push(error.into()),
-    }
-}
-
-impl BackupOptions {
-    fn check_mounted(&self) -> Result<(), PublishError> {
-        let Some(folder) = self.target.folder() else { return Ok(()) };
-        check_mounted(folder, Path::new("/etc/fstab"), self.required_mount.as_deref())
-    }
-
-    fn encoding_for(&self, format: ProductFormat) -> ArchiveEncoding {
-        match format {
-            ProductFormat::Tar => self.encoding.clone(),
-            ProductFormat::OpenPgp => ArchiveEncoding::default(),
-        }
-    }
-
-    /// `name` is used if none was given.
-    fn file_name(&self, name: &str, inspection: &Inspection, encoding: &ArchiveEncoding) -> String {
-        let name = self.name.as_deref().unwrap_or(name);
-        match (inspection.format, &inspection.suffix) {
-            (ProductFormat::OpenPgp, _) => format!("{name}.tar.gpg"),
-            (ProductFormat::Tar, None) => format!("{name}.{}", encoding.extension()),
-            (ProductFormat::Tar, Some(suffix)) => {
-                let layers = encoding.extension().strip_prefix("tar").unwrap_or_default();
-                let dot = if suffix.is_empty() { "" } else { "." };
-                format!("{name}{dot}{suffix}{layers}")
-            }
-        }
-    }
-
-    /// Names with a later second, unless a name was given.
-    fn later_names(&self, inspection: &Inspection, context: &Context) -> impl Iterator<Item = String> {
-        let seconds = (1..MAX_SAME_SECOND).take_while(move |_| self.name.is_none());
-        seconds.map_while(move |seconds| later_name(&inspection.name, context, seconds))
     }
 }

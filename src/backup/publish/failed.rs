@@ -18,6 +18,12 @@ pub fn expired_failed(target: &Target, max_count: NonZeroUsize, series: &SeriesI
 }
 
 impl TargetFolder {
+    /// The highest sequence number in the failure reports of `series`, or 0 if there is none that can be read.
+    pub(in crate::backup) fn last_failed_sequence(&self, series: &SeriesId) -> u64 {
+        let runs = failed_runs(&*self.files, series).unwrap_or_default();
+        runs.iter().map(|run| run.receipt.sequence).max().unwrap_or(0)
+    }
+
     /// Deletes all but the newest `max_count` failed archives of `series`. `current` is the file that this run left; it
     /// always counts as the newest.
     pub fn delete_expired_failed(&self, max_count: NonZeroUsize, series: &SeriesId, current: Option<&Path>) -> Expired {

@@ -213,6 +213,13 @@ fn status_fails_until_a_run_succeeds_again() {
 }
 
 #[test]
+fn status_forgets_an_old_failure_when_the_earlier_receipts_were_moved_away() {
+    let site = Site::new();
+    site.ok("plain --path d; plain --path d; ! plain -- false");
+    site.ok("mkdir tape; mv to/*.tar to/*.manifest.json tape; plain --path d; veritar status to");
+}
+
+#[test]
 fn making_room_keeps_the_last_archive_before_the_data_shrank() {
     let Some(site) = Site::with_namespaces("making_room_keeps_the_last_archive_before_the_data_shrank") else { return };
     let out = site.ok("data big 600k; unshare -rm bash -ec '

@@ -1,0 +1,63 @@
+//! Reports what a backup would write and delete, without changing anything.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::succession::{assume_passed, identify_secrets, join_series};
+use super::{BackupOptions, OnFailure, inspect, new_receipt};
+use crate::backup::publish::{Expired, Pruner, expired_failed};
+use crate::backup::{BackupError, CommandRecord, Context, Inspection, PlannedStep, Product};
+
+/// The result of a dry run.
+#[derive(Debug)]
+pub struct Preview {
+    /// Read-only commands that were run for it.
+    pub commands: Vec<CommandRecord>,
+    /// What they found out.
+    pub inspection: Inspection,
+    /// The steps that a backup would take.
+    pub steps: Vec<PlannedStep>,
+    /// Path of the archive.
+    pub archive: PathBuf,
+    /// The warnings that the backup would have, as far as they are known before it runs.
+    pub warnings: Vec<String>,
+    /// Archives that would be deleted if the new archive passes and is as large as the latest one.
+    pub expired: Expired,
+    /// Failed archives and reports that would be deleted.
+    pub expired_failed: Expired,
+}
+
+/// Reports what [`back_up`](super::back_up) would do. Runs read-only commands only.
+///
+/// # Errors
+/// The backup would fail.
+pub fn preview(product: &mut dyn Product, options: &BackupOptions, context: &Context) -> Result<Preview, BackupError> {
+    options.encoding.check()?;
+    options.check_mounted()?;
+    let inspection = inspect(product, options, context)?;
+    let mut receipt = new_receipt(product, options, context);
+    receipt.add_inspection(&inspection);
+    receipt.archive = options.file_name(&inspection.name, &inspection, &options.encoding_for(inspection.format));
+
+    let mut pruner = Pruner::dry_run(&options.target, options.retention, Arc::clone(&context.stop))?;
+    let series = join_series(&mut receipt, &inspection, &pruner, options, context)?;
+    identify_secrets(&mut receipt, &inspection, &series, &mut pruner, options)?;
+    let expired = pruner.predict_after(&assume_passed(&receipt, &series));
+    let expired_failed = match options.on_failure {
+        OnFailure::KeepNewest(max_count) => expired_failed(&options.target, max_count, &series.id)?,
+        OnFailure::Keep | OnFailure::Discard => Expired::default(),
+    };
+    for warning in expired.all_warnings().into_iter().chain(expired_failed.all_warnings()) {
+        receipt.add_warning(warning);
+    }
+
+    Ok(Preview {
+        commands: context.commands(),
+        steps: product.plan(),
+        archive: options.target.path().join(&receipt.archive),
+        warnings: receipt.warnings,
+        expired,
+        expired_failed,
+        inspection,
+    })
+}
