@@ -324,7 +324,9 @@ pub fn leave_trace(mut receipt: Receipt, target: &Target, required_mount: Option
     receipt.archive = String::new();
     // The caller that waits for the result gets the error itself.
     if is_mounted && let Ok(folder) = target.files() {
-        let _ = folder.write(&names::refused(&receipt), &receipt.to_json());
+        let name = names::refused(&receipt);
+        // An empty file usually fits on a full disk, and still shows that a run has failed.
+        let _ = folder.write(&name, &receipt.to_json()).or_else(|_| folder.write(&name, &[]));
     }
 }
 

@@ -110,15 +110,7 @@ fn group_by_secret(series: &[Receipt]) -> Vec<Vec<&Receipt>> {
 }
 
 fn is_encrypted_alike(one: &Receipt, other: &Receipt) -> bool {
-    is_unencrypted(one) == is_unencrypted(other) && recipients_of(one) == recipients_of(other)
-}
-
-fn is_unencrypted(receipt: &Receipt) -> bool {
-    receipt.sealed.as_ref().is_some_and(|sealed| sealed.encryption == "none")
-}
-
-fn recipients_of(receipt: &Receipt) -> &[String] {
-    receipt.secret.as_ref().map_or(&[], |secret| &secret.recipients)
+    one.is_unencrypted() == other.is_unencrypted() && one.recipients() == other.recipients()
 }
 
 /// The secrets without which a backup is of no use.
@@ -147,7 +139,7 @@ impl BackupSecrets {
         if earlier_key.zip(self.unlock_key.as_ref()).is_some_and(|(before, now)| before != now) {
             return Some(Opening::NeedsOtherSecret);
         }
-        if is_unencrypted(receipt) {
+        if receipt.is_unencrypted() {
             return Some(Opening::Opens);
         }
         if !self.passphrases.is_empty() {

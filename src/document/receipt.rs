@@ -270,11 +270,31 @@ impl Receipt {
         }
     }
 
-    /// Whether the receipts show that the secrets of this archive open the archive of `other`, too.
+    /// Whether the receipts show that one secret opens both this archive and that of `other`.
     pub fn secret_opens(&self, other: &Self) -> bool {
         let other_id = other.secret_id();
         let mut further_ids = self.secret.iter().flat_map(|secret| &secret.also_opens);
-        self.secret_id() == other_id || further_ids.any(|id| *id == other_id)
+        let has_same_id = self.secret_id() == other_id || further_ids.any(|id| *id == other_id);
+
+        // An identifier is inherited while secrets are added and removed, so two archives can share it and no secret.
+        let has_common_recipient = self.recipients().iter().any(|recipient| other.recipients().contains(recipient));
+        let needs_no_known_secret = other.is_unencrypted() || other.secret.is_none();
+        has_same_id && (has_common_recipient || needs_no_known_secret || !(self.needs_a_key() || other.needs_a_key()))
+    }
+
+    /// Digests of the keys that the archive is encrypted to. Receipts of the first releases have none.
+    pub fn recipients(&self) -> &[String] {
+        self.secret.as_ref().map_or(&[], |secret| &secret.recipients)
+    }
+
+    /// Whether the receipt says that the archive is not encrypted.
+    pub fn is_unencrypted(&self) -> bool {
+        self.sealed.as_ref().is_some_and(|sealed| sealed.encryption == "none")
+    }
+
+    /// Whether only the keys of its recipients open the archive, and no passphrase.
+    fn needs_a_key(&self) -> bool {
+        !self.recipients().is_empty() && self.sealed.as_ref().is_none_or(|sealed| sealed.passphrases == 0)
     }
 
     /// Sorts the receipts of a series. The sequence number comes first, because clocks can be set back.

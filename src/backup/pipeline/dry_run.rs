@@ -7,6 +7,7 @@ use super::succession::{assume_passed, identify_secrets, join_series};
 use super::{BackupOptions, OnFailure, inspect, new_receipt};
 use crate::backup::publish::{Expired, Pruner, expired_failed};
 use crate::backup::{BackupError, CommandRecord, Context, Inspection, PlannedStep, Product};
+use crate::document::EncodingInfo;
 
 /// The result of a dry run.
 #[derive(Debug)]
@@ -37,7 +38,9 @@ pub fn preview(product: &mut dyn Product, options: &BackupOptions, context: &Con
     let inspection = inspect(product, options, context)?;
     let mut receipt = new_receipt(product, options, context);
     receipt.add_inspection(&inspection);
-    receipt.archive = options.file_name(&inspection.name, &inspection, &options.encoding_for(inspection.format));
+    let encoding = options.encoding_for(inspection.format);
+    receipt.archive = options.file_name(&inspection.name, &inspection, &encoding);
+    receipt.sealed = Some(EncodingInfo::new(&encoding, inspection.format));
 
     let mut pruner = Pruner::dry_run(&options.target, options.retention, Arc::clone(&context.stop))?;
     let series = join_series(&mut receipt, &inspection, &pruner, options, context)?;

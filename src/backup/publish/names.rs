@@ -97,6 +97,7 @@ pub(super) fn failed(archive: &str, number: u32) -> String {
 pub(super) fn refused(receipt: &Receipt) -> String {
     // Other products are looked up first, and have one series on a machine.
     let name = receipt.family.rsplit('/').next().filter(|_| receipt.product == "command").unwrap_or_default();
+    let name = receipt.plan_entry.as_deref().unwrap_or(name);
     let dash = if name.is_empty() { "" } else { "-" };
     format!("{REFUSED_PREFIX}{}-{}{dash}{}.json", receipt.product, sanitize(&hostname()), sanitize(name))
 }

@@ -119,6 +119,8 @@ pub struct FoundReceipt {
     pub file: String,
     /// Whether it is the report on a failed run.
     pub is_failure: bool,
+    /// Whether it is an empty file, which a failed run leaves when it cannot write its report.
+    pub is_bare_failure: bool,
     /// Whether the archive of a receipt exists, and has the size that the receipt gives.
     pub has_archive: bool,
     /// The PAR2 files that a receipt names, and that do not exist.
@@ -143,7 +145,8 @@ pub fn survey(target: &Target) -> Result<(Vec<FoundReceipt>, Result<SeriesDecisi
         let has_archive = !is_failure && receipt.as_ref().is_ok_and(is_present);
         let parity = receipt.iter().flat_map(names::parity);
         let missing_parity = parity.filter(|file| !is_file(&*folder, file)).cloned().collect();
-        found.push(FoundReceipt { file, is_failure, has_archive, missing_parity, receipt });
+        let is_bare_failure = names::is_refused(&file) && matches!(folder.state(&file), Ok(FileState::File(0)));
+        found.push(FoundReceipt { file, is_failure, is_bare_failure, has_archive, missing_parity, receipt });
     }
     Ok((found, decisions(&*folder)))
 }

@@ -203,8 +203,8 @@ impl Status {
 
     fn add_folder(&mut self, folder: &Target, expected: &Expectations, now: jiff::Timestamp) {
         let path = escaped_path(&folder.path()).to_string();
-        let mut unusable = Vec::new();
-        let (found, decisions) = match receipts::read(folder, now, &mut unusable) {
+        let mut problems = Vec::new();
+        let (found, decisions) = match receipts::read(folder, now, &mut problems) {
             Ok(found) => found,
             Err(error) => {
                 self.folders.push(Folder { path, series: 0 });
@@ -212,8 +212,8 @@ impl Status {
             }
         };
         let is_empty = found.is_empty();
-        for reason in unusable {
-            self.add_problem(Overall::Error, reason);
+        for (verdict, problem) in problems {
+            self.add_problem(verdict, problem);
         }
         let series: Vec<Series> = found
             .into_iter()
@@ -296,13 +296,16 @@ impl Series {
         let (good_archives, lost_archives) = (count(RunKind::Good), count(RunKind::Lost));
         let last_lost = runs.iter().rfind(|run| run.kind == RunKind::Lost).map(|run| run.run.archive.clone());
         let last_good = runs.iter().copied().rfind(|run| run.kind == RunKind::Good);
-        let failures = failures_after(&runs, last_good);
+        let failures = failures_after(&runs, |run| run.kind == RunKind::Good);
         // An archive that passed and was moved away still ends a row of failures.
-        let last_passed = runs.iter().copied().rfind(|run| run.kind != RunKind::Failed);
-        let has_last_run_failed = !failures_after(&runs, last_passed).is_empty();
+        let has_last_run_failed = !failures_after(&runs, |run| run.kind != RunKind::Failed).is_empty();
         let is_unlocked = last_good.is_some_and(|run| run.receipt.is_unlocked());
         let lacks_parity = last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty());
-        let good_runs = || runs.iter().copied().filter(|run| run.kind == RunKind::Good);
+        // Secrets and sizes can only be compared within one entry of a plan.
+        let plan_entry = last_good.and_then(|run| run.receipt.plan_entry.as_ref());
+        let is_comparable =
+            |run: &&FoundRun| run.kind == RunKind::Good && run.receipt.plan_entry.as_ref() == plan_entry;
+        let good_runs = || runs.iter().copied().filter(is_comparable);
         let is_unopened = |run: &&FoundRun| last_good.is_some_and(|last| !last.receipt.secret_opens(&run.receipt));
         let unopened = good_runs().filter(is_unopened).count();
         let secret = last_good.and_then(|run| run.receipt.secret.as_ref());
@@ -346,10 +349,14 @@ impl Series {
     }
 }
 
-/// The failed runs that started after `success`, or all failed runs if there is no such run.
-fn failures_after<'r>(runs: &[&'r FoundRun], success: Option<&FoundRun>) -> Vec<&'r FoundRun> {
-    let failures = runs.iter().copied().filter(|run| run.kind == RunKind::Failed);
-    failures.filter(|run| success.is_none_or(|success| run.is_after(success))).collect()
+/// The failed runs that no success has followed. The success of one plan entry does not make up for another entry.
+fn failures_after<'r>(runs: &[&'r FoundRun], is_success: impl Fn(&FoundRun) -> bool) -> Vec<&'r FoundRun> {
+    let is_unresolved = |failure: &&FoundRun| {
+        let entry = &failure.receipt.plan_entry;
+        let success = runs.iter().rfind(|run| is_success(run) && (entry.is_none() || run.receipt.plan_entry == *entry));
+        success.is_none_or(|success| failure.is_after(success))
+    };
+    runs.iter().copied().filter(|run| run.kind == RunKind::Failed).filter(is_unresolved).collect()
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Run;
 use crate::backup::publish::{PublishError, Target, survey};
-use crate::document::{Receipt, SeriesDecisions, SeriesId};
+use crate::document::{Overall, Receipt, SeriesDecisions, SeriesId};
 use crate::text::{escaped_message, escaped_path, escaped_short};
 
 /// The runs of all series, by product and series.
@@ -29,15 +29,15 @@ pub(super) enum RunKind {
     Failed,
 }
 
-/// Reads the receipts in `target`. Adds those that are of no use to `unusable`, with the reason.
+/// Reads the receipts in `target`. Adds a verdict and a message to `problems` for each that belongs to no series.
 pub(super) fn read(
     target: &Target,
     now: jiff::Timestamp,
-    unusable: &mut Vec<String>,
+    problems: &mut Vec<(Overall, String)>,
 ) -> Result<(RunsBySeries, SeriesDecisions), PublishError> {
     let (found, decisions) = survey(target)?;
     let decisions = decisions.unwrap_or_else(|error| {
-        unusable.push(error.to_string());
+        problems.push((Overall::Error, error.to_string()));
         SeriesDecisions::default()
     });
     let mut receipts = Vec::new();
@@ -53,7 +53,11 @@ pub(super) fn read(
             }
             Err(reason) => {
                 let path = escaped_path(&target.path().join(&found.file)).to_string();
-                unusable.push(format!("receipt {path} was ignored: {}", escaped_message(&reason)));
+                problems.push(if found.is_bare_failure {
+                    (Overall::Fail, format!("a run failed and could not write its report {path}; the disk may be full"))
+                } else {
+                    (Overall::Error, format!("receipt {path} was ignored: {}", escaped_message(&reason)))
+                });
             }
         }
     }

@@ -50,7 +50,7 @@ pub(super) fn find_shared_series(entries: &[PlanEntry]) -> Vec<Option<SharedSeri
         }
         let warning = format!(
             "several backups of the plan belong to the series {}; each keeps its own archives, but `veritar status` \
-             cannot tell them apart; give each its own name or series",
+             shows them as one; give each its own name or series",
             escaped_message(key.name)
         );
         Some(SharedSeries { plan_entry, warning: (!is_first).then_some(warning) })

@@ -143,6 +143,12 @@ fn entries_of_a_plan_that_share_a_series_keep_their_own_archives() {
         site.ok("for night in 1 2; do veritar backup all --plan plan.toml; done; veritar prune to --keep-last 1");
         let members = site.ok("for archive in $(archives); do tar -tf $archive; done | grep -o 'of-.' | sort");
         assert_eq!(members, "of-a\nof-b\n", "{plan}");
+
+        // The success of the second entry must not hide the failure of the first.
+        assert!(!site.ok("veritar status to").contains("secret"), "{plan}");
+        assert_eq!(site.run("mv a gone; veritar backup all --plan plan.toml --keep-going").0, 4);
+        assert_eq!(site.run("veritar status to").0, 1, "{plan}");
+        site.ok("mv gone a; veritar backup all --plan plan.toml; veritar status to");
     }
 }
 
@@ -217,6 +223,18 @@ fn status_forgets_an_old_failure_when_the_earlier_receipts_were_moved_away() {
     let site = Site::new();
     site.ok("plain --path d; plain --path d; ! plain -- false");
     site.ok("mkdir tape; mv to/*.tar to/*.manifest.json tape; plain --path d; veritar status to");
+}
+
+#[test]
+fn status_fails_when_the_disk_had_no_space_for_a_report() {
+    let Some(site) = Site::with_namespaces("status_fails_when_the_disk_had_no_space_for_a_report") else { return };
+    let codes = site.ok("unshare -rm bash -c '
+         code() { \"$@\" > /dev/null 2>&1; printf \"%s \" $?; }
+         mount -t tmpfs -o size=10m,mode=700 tmpfs to
+         code plain --path d; cat /dev/zero > to/other 2> /dev/null
+         code plain --path d; code veritar status to; rm to/other
+         code plain --path d; code veritar status to'");
+    assert_eq!(codes, "0 4 1 0 0 ");
 }
 
 #[test]

@@ -192,6 +192,29 @@ fn leaving_out_the_encryption_or_all_recipients_is_told_but_adding_one_is_not() 
     assert_eq!(archives(folder), set(&["one-web-3", "one-web-4", "one-web-6", "one-web-7"]));
 }
 
+/// Each archive shares a key with the one before it, but the first and the last do not.
+#[test]
+fn an_archive_is_not_replaced_by_one_that_shares_no_key_with_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, folder) = (folder.path().to_str().unwrap(), folder.path());
+    let keys = [(); 2].map(|()| new_certificate(|builder| builder).0);
+    let back_up = |night: i64, keys: &[Vec<u8>]| {
+        WEB.back_up_as(folder, night, by_certificates(Compression::None, SeipdVersion::V2, keys.to_vec()));
+    };
+    back_up(1, &keys[..1]);
+    assert_eq!(run(&["series", path, "--hold", "one-web-1.tar.gpg"]).0, 0);
+    back_up(2, &keys);
+    back_up(3, &keys[1..]);
+    back_up(4, &keys[1..]);
+    assert_eq!(run(&["series", path, "--release", "one-web-1.tar.gpg"]).0, 0);
+    back_up(5, &keys[1..]);
+    assert_eq!(archives(folder), set(&["one-web-1", "one-web-4", "one-web-5"]));
+
+    assert_eq!(run(&["series", path, "--accept", "product/web/srv/web"]).0, 0);
+    back_up(6, &keys[1..]);
+    assert_eq!(archives(folder), set(&["one-web-5", "one-web-6"]));
+}
+
 #[test]
 fn damaged_decisions_stop_no_backup_and_delete_nothing() {
     let folder = tempfile::tempdir().unwrap();
