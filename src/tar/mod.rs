@@ -47,6 +47,7 @@ mod dumpdir;
 mod extension;
 mod frame;
 mod header;
+mod header_fields;
 mod member;
 mod misplaced;
 mod number;

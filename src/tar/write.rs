@@ -19,6 +19,8 @@ use super::extension::is_attribute_keyword;
 use super::header::BLOCK_BYTES;
 use super::sparse::Region;
 
+pub use super::header_fields::{HeaderFields, ToHeaderFields};
+
 /// Size of a record: twenty blocks, the default blocking factor of tar. An archive ends at a whole record.
 pub const RECORD_BYTES: u64 = 10_240;
 
@@ -80,10 +82,13 @@ pub fn padding_bytes(payload_bytes: u64) -> usize {
 /// Appends all headers of a member to `out`, and returns the number of payload bytes that the caller has to write next,
 /// followed by [`padding_bytes`] zeros. Numbers that are too large for their field go to the pax header.
 ///
+/// `member` is an [`Entry`] or [`HeaderFields`]. The payload of a sparse file is its regions, one after the other.
+///
 /// # Errors
 /// The member cannot be written; `out` is unchanged.
-pub fn write_header(entry: &Entry<'_>, out: &mut Vec<u8>) -> Result<u64, HeaderError> {
-    write_sparse_header(entry, &[], out)
+pub fn write_header(member: &impl ToHeaderFields, out: &mut Vec<u8>) -> Result<u64, HeaderError> {
+    let fields = member.to_header_fields();
+    write_sparse_header(&fields.to_entry(), fields.regions, out)
 }
 
 /// Does the same for an [`EntryKind::Sparse`] file, whose payload is its `regions`, one after the other. Other members have none.

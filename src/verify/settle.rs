@@ -57,6 +57,11 @@ impl<T> Unsettled<T> {
         Ok(Unsettled { value: convert(self.value)?, outcome: self.outcome })
     }
 
+    /// Returns the value without any check. It may come from a damaged or forged archive, so prefer [`Self::settle`].
+    pub fn into_unverified(self) -> T {
+        self.value
+    }
+
     pub(super) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Unsettled<U> {
         Unsettled { value: convert(self.value), outcome: self.outcome }
     }
