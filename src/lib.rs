@@ -98,20 +98,26 @@ pub mod repair;
 pub mod cli;
 
 pub use code::{Code, OnError};
-pub use digest::{Digests, HashAlgorithms};
+pub use compare::members::{InvalidPattern, PathFilter};
+pub use compare::{Comparison, Record};
+pub use digest::{Digests, HashAlgorithms, HashingPanicked};
+pub use document::RegistryBlobs;
 pub use entry::{Attribute, Entry, EntryKind, Timestamp, normalized};
-pub use envelope::{Integrity, LayerReport, TrustPolicy};
+pub use envelope::{Format, Integrity, LayerReport, TrustPolicy};
 pub use error::{Damaged, Error};
 pub use finding::{Finding, Severity};
 pub use limits::{Limits, UnknownLimit};
 pub use location::{Depth, Location};
-pub use rule::{RuleErrors, RuleSelection, RuleSet, parse as parse_rules};
+pub use place::FolderChecksums;
+pub use rule::{
+    AppliedRuleSet, Coverage, CoverageStatus, RuleErrors, RuleProblem, RuleSelection, RuleSet, parse as parse_rules,
+};
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretProvider};
-pub use source::{Chunk, ObjectLock, ObjectLockMode, ObjectUrl, Source};
+pub use source::{Chunk, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, Source, Upload};
 pub use verify::{
-    Archive, ByteCounts as ByteTotals, Layer, Member, MemberCounts, MemberDigest, Outcome, Progress, ReadOptions,
-    ReadOutcome, SecretMember, Secrets, Settled, SeverityLocked, SeverityOverrides, Unsettled, Verdict, VerifyOptions,
-    member_digests, read_members, verify, verify_with_digests, walk,
+    Archive, BackupManifest, ByteCounts as ByteTotals, Layer, Member, MemberCounts, MemberDigest, Outcome, Progress,
+    ReadOptions, ReadOutcome, SecretMember, Secrets, Settled, SeverityLocked, SeverityOverrides, Unsettled, Verdict,
+    VerifyOptions, member_digests, read_members, verify, verify_with_digests, walk,
 };
 pub use walk::{MemberAction, Segment, Sink, WalkSummary};
 

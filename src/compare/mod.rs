@@ -62,6 +62,7 @@ pub(crate) struct RecordedDigest {
 
 /// The result of one comparison.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Comparison {
     /// The file or option that the archive was compared with.
     pub with: String,
@@ -88,6 +89,7 @@ impl Record {
 
     /// The checksums of the archive in a checksum file. `paths` are the absolute paths of the archive; without one, as for
     /// standard input, all lines count.
+    #[doc(hidden)]
     pub fn from_checksums(origin: &str, list: &ChecksumList, paths: &[PathBuf], scope: Scope) -> Self {
         let is_of_folder = matches!(scope, Scope::Folder | Scope::RenamedFolder);
         Self { is_required: scope == Scope::Given, is_of_folder, ..Self::new(origin, list.find(paths, scope)) }
@@ -110,6 +112,7 @@ impl Record {
     }
 
     /// A file that cannot be read.
+    #[doc(hidden)]
     pub fn unreadable(origin: &str, reason: String) -> Self {
         Self::new(origin, Content::Unreadable(reason))
     }
@@ -126,16 +129,19 @@ impl Record {
     }
 
     /// Sets whether the record is older than the archive, for a hint in messages.
+    #[doc(hidden)]
     pub fn older_than_archive(self, is_older: bool) -> Self {
         Self { is_older, ..self }
     }
 
     /// Why the record cannot be read, if so.
+    #[doc(hidden)]
     pub fn unreadable_reason(&self) -> Option<&str> {
         if let Content::Unreadable(reason) = &self.content { Some(reason) } else { None }
     }
 
     /// Whether only digests of other algorithms than SHA-256 are recorded.
+    #[doc(hidden)]
     pub fn has_other_algorithm(&self) -> bool {
         self.unreadable_reason() == Some(checksums::OTHER_ALGORITHM)
     }
@@ -147,6 +153,7 @@ impl Record {
     }
 
     /// Whether there is a record of this archive.
+    #[doc(hidden)]
     pub fn has_record(&self) -> bool {
         !matches!(self.content, Content::None(_))
     }
@@ -157,6 +164,7 @@ impl Record {
     }
 
     /// The digests to compute for the comparison.
+    #[doc(hidden)]
     pub fn hashes(&self) -> HashAlgorithms {
         let digests = self.digests();
         HashAlgorithms {
@@ -167,16 +175,19 @@ impl Record {
     }
 
     /// The detached signatures to verify while the file is read.
+    #[doc(hidden)]
     pub fn signatures(&self) -> Option<&DetachedSignatures> {
         if let Content::Signatures(signatures) = &self.content { Some(signatures) } else { None }
     }
 
     /// Whether it gives way to another record that matches.
+    #[doc(hidden)]
     pub fn may_be_outdated(&self) -> bool {
         self.is_of_folder
     }
 
     /// Compares it with the archive file. `signatures` are the results for [`Self::signatures`].
+    #[doc(hidden)]
     pub fn compare(&self, digests: &Digests, bytes: u64, signatures: &[SignatureResult]) -> (Comparison, Vec<Finding>) {
         let finding = |code: &'static Code, message: String| Finding::new(code, Location::whole(), message);
         let with = &self.origin;

@@ -106,6 +106,7 @@ struct Pending<T> {
 /// A worker panicked while it hashed a member: a defect of this program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a hashing thread panicked; please report this")]
+#[non_exhaustive]
 pub struct HashingPanicked;
 
 /// Wakes up the reader if the worker that holds this panics.

@@ -11,6 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "Blobs")]
+#[non_exhaustive]
 pub struct RegistryBlobs {
     /// Those in a backup of images.
     #[serde(with = "packed", skip_serializing_if = "Vec::is_empty")]

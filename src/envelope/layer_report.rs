@@ -8,6 +8,7 @@ use crate::location::Depth;
 /// The format of a layer, or of the archive itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[expect(missing_docs, reason = "the names are those of the formats")]
+#[non_exhaustive]
 pub enum Format {
     OpenPgp,
     Gzip,

@@ -47,6 +47,7 @@ pub(super) type DatedList = (Option<SystemTime>, Arc<ChecksumList>);
 
 impl FolderChecksums {
     /// The list at `path`, if there is one.
+    #[doc(hidden)]
     pub fn read(&self, path: &ArchivePath) -> io::Result<Option<DatedList>> {
         let (version, max_age) = match path {
             ArchivePath::File(file) => (Some(file_version(file)), Duration::MAX),
@@ -74,6 +75,7 @@ impl FolderChecksums {
     }
 
     /// The checksum files with unusual names that may list `archive`. In a store they are only known from a list of the folder.
+    #[doc(hidden)]
     pub fn unusual_names(&self, archive: &ArchivePath) -> Vec<(String, Scope)> {
         let Some(name) = archive.file_name() else { return Vec::new() };
         // The same folder can be given as a relative and as an absolute path.

@@ -25,6 +25,7 @@ pub struct RuleErrors {
 
 /// One problem of a rule file.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct RuleProblem {
     /// Line, from 1.
     pub line: usize,

@@ -43,8 +43,9 @@ fn packed_records_give_the_same_report() {
     let mut records = names.map(|name| record(&format!("good/{name}"))).to_vec();
     // Archives that no set selects, one with a long list of blobs.
     records.extend_from_within(..);
-    let stored = (0..500).map(|place| Blob { sha256: [7; 16], place, bytes: 1 }).collect();
-    records[3].blobs = Some(RegistryBlobs { stored, ..RegistryBlobs::default() });
+    let mut blobs = RegistryBlobs::default();
+    blobs.stored = (0..500).map(|place| Blob { sha256: [7; 16], place, bytes: 1 }).collect();
+    records[3].blobs = Some(blobs);
     // Only whole records have the layers.
     assert!(report(&records)["sets"].to_string().contains("gzip -dc"));
 

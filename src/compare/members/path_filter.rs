@@ -17,6 +17,7 @@ pub struct PathFilter {
 
 /// A pattern that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct InvalidPattern {
     /// The pattern.
     pub pattern: String,

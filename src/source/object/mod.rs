@@ -54,6 +54,7 @@ pub static STORE_WARNINGS: OnceLock<fn(&str)> = OnceLock::new();
 
 /// What a store says about an object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub struct ObjectInfo {
     /// Its size.
     pub bytes: u64,

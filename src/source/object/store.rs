@@ -262,6 +262,7 @@ impl Object {
     }
 
     /// Opens it for reading from start to end.
+    #[doc(hidden)]
     #[must_use]
     pub fn open(mut self) -> OpenFile {
         let bytes = Some(self.bytes());

@@ -77,6 +77,7 @@ impl ObjectUrl {
 
 impl Object {
     /// Nobody can call it, either.
+    #[doc(hidden)]
     pub fn open(self) -> OpenFile {
         match self.0 {}
     }
