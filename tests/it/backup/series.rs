@@ -396,7 +396,7 @@ fn a_month_of_changes_loses_no_series() {
             let event = match next(12) {
                 0 => Event::Renamed,
                 1 => Event::PassphraseChanged,
-                2 if last_good.len() < 3 => Event::SecondMachine,
+                2 if (1..3).contains(&last_good.len()) => Event::SecondMachine,
                 3 => Event::ClockJumps,
                 4 if hosts.len() > 1 => Event::MachineLeaves,
                 5 => Event::DiskFull,
