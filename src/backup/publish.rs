@@ -216,7 +216,12 @@ impl TargetFolder {
     /// # Errors
     /// The folder cannot be written.
     pub fn decide(&self, decisions: &SeriesDecisions) -> Result<(), PublishError> {
-        // Cannot fail: all map keys are strings.
+        // Serializing cannot fail, because all map keys are strings.
+        let acceptances = decisions.acceptances();
+        if !acceptances.is_empty() {
+            let json = serde_json::to_vec_pretty(&acceptances).unwrap_or_default();
+            self.files.write(SeriesDecisions::ACCEPTANCES_FILE, &json)?;
+        }
         let json = serde_json::to_vec_pretty(decisions).unwrap_or_default();
         self.files.write(SeriesDecisions::FILE, &json)
     }

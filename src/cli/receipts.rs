@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 
 use jiff::Timestamp;
+use serde::de::DeserializeOwned;
 
 use super::archive_path::ArchivePath;
 use super::exit::CliError;
@@ -12,6 +13,7 @@ use crate::audit::series::{Position, in_order, series};
 use crate::audit::time_in_name;
 use crate::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions};
 use crate::place::records::RECORD_BYTES;
+use crate::text::decode;
 
 /// Receipts that are read at the same time: an object store takes its time for each.
 const PARALLEL_REQUESTS: usize = 16;
@@ -64,9 +66,16 @@ pub(super) fn of_all(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
 
 /// What people have decided about the series in the folder of an archive. `veritar status` reports a damaged file.
 fn decisions_beside(archive: &ArchivePath) -> SeriesDecisions {
-    let file = archive.with_file_name(SeriesDecisions::FILE).filter(|file| !file.is_missing());
-    let json = file.and_then(|file| file.read_if_there(RECORD_BYTES).ok()?);
-    json.and_then(|(_, json)| serde_json::from_slice(&json).ok()).unwrap_or_default()
+    let mut decisions: SeriesDecisions = parse_sidecar(archive, SeriesDecisions::FILE).unwrap_or_default();
+    decisions.add_acceptances(parse_sidecar(archive, SeriesDecisions::ACCEPTANCES_FILE).unwrap_or_default());
+    decisions
+}
+
+/// Parses the JSON file `name` in the directory of an archive.
+fn parse_sidecar<T: DeserializeOwned>(archive: &ArchivePath, name: &str) -> Option<T> {
+    let file = archive.with_file_name(name).filter(|file| !file.is_missing())?;
+    let (_, json) = file.read_if_there(RECORD_BYTES).ok()??;
+    serde_json::from_slice(&decode(&json)).ok()
 }
 
 /// An archive in its series.

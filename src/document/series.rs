@@ -58,11 +58,13 @@ pub struct Decision {
     /// When it was ended: nobody expects new backups.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended: Option<Timestamp>,
-    /// Identifiers of secrets that an earlier release was told are no longer needed. It did not record when.
+    /// Identifiers of secrets that are no longer needed. Earlier releases know only this form of an acceptance, which
+    /// does not say when it was given. It is ignored if there is an [`Acceptance`].
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub released_secrets: BTreeSet<String>,
-    /// The last change of host or secret that the user has accepted.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// The last change of host or secret that the user has accepted. It is stored in
+    /// [`SeriesDecisions::ACCEPTANCES_FILE`].
+    #[serde(skip)]
     pub accepted: Option<Acceptance>,
 }
 
@@ -92,6 +94,22 @@ type LineagesByMachine<'r> = BTreeMap<(&'r str, &'r str), Lineages<'r>>;
 impl SeriesDecisions {
     /// Name of the file.
     pub const FILE: &str = ".veritar-series.json";
+
+    /// Name of the file with the acceptances, by series. They have a file of their own because earlier releases, which
+    /// may share the directory, reject unknown fields in [`Self::FILE`].
+    pub const ACCEPTANCES_FILE: &str = ".veritar-accepted.json";
+
+    /// The content of [`Self::ACCEPTANCES_FILE`].
+    pub fn acceptances(&self) -> BTreeMap<&str, &Acceptance> {
+        self.series.iter().filter_map(|(name, decision)| Some((name.as_str(), decision.accepted.as_ref()?))).collect()
+    }
+
+    /// Adds the content of [`Self::ACCEPTANCES_FILE`].
+    pub fn add_acceptances(&mut self, acceptances: BTreeMap<String, Acceptance>) {
+        for (name, acceptance) in acceptances {
+            self.series.entry(name).or_default().accepted = Some(acceptance);
+        }
+    }
 
     /// The decision on a series; the default if there is none.
     pub fn on(&self, name: &str) -> Decision {
@@ -128,8 +146,9 @@ impl SeriesDecisions {
 
         let decision = self.series.entry(name).or_default();
         decision.machines = receipts.iter().filter_map(|receipt| Some(receipt.machine.as_ref()?.id.clone())).collect();
-        decision.released_secrets.clear();
-        decision.accepted = (!acceptance.archives.is_empty()).then_some(acceptance);
+        decision.released_secrets = receipts.iter().map(|receipt| receipt.stored_secret_id().to_owned()).collect();
+        decision.released_secrets.remove(newest.stored_secret_id());
+        decision.accepted = Some(acceptance);
     }
 
     /// The acceptance that covers the archive of `receipt`, if there is one.

@@ -251,7 +251,8 @@ struct ReleasedSecrets<'a> {
 
 impl<'a> ReleasedSecrets<'a> {
     fn new(archives: &[&'a StoredArchive], decisions: &'a SeriesDecisions, series: &SeriesId) -> Option<Self> {
-        let ids = &decisions.series.get(&series.name)?.released_secrets;
+        let decision = decisions.series.get(&series.name).filter(|decision| decision.accepted.is_none())?;
+        let ids = &decision.released_secrets;
         let successor = archives.iter().find(|archive| !ids.contains(archive.receipt.stored_secret_id()))?;
         Some(Self { ids, successor: &successor.receipt })
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use jiff::Timestamp;
+use serde::de::DeserializeOwned;
 
 use super::files::{FileState, Files};
 use super::names;
@@ -32,11 +33,18 @@ pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {
 
 /// What people have decided about the series in a folder.
 pub(super) fn decisions(folder: &dyn Files) -> Result<SeriesDecisions, PublishError> {
-    let Some(json) = read_file(folder, SeriesDecisions::FILE)? else { return Ok(SeriesDecisions::default()) };
+    let mut decisions: SeriesDecisions = read_decisions(folder, SeriesDecisions::FILE)?;
+    decisions.add_acceptances(read_decisions(folder, SeriesDecisions::ACCEPTANCES_FILE)?);
+    Ok(decisions)
+}
+
+/// Parses one of the files with decisions. A missing file has none.
+fn read_decisions<T: DeserializeOwned + Default>(folder: &dyn Files, name: &str) -> Result<T, PublishError> {
+    let Some(json) = read_file(folder, name)? else { return Ok(T::default()) };
     serde_json::from_slice(&decode(&json)).map_err(|error| {
         let reason = format!("{error}; mend it, or delete it if its decisions are no longer needed");
         let error = io::Error::new(io::ErrorKind::InvalidData, reason);
-        PublishError::io("read", folder.path_of(SeriesDecisions::FILE))(error)
+        PublishError::io("read", folder.path_of(name))(error)
     })
 }
 
