@@ -11,7 +11,7 @@ use crate::backup::publish::{PathRecord, RecordedPath, Target};
 use crate::backup::{BackupError, Context};
 use crate::text::escaped_path;
 
-/// What one run knows about paths that are to be deleted.
+/// Tracks the paths that this run and earlier runs were to delete.
 #[derive(Debug, Default)]
 pub(super) struct Cleanup {
     /// `None` if the backup has no target.
@@ -40,7 +40,7 @@ impl Cleanup {
     }
 
     /// One warning for each path that an earlier run left behind. The count makes it a new warning in every run, so
-    /// `--quiet` and notifications repeat it until somebody acts.
+    /// `--quiet` and notifications repeat it until the user deletes the path or its record.
     pub(super) fn warnings(&self) -> Vec<String> {
         let Some(record) = &self.record else { return Vec::new() };
         let warning = |leftover: &RecordedPath| {

@@ -14,7 +14,7 @@ use crate::document::EncodingInfo;
 pub struct Preview {
     /// Read-only commands that were run for it.
     pub commands: Vec<CommandRecord>,
-    /// What they found out.
+    /// The facts about the product that these commands returned.
     pub inspection: Inspection,
     /// The steps that a backup would take.
     pub steps: Vec<PlannedStep>,

@@ -43,11 +43,11 @@ pub struct BackupOptions {
     pub redundancy: Option<Percent>,
     /// Which older archives are kept.
     pub retention: Retention,
-    /// What to do with a failed archive.
+    /// Whether a failed archive is kept or deleted.
     pub on_failure: OnFailure,
 }
 
-/// What to do with failed archives.
+/// Chooses whether a failed archive is kept or deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnFailure {
     /// Delete it.

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use super::keep::{KeepReason, Retention, keep_in_both_orders};
 use crate::document::{Receipt, SeriesDecisions, SeriesId};
 
-/// What is known about an archive file.
+/// The state of an archive file, as far as this run has checked it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ArchiveCondition {
     /// It has the size in its receipt, and has not been read.
@@ -97,7 +97,7 @@ pub struct Deletion<'i> {
     pub witness: Witness<'i>,
 }
 
-/// What to do with the archives of a series. All lists have the oldest archive first.
+/// The archives of a series to delete and to keep. All lists have the oldest archive first.
 #[derive(Debug, Default)]
 pub struct DeletionPlan<'i> {
     /// The archives to delete.

@@ -20,7 +20,7 @@ pub enum LogKind {
 impl LogKind {
     pub(crate) const ALL: [Self; 2] = [Self::Journal, Self::WriteAhead];
 
-    /// What SQLite appends to the name of the database.
+    /// The suffix that SQLite appends to the name of the database.
     pub(crate) fn suffix(self) -> &'static str {
         match self {
             Self::Journal => "-journal",
@@ -121,7 +121,7 @@ impl LogReader {
     }
 }
 
-/// The memory that one log may take. A log is a member that a probe buffers, so `probe-bytes` can raise this, too.
+/// The memory limit for one log: the larger of `sqlite-log-bytes` and `probe-bytes`.
 pub(super) fn max_bytes(limits: &Limits) -> u64 {
     limits.sqlite_log_bytes.max(limits.probe_bytes)
 }

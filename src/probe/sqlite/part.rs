@@ -1,4 +1,4 @@
-//! What the probe keeps of a database or a log, so that both can be checked together.
+//! Retains parts of a database and of its log, so that both can be checked together.
 
 use super::SqliteProbe;
 use super::log::{DatabaseLog, LogKind, LogReader, LogTooLarge};
