@@ -53,7 +53,7 @@ fuzz seconds="60":
 write:
     VERITAR_WRITE_CORPUS=1 cargo test --test it corpus_matches_the_generator
     VERITAR_WRITE_DOCS=1 cargo test --test tidy page_is_up_to_date
-    VERITAR_WRITE_DOCS=1 cargo test --test it audit
+    VERITAR_WRITE_DOCS=1 cargo test --test it audit::readiness
 
 # ask the other programs, and record their answers in docs/ and tests/it/recorded/; needs all of them, and root
 record:

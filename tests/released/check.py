@@ -231,7 +231,7 @@ def failed_tests(folder):
     for module in (folder / "source/tests/it").iterdir():
         texts = [path.read_text() for path in (module.rglob("*.rs") if module.is_dir() else [module]) if path.suffix == ".rs"]
         # Others test the library alone.
-        if module.stem not in NOT_RUN and re.search(r"CARGO_BIN_EXE|\bcli::", "".join(texts)):
+        if module.stem not in NOT_RUN and re.search(r"CARGO_BIN_EXE|\bcli::|\blaunch::", "".join(texts)):
             modules.append(f"{module.stem}::")
 
     def failures(*arguments):
@@ -244,7 +244,9 @@ def failed_tests(folder):
         listed = re.findall(r"^    (\S+)$", output.rpartition("\nfailures:\n")[2], re.MULTILINE) if "FAILED" in summary[0] else []
         return {name: places.get(name, "") for name in listed}
 
-    failed = failures(*modules)
+    # In versions that group their tests by crate, the modules of NOT_RUN are one level deeper.
+    skipped = [word for name in sorted(NOT_RUN) for word in ("--skip", f"::{name}::")]
+    failed = failures(*modules, *skipped)
     # Again, because some wait for other programs, and fail if the machine is busy.
     return [f"test {name}: {line}" for name, line in failures("--exact", "--test-threads", "1", *failed).items()] if failed else []
 

@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use crate::shell::Shell;
+use crate::support::shell::Shell;
 
 const RULES: &str = "schema = 1\nid = \"fresh\"\nextends = \"none\"\ntitle = \"fresh\"\n[archive]\nmax-age = \"26h\"\n";
 const RECEIPT: &str = "copy/app.tar.manifest.json";

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::products_live::{Containers, import_image};
 use super::swarm_live::{backup, names, text};
-use crate::engine::{Engine, port};
+use crate::support::engine::{Engine, port};
 use crate::support::program;
 
 #[test]

@@ -20,10 +20,9 @@ use veritar::text::hex;
 use super::fake_client::{backup_options, calls, context, fake_program, file_names};
 use crate::build::products::images::{by_id, classic};
 use crate::build::tarball::Tarball;
-use crate::cli::veritar;
-use crate::engine;
 use crate::probe::registry::{Layout, Registry, skopeo, storage};
-use crate::support::program;
+use crate::support::launch::veritar;
+use crate::support::{engine, program};
 
 const REPLICA: &str = "1a2b3c4d5e6f";
 
@@ -663,7 +662,7 @@ fn a_disk_error_while_writing_is_reported() {
         return;
     }
     let setup = Setup::new("images", "");
-    let big = crate::openpgp::noise(1 << 20).repeat(80);
+    let big = crate::support::openpgp::noise(1 << 20).repeat(80);
     let hash = hex(&Hasher::of(HashAlgorithms::SHA256, &big).sha256.unwrap());
     let folder = setup.data("images").join(format!("docker/registry/v2/blobs/sha256/{}/{hash}", &hash[..2]));
     fs::create_dir_all(&folder).unwrap();

@@ -17,8 +17,8 @@ use veritar::secret::{KnownSecrets, Secret};
 
 use super::fake_client::{backup_options, calls, context, fake_program, file_names};
 use crate::build::products::{dtr, pack};
-use crate::cli::{passphrase, veritar};
-use crate::support::program;
+use crate::support::launch::veritar;
+use crate::support::{passphrase, program};
 
 const NAME: &str = "msr-3.1.5-mymsr-1631549510+0200.tar";
 

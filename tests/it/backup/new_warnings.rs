@@ -9,7 +9,7 @@ use veritar::digest::{HashAlgorithms, Hasher};
 use veritar::text::hex;
 
 use crate::build::products::images::classic;
-use crate::cli::veritar;
+use crate::support::launch::veritar;
 use crate::support::{corpus, executable};
 
 /// A registry, and a folder for its backups.
@@ -40,7 +40,7 @@ impl Machine {
 
     /// Adds a layer of this size, and returns its folder.
     fn add_blob(&self, bytes: usize) -> PathBuf {
-        let blob = crate::openpgp::noise(bytes);
+        let blob = crate::support::openpgp::noise(bytes);
         let hash = hex(&Hasher::of(HashAlgorithms::SHA256, &blob).sha256.unwrap());
         let folder = self.at("registry").join(format!("docker/registry/v2/blobs/sha256/{}/{hash}", &hash[..2]));
         fs::create_dir_all(&folder).unwrap();

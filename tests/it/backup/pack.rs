@@ -20,7 +20,7 @@ use veritar::finding::Severity;
 use veritar::tar::AnomalyKind;
 
 use super::write::parsed;
-use crate::rows::read;
+use crate::support::rows::read;
 use crate::support::{program, whole};
 
 fn is_root() -> bool {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::engine::{Engine, port};
+use crate::support::engine::{Engine, port};
 use crate::support::{corpus, program, root};
 
 const SECRET: &str = "an administrator's passphrase";

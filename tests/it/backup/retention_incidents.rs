@@ -1,6 +1,6 @@
 //! Incidents that must not cost a good backup, played with the real program on real files.
 
-use crate::shell::Shell;
+use crate::support::shell::Shell;
 
 /// `backup` writes the series `app` into `to`. `archives` lists the archives there, the oldest first.
 const FUNCTIONS: &str = r#"

@@ -12,8 +12,8 @@ use veritar::secret::{KnownSecrets, Secret};
 use super::encrypt::{by_certificates, by_passphrase, new_certificate};
 use super::pipeline::{RULES, TestProduct, archive, context, options};
 use super::publish::names;
-use crate::cli::run;
 use crate::support::by_tier;
+use crate::support::launch::run;
 
 const DAY: i64 = 86_400;
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::swarm::Machine;
-use crate::cli::run;
+use crate::support::launch::run;
 use crate::support::program;
 
 const HOUR: i64 = 3600;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use super::swarm_restore::restore;
-use crate::engine::{Engine, port};
+use crate::support::engine::{Engine, port};
 use crate::support::program;
 
 const PASSPHRASE: &str = "seven brave otters";

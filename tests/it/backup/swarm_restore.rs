@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Command;
 
 use super::swarm_live::{backup, names, objects, text};
-use crate::cli::veritar;
-use crate::engine::{Engine, port};
+use crate::support::engine::{Engine, port};
+use crate::support::launch::veritar;
 use crate::support::program;
 
 /// Unpacks an archive whose members begin with `swarm`, and creates a new cluster from it in an engine of its own. The passphrase

@@ -13,7 +13,7 @@ use veritar::verify::Verdict;
 use super::etcd_snapshot::{Server, etcdctl, probe_once, with_digest};
 use crate::build::bbolt::{Element, PAGE, branch, inline_bucket, leaf, pair};
 use crate::build::products::{self, Member, containers};
-use crate::builtin::{add, put, verify};
+use crate::support::members::{add, put, verify};
 use crate::support::{by_tier, program, used_bytes};
 
 /// A snapshot of one etcd server, whose pages can be changed.

@@ -4,7 +4,7 @@ use veritar::finding::Severity;
 
 use crate::build::gzip;
 use crate::build::products::containers;
-use crate::builtin::{add, verify};
+use crate::support::members::{add, verify};
 
 /// What is wrong with a full snapshot up to revision 35 and these incremental ones.
 fn problems(increments: &[(&str, &[u8])]) -> Vec<String> {

@@ -4,14 +4,13 @@ use sha2::{Digest as _, Sha256};
 use veritar::Severity;
 use veritar::verify::{Outcome, Verdict, VerifyOptions};
 
+use crate::archive::packers::zstd;
 use crate::build::gzip;
 use crate::build::products::images::{self, hex};
 use crate::build::products::{Member, pack};
 use crate::build::tarball::Tarball;
-use crate::builtin::{add, each};
-use crate::engine;
-use crate::packers::zstd;
-use crate::support::{options, program, secrets, whole};
+use crate::support::members::{add, each};
+use crate::support::{engine, options, program, secrets, whole};
 
 fn verify(members: &[Member], options: &VerifyOptions) -> Outcome {
     let archive = veritar::Archive::from_source("image", whole(&pack(members)));
@@ -213,8 +212,8 @@ fn other_layers_and_artifacts_raise_no_alarm() {
 #[test]
 #[ignore = "nightly: only layers of more than 32 MiB get several threads"]
 fn large_layers_have_the_same_report_on_all_threads() {
-    let tar = crate::gzip_threads::tar(33 << 20);
-    let good = crate::gzip_threads::gzip(&tar);
+    let tar = crate::envelope::gzip_threads::tar(33 << 20);
+    let good = crate::envelope::gzip_threads::gzip(&tar);
     let mut flipped = good.clone();
     flipped[(20 << 20) + 500_000] ^= 1;
     for (layer, verdict) in [(good, Verdict::Pass), (flipped, Verdict::Fail)] {

@@ -2,6 +2,7 @@
 
 mod archive;
 mod bbolt;
+mod by_content;
 mod certificate;
 mod digest;
 mod checksums;
@@ -24,6 +25,7 @@ mod raft_log;
 mod raft_snapshot;
 pub mod registry;
 mod registry_tags;
+mod saved_images;
 mod secrets;
 mod sql_dump;
 mod sqlite;

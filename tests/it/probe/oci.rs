@@ -4,7 +4,7 @@ use veritar::finding::Severity;
 use veritar::verify::Outcome;
 
 use crate::build::products::{Member, containers, images};
-use crate::builtin::{add, put, verify, without};
+use crate::support::members::{add, put, verify, without};
 
 /// An image for two platforms, in a layout that may have only some of them.
 fn platforms(saved: &[usize]) -> Vec<Member> {

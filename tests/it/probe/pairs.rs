@@ -7,7 +7,7 @@ use veritar::verify::{Archive, Outcome, verify};
 
 use super::openssl::fixture;
 use crate::build::tarball::Tarball;
-use crate::rule::set;
+use crate::rule::files::set;
 use crate::support::{by_tier, corpus, options, secrets};
 
 const RULES: &str = "schema = 1\nid = \"own\"\ntitle = \"own\"\nproduct = \"own\"\n\

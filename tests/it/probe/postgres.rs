@@ -9,7 +9,7 @@ use veritar::verify::{Archive, Outcome, Verdict, verify};
 
 use crate::build::gzip;
 use crate::build::products::{Member, databases, pack};
-use crate::builtin::{add, put, rename, without};
+use crate::support::members::{add, put, rename, without};
 use crate::support::{options, program, secrets, verify_source, whole};
 
 /// A server with a few tables, stopped when it is dropped. It refuses to run as root.

@@ -471,7 +471,7 @@ fn expected_str(code: &'static str, name: &'static str) -> Vec<(&'static str, &'
 /// Runs the program with a rule set that checks the Raft log.
 #[test]
 fn unlock_key_is_verified_by_a_rule_set() {
-    let folder = crate::cli::scratch();
+    let folder = crate::support::scratch();
     let put = |name: &str, text: &str| {
         use std::os::unix::fs::PermissionsExt;
         let path = folder.path().join(name);
@@ -483,7 +483,7 @@ fn unlock_key_is_verified_by_a_rule_set() {
     let (right, wrong) = (put("right", &format!("{UNLOCK_KEY}\n")), put("wrong", &UNLOCK_KEY.replace("Hq1", "Hq2")));
     let verify = |archive: &str, more: &[&str]| {
         let archive = corpus().join("kept").join(archive).to_str().unwrap().to_owned();
-        crate::cli::run(&[&["verify", &archive, "--rules", &rules, "--verbose"], more].concat())
+        crate::support::launch::run(&[&["verify", &archive, "--rules", &rules, "--verbose"], more].concat())
     };
     let (code, out, error) = verify(AUTOLOCK, &["--unlock-key-file", &right]);
     assert_eq!(code, 0, "{out}{error}");

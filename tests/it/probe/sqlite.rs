@@ -12,7 +12,7 @@ use super::{codes, fact, run_probe};
 use crate::build::gzip;
 use crate::build::mangled::random;
 use crate::build::products::databases::sqlite;
-use crate::builtin::{add, verify};
+use crate::support::members::{add, verify};
 use crate::support::{program, verify_source, whole};
 
 /// Tables and indexes of all kinds, rows with overflow pages, and free pages. There is no view, because with one, `integrity_check` of

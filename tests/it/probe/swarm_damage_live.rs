@@ -17,9 +17,8 @@ use super::swarm_live::create_secrets;
 use super::{fact, run_probe};
 use crate::build::products::swarm::certificates;
 use crate::build::raft::snapshot;
-use crate::engine::{Engine, port, version};
-use crate::recorded;
-use crate::support::{options, program, secrets};
+use crate::support::engine::{Engine, port, version};
+use crate::support::{options, program, recorded, secrets};
 
 const RECORD: &str = "swarm-damage";
 const SECRETS: usize = 6;

@@ -11,9 +11,8 @@ use veritar::probe::ProbeSettings;
 use super::raft::{UNLOCKED, swarm_files};
 use super::run_probe;
 use super::swarm_live::create_secrets;
-use crate::engine::{Engine, port, version};
-use crate::recorded;
-use crate::support::program;
+use crate::support::engine::{Engine, port, version};
+use crate::support::{program, recorded};
 
 const RECORD: &str = "swarm-state";
 

@@ -6,8 +6,8 @@ use veritar::backup::encrypt::{ArchiveEncoding, EncryptError, SeipdVersion};
 use veritar::secret::KnownSecrets;
 
 use super::{COMPRESSIONS, PASSPHRASE, Shared, by_certificates, by_passphrase, encoded, is_complete, new_certificate};
-use crate::openpgp::{known, noise};
 use crate::support::by_tier;
+use crate::support::openpgp::{known, noise};
 
 /// ENOSPC.
 const NO_SPACE: i32 = 28;

@@ -16,7 +16,7 @@ use veritar::limits::Limits;
 use veritar::secret::{KnownSecrets, Secret};
 use veritar::verify::Verdict;
 
-use crate::openpgp::{known, noise};
+use crate::support::openpgp::{known, noise};
 use crate::support::{by_tier, corpus, verify_source, whole};
 
 const PASSPHRASE: &str = "rank porcelain otter";

@@ -8,7 +8,7 @@ use veritar::backup::encrypt::{ArchiveEncoding, Compression, Encryption, SeipdVe
 use veritar::secret::Secret;
 
 use super::{COMPRESSIONS, Shared, assert_decodes, by_certificates, encoded, is_complete};
-use crate::openpgp::{Gpg, known, noise};
+use crate::support::openpgp::{Gpg, known, noise};
 use crate::support::{by_tier, is_nightly, program};
 
 /// Encrypts with the passphrase that [`Gpg`] uses.

@@ -11,8 +11,8 @@ use sequoia_openpgp::{Cert, Profile};
 use veritar::backup::encrypt::{CertificateError, Compression, EncryptError, SeipdVersion};
 
 use super::{Shared, assert_decodes, by_certificates, encoded, new_certificate};
-use crate::openpgp::{Gpg, known, noise};
 use crate::support::by_tier;
+use crate::support::openpgp::{Gpg, known, noise};
 
 /// The error for a certificate. Asserts that nothing was written.
 fn rejection(file: Vec<u8>, seipd: SeipdVersion) -> (CertificateError, String) {

@@ -1,0 +1,13 @@
+//! Parsing and walking tar and cpio archives, compared with other readers.
+
+mod ambiguous;
+mod cpio;
+mod mangled;
+mod nested;
+mod other_formats;
+mod others;
+pub mod packers;
+mod readers;
+pub mod salvage;
+mod tar;
+mod volumes;

@@ -1,0 +1,12 @@
+//! Audits of the backups of a cluster, their restore steps, and rehearsals.
+
+mod histories;
+mod images;
+mod packed;
+mod readiness;
+mod rehearsals;
+mod rehearse;
+pub mod restore;
+mod restore_registry;
+mod sets;
+pub mod shared;

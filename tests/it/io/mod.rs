@@ -1,0 +1,3 @@
+//! Reading and writing archives in object stores.
+
+mod object;

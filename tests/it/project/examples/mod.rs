@@ -1,0 +1,92 @@
+//! The files in `examples/`: schemas of others accept them, and their commands verify a folder of backups. The workflows of this project.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
+
+use crate::support::launch::path_with_veritar;
+use crate::support::{at, passphrase, program, root, scratch};
+
+/// Schemas of others. `.ci/run` downloads them.
+const WHEELS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/schemas");
+
+/// The example, the variable with the secret, and whether it names a file.
+const EXAMPLES: &[(&str, &str, bool)] = &[
+    ("github-actions.yml", "BACKUP_PASSPHRASE", false),
+    ("gitlab-ci.yml", "BACKUP_PASSPHRASE", true),
+    ("Jenkinsfile", "PASSPHRASE", true),
+    ("cron", "", false),
+    ("kubernetes.yaml", "", false),
+];
+
+#[test]
+fn examples_are_valid_and_verify_backups() {
+    const TEST: &str = "examples_are_valid_and_verify_backups";
+    for (name, variable, is_file) in EXAMPLES {
+        let Some(commands) = commands_in(&root().join("examples").join(name), TEST) else { return };
+        assert_eq!(commands.lines().count(), 1, "{name}: {commands}");
+
+        let folder = scratch();
+        let backups = folder.path().join("backups");
+        fs::create_dir(&backups).unwrap();
+        let archive = at("kept/ucp-mke-3.4.5.tar.gpg");
+        fs::copy(&archive, backups.join("good.tar.gpg")).unwrap();
+        let secret = if *is_file { passphrase() } else { fs::read_to_string(passphrase()).unwrap() };
+        let verify = || run(&commands, folder.path(), &backups, variable, &secret);
+        let output = verify();
+        let complaint = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(0), "{name}: {complaint}");
+        assert_eq!(output.stdout.is_empty(), commands.contains("--quiet"), "{name}");
+        // The path of every report is relative to the folder of the job.
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1 + usize::from(commands.contains("--report")));
+
+        let bytes = fs::read(&archive).unwrap();
+        fs::write(backups.join("truncated.tar.gpg"), &bytes[..bytes.len() - 100]).unwrap();
+        let output = verify();
+        assert_eq!(output.status.code(), Some(1), "{name}");
+        assert!(!output.stdout.is_empty(), "{name}");
+    }
+}
+
+#[test]
+fn workflows_are_valid_and_call_the_lists_of_checks() {
+    for (name, command) in [("ci", ".ci/run"), ("nightly", "just nightly"), ("release", "just release")] {
+        let workflow = root().join(format!(".github/workflows/{name}.yml"));
+        let Some(commands) = commands_in(&workflow, "workflows_are_valid_and_call_the_lists_of_checks") else { return };
+        assert!(commands.lines().any(|line| line.trim() == command), "{name}: {commands}");
+    }
+}
+
+/// Checks a file against the schema of the program that reads it, and returns its commands, one a line. `None` if `test` is skipped.
+pub fn commands_in(file: &Path, test: &str) -> Option<String> {
+    if !program(test, "python3") {
+        return None;
+    }
+    let read = root().join("tests/it/project/examples/read.py");
+    let output = Command::new("python3").arg(read).arg(file).arg(WHEELS).output().unwrap();
+    let complaint = String::from_utf8_lossy(&output.stderr);
+    if complaint.contains("ModuleNotFoundError") {
+        println!("skipped {test}: python3 needs the modules jsonschema and yaml");
+        return None;
+    }
+    assert!(output.status.success(), "{}: {complaint}", file.display());
+    if !complaint.is_empty() {
+        println!("skipped a part of {test}: {complaint}");
+    }
+    Some(String::from_utf8(output.stdout).unwrap())
+}
+
+/// Runs the command of an example, with the paths of this test.
+fn run(command: &str, folder: &Path, backups: &Path, variable: &str, secret: &str) -> Output {
+    let mut command = command.replace("/backups", backups.to_str().unwrap());
+    for path in ["/etc/veritar/passphrase", "/run/secrets/veritar/passphrase"] {
+        command = command.replace(path, &passphrase());
+    }
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &command]).current_dir(folder).env_remove("GITHUB_STEP_SUMMARY");
+    shell.env("PATH", path_with_veritar()).env("XDG_CONFIG_HOME", "/nonexistent");
+    if !variable.is_empty() {
+        shell.env(variable, secret.trim_end());
+    }
+    shell.output().unwrap()
+}

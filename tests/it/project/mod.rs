@@ -1,0 +1,5 @@
+//! The files that ship with the program: documentation, examples and packaging.
+
+mod docs;
+pub mod examples;
+mod packaging;

@@ -1,0 +1,137 @@
+//! Helpers that the tests share: paths, options, sources with any chunk sizes, and checks for installed programs.
+
+pub mod engine;
+pub mod launch;
+pub mod members;
+pub mod openpgp;
+pub mod recorded;
+pub mod rows;
+pub mod shell;
+
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+
+use tempfile::TempDir;
+use veritar::digest::HashAlgorithms;
+use veritar::secret::{KnownSecrets, Secret};
+use veritar::source::{MemorySource, Source, SplitSource};
+use veritar::verify::{Archive, Outcome, ReadOptions, VerifyOptions, verify};
+
+pub fn root() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
+}
+
+pub fn corpus() -> PathBuf {
+    root().join("corpus")
+}
+
+/// The path of an archive of the corpus.
+pub fn at(name: &str) -> String {
+    corpus().join(name).to_str().unwrap().to_owned()
+}
+
+pub fn passphrase() -> String {
+    at("passphrase")
+}
+
+pub fn scratch() -> TempDir {
+    tempfile::tempdir().unwrap()
+}
+
+/// The folder with test files of other projects. Prints that `test` is skipped if the folder is not set.
+pub fn corpora(test: &str) -> Option<PathBuf> {
+    let folder = std::env::var_os("VERITAR_CORPORA").map(PathBuf::from);
+    if folder.is_none() {
+        println!("skipped {test}: VERITAR_CORPORA is unset");
+    }
+    folder
+}
+
+/// Whether a program is installed. Prints that `test` is skipped if it is not.
+pub fn program(test: &str, name: &str) -> bool {
+    let is_installed = std::env::var_os("PATH")
+        .is_some_and(|path| std::env::split_paths(&path).any(|folder| folder.join(name).is_file()));
+    if !is_installed {
+        println!("skipped {test}: {name} is not installed");
+    }
+    is_installed
+}
+
+/// Whether `just nightly` runs the tests: it tries every case, asks other programs again, and also runs ignored tests.
+pub fn is_nightly() -> bool {
+    std::env::var_os("VERITAR_NIGHTLY").is_some()
+}
+
+/// The first value every day, the second at night.
+pub fn by_tier<T>(every_day: T, at_night: T) -> T {
+    if is_nightly() { at_night } else { every_day }
+}
+
+/// The length without zeros at the end. Logs of Raft are 64 MB, mostly zeros: one by one, they take half a second in a debug build.
+pub fn used_bytes(content: &[u8]) -> usize {
+    let zeros = content.rchunks_exact(4096).take_while(|chunk| *chunk == [0; 4096]).count() * 4096;
+    content[..content.len() - zeros].iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
+}
+
+pub fn options(threads: usize) -> VerifyOptions {
+    VerifyOptions {
+        read: ReadOptions {
+            threads,
+            hashes: HashAlgorithms { sha256: true, blake3: true },
+            archive_hashes: HashAlgorithms { sha256: true, blake3: true },
+            // 2030-01-01: later than all times in the corpus, except those that test future times.
+            now: Some(1_893_456_000),
+            ..ReadOptions::default()
+        },
+        ..VerifyOptions::default()
+    }
+}
+
+pub fn secrets() -> KnownSecrets {
+    let (passphrase, unlock_key) = (crate::build::passphrase(), crate::build::unlock_key());
+    KnownSecrets {
+        passphrases: vec![Secret::new(passphrase)],
+        unlock_keys: vec![Secret::new(unlock_key)],
+        ..KnownSecrets::default()
+    }
+}
+
+pub fn verify_file(path: &Path, threads: usize) -> Outcome {
+    verify(Archive::at(path), &options(threads), &mut secrets()).unwrap()
+}
+
+pub fn verify_source(name: &str, source: Box<dyn Source>, threads: usize) -> Outcome {
+    verify(Archive::from_source(name, source), &options(threads), &mut secrets()).unwrap()
+}
+
+/// A source that returns the bytes in one piece.
+pub fn whole(bytes: &[u8]) -> Box<dyn Source> {
+    Box::new(MemorySource::new(bytes.to_vec()))
+}
+
+/// A source that returns the bytes in pieces of these sizes, repeated.
+pub fn pieces(bytes: &[u8], sizes: &[usize]) -> Box<dyn Source> {
+    Box::new(SplitSource::split(bytes.to_vec(), sizes))
+}
+
+/// Writes an executable script. A child process writes it: a process started by another test thread could inherit the
+/// open file, and running the script would then fail with "text file busy".
+pub fn executable(path: &Path, text: &str) {
+    let write = Command::new("sh")
+        .args(["-c", "cat > \"$0\" && chmod 755 \"$0\""])
+        .arg(path)
+        .stdin(Stdio::piped())
+        .spawn()
+        .and_then(|mut child| {
+            child.stdin.take().unwrap().write_all(text.as_bytes())?;
+            child.wait()
+        });
+    assert!(write.unwrap().success());
+}
+
+/// Runs a program. Words of `arguments` that are in `paths` stand for these paths.
+pub fn run_with_paths(name: &str, arguments: &str, paths: &[(&str, &Path)]) -> Output {
+    let replace = |word| paths.iter().find(|(known, _)| *known == word).map_or(Path::new(word), |(_, path)| *path);
+    Command::new(name).args(arguments.split(' ').map(replace)).output().unwrap()
+}

@@ -1,0 +1,14 @@
+//! Verdicts on intact, damaged and hostile archives, and the repair of damaged ones.
+
+mod corpus;
+mod data_folders;
+mod gallery;
+mod hostile;
+mod library;
+mod limits;
+mod matrix;
+mod memory;
+pub mod parity;
+pub mod places;
+mod repair;
+mod verdicts;
