@@ -11,6 +11,7 @@ use crate::build::mangled::random;
 use crate::build::products::{self, databases, pack};
 use crate::build::tarball::Tarball;
 use crate::build::{encrypt, gzip};
+use crate::support::launch::veritar;
 use crate::support::members::add;
 use crate::support::{by_tier, options, pieces, program, secrets, whole};
 
@@ -233,9 +234,7 @@ fn reading_ends_if_the_inner_archive_ends_early() {
 }
 
 fn run(arguments: &[&str]) -> (Option<i32>, Vec<u8>, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
-    command.env_remove("VERITAR_PASSPHRASE_FILE").stdin(Stdio::null());
-    let output = command.args(arguments).output().unwrap();
+    let output = veritar().args(arguments).output().unwrap();
     (output.status.code(), output.stdout, String::from_utf8(output.stderr).unwrap())
 }
 
@@ -299,9 +298,9 @@ fn commands_read_members_packed_by_gnu_tar() {
     // A closed pipe ends the command.
     let deeper = Tarball::default().file("outer.tgz", &std::fs::read(&outer).unwrap()).end();
     std::fs::write(at("deeper.tar"), deeper).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+    let mut command = veritar();
     command.args(["cat", &at("deeper.tar"), "zz-after", "--inside", "outer.tgz"]);
-    let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     drop(child.stdout.take());
     assert_eq!(child.wait().unwrap().code(), Some(4));
 }

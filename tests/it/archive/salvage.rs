@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 use crate::build::mangled::random;
 use crate::build::products::images::hex;
 use crate::build::tarball::Tarball;
-use crate::support::launch::run;
+use crate::support::launch::{VERITAR, run, wrapper};
 use crate::support::program;
 
 pub const MEMBERS: usize = 60;
@@ -125,11 +125,9 @@ fn any_program_extracts_what_came_back() {
     // Bytes are lost in the middle of a member, so that all headers after it are off a block boundary.
     let middle = tar.len() / 2;
     std::fs::write(at("damaged.tar"), [&tar[..middle], &tar[middle + 100..]].concat()).unwrap();
-    let script = format!(
-        "{} cat --quiet --salvage damaged.tar > new.tar 2> log; mkdir out; tar -xf new.tar -C out",
-        env!("CARGO_BIN_EXE_veritar")
-    );
-    let output = std::process::Command::new("sh").args(["-c", &script]).current_dir(folder.path()).output().unwrap();
+    let script =
+        format!("{VERITAR} cat --quiet --salvage damaged.tar > new.tar 2> log; mkdir out; tar -xf new.tar -C out");
+    let output = wrapper("sh").args(["-c", &script]).current_dir(folder.path()).output().unwrap();
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     let is_whole = |(name, digest): &(&String, &String)| {
         let content = std::fs::read(folder.path().join("out").join(name)).unwrap_or_default();

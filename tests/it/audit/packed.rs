@@ -1,6 +1,6 @@
 //! An audit keeps its records packed, and judges summaries. Reports must be the same as with whole records.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 use veritar::audit::{AuditOptions, PackedRecords, audit};
@@ -8,6 +8,7 @@ use veritar::document::{ArchiveRecord, Blob, Finding, Overall, RegistryBlobs};
 use veritar::report::{ArchiveReport, json};
 use veritar::{Severity, code};
 
+use crate::support::launch::{VERITAR, wrapper};
 use crate::support::{corpus, options, program, secrets};
 
 fn record(name: &str) -> ArchiveRecord {
@@ -73,8 +74,8 @@ fn an_archive_takes_less_than_8_kb() {
         for number in 0..archives {
             std::fs::copy(corpus().join("good/swarm.tgz"), folder.path().join(format!("swarm-{number}.tgz"))).unwrap();
         }
-        let mut command = Command::new("time");
-        command.args(["-f", "%M", env!("CARGO_BIN_EXE_veritar"), "audit", "--format", "junit", "--threads", "1"]);
+        let mut command = wrapper("time");
+        command.args(["-f", "%M", VERITAR, "audit", "--format", "junit", "--threads", "1"]);
         let output = command.arg(folder.path()).stdout(Stdio::null()).output().unwrap();
         assert!(matches!(output.status.code(), Some(0 | 1)), "{output:?}");
         String::from_utf8(output.stderr).unwrap().lines().last().unwrap().parse::<usize>().unwrap()

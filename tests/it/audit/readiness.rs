@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use crate::build::products::{self, Member, dtr, images, swarm, ucp};
 use crate::build::{encrypt, gzip};
+use crate::support::launch::veritar;
 use crate::support::{corpus, root};
 
 /// The time of the Swarm backup in the corpus, 2026-11-20 11:03 UTC.
@@ -95,7 +96,7 @@ impl Set {
             let file = std::fs::File::options().append(true).open(folder.path().join(name)).unwrap();
             file.set_modified(UNIX_EPOCH + Duration::from_secs(SWARM_TIME + 15 * MINUTE)).unwrap();
         }
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         command.arg("audit").arg(folder.path()).args(["--format", "json", "--threads", "1", "--quiet"]);
         if !self.options.contains(&"--at") {
             command.args(["--at", "2026-11-21"]);
@@ -401,7 +402,7 @@ fn spoiled_sets_are_not_ready_or_warn() {
 
 /// Runs an audit of `folder` with results, and returns the report.
 fn audit_with_results(folder: &Path, results: &Path) -> Value {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+    let mut command = veritar();
     command.arg("audit").arg(folder).arg("--results").arg(results).args(["--format", "json", "--at", "2026-11-21"]);
     let output = command.arg("--parts").arg("ucp").output().unwrap();
     serde_json::from_slice(&output.stdout).unwrap()
@@ -421,7 +422,7 @@ fn copies_without_times_are_ordered_by_their_content() {
     };
     put("a.tar", SWARM_TIME - 86_400, SWARM_TIME + 2 * MINUTE);
     put("b.tar", SWARM_TIME, SWARM_TIME + MINUTE);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+    let mut command = veritar();
     command.arg("audit").arg(folder.path()).args(["--parts", "images", "--format", "json", "--at", "2026-11-21"]);
     let report: Value = serde_json::from_slice(&command.output().unwrap().stdout).unwrap();
     assert!(report["sets"][0]["parts"][0]["archive"].as_str().unwrap().ends_with("/b.tar"), "{report:#}");
@@ -504,7 +505,7 @@ fn reports_from_elsewhere_are_judged() {
         });
         let file = tempfile::Builder::new().suffix(".json").tempfile().unwrap();
         std::fs::write(file.path(), report.to_string()).unwrap();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         let output =
             command.arg("audit").arg(file.path()).args(["--parts", "ucp", "--format", "json"]).output().unwrap();
         let report: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -532,7 +533,7 @@ fn reports_replace_earlier_ones() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("swarm.tgz"), packed(&swarm::manager())).unwrap();
     for _ in 0..2 {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         command.args(["audit", "swarm.tgz", "--report", "text=report.txt", "--report", "json=report.json"]);
         let output = command.current_dir(folder.path()).output().unwrap();
         assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
@@ -548,7 +549,7 @@ fn verdict_on(files: &[(&str, &[u8])], options: &[&str]) -> (String, usize) {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, bytes).unwrap();
     }
-    let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+    let mut command = veritar();
     command.args(["audit", ".", "--format", "json", "--at", "2026-11-21"]).args(options).current_dir(folder.path());
     let report: Value = serde_json::from_slice(&command.output().unwrap().stdout).unwrap();
     (report["verdict"].as_str().unwrap().to_owned(), report["sets"].as_array().unwrap().len())
@@ -590,7 +591,7 @@ fn a_good_cluster_does_not_hide_a_lost_one() {
         std::fs::write(path, content).unwrap();
     };
     let audit = |options: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         let output = command.arg("audit").arg(folder.path()).args(options).output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     };
@@ -628,7 +629,7 @@ fn clusters_that_no_longer_exist_can_be_left_out() {
         std::fs::write(folder.path().join(name), packed(&members)).unwrap();
     }
     let audit = |options: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         command.arg("audit").arg(folder.path()).arg("--unlock-key-file").arg(corpus().join("unlock-key"));
         let output = command.args(["--at", "2026-11-21"]).args(options).output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
@@ -641,7 +642,7 @@ fn clusters_that_no_longer_exist_can_be_left_out() {
     std::fs::remove_file(folder.path().join("ucp.tgz")).unwrap();
     let (code, out) = audit(&["--ignore", &CLUSTER[..5]]);
     assert!(code == Some(1) && out.contains(GENERATED_CLUSTER), "{out}");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+    let mut command = veritar();
     let output = command.arg("audit").arg(folder.path()).args(["--cluster", "nonsense"]).output().unwrap();
     let error = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.code() == Some(2) && error.contains("--cluster nonsense"), "{error}");
@@ -676,7 +677,7 @@ fn records_of_named_archives_are_no_archives() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("swarm.tgz"), packed(&swarm::manager())).unwrap();
     let run = |arguments: &[&str]| {
-        let output = Command::new(env!("CARGO_BIN_EXE_veritar")).args(arguments).current_dir(folder.path()).output();
+        let output = veritar().args(arguments).current_dir(folder.path()).output();
         output.unwrap().status.code()
     };
     assert_eq!(run(&["verify", "swarm.tgz", "--quiet"]), Some(0));
@@ -694,7 +695,7 @@ fn what_cannot_be_read_is_never_ready() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("swarm.tgz"), packed(&swarm::manager())).unwrap();
     let audit = |paths: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         let output = command.arg("audit").args(paths).args(["--format", "json"]).current_dir(folder.path()).output();
         let output = output.unwrap();
         let report: Value = serde_json::from_slice(&output.stdout).unwrap();

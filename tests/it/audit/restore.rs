@@ -11,7 +11,7 @@ use crate::build::openpgp::{Chunks, Message};
 use crate::build::products::{self, Member, images, successors, ucp};
 use crate::probe::{etcd_damage_live, etcd_snapshot, registry};
 use crate::support::engine::{Engine, port};
-use crate::support::launch::veritar;
+use crate::support::launch::{VERITAR, veritar, wrapper};
 use crate::support::{corpus, executable, program, scratch};
 
 pub const PASSPHRASE: &str = "seven brave otters";
@@ -47,7 +47,7 @@ fn paste(folder: &Path, lines: &str) -> Output {
     let mut path = folder.join("bin").into_os_string();
     path.push(":");
     path.push(std::env::var_os("PATH").unwrap());
-    let mut bash = Command::new("bash")
+    let mut bash = wrapper("bash")
         .args(["--norc", "-o", "history", "-o", "histexpand"])
         .env("PATH", path)
         .env("KEPT", folder.join("kept"))
@@ -201,7 +201,7 @@ fn old_backups_of_ucp_are_decrypted_by_veritar() {
     };
     fs::write(folder.path().join("old.tar"), message.encrypt(&tar)).unwrap();
     executable(&folder.path().join("bin/docker"), CLIENT);
-    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_veritar"), folder.path().join("bin/veritar")).unwrap();
+    std::os::unix::fs::symlink(VERITAR, folder.path().join("bin/veritar")).unwrap();
     let steps = steps(folder.path(), &["--parts", "ucp", "--passphrase-file", "passphrase"], &["old.tar"]);
     let output = paste(folder.path(), command(&steps, " restore"));
     let errors = String::from_utf8_lossy(&output.stderr);
@@ -286,7 +286,7 @@ pub fn install_programs(folder: &Path, engine: &Engine) {
     );
     executable(&folder.join("bin/systemctl"), &systemctl);
     executable(&folder.join("bin/docker"), &client);
-    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_veritar"), folder.join("bin/veritar")).unwrap();
+    std::os::unix::fs::symlink(VERITAR, folder.join("bin/veritar")).unwrap();
 }
 
 /// A backup of UCP in this cluster, with a snapshot of a real etcd.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::Output;
 
+use crate::support::launch::veritar;
 use crate::support::program;
 
 struct Folder(tempfile::TempDir);
@@ -30,7 +31,7 @@ impl Folder {
     }
 
     fn veritar(&self, args: &[&str]) -> (i32, String) {
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         let Output { status, stdout, stderr } = command.args(args).current_dir(self.0.path()).output().unwrap();
         (status.code().unwrap(), String::from_utf8([stdout, stderr].concat()).unwrap())
     }

@@ -7,6 +7,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use super::fixture::FakeProgram;
+use crate::support::launch::veritar;
 use crate::support::{corpus, program};
 
 const PASSPHRASE: &str = "twelve or more, by all means";
@@ -105,7 +106,7 @@ impl Machine {
         let mut path = std::ffi::OsString::from(self.docker.folder());
         path.push(":");
         path.push(std::env::var_os("PATH").unwrap());
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         command.arg("backup").args(arguments).current_dir(self.home.path()).env("PATH", path);
         command.env("HOME", self.home.path()).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command

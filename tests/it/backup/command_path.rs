@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use crate::support::launch::{self, VERITAR, veritar};
 use crate::support::program;
 
 /// A directory with a target, and with data in `live/data` that existed before the run.
@@ -29,8 +30,8 @@ impl Machine {
 
     /// Backs up `path`, which `script` writes. `wrapper` is a command that starts veritar.
     fn run(&self, wrapper: &[&str], name: &str, path: &str, script: &str) -> (Option<i32>, String) {
-        let mut command = Command::new("env");
-        command.args(wrapper).arg(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = launch::wrapper("env");
+        command.args(wrapper).arg(VERITAR);
         command.args(["backup", "command", "--to", "to", "--unencrypted", "--quiet", "--name", name, "--path", path]);
         let output = command.args(["--", "sh", "-ec", script]).current_dir(self.0.path()).output().unwrap();
 
@@ -190,7 +191,7 @@ fn a_path_that_a_killed_run_left_is_reported_until_it_is_gone() {
     assert_eq!(machine.record_count(), 1);
 
     // The record is not mistaken for an archive.
-    let mut verify = Command::new(env!("CARGO_BIN_EXE_veritar"));
+    let mut verify = veritar();
     let output = verify.args(["verify", "--allow-unknown"]).arg(machine.at("to")).output().unwrap();
     assert!(!String::from_utf8_lossy(&output.stdout).contains("FAIL"), "{output:?}");
 

@@ -11,6 +11,7 @@ use veritar::backup::swarm::{Options, Swarm};
 use veritar::backup::{Context, Product as _};
 
 use super::swarm::{Machine, NODE};
+use crate::support::launch::VERITAR;
 use crate::support::{executable, program};
 
 fn text(output: &Output) -> String {
@@ -300,7 +301,7 @@ fn the_engine_runs_again_before_the_target_is_written() {
         docker: command("docker"),
         stop: command("stop"),
         start: command("start"),
-        restart_helper: Command::new(env!("CARGO_BIN_EXE_veritar")).args(["backup", "restart-engine"]),
+        restart_helper: Command::new(VERITAR).args(["backup", "restart-engine"]),
         ..Options::default()
     });
     let context = Context::new(Arc::default(), jiff::ZonedDateTime::now(), Arc::new(|_| {}));

@@ -21,7 +21,7 @@ use super::fake_client::{backup_options, calls, context, fake_program, file_name
 use crate::build::products::images::{by_id, classic};
 use crate::build::tarball::Tarball;
 use crate::probe::registry::{Layout, Registry, skopeo, storage};
-use crate::support::launch::veritar;
+use crate::support::launch::{VERITAR, veritar, wrapper};
 use crate::support::{engine, program};
 
 const REPLICA: &str = "1a2b3c4d5e6f";
@@ -668,9 +668,9 @@ fn a_disk_error_while_writing_is_reported() {
     fs::create_dir_all(&folder).unwrap();
     fs::write(folder.join("data"), &big).unwrap();
     let back_up = |fault: &str| {
-        let mut strace = Command::new("strace");
+        let mut strace = wrapper("strace");
         strace.args(["-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync", "-e", fault]);
-        strace.arg(env!("CARGO_BIN_EXE_veritar")).args(["backup", "images", "--unencrypted", "--name", "a"]);
+        strace.arg(VERITAR).args(["backup", "images", "--unencrypted", "--name", "a"]);
         strace.arg("--directory").arg(setup.data("images")).arg("--to").arg(setup.target()).output().unwrap()
     };
     let output = back_up("inject=fdatasync:error=EIO:when=1");

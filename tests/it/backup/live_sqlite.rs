@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use veritar::pack::{self, DatabaseLimits, PackError};
 
+use crate::support::launch::veritar;
 use crate::support::{by_tier, program};
 
 /// Each transaction changes rows, their index entries and their sizes, and keeps the sum of `amount` at zero.
@@ -70,7 +71,7 @@ fn check_restored(database: &Path) -> u64 {
 /// Backs up `path` and restores it. Returns the restored database, or the output if nothing was published.
 fn back_up_and_restore(directory: &Path, path: &str) -> Result<PathBuf, String> {
     let target = tempfile::tempdir_in(directory).unwrap().keep();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+    let mut command = veritar();
     command.args(["backup", "command", "--unencrypted", "--name", "app", "--path", path, "--to"]).arg(&target);
     let output = command.current_dir(directory).output().unwrap();
     if !output.status.success() {

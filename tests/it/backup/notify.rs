@@ -236,7 +236,7 @@ fn a_monitor_is_pinged_over_tls() {
     let backup = |name: &str, ca: &std::path::Path| {
         let mut command = machine.program();
         machine.arguments(&mut command, &["--name", name, "--quiet", "--ping", &monitor.url]);
-        command.env("SSL_CERT_FILE", ca).env_remove("SSL_CERT_DIR").output().unwrap()
+        command.env("SSL_CERT_FILE", ca).output().unwrap()
     };
     let output = backup("a", &ca);
     assert_eq!((output.status.code(), text(&output).as_str()), (Some(0), "\n"));

@@ -7,7 +7,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::support::engine::{Engine, port};
-use crate::support::{corpus, program, root};
+use crate::support::{corpus, launch, program, root};
 
 const SECRET: &str = "an administrator's passphrase";
 
@@ -97,7 +97,7 @@ impl Drop for Containers<'_> {
 
 /// Starts `veritar backup` with this engine.
 fn veritar(engine: &Engine, folder: &Path, arguments: &[&str]) -> Child {
-    Command::new(env!("CARGO_BIN_EXE_veritar"))
+    launch::veritar()
         .arg("backup")
         .args(arguments)
         .args(["--to", "target", "--host", &engine.host()])

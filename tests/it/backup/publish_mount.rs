@@ -7,6 +7,7 @@ use veritar::backup::publish::check_mounted;
 
 use super::publish::Mounted;
 use super::swarm::Machine;
+use crate::support::launch::{VERITAR, wrapper};
 use crate::support::program;
 
 /// The error for this folder and fstab.
@@ -76,9 +77,9 @@ fn nothing_is_stopped_or_written_while_the_disk_is_not_mounted() {
     fs::write(&fstab, format!("/dev/sdb1 {} ext4 nofail 0 2\n", machine.target().display())).unwrap();
     // A mount namespace with another /etc/fstab.
     let run = |script: &str| {
-        let mut command = std::process::Command::new("unshare");
+        let mut command = wrapper("unshare");
         command.args(["--mount", "sh", "-c", &format!("mount --bind \"$0\" /etc/fstab && {script}")]).arg(&fstab);
-        command.arg(env!("CARGO_BIN_EXE_veritar"));
+        command.arg(VERITAR);
         machine.arguments(&mut command, &["--name", "a"]);
         let output = command.output().unwrap();
         (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())

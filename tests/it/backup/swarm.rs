@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::support::launch::{VERITAR, veritar, wrapper};
 use crate::support::{by_tier, corpus, executable, is_nightly, program};
 
 const PASSPHRASE: &str = "nine quiet herons";
@@ -91,8 +92,8 @@ impl Machine {
 
     /// `veritar` with the fake commands in PATH.
     pub fn program(&self) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
-        command.env("PATH", self.path()).env_remove("VERITAR_RULES");
+        let mut command = veritar();
+        command.env("PATH", self.path());
         command
     }
 
@@ -101,7 +102,7 @@ impl Machine {
     }
 
     pub fn command(&self, more: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         self.arguments(&mut command, more);
         command
     }
@@ -114,8 +115,7 @@ impl Machine {
             .arg("--passphrase-file")
             .arg(self.root().join("passphrase"))
             .args(more)
-            .env("PATH", self.path())
-            .env_remove("VERITAR_RULES");
+            .env("PATH", self.path());
     }
 
     pub fn backup(&self, more: &[&str]) -> Output {
@@ -146,7 +146,7 @@ impl Machine {
     fn assert_archives_are_valid(&self) {
         let names = self.names();
         for name in names.iter().filter(|name| name.ends_with(".gpg")) {
-            let verify = Command::new(env!("CARGO_BIN_EXE_veritar"))
+            let verify = veritar()
                 .arg("verify")
                 .arg("--passphrase-file")
                 .arg(self.root().join("passphrase"))
@@ -496,11 +496,11 @@ fn faults_while_deleting_leave_no_failed_archive_without_receipt() {
             for name in ["a", "b"] {
                 assert_eq!(machine.backup(&["--name", name]).status.code(), Some(1));
             }
-            let mut strace = Command::new("strace");
+            let mut strace = wrapper("strace");
             strace
                 .args(["-f", "-qq", "-o", "/dev/null", "-e", "trace=unlinkat", "-e"])
                 .arg(format!("inject=unlinkat:{fault}:when={nth}"))
-                .arg(env!("CARGO_BIN_EXE_veritar"));
+                .arg(VERITAR);
             machine.arguments(&mut strace, &["--name", "c", "--keep-failed", "1"]);
             let output = strace.output().unwrap();
             let has = |name: &str| machine.names().iter().any(|there| there == name);
@@ -536,11 +536,11 @@ fn keep_failed_deletes_nothing_if_the_new_result_is_not_on_disk() {
         let machine = Machine::new();
         machine.spoil();
         assert_eq!(machine.backup(&["--name", "a"]).status.code(), Some(1));
-        let mut strace = Command::new("strace");
+        let mut strace = wrapper("strace");
         strace
             .args(["-f", "-qq", "-o", "/dev/null", "-e", "trace=fsync", "-e"])
             .arg(format!("inject=fsync:error=EIO:when={nth}"))
-            .arg(env!("CARGO_BIN_EXE_veritar"));
+            .arg(VERITAR);
         machine.arguments(&mut strace, &["--name", "b", "--keep-failed", "1"]);
         let output = strace.output().unwrap();
         let has = |name: &str| machine.names().iter().any(|there| there == name);
@@ -613,12 +613,12 @@ fn system_errors_publish_no_partial_archive() {
     {
         for nth in (1..=5).step_by(by_tier(2, 1)) {
             let machine = Machine::new();
-            let mut strace = Command::new("strace");
+            let mut strace = wrapper("strace");
             strace
                 .args(["-f", "-qq", "-o", "/dev/null", "-e", &format!("trace={calls}")])
                 .arg("-e")
                 .arg(format!("inject={calls}:{fault}:when={nth}"))
-                .arg(env!("CARGO_BIN_EXE_veritar"));
+                .arg(VERITAR);
             machine.arguments(&mut strace, &["--name", "a"]);
             let output = strace.output().unwrap();
             let is_named = machine.names().iter().any(|name| name == "a.tar.gpg");
@@ -638,8 +638,8 @@ fn system_errors_publish_no_partial_archive() {
 #[test]
 fn a_file_size_limit_is_an_error_with_a_next_step() {
     let machine = Machine::new();
-    let mut command = Command::new("sh");
-    command.args(["-c", "ulimit -f 16; exec \"$@\"", "sh", env!("CARGO_BIN_EXE_veritar")]);
+    let mut command = wrapper("sh");
+    command.args(["-c", "ulimit -f 16; exec \"$@\"", "sh", VERITAR]);
     machine.arguments(&mut command, &["--name", "a"]);
     let output = command.output().unwrap();
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));

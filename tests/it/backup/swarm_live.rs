@@ -1,10 +1,11 @@
 //! A swarm of a real Docker engine, backed up by `veritar` and restored into a second engine.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 use super::swarm_restore::restore;
 use crate::support::engine::{Engine, port};
+use crate::support::launch::veritar;
 use crate::support::program;
 
 const PASSPHRASE: &str = "seven brave otters";
@@ -13,7 +14,7 @@ const PASSPHRASE: &str = "seven brave otters";
 pub fn backup(engine: &Engine, target: &Path, more: &[&str]) -> Output {
     let passphrase = target.parent().unwrap().join("passphrase");
     std::fs::write(&passphrase, format!("{PASSPHRASE}\n")).unwrap();
-    Command::new(env!("CARGO_BIN_EXE_veritar"))
+    veritar()
         .args(["backup", "swarm", "--prefix", "swarm", "--compress", "gzip", "--read-back"])
         .arg("--host")
         .arg(engine.host())

@@ -4,6 +4,7 @@
 use std::process::{Command, Output};
 
 use super::swarm::Machine;
+use crate::support::launch::{VERITAR, wrapper};
 
 /// Runs a backup with a small file system as its target, after `prepare`. `None` if this user cannot mount one.
 fn backup(test: &str, machine: &Machine, megabytes: u32, prepare: &str) -> Option<Output> {
@@ -17,8 +18,8 @@ fn backup(test: &str, machine: &Machine, megabytes: u32, prepare: &str) -> Optio
     let mount = format!(
         "mount -t tmpfs -o size={megabytes}m tmpfs \"$0\" && {prepare} && \"$@\"; code=$?; ls -A \"$0\" > \"$0.names\"; exit $code"
     );
-    let mut command = Command::new("unshare");
-    command.args(["--mount", "sh", "-c", &mount]).arg(target).arg(env!("CARGO_BIN_EXE_veritar"));
+    let mut command = wrapper("unshare");
+    command.args(["--mount", "sh", "-c", &mount]).arg(target).arg(VERITAR);
     machine.arguments(&mut command, &["--name", "a"]);
     Some(command.output().unwrap())
 }

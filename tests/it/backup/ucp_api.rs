@@ -16,6 +16,7 @@ use veritar::backup::ucp_api::{Options, Timing, TrustedCas, UcpApi};
 use veritar::backup::{BackupError, Context, Product as _};
 use veritar::secret::{KnownSecrets, Secret};
 
+use crate::support::launch::veritar;
 use crate::support::{by_tier, corpus, options, program};
 
 pub mod fake_ucp;
@@ -838,19 +839,18 @@ fn command(setup: &Setup, more: &[&str]) -> std::process::Command {
         std::io::Write::write_all(&mut file, bytes).unwrap();
         path
     };
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_veritar"));
+    let mut command = veritar();
     command.args(["backup", "ucp-api", "--url", &setup.ucp.url, "--host-path", "/secure-location"]);
     command.arg("--token-file").arg(secret("token", format!("{TOKEN}\n").as_bytes()));
     command.arg("--to").arg(&setup.target);
     let ca = secret("ca.pem", &setup.ucp.ca);
     if more.contains(&"--system-ca") {
-        command.env("SSL_CERT_FILE", ca).env_remove("SSL_CERT_DIR");
+        command.env("SSL_CERT_FILE", ca);
     } else {
         command.arg("--ca").arg(ca);
     }
     let passphrase = secret("passphrase", &crate::build::passphrase());
     command.args(more.iter().map(|word| if *word == "PASSPHRASE" { passphrase.as_os_str() } else { word.as_ref() }));
-    command.env_remove("VERITAR_PASSPHRASE_FILE");
     command
 }
 
@@ -919,7 +919,7 @@ fn plan_can_contain_ucp_api() {
         setup.ucp.url
     );
     std::fs::write(folder.join("plan.toml"), plan).unwrap();
-    let mut all = std::process::Command::new(env!("CARGO_BIN_EXE_veritar"));
+    let mut all = veritar();
     let output = all.args(["backup", "all", "--plan"]).arg(folder.join("plan.toml")).output().unwrap();
     let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert_eq!((output.status.code(), setup.files().len()), (Some(0), 2), "{said}");

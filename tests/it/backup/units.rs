@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use super::swarm::Machine;
+use crate::support::launch::VERITAR;
 use crate::support::{program, root};
 
 #[test]
@@ -16,7 +17,7 @@ fn systemd_accepts_the_units() {
     for name in ["veritar-backup.service", "veritar-backup.timer"] {
         let unit = std::fs::read_to_string(root().join("packaging/systemd").join(name)).unwrap();
         // The program must exist.
-        let unit = unit.replace("/usr/bin/veritar", env!("CARGO_BIN_EXE_veritar"));
+        let unit = unit.replace("/usr/bin/veritar", VERITAR);
         std::fs::write(folder.path().join(name), unit).unwrap();
         verify.arg(folder.path().join(name));
     }

@@ -7,11 +7,12 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::backup::swarm::Machine;
+use crate::support::launch::{VERITAR, wrapper};
 use crate::support::{corpus, program, scratch};
 
 /// Runs the command given as further arguments in `folder`, with core dumps of any size allowed.
 fn with_core_dumps(folder: &Path) -> Command {
-    let mut command = Command::new("sh");
+    let mut command = wrapper("sh");
     command.args(["-c", "ulimit -c unlimited && exec \"$@\"", "sh"]).current_dir(folder);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command
@@ -55,7 +56,7 @@ fn no_core_dump_is_written() {
         );
         let folder = scratch();
         let mut command = with_core_dumps(folder.path());
-        command.arg(env!("CARGO_BIN_EXE_veritar"));
+        command.arg(VERITAR);
         machine.arguments(&mut command, &["--name", "a"]);
         let child = command.spawn().unwrap();
         wait_for(&machine.root().join("begun"));
@@ -91,15 +92,15 @@ fn descriptors_are_read_by_path_without_root() {
         return;
     }
     let bash = |script: &str| {
-        let mut command = Command::new(if is_root { "setpriv" } else { "bash" });
+        let mut command = wrapper(if is_root { "setpriv" } else { "bash" });
         if is_root {
             command.args(["--reuid", "65534", "--regid", "65534", "--clear-groups", "bash"]);
         }
-        command.args(["-c", script]).current_dir(folder.path()).env("HOME", folder.path()).env_remove("VERITAR_RULES");
-        command.env_remove("XDG_CONFIG_HOME").env("V", env!("CARGO_BIN_EXE_veritar")).output().unwrap()
+        command.args(["-c", script]).current_dir(folder.path()).env("HOME", folder.path());
+        command.env_remove("XDG_CONFIG_HOME").env("V", VERITAR).output().unwrap()
     };
     if !bash("\"$V\" --version").status.success() {
-        println!("skipped {test}: other users cannot run {}", env!("CARGO_BIN_EXE_veritar"));
+        println!("skipped {test}: other users cannot run {VERITAR}");
         return;
     }
     for script in [

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::backup::swarm::Machine;
 use crate::build::tarball::{Header, Tarball, octal};
-use crate::support::launch::{run, veritar};
+use crate::support::launch::{VERITAR, run, veritar, wrapper};
 use crate::support::{at, by_tier, passphrase, program, scratch};
 
 /// Runs a shell command in `folder`, and returns its output. `diff` ends with 1 where files differ.
@@ -408,12 +408,6 @@ fn memory_grows_with_one_side_only() {
     drop(file);
     let many: PathBuf = folder.path().join("many.tar");
     let script = format!("ulimit -d {kilobytes} && exec \"$0\" diff --threads 1 \"$1\" \"$1\"");
-    let output = Command::new("sh")
-        .args(["-c", &script, env!("CARGO_BIN_EXE_veritar")])
-        .arg(&many)
-        .env("XDG_CONFIG_HOME", "/nonexistent")
-        .stderr(Stdio::inherit())
-        .output()
-        .unwrap();
+    let output = wrapper("sh").args(["-c", &script, VERITAR]).arg(&many).stderr(Stdio::inherit()).output().unwrap();
     assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("same: {members} members\n"));
 }

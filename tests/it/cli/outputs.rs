@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use crate::support::launch::{run, veritar};
+use crate::support::launch::{VERITAR, run, veritar, wrapper};
 use crate::support::{at, passphrase, scratch};
 
 /// A folder with a copy of a good archive.
@@ -206,10 +206,9 @@ fn nothing_is_written_into_an_archive_through_a_redirection() {
 #[test]
 fn a_verdict_to_closed_output_is_an_error() {
     let (good, bad) = (at("good/ucp-mke-3.4.5.tar"), at("bad/ucp-without-key.tar.gz"));
-    let program = env!("CARGO_BIN_EXE_veritar");
     let exit = |shell: &str| {
-        let mut command = std::process::Command::new("sh");
-        command.args(["-c", shell, program, &good, &bad]).env("XDG_CONFIG_HOME", "/nonexistent");
+        let mut command = wrapper("sh");
+        command.args(["-c", shell, VERITAR, &good, &bad]);
         let output = command.output().unwrap();
         (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
     };
@@ -279,10 +278,9 @@ fn a_report_without_room_leaves_the_earlier_one() {
     let earlier = fs::read(&report).unwrap();
     // A limit on file sizes fails like a full disk: the blocks have 512 or 1024 bytes.
     let script = "trap '' XFSZ; ulimit -f 1; exec \"$0\" verify \"$1\" --report \"$2\"";
-    let program = veritar().get_program().to_owned();
-    let output = std::process::Command::new("sh")
+    let output = wrapper("sh")
         .args(["-c", script])
-        .arg(program)
+        .arg(VERITAR)
         .args([text(&archive), &option])
         .stdin(Stdio::null())
         .output()

@@ -1,7 +1,6 @@
 //! From six threads on, several of them decode gzip. Reports must stay the same.
 
 use std::io::Write as _;
-use std::process::Command;
 
 use flate2::write::{DeflateEncoder, GzEncoder};
 use flate2::{Compression, Crc};
@@ -9,6 +8,7 @@ use serde_json::Value;
 
 use crate::build::tarball::Tarball;
 use crate::support::corpus;
+use crate::support::launch::veritar;
 
 const MIB: usize = 1 << 20;
 
@@ -39,7 +39,7 @@ fn same_report(case: &str, archive: &[u8], arguments: &[&str], threads: &[&str])
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, archive).unwrap();
     let report = |threads: &&str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         command.args(["verify", "--format", "jsonl", "--at", "2030-01-01", "--threads", threads]).args(arguments);
         let output = command.arg(file.path()).output().unwrap();
         let mut report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{case}: {output:?}"));

@@ -13,6 +13,7 @@ use veritar::verify::Verdict;
 use super::etcd_snapshot::{Server, etcdctl, probe_once, with_digest};
 use crate::build::bbolt::{Element, PAGE, branch, inline_bucket, leaf, pair};
 use crate::build::products::{self, Member, containers};
+use crate::support::launch::veritar;
 use crate::support::members::{add, put, verify};
 use crate::support::{by_tier, program, used_bytes};
 
@@ -225,7 +226,7 @@ fn folders_of_a_running_etcd_fail() {
         }
     };
     let verdict = |name: &str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         let output = command.arg("verify").arg(folder.path().join(name)).output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     };

@@ -9,6 +9,7 @@ use veritar::verify::{Archive, Outcome, Verdict, verify};
 
 use crate::build::gzip;
 use crate::build::products::{Member, databases, pack};
+use crate::support::launch::veritar;
 use crate::support::members::{add, put, rename, without};
 use crate::support::{options, program, secrets, verify_source, whole};
 
@@ -293,7 +294,7 @@ fn folders_are_judged_like_their_archives() {
          psql -q -c 'create table three as select * from one'; pg_ctl -D data -w stop > log; pg_ctl -D standby -w stop > log",
     );
     let verify = |name: &str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         let output = command.arg("verify").arg(server.path(name)).output().unwrap();
         (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
     };
@@ -575,7 +576,7 @@ fn backups_need_their_wal_and_the_backup_before() {
     ] {
         std::fs::write(folder.path().join(name), pack(&members)).unwrap();
         std::fs::write(folder.path().join(wal), b"").unwrap();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         let output = command.arg("verify").arg(folder.path().join(name)).output().unwrap();
         assert_eq!(output.status.code(), expected, "{name}: {}", String::from_utf8_lossy(&output.stdout));
     }

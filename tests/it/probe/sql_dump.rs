@@ -11,6 +11,7 @@ use super::postgres::Server;
 use super::{codes, fact, run_probe};
 use crate::build::products::databases::{SQL_DUMP, mysql_dump};
 use crate::build::{encrypt, gzip};
+use crate::support::launch::veritar;
 use crate::support::{pieces, program, verify_source, whole};
 
 fn run(content: &[u8]) -> ProbeResult {
@@ -330,8 +331,8 @@ fn dumps_are_judged_inside_their_layers() {
 fn folders_of_dumps_pass() {
     let folder = tempfile::tempdir().unwrap();
     let verify = || {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
-        command.arg("verify").arg(folder.path()).env("XDG_CONFIG_HOME", "/nonexistent").env_remove("VERITAR_CONFIG");
+        let mut command = veritar();
+        command.arg("verify").arg(folder.path());
         let output = command.output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     };

@@ -12,6 +12,7 @@ use super::{codes, fact, run_probe};
 use crate::build::gzip;
 use crate::build::mangled::random;
 use crate::build::products::databases::sqlite;
+use crate::support::launch::veritar;
 use crate::support::members::{add, verify};
 use crate::support::{program, verify_source, whole};
 
@@ -244,7 +245,7 @@ fn files_that_sqlite_refuses() {
 fn databases_in_folders_are_found() {
     let folder = tempfile::tempdir().unwrap();
     let verify = || {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         let output = command.args(["verify", "--verbose"]).arg(folder.path()).output().unwrap();
         (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
     };
@@ -288,7 +289,7 @@ pragma integrity_check(1);
     );
     assert!(output.starts_with("***") && output.ends_with("ok\n"), "{output}");
     let verify = |name: &str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         let output = command.arg("verify").arg(folder.path().join(name)).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         (output.status.code(), text.contains("sqlite/rollback-journal"), text)
@@ -329,7 +330,7 @@ select count(*) from t;
     );
     assert_eq!(output, "wal\n2000\n");
     let verify = |name: &str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
+        let mut command = veritar();
         let output = command.arg("verify").arg(folder.path().join(name)).output().unwrap();
         (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
     };

@@ -8,6 +8,7 @@ use veritar::{Archive, KnownSecrets, RuleSelection};
 
 use super::sqlite::{CONTENT_ONLY, sqlite3};
 use crate::build::mangled::random;
+use crate::support::launch::{VERITAR, wrapper};
 use crate::support::{by_tier, program};
 
 /// The number of copies that are taken of each generated history.
@@ -197,8 +198,8 @@ fn the_log_is_applied_if_a_rule_describes_only_the_database() {
     for (log, expected) in [(own, 0), (later, 1)] {
         std::fs::write(directory.path().join("app.db-wal"), log).unwrap();
         let script = "tar -cf app.tar app.db app.db-wal && \"$0\" verify --rules app.toml app.tar";
-        let mut command = std::process::Command::new("sh");
-        command.args(["-c", script, env!("CARGO_BIN_EXE_veritar")]).current_dir(directory.path());
+        let mut command = wrapper("sh");
+        command.args(["-c", script, VERITAR]).current_dir(directory.path());
         let output = command.output().unwrap();
         assert_eq!(output.status.code(), Some(expected), "{output:?}");
     }

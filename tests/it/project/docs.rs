@@ -18,11 +18,11 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use regex::Regex;
 
-use crate::support::launch::{path_with_veritar, veritar};
+use crate::support::launch::{path_with_veritar, veritar, wrapper};
 use crate::support::{corpus, executable, program, root, scratch};
 
 /// What a command may need that this test does not have.
@@ -169,15 +169,11 @@ fn run(steps: &[Step], folder: &Path) -> Vec<(bool, String)> {
         let places = Regex::new(&format!(r"(?m)(^|[\s='\x22]){name}\b")).unwrap();
         script = places.replace_all(&script, format!("${{1}}{}{name}", folder.display())).into_owned();
     }
-    let veritar = veritar();
     let path = format!("{}:{}", programs.display(), path_with_veritar());
-    let mut shell = Command::new("bash");
-    for (name, _) in veritar.get_envs().filter(|(_, value)| value.is_none()) {
-        shell.env_remove(name);
-    }
+    let mut shell = wrapper("bash");
     shell.args(["-c", &script]).current_dir(&work).stdin(Stdio::null());
     shell.envs([("PATH", path.as_str()), ("HOME", folder.to_str().unwrap()), ("LC_ALL", "C.UTF-8")]);
-    shell.env("CORPUS", corpus()).env("XDG_CONFIG_HOME", "/nonexistent").env_remove("GITHUB_STEP_SUMMARY");
+    shell.env("CORPUS", corpus());
     shell.status().unwrap();
     let outputs = (0..steps.len()).map(|index| {
         let output = fs::read_to_string(logs.join(index.to_string())).unwrap_or_default();

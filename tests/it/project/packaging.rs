@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
 
-use crate::support::launch::{run, veritar};
+use crate::support::launch::{VERITAR, run};
 use crate::support::{program, root, scratch};
 
 #[test]
@@ -40,11 +40,10 @@ fn systemd_accepts_the_units_of_verify() {
         return;
     }
     let folder = scratch();
-    let program = veritar().get_program().to_str().unwrap().to_owned();
     for unit in ["veritar-verify@.service", "veritar-verify@.timer"] {
         let text = fs::read_to_string(root().join("packaging/systemd").join(unit)).unwrap();
         // Manual pages are not installed here.
-        let text = text.replace("/usr/bin/veritar", &program).replace("Documentation=man:veritar-verify(1)\n", "");
+        let text = text.replace("/usr/bin/veritar", VERITAR).replace("Documentation=man:veritar-verify(1)\n", "");
         fs::write(folder.path().join(unit), text).unwrap();
     }
     let settings = folder.path().join("veritar-verify@.service.d");

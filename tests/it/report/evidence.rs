@@ -7,14 +7,14 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 
-use crate::support::{corpus, program};
+use crate::support::{corpus, launch, program};
 
 fn openssl(folder: &Path, arguments: &[&str]) -> Output {
     Command::new("openssl").args(arguments).current_dir(folder).output().unwrap()
 }
 
 fn veritar(folder: &Path, arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_veritar")).args(arguments).current_dir(folder).output().unwrap()
+    launch::veritar().args(arguments).current_dir(folder).output().unwrap()
 }
 
 #[test]

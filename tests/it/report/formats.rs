@@ -9,7 +9,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 
 use crate::build::tarball::{Header, Tarball};
-use crate::support::launch::veritar;
+use crate::support::launch::{VERITAR, veritar, wrapper};
 use crate::support::{at, program};
 
 /// Markup, quotes, line breaks, control characters, workflow commands and invalid UTF-8.
@@ -35,7 +35,7 @@ fn hostile_folder() -> tempfile::TempDir {
 
 fn verify(folder: &Path, arguments: &[&str]) -> Output {
     let mut command = veritar();
-    command.arg("verify").args(arguments).current_dir(folder).env_remove("GITHUB_STEP_SUMMARY");
+    command.arg("verify").args(arguments).current_dir(folder);
     command.output().unwrap()
 }
 
@@ -180,14 +180,13 @@ fn prometheus_accepts_the_metrics() {
 fn the_metrics_of_two_timers_fit_together() {
     let folder = tempfile::tempdir().unwrap();
     fs::copy(at("good/ucp-mke-3.4.5.tar"), folder.path().join("good.tar")).unwrap();
-    let program = veritar().get_program().to_str().unwrap().to_owned();
     let mut samples = std::collections::BTreeSet::new();
     for name in ["one", "two"] {
         // The mask of the systemd units.
         let script = format!(
-            "umask 0077; exec {program} verify good.tar --quiet --report prometheus={name}.prom --report json={name}.json"
+            "umask 0077; exec {VERITAR} verify good.tar --quiet --report prometheus={name}.prom --report json={name}.json"
         );
-        let output = Command::new("sh").args(["-c", &script]).current_dir(folder.path()).output().unwrap();
+        let output = wrapper("sh").args(["-c", &script]).current_dir(folder.path()).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let mode = |format: &str| {
             let file = fs::metadata(folder.path().join(format!("{name}.{format}"))).unwrap();

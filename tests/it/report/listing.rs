@@ -8,7 +8,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::build::tarball::{Header, Tarball, octal};
-use crate::support::{corpus, program};
+use crate::support::{corpus, launch, program};
 
 /// Archives that GNU tar extracts without an error.
 const ARCHIVES: &[&str] = &[
@@ -86,11 +86,7 @@ fn archives() -> (TempDir, Vec<PathBuf>) {
 }
 
 fn veritar(archive: &Path, arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("VERITAR_")) {
-        command.env_remove(name);
-    }
-    command.arg("list").arg(archive).args(arguments).stdin(Stdio::null()).output().unwrap()
+    launch::veritar().arg("list").arg(archive).args(arguments).output().unwrap()
 }
 
 fn list(archive: &Path, arguments: &[&str]) -> Vec<u8> {

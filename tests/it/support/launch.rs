@@ -1,27 +1,60 @@
-//! Starts the program under test.
+//! Starts the program under test in a clean environment, so that the developer's settings cannot change a result.
+//!
+//! A test that needs another variable sets it on the returned command.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+/// The path of the program, for scripts and for the arguments of a [`wrapper`].
+pub const VERITAR: &str = env!("CARGO_BIN_EXE_veritar");
+
+/// The only variables that the program inherits from the tests.
+const INHERITED: [&str; 2] = ["PATH", "TMPDIR"];
+
+/// A command that runs veritar with a clean environment and an empty standard input.
 pub fn veritar() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
-    // Settings of the developer must not change the results.
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("VERITAR_")) {
-        command.env_remove(name);
+    clean_command(VERITAR)
+}
+
+/// A command for a program that starts veritar, such as `sh` or `strace`. It has the same environment as [`veritar`].
+pub fn wrapper(program: &str) -> Command {
+    clean_command(program)
+}
+
+fn clean_command(program: &str) -> Command {
+    let mut command = Command::new(program);
+    command.env_clear().stdin(Stdio::null());
+
+    for name in INHERITED {
+        if let Some(value) = std::env::var_os(name) {
+            command.env(name, value);
+        }
     }
-    command.env("XDG_CONFIG_HOME", "/nonexistent").stdin(Stdio::null());
+
+    // Without HOME, veritar would look up the user's real home directory and read cloud credentials from it.
+    command.env("HOME", shared_directory("home")).env("XDG_CONFIG_HOME", "/nonexistent");
     command
 }
 
-/// The search path of a shell that finds `veritar`. Beside it are programs with names such as `gzip`, which must not be found.
-pub fn path_with_veritar() -> String {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("path");
-    std::fs::create_dir_all(&folder).unwrap();
-    // Another test may have made it already.
-    let _ = std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_veritar"), folder.join("veritar"));
-    format!("{}:{}", folder.display(), std::env::var("PATH").unwrap())
+/// Creates a directory in Cargo's temporary directory, which all tests share.
+fn shared_directory(name: &str) -> PathBuf {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    std::fs::create_dir_all(&directory).unwrap();
+    directory
 }
 
+/// A value for `PATH` with which a shell finds `veritar`.
+///
+/// It starts with a directory that holds only a link to veritar, because the build directory also contains programs
+/// with names such as `gzip`.
+pub fn path_with_veritar() -> String {
+    let directory = shared_directory("path");
+    // Another test may have created the link already.
+    let _ = std::os::unix::fs::symlink(VERITAR, directory.join("veritar"));
+    format!("{}:{}", directory.display(), std::env::var("PATH").unwrap())
+}
+
+/// Runs veritar, and returns its exit code, standard output and standard error.
 pub fn run(arguments: &[&str]) -> (i32, String, String) {
     exit_and_output(veritar().args(arguments).output().unwrap())
 }

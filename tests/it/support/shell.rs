@@ -1,11 +1,9 @@
 //! A folder in which tests run veritar and other programs by the shell.
 
-use std::process::Command;
-
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::launch::path_with_veritar;
+use crate::support::launch::{path_with_veritar, wrapper};
 use crate::support::scratch;
 
 pub struct Shell(TempDir);
@@ -20,9 +18,10 @@ impl Shell {
 
     /// The exit code, standard output and standard error of a script, which ends at its first failure.
     pub fn run(&self, script: &str) -> (i32, String, String) {
-        let mut command = Command::new("bash");
-        command.args(["-e", "-o", "pipefail", "-c", script]).current_dir(self.0.path()).env_clear();
-        let output = command.env("PATH", path_with_veritar()).env("HOME", self.0.path()).output().unwrap();
+        let mut command = wrapper("bash");
+        command.args(["-e", "-o", "pipefail", "-c", script]).current_dir(self.0.path());
+        command.env("PATH", path_with_veritar()).env("HOME", self.0.path()).env_remove("XDG_CONFIG_HOME");
+        let output = command.output().unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         (output.status.code().unwrap(), text(&output.stdout), text(&output.stderr))
     }

@@ -10,10 +10,10 @@ use veritar::verify::{Outcome, Verdict};
 use crate::build::products::{containers, images, swarm};
 use crate::build::{gzip, products};
 use crate::support::engine::{self, Engine, port};
-use crate::support::{is_nightly, pieces, program, verify_source, whole};
+use crate::support::{is_nightly, launch, pieces, program, verify_source, whole};
 
 fn veritar(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_veritar")).arg("verify").args(arguments).output().unwrap()
+    launch::veritar().arg("verify").args(arguments).output().unwrap()
 }
 
 fn text(output: &Output) -> String {

@@ -19,6 +19,7 @@ use crate::build::damage::{self, Damaged, Marks};
 use crate::build::openpgp::{Chunks, Message};
 use crate::build::products::{mke, pack};
 use crate::build::{gzip, passphrase};
+use crate::support::launch::veritar;
 use crate::support::{by_tier, corpus, is_nightly, options, program, root, secrets, verify_file, verify_source, whole};
 
 const TEST: &str = "damage_matrix";
@@ -591,10 +592,7 @@ fn check_exit_codes(cells: &[Cell]) {
             assert!(WRAPPERS.iter().any(|wrapper| wrapper.column == *column), "no cell {row} / {column}");
             continue;
         };
-        let mut command = Command::new(env!("CARGO_BIN_EXE_veritar"));
-        for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("VERITAR_")) {
-            command.env_remove(name);
-        }
+        let mut command = veritar();
         command.arg("verify").arg(&cell.path).arg("--passphrase-file").arg(corpus().join("passphrase"));
         let output = command.stdin(Stdio::null()).output().unwrap();
         assert_eq!(output.status.code(), Some(*expected), "{row} / {column}");

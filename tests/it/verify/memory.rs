@@ -1,7 +1,7 @@
 //! Backups of large clusters must pass with the default limits, and within the memory that `docs/formats.md` states.
 
 use std::io::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use veritar::limits::Limits;
 use veritar::verify::{Archive, Verdict};
@@ -9,16 +9,15 @@ use veritar::verify::{Archive, Verdict};
 use crate::build::products::images::many;
 use crate::build::products::{Member, pack, swarm};
 use crate::build::raft::{FILE_BYTES, Wal, bytes, number, sealed};
+use crate::support::launch::{VERITAR, wrapper};
 use crate::support::{options, secrets, whole};
 
 /// Verifies an archive from standard input. The kernel refuses to allocate more than `mebibytes`.
 fn assert_passes_within(mebibytes: u32, archive: &[u8]) {
     let limit = format!("ulimit -d {}", mebibytes << 10);
     let script = format!("{limit} && exec \"$0\" verify --threads 1 --hash none --archive-hash none -");
-    let mut child = Command::new("sh")
-        .args(["-c", &script, env!("CARGO_BIN_EXE_veritar")])
-        .env("XDG_CONFIG_HOME", "/nonexistent")
-        .env_remove("VERITAR_CONFIG")
+    let mut child = wrapper("sh")
+        .args(["-c", &script, VERITAR])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

@@ -14,7 +14,7 @@ use crate::build::raft::{Wal, clear};
 use crate::build::tarball::Tarball;
 use crate::probe::raft::swarm_files;
 use crate::support::engine::{Engine, port};
-use crate::support::launch::veritar;
+use crate::support::launch::{veritar, wrapper};
 use crate::support::{at, by_tier, executable};
 
 use super::{Rehearsals, accept_all, is_possible, restored};
@@ -206,7 +206,7 @@ fn missing_rights_are_named() {
     }
     let rehearsals = Rehearsals::new();
     let command = rehearsals.command(at("kept/swarm-20.10.24.tgz"), &[]);
-    let mut as_in_container = Command::new("setpriv");
+    let mut as_in_container = wrapper("setpriv");
     as_in_container.arg("--bounding-set=-sys_admin").arg(command.get_program()).args(command.get_args());
     let output = as_in_container.output().unwrap();
     assert_eq!(output.status.code(), Some(3), "{}", text(&output));

@@ -5,6 +5,7 @@ use std::process::Command;
 use std::sync::{Arc, OnceLock};
 
 use super::{Hook, NODE, STATUS, Setup, archive, assert_contains, command, encrypted_archive, no_hook, typed};
+use crate::support::launch::wrapper;
 use crate::support::{corpus, program};
 use veritar::secret::Secret;
 
@@ -87,9 +88,9 @@ fn reported_if_it_cannot_be_removed() {
     }
     let run = |more: &[&str]| {
         let inner = command(&setup, &[&["--unencrypted", "--collect", &directory], more].concat());
-        let mut outer = Command::new("unshare");
+        let mut outer = wrapper("unshare");
         outer.args(["--mount", "sh", "-c", &format!("{mount} && exec \"$@\""), &directory]);
-        outer.arg(inner.get_program()).args(inner.get_args()).env_remove("VERITAR_PASSPHRASE_FILE");
+        outer.arg(inner.get_program()).args(inner.get_args());
         let output = outer.output().unwrap();
         (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     };

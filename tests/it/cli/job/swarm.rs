@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::audit::shared::remove_times;
-use crate::support::launch::{run, veritar};
+use crate::support::launch::{VERITAR, run};
 use crate::support::{at, passphrase, program, scratch};
 
 /// Runs a shell command, and returns its output; `None` if it fails.
@@ -96,10 +96,10 @@ impl Swarm {
 
     /// Loads an image with nothing but veritar on all nodes.
     fn load_image(&self) {
-        let (root, program) = (self.root.display(), veritar().get_program().to_str().unwrap().to_owned());
+        let root = self.root.display();
         let image = format!(
-            "cd {root} && mkdir -p image/usr/bin && strip -o image/usr/bin/veritar {program} &&
-             ldd {program} | grep -o '/[^ ]*' | xargs -I FILE cp --parents --dereference FILE image &&
+            "cd {root} && mkdir -p image/usr/bin && strip -o image/usr/bin/veritar {VERITAR} &&
+             ldd {VERITAR} | grep -o '/[^ ]*' | xargs -I FILE cp --parents --dereference FILE image &&
              tar -C image -cf image.tar . && docker --host {} import --change 'ENTRYPOINT [\"/usr/bin/veritar\"]' image.tar veritar:test &&
              docker --host {} save veritar:test >saved.tar",
             self.host(0),

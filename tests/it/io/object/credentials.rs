@@ -20,10 +20,6 @@ const EMPTY_LIST: &str =
 /// Runs `verify` with these variables. None of the machine's own settings count, and nothing beyond it can be reached.
 fn verify(folder: &Path, url: &str, variables: &[(&str, &str)]) -> (i32, String) {
     let mut command = veritar();
-    let is_of_cloud = |name: &str| ["AWS_", "AZURE_", "GOOGLE_"].iter().any(|prefix| name.starts_with(prefix));
-    for (name, _) in std::env::vars().filter(|(name, _)| is_of_cloud(name)) {
-        command.env_remove(name);
-    }
     command.env("HOME", folder).env("AWS_EC2_METADATA_DISABLED", "true").env("AWS_MAX_ATTEMPTS", "1");
     command.envs(variables.iter().copied()).args(["verify", url]);
     let output = command.output().unwrap();

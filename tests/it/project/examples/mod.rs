@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::support::launch::path_with_veritar;
+use crate::support::launch::{path_with_veritar, wrapper};
 use crate::support::{at, passphrase, program, root, scratch};
 
 /// Schemas of others. `.ci/run` downloads them.
@@ -82,9 +82,9 @@ fn run(command: &str, folder: &Path, backups: &Path, variable: &str, secret: &st
     for path in ["/etc/veritar/passphrase", "/run/secrets/veritar/passphrase"] {
         command = command.replace(path, &passphrase());
     }
-    let mut shell = Command::new("sh");
-    shell.args(["-c", &command]).current_dir(folder).env_remove("GITHUB_STEP_SUMMARY");
-    shell.env("PATH", path_with_veritar()).env("XDG_CONFIG_HOME", "/nonexistent");
+    let mut shell = wrapper("sh");
+    shell.args(["-c", &command]).current_dir(folder);
+    shell.env("PATH", path_with_veritar());
     if !variable.is_empty() {
         shell.env(variable, secret.trim_end());
     }

@@ -9,7 +9,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::support::{corpus, program};
+use crate::support::{corpus, launch, program};
 
 /// Runs a script if it is not escaped, or hides the rest of the page.
 const HOSTILE_NAME: &str = "<img src=x onerror=alert(1)>&lt;<!--<script>.tar";
@@ -18,7 +18,7 @@ const HOSTILE_TEXT: &str = "</script></pre><script>alert(2)</script>";
 const AXE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/node_modules/axe-core/axe.min.js");
 
 fn veritar(folder: &Path, arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_veritar")).args(arguments).current_dir(folder).output().unwrap()
+    launch::veritar().args(arguments).current_dir(folder).output().unwrap()
 }
 
 /// Opens the page with more scripts, which its policy is made to allow. The last one calls `report` with a list of problems.

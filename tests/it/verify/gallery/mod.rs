@@ -16,6 +16,7 @@ use veritar::secret::{KnownSecrets, Secret};
 use veritar::verify::{Archive, Outcome, Verdict, verify};
 
 use crate::support::engine::Engine;
+use crate::support::launch::{VERITAR, wrapper};
 use crate::support::{corpus, is_nightly, options, program, root, secrets};
 
 const TEST: &str = "gallery";
@@ -55,9 +56,10 @@ fn writers() -> Vec<Writer> {
 fn shell(folder: &Path, script: &str) -> Command {
     let home = folder.join("gnupg");
     let gpg = "gpg --batch --yes --quiet --trust-model always --pinentry-mode loopback --passphrase-file passphrase";
-    let mut command = Command::new("sh");
+    // Other writers keep the environment, because they need the locale and their own installations.
+    let mut command = if script.contains("$veritar") { wrapper("sh") } else { Command::new("sh") };
     command.args(["-c", script, "sh"]).current_dir(folder).stdin(Stdio::null());
-    command.env("GNUPGHOME", home).env("gpg", gpg).env("veritar", env!("CARGO_BIN_EXE_veritar"));
+    command.env("GNUPGHOME", home).env("gpg", gpg).env("veritar", VERITAR);
     command
 }
 

@@ -5,11 +5,11 @@ mod invalid;
 
 use std::io::Cursor;
 use std::path::PathBuf;
-use std::process::Command;
 
 use veritar::parity::{Assessment, Parity, ParityError};
 use veritar::place::ArchivePath;
 
+use crate::support::launch::wrapper;
 use crate::support::{by_tier, program};
 
 /// The block size of the sets that `par2` makes here.
@@ -58,7 +58,7 @@ impl Folder {
 
     /// The exit code and all output of a script, in which `veritar` is the program.
     pub fn run(&self, script: &str) -> (i32, String) {
-        let mut shell = Command::new("sh");
+        let mut shell = wrapper("sh");
         shell
             .args(["-e", "-c", script])
             .env("PATH", crate::support::launch::path_with_veritar())
