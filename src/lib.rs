@@ -70,7 +70,15 @@ pub mod extraction;
 #[doc(hidden)]
 pub mod probe;
 #[doc(hidden)]
-pub mod place;
+pub mod checksum;
+#[doc(hidden)]
+pub mod detect;
+#[doc(hidden)]
+pub mod path;
+#[doc(hidden)]
+pub mod records;
+#[doc(hidden)]
+pub mod search;
 #[cfg(feature = "parity")]
 #[doc(hidden)]
 pub mod parity;
@@ -82,6 +90,8 @@ pub mod error;
 pub mod verify;
 #[doc(hidden)]
 pub mod audit;
+#[doc(hidden)]
+pub mod results;
 #[doc(hidden)]
 pub mod report;
 #[cfg(feature = "backup")]
@@ -108,7 +118,7 @@ pub use error::{Damaged, Error};
 pub use finding::{Finding, Severity};
 pub use limits::{Limits, UnknownLimit};
 pub use location::{Depth, Location};
-pub use place::FolderChecksums;
+pub use records::FolderChecksums;
 pub use rule::{
     AppliedRuleSet, Coverage, CoverageStatus, RuleErrors, RuleProblem, RuleSelection, RuleSet, parse as parse_rules,
 };

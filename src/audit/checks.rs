@@ -9,11 +9,12 @@ use super::history::History;
 use super::images;
 use super::record::StatedTime;
 use super::selection::Candidates;
-use super::series::CLOCK_TOLERANCE;
 use super::{
     ArchiveRecord, AuditOptions, BackupSet, Part, PartKind, PartStatus, Readiness, Unverified, registries, restore,
     selection,
 };
+use crate::audit::AuditedArchive as _;
+use crate::backup::order::CLOCK_TOLERANCE;
 use crate::code::{self, Code};
 use crate::document::Overall;
 use crate::finding::{Finding, Severity};

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::names::{folder_words, words};
 use super::{ArchiveRecord, AuditOptions, PartKind, registries};
+use crate::audit::AuditedArchive as _;
 
 /// The archives of one cluster.
 #[derive(Debug, Default)]

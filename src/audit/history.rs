@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{ArchiveRecord, Part, PartKind};
+use crate::audit::AuditedArchive as _;
 use crate::document::Overall;
 use crate::text::human_bytes;
 

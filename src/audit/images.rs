@@ -6,6 +6,7 @@
 use jiff::Timestamp;
 
 use super::{ArchiveRecord, AuditOptions, Part, PartKind, PartStatus};
+use crate::audit::AuditedArchive as _;
 use crate::code::{self, Code};
 use crate::document::{Blob, RegistryBlobs, TaggedImage};
 use crate::finding::{Finding, Severity};

@@ -7,12 +7,17 @@
 
 mod checks;
 mod clusters;
+mod error;
+mod freshness;
 mod history;
 mod images;
 mod names;
 mod packed;
+mod receipts;
 mod record;
 mod registries;
+mod rehearsals;
+pub mod render;
 mod restore;
 mod selection;
 pub mod series;
@@ -22,8 +27,12 @@ use std::collections::BTreeSet;
 use clusters::Cluster;
 use jiff::{SignedDuration, Timestamp};
 
-pub use packed::{PackedRecord, PackedRecords};
-pub use record::{StatedTime, time_in_name};
+pub use error::AuditError;
+pub use freshness::Freshness;
+pub use packed::{PackedRecord, PackedRecords, summarize};
+pub use receipts::{SeriesMember, add_receipts, in_series, read_receipts, without_rejected};
+pub use record::{AuditedArchive, StatedTime, time_in_name};
+pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
 pub use restore::RestoreStep;
 
 use crate::code::OnError;

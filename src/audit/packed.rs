@@ -56,7 +56,7 @@ impl PackedRecords {
         PackedRecord { bytes: start..self.bytes.len(), dictionary, blobs }
     }
 
-    /// Gives a record the next index, and returns it for its [summary](ArchiveRecord::into_summary).
+    /// Gives a record the next index, and returns it for its [summary](summarize).
     ///
     /// # Errors
     /// It was packed elsewhere.
@@ -109,37 +109,35 @@ impl PackedRecords {
     }
 }
 
-impl ArchiveRecord {
-    /// Only what [`audit()`](super::audit) needs of it, with the same result. The steps of a restore need the whole record.
-    #[must_use]
-    pub fn into_summary(self) -> Self {
-        // The codes of all errors tell whether the archive is a backup at all.
-        let (mut errors, mut warnings, mut codes) = (0, 0, BTreeSet::new());
-        let is_needed = |finding: &Finding| {
-            let (count, is_new) = match finding.severity {
-                Severity::Error => (&mut errors, codes.insert(finding.code.clone())),
-                Severity::Warning => (&mut warnings, false),
-                Severity::Info => return false,
-            };
-            *count += 1;
-            *count <= MAX_REPEATED || is_new
+/// Reduces a record to the fields that [`audit()`](super::audit) reads. The restore steps need the whole record.
+#[must_use]
+pub fn summarize(record: ArchiveRecord) -> ArchiveRecord {
+    // The codes of all errors tell whether the archive is a backup at all.
+    let (mut errors, mut warnings, mut codes) = (0, 0, BTreeSet::new());
+    let is_needed = |finding: &Finding| {
+        let (count, is_new) = match finding.severity {
+            Severity::Error => (&mut errors, codes.insert(finding.code.clone())),
+            Severity::Warning => (&mut warnings, false),
+            Severity::Info => return false,
         };
-        let mut findings: Vec<Finding> = self.findings.into_iter().filter(is_needed).collect();
-        findings.shrink_to_fit();
-        let short = |Rule { id, product, captures, .. }| Rule { id, product, captures, ..Rule::default() };
-        let mut rules: Vec<Rule> = self.rules.into_iter().map(short).collect();
-        rules.shrink_to_fit();
-        Self {
-            findings,
-            rules,
-            digests: BTreeMap::new(),
-            compared: Vec::new(),
-            content: None,
-            layers: Vec::new(),
-            secrets: None,
-            relaxed: Vec::new(),
-            coverage: Vec::new(),
-            ..self
-        }
+        *count += 1;
+        *count <= MAX_REPEATED || is_new
+    };
+    let mut findings: Vec<Finding> = record.findings.into_iter().filter(is_needed).collect();
+    findings.shrink_to_fit();
+    let short = |Rule { id, product, captures, .. }| Rule { id, product, captures, ..Rule::default() };
+    let mut rules: Vec<Rule> = record.rules.into_iter().map(short).collect();
+    rules.shrink_to_fit();
+    ArchiveRecord {
+        findings,
+        rules,
+        digests: BTreeMap::new(),
+        compared: Vec::new(),
+        content: None,
+        layers: Vec::new(),
+        secrets: None,
+        relaxed: Vec::new(),
+        coverage: Vec::new(),
+        ..record
     }
 }

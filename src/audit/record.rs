@@ -21,9 +21,23 @@ pub struct StatedTime {
     pub has_zone: bool,
 }
 
-impl ArchiveRecord {
+/// Conclusions that an audit draws from the report on an archive.
+pub trait AuditedArchive {
     /// The part of a cluster that it backs up. The name of a damaged archive may tell it, too.
-    pub fn part(&self) -> Option<PartKind> {
+    fn part(&self) -> Option<PartKind>;
+
+    /// Whether it may be a backup of any part, because it could not be read, decrypted or recognised.
+    fn is_unidentified(&self) -> bool;
+
+    /// When the backup was taken: by its own word, by its receipt, by the date in its name, or, for a Swarm, by its newest member.
+    fn stated_time(&self) -> Option<StatedTime>;
+
+    /// The stated time, or that of the file, which is later if the file was copied.
+    fn taken(&self) -> Option<Timestamp>;
+}
+
+impl AuditedArchive for ArchiveRecord {
+    fn part(&self) -> Option<PartKind> {
         let of_rules = self.rules.iter().find_map(|rules| PartKind::of_product(&rules.product));
         // An intact archive without the layout of a product is none of its backups, whatever its name is.
         let mut errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error);
@@ -32,8 +46,7 @@ impl ArchiveRecord {
         of_rules.or_else(|| of_receipt().or_else(|| PartKind::of_file_name(self.file_name())).filter(|_| !is_other))
     }
 
-    /// Whether it may be a backup of any part, because it could not be read, decrypted or recognised.
-    pub(super) fn is_unidentified(&self) -> bool {
+    fn is_unidentified(&self) -> bool {
         let is_other =
             |finding: &Finding| [code::RULES_NONE.id, code::SOURCE_OTHER_ARCHIVE.id].contains(&&*finding.code);
         let mut errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error);
@@ -43,54 +56,15 @@ impl ArchiveRecord {
             && (self.error.is_some() || errors.any(|finding| !is_other(finding)))
     }
 
-    /// When the backup was taken: by its own word, by its receipt, by the date in its name, or, for a Swarm, by its newest member.
-    pub fn stated_time(&self) -> Option<StatedTime> {
+    fn stated_time(&self) -> Option<StatedTime> {
         let newest_member = self.newest_member.filter(|_| self.part() == Some(PartKind::Swarm));
         let exact = |earliest| StatedTime { earliest, latest: earliest, has_zone: true };
         let recorded = self.made.or_else(|| Some(self.receipt.as_ref()?.created));
         recorded.map(exact).or_else(|| date_in(self.file_name())).or_else(|| newest_member.map(exact))
     }
 
-    /// The identifier of the cluster that it comes from. For an archive that cannot be read, the receipt may have it.
-    pub fn cluster(&self) -> Option<&str> {
-        self.captured("cluster").or_else(|| self.recorded("cluster"))
-    }
-
-    /// Whether people may call its origin so: by its host or series, or by the identifier of its cluster or node, or the start of one.
-    pub fn is_of(&self, name: &str) -> bool {
-        let captured = ["cluster", "node"].into_iter().filter_map(|fact| self.captured(fact));
-        captured.chain(self.cluster()).any(|id| id.starts_with(name))
-            || self.receipt.as_ref().is_some_and(|receipt| receipt.is_of(name))
-    }
-
-    /// A fact from its receipt, such as `host`.
-    pub(super) fn recorded(&self, name: &str) -> Option<&str> {
-        self.receipt.as_ref()?.facts.get(name).map(String::as_str).filter(|fact| !fact.is_empty())
-    }
-
-    /// The stated time, or that of the file, which is later if the file was copied.
-    pub fn taken(&self) -> Option<Timestamp> {
+    fn taken(&self) -> Option<Timestamp> {
         self.stated_time().map(|time| time.earliest).or(self.modified)
-    }
-
-    /// The version that wrote it: of the product, or of the engine for a Swarm backup.
-    pub fn version(&self) -> Option<&str> {
-        self.captured("version").or_else(|| self.captured("engine"))
-    }
-
-    /// A value that its rules captured, such as `node` or `cluster`.
-    pub fn captured(&self, name: &str) -> Option<&str> {
-        self.rules.iter().find_map(|rules| rules.captures.get(name)).map(String::as_str)
-    }
-
-    /// The last part of its name.
-    pub fn file_name(&self) -> &str {
-        self.source.rsplit('/').next().unwrap_or(&self.source)
-    }
-
-    /// The folder it is in; empty if its name has none.
-    pub fn folder(&self) -> &str {
-        self.source.rsplit_once('/').map_or("", |(folder, _)| folder)
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::clusters::Cluster;
 use super::{ArchiveRecord, PartKind, series};
+use crate::audit::AuditedArchive as _;
 
 /// Whether an archive has the images of DTR, which also needs its metadata and UCP.
 pub(super) fn is_of_dtr(record: &ArchiveRecord) -> bool {

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::series::{Position, plausible_times};
 use super::{ArchiveRecord, AuditOptions, Part, PartKind, PartStatus, images};
+use crate::audit::AuditedArchive as _;
+use crate::backup::order::{Position, plausible_times};
 use crate::document::Overall;
 use crate::finding::Severity;
 

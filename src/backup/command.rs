@@ -17,11 +17,11 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use super::naming::{archive_name, hostname, sanitize};
-use super::pack::{self, pack};
 use super::product_file::{self, Written};
 use super::publish::Target;
 use super::run::Command;
 use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport};
+use crate::pack::{self, pack};
 use crate::text::escaped_path;
 use cleanup::Cleanup;
 

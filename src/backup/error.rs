@@ -3,9 +3,9 @@
 use thiserror::Error;
 
 use super::encrypt::EncryptError;
-use super::pack::PackError;
 use super::publish::PublishError;
 use super::run::{CommandError, CommandFailure};
+use crate::pack::PackError;
 
 /// Why a backup failed, or what failed besides the archive. Messages name the file or command and end with the next step.
 #[derive(Debug, Error)]

@@ -20,7 +20,7 @@ pub mod pipeline;
 pub mod images;
 pub mod kubernetes;
 pub mod msr;
-pub use crate::pack;
+pub mod order;
 pub mod ping;
 pub mod publish;
 mod known_errors;
@@ -38,10 +38,12 @@ mod context;
 
 pub use context::{CommandRecord, Context};
 pub use error::BackupError;
+pub use receipt::receipt_of_refusal;
 
 use std::fmt;
 use std::io::Write;
 
+use crate::pack;
 use crate::secret::Secret;
 use crate::text::escaped_short;
 

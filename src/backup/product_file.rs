@@ -7,7 +7,8 @@ use std::io::{self, Read as _, Write};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
-use super::{BackupError, Context, pack, publish};
+use super::{BackupError, Context, publish};
+use crate::pack;
 use crate::text::escaped_path;
 
 const BUFFER_BYTES: usize = 256 << 10;

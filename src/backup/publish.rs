@@ -42,7 +42,7 @@ pub use mount::check_mounted;
 pub(in crate::backup) use mount::decode_mount_path;
 pub use partial::Leftover;
 pub(in crate::backup) use path_record::{PathRecord, RecordedPath};
-pub use receipts::{FoundReceipt, History, MAX_RECEIPT_BYTES, survey};
+pub use receipts::{FoundReceipt, History, survey};
 pub use retention::{Expired, Pruner};
 pub use writer::{ArchiveWriter, WrittenArchive};
 

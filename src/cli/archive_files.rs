@@ -1,10 +1,10 @@
 //! The file or the volumes of one archive, for commands that look into it.
 
-use super::archive_path::ArchivePath;
 use super::exit::CliError;
 use super::{inspect, options};
 use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, LegacyAlgorithms};
 use crate::error::Error;
+use crate::path::ArchivePath;
 use crate::report::listing::ArchiveFile;
 use crate::verify::{Archive, ReadOptions};
 

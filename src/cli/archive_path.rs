@@ -1,55 +1,25 @@
-//! Archives as people type them. All commands that read archives take this type of argument.
+//! Parses the arguments that name archives.
 
 use std::ffi::OsString;
 
-use clap::builder::{OsStringValueParser, TryMapValueParser, TypedValueParser as _, ValueParserFactory};
+use clap::builder::{OsStringValueParser, TypedValueParser};
 
-pub(super) use crate::place::ArchivePath;
-use crate::place::StoredObject;
-use crate::source::ObjectUrl;
+use crate::path::ArchivePath;
 
-impl ArchivePath {
-    fn parse(typed: OsString) -> Result<Self, String> {
-        if typed == "-" {
-            return Ok(Self::StandardInput);
-        }
-        if typed.is_empty() {
-            return Err("the path is empty; perhaps a variable is not set".to_owned());
-        }
-        match typed.to_str().and_then(ObjectUrl::parse) {
-            Some(url) => Ok(Self::Object(StoredObject::new(url?, None))),
-            None => Ok(Self::File(typed.into())),
-        }
-    }
-
-    fn parse_file(typed: OsString) -> Result<Self, String> {
-        let path = Self::parse(typed)?;
-        if path.is_folder() {
-            return Err("it is a folder; name an archive in it, or check all of them with `veritar verify`".to_owned());
-        }
-        Ok(path)
-    }
-
-    /// The parser of arguments that cannot be folders.
-    pub(super) fn file_parser() -> <Self as ValueParserFactory>::Parser {
-        OsStringValueParser::new().try_map(Self::parse_file)
-    }
-
-    /// The archive that a report calls `source`.
-    pub(super) fn reported_as(source: &str) -> Self {
-        Self::parse(source.into()).unwrap_or_else(|_| Self::File(source.into()))
-    }
-
-    pub(super) fn is_standard_input(&self) -> bool {
-        *self == Self::StandardInput
-    }
+/// The parser for arguments that name an archive or a directory.
+pub(super) fn path_parser() -> impl TypedValueParser<Value = ArchivePath> {
+    OsStringValueParser::new().try_map(ArchivePath::parse)
 }
 
-/// Makes it a type of arguments.
-impl ValueParserFactory for ArchivePath {
-    type Parser = TryMapValueParser<OsStringValueParser, fn(OsString) -> Result<Self, String>>;
+/// The parser for arguments that must not name a directory.
+pub(super) fn file_parser() -> impl TypedValueParser<Value = ArchivePath> {
+    OsStringValueParser::new().try_map(parse_file)
+}
 
-    fn value_parser() -> Self::Parser {
-        OsStringValueParser::new().try_map(Self::parse)
+fn parse_file(typed: OsString) -> Result<ArchivePath, String> {
+    let path = ArchivePath::parse(typed)?;
+    if path.is_folder() {
+        return Err("it is a folder; name an archive in it, or check all of them with `veritar verify`".to_owned());
     }
+    Ok(path)
 }

@@ -5,11 +5,14 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, Subcommand, ValueEnum, ValueHint};
 
-use super::archive_path::ArchivePath;
 use super::output::When;
-use super::partition::Partition;
 use super::selection::SelectionArgs;
 use super::values::{CharsetChoice, charset, duration};
+use crate::cli::archive_path::file_parser;
+use crate::cli::archive_path::path_parser;
+use crate::cli::values::parse_partition;
+use crate::path::ArchivePath;
+use crate::results::Partition;
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct Global {
@@ -154,7 +157,7 @@ pub(super) struct ReportArgs {
 pub(super) struct Verify {
     /// Archives to verify, or folders that stand for all archives in them, at any depth; `-` is standard input. URLs such as
     /// s3://BUCKET/FOLDER/ are read from object stores (docs/object-stores.md)
-    #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath)]
+    #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(super) archives: Vec<ArchivePath>,
     #[command(flatten)]
     pub(super) search: SearchArgs,
@@ -190,7 +193,7 @@ pub(super) struct Verify {
 #[derive(Debug, ClapArgs)]
 pub(super) struct Audit {
     /// Archives, folders of archives, or JSON reports by `veritar audit` or `veritar verify`
-    #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath)]
+    #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(super) paths: Vec<ArchivePath>,
     #[command(flatten)]
     pub(super) search: SearchArgs,
@@ -218,11 +221,11 @@ pub(super) struct Audit {
     pub(super) target_version: Vec<String>,
     /// Folder for the results, or a URL such as s3://BUCKET/FOLDER. Archives that passed and have not changed since are not read again
     /// for a week
-    #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath, value_parser = path_parser())]
     pub(super) results: Option<ArchivePath>,
     /// Verify a share of the archives first, such as 2/8, then those that no other run verifies, and store the results. A run with --merge
     /// judges all. The exit code is 0 whatever the archives are like, and 4 if one cannot be read
-    #[arg(long, value_name = "N/M", value_parser = Partition::typed, requires = "results", conflicts_with_all = ["report", "sign_key"])]
+    #[arg(long, value_name = "N/M", value_parser = parse_partition, requires = "results", conflicts_with_all = ["report", "sign_key"])]
     pub(super) partition: Option<Partition>,
     /// Leave unreadable archives and folders to the verdict: a cluster would start a container that fails again and again
     #[arg(long, requires = "partition", hide = true)]
@@ -294,10 +297,10 @@ pub(super) enum VerdictFormat {
 #[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")))]
 pub(super) struct List {
     /// Archive to list; `-` is standard input
-    #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
+    #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(super) archive: ArchivePath,
     /// Further volumes of the same archive in their order, by `tar --multi-volume` or `split`
-    #[arg(value_name = "VOLUME", value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
+    #[arg(value_name = "VOLUME", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(super) volumes: Vec<ArchivePath>,
     /// Digests to list for each member: sha256, blake3, md5, sha1, several with commas, or none [default: none]
     #[arg(long, value_name = "NAMES")]
@@ -356,14 +359,14 @@ pub(super) enum ListFormat {
 #[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")))]
 pub(super) struct Cat {
     /// Archive to read; `-` is standard input
-    #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
+    #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(super) archive: ArchivePath,
     /// Member to write, also as `list` prints it; `./x`, `/x` and `x` are the same. If it exists several times, the first is written, with
     /// a warning. Without MEMBER, the tar itself is written, decrypted and decompressed
     #[arg(value_name = "MEMBER")]
     pub(super) member: Option<std::ffi::OsString>,
     /// Further volumes of the same archive in their order, by `tar --multi-volume` or `split`. Put this after MEMBER
-    #[arg(long, value_name = "VOLUME", num_args = 1.., value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
+    #[arg(long, value_name = "VOLUME", num_args = 1.., value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(super) volumes: Vec<ArchivePath>,
     #[command(flatten)]
     pub(super) names: CharsetArgs,
@@ -378,10 +381,10 @@ pub(super) struct Cat {
 #[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress, and print nothing if there is no difference")))]
 pub(super) struct Diff {
     /// The earlier archive, listing or receipt; `-` is standard input
-    #[arg(value_name = "OLD", value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
+    #[arg(value_name = "OLD", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(super) old: ArchivePath,
     /// The later one
-    #[arg(value_name = "NEW", value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
+    #[arg(value_name = "NEW", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(super) new: ArchivePath,
     /// Properties that may differ, separated by commas. With `content`, nothing is hashed
     #[arg(long, value_name = "PROPERTIES", value_delimiter = ',')]
@@ -459,7 +462,7 @@ pub(super) enum RulesCommand {
 pub(super) struct RulesInit {
     /// An archive that is known to be good; `-` is standard input. With several, such as those of the last days, what differs between
     /// them is left open (repeatable)
-    #[arg(long, value_name = "ARCHIVE", required = true, value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
+    #[arg(long, value_name = "ARCHIVE", required = true, value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(super) from: Vec<ArchivePath>,
     /// ID of the rule set [default: from the archive's name]
     #[arg(long, value_name = "ID")]

@@ -6,21 +6,26 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::archive_path::ArchivePath;
 use super::args::{self, FailOn, PartName, VerdictFormat};
 use super::audit_run::{self, AuditRun, Reading};
 use super::exit::{CliError, Exit};
-use super::find_archives::FoundArchives;
 use super::inputs::Inputs;
-use super::rehearsals::Rehearsals;
 use super::reports::{Reports, current_folder, pipeline_writer, write_evidence};
-use super::results::{Results, Role};
 use super::secrets::restore_options;
 use super::signals::Signals;
-use super::{options, output, receipts};
+use super::{options, output};
+use crate::audit::Rehearsals;
+use crate::audit::add_receipts;
+use crate::audit::render;
+use crate::audit::summarize;
+use crate::audit::without_rejected;
 use crate::audit::{Audit, AuditOptions, PackedRecord, PackedRecords, PartKind, Readiness, audit};
+use crate::cli::search;
 use crate::document::{ArchiveRecord, Finding, Unverified, reported_archives};
+use crate::path::ArchivePath;
 use crate::report::{self, Claim, Overall, Run, SigningKey, Summary, TextWriter, json};
+use crate::results::ReadSettings;
+use crate::results::{Results, Role};
 use crate::verify::VerifyOptions;
 
 /// Larger files are no reports.
@@ -35,13 +40,13 @@ pub(super) fn run(args: &args::Audit) -> Result<Exit, CliError> {
         None if args.merge => Role::Merge,
         None => Role::Alone,
     };
-    let open = |place: &ArchivePath| Results::open(place, role, &verifying, &args.reading).map(Arc::new);
+    let open = |place: &ArchivePath| open_results(place, role, &verifying, &args.reading).map(Arc::new);
     let results = args.results.as_ref().map(open).transpose()?;
     if let (Role::Share(partition), Some(results)) = (role, &results) {
         return audit_run::share(args, partition, verifying, results);
     }
     let rehearsals = Rehearsals::read(&args.rehearsals)?;
-    let mut found = FoundArchives::new(&args.search, &verifying.rules)?;
+    let mut found = search::prepare(&args.search, &verifying.rules)?;
     let is_long = role == Role::Alone || args.wait.is_some();
     let signals = if results.is_some() && is_long { Some(Signals::register_for_reading()?) } else { None };
     if let (Some(limit), Some(results), Some(signals)) = (args.wait, &results, &signals) {
@@ -51,9 +56,9 @@ pub(super) fn run(args: &args::Audit) -> Result<Exit, CliError> {
         }
     }
     let mut found = found.at(&args.paths);
-    found.paths = receipts::without_rejected(found.paths, &args.paths);
-    found.report_excluded(&args.reading.effort);
-    found.warn_if_empty();
+    found.paths = without_rejected(found.paths, &args.paths);
+    search::report_excluded(&found, &args.reading.effort);
+    search::warn_if_empty(&found);
     let inputs = Inputs::of_audit(args, &found.paths);
     let reports = Reports::new(&args.reports, &inputs)?;
     if found.paths.iter().any(audit_run::is_json) {
@@ -72,12 +77,12 @@ pub(super) fn run(args: &args::Audit) -> Result<Exit, CliError> {
     }
     let summary = |mut record: ArchiveRecord| {
         rehearsals.add_to(&mut record);
-        record.into_summary()
+        summarize(record)
     };
     let not_unpacked = |error| CliError::InputOutput(format!("failed to unpack a result: {error}; please report this"));
     let records = verified.into_iter().map(|record| packed.push(record).map(summary));
     let mut records = records.collect::<io::Result<Vec<_>>>().map_err(not_unpacked)?;
-    receipts::add_to(&mut records, &found.paths);
+    add_receipts(&mut records, &found.paths);
     records.extend(results.iter().flat_map(|results| results.of_deleted(&args.paths, &found)).map(summary));
     // gpg takes one passphrase.
     if args.reading.keys.passphrase_file.len() > 1 {
@@ -102,6 +107,25 @@ pub(super) fn run(args: &args::Audit) -> Result<Exit, CliError> {
     let is_silent =
         args.reading.effort.quiet && reports.format == VerdictFormat::Text && audit.verdict == Readiness::Ready;
     Ok(reports.finish(verdict, is_silent, errors, |out, format, key| document.write(out, format, key)))
+}
+
+fn open_results(
+    place: &ArchivePath,
+    role: Role,
+    verifying: &VerifyOptions,
+    reading: &args::ReadArgs,
+) -> Result<Results, CliError> {
+    let keys = &reading.keys;
+    let settings = ReadSettings {
+        inside: &options::inside(reading),
+        passphrase_files: &keys.passphrase_file,
+        unlock_key_files: &keys.unlock_key_file,
+        secret_key_files: &keys.secret_key,
+        has_changing_secret: keys.passphrase_command.is_some()
+            || keys.passphrase_credential.is_some()
+            || keys.passphrase_fd.is_some(),
+    };
+    Ok(Results::open(place, role, verifying, &settings)?)
 }
 
 pub(super) fn audit_options(args: &args::Audit, verifying: &VerifyOptions) -> Result<AuditOptions, CliError> {
@@ -218,7 +242,7 @@ impl Document<'_> {
             return write(out, &mut self.clusters().map(Ok).chain(archives), &run);
         }
         match format {
-            VerdictFormat::Text => report::audit(out, self.audit, self.records),
+            VerdictFormat::Text => render::write_audit(out, self.audit, self.records),
             VerdictFormat::Jsonl => self.archives().try_for_each(|(index, archive)| {
                 json::write(
                     out,
@@ -228,10 +252,10 @@ impl Document<'_> {
             }),
             VerdictFormat::Html => {
                 let text = output::plain_text(|text| {
-                    report::audit(text, self.audit, self.records)?;
-                    report::audited_archives(text, self.records)
+                    render::write_audit(text, self.audit, self.records)?;
+                    render::write_audited_archives(text, self.records)
                 })?;
-                let document = json::audit(self.audit, self.records, false).with_whole_records(self.packed);
+                let document = render::audit_document(self.audit, self.records, false).with_whole_records(self.packed);
                 report::html(out, verdict.into(), finished, &document, &text)
             }
             VerdictFormat::Intoto => {
@@ -245,7 +269,10 @@ impl Document<'_> {
                 write_evidence(out, key, claim, verdict == Readiness::Ready)
             }
             _ => {
-                json::write_pretty(out, &json::audit(self.audit, self.records, true).with_whole_records(self.packed))?;
+                json::write_pretty(
+                    out,
+                    &render::audit_document(self.audit, self.records, true).with_whole_records(self.packed),
+                )?;
                 out.write_all(b"\n")
             }
         }

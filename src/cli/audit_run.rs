@@ -6,19 +6,20 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use super::archive_path::ArchivePath;
 use super::args::{Audit, ReadArgs, RunArgs};
 use super::batch::{Batch, for_each_archive};
 use super::exit::{CliError, Exit};
-use super::find_archives::FoundArchives;
 use super::given_records::GivenRecords;
-use super::partition::Partition;
-use super::results::{Results, Start};
 use super::secrets::Secrets;
 use super::signals::Signals;
 use super::{options, output};
+use crate::cli::search;
 use crate::document::{ArchiveRecord, Unverified};
+use crate::path::ArchivePath;
 use crate::report::{ArchiveReport, Overall, Summary, json};
+use crate::results::Partition;
+use crate::results::{Results, Start};
+use crate::search::FoundArchives;
 use crate::verify::{Progress, VerifyOptions};
 
 /// Shortest and longest time between two looks at the results of other runs. It grows with the time that they take.
@@ -183,7 +184,7 @@ pub(super) fn share(
         return Err(CliError::Usage("standard input cannot be shared; give files or folders".to_owned()));
     }
     let signals = Signals::register_for_reading()?;
-    let mut found = FoundArchives::new(&args.search, &options.rules)?;
+    let mut found = search::prepare(&args.search, &options.rules)?;
     let run = AuditRun::new(&args.reading, false, options, Some(results))?;
     let (mut seen, mut summary) = (BTreeSet::new(), Summary::default());
     loop {
@@ -211,8 +212,8 @@ pub(super) fn share(
             return Err(CliError::InputOutput(format!("failed to store a result: {error}")));
         }
     }
-    found.report_excluded(&args.reading.effort);
-    found.warn_if_empty();
+    search::report_excluded(&found, &args.reading.effort);
+    search::warn_if_empty(&found);
     let errors: Vec<CliError> = found.errors.iter().map(|(path, error)| unreadable(path, error)).collect();
     errors.iter().for_each(CliError::print);
     if seen.is_empty() && !args.in_job {

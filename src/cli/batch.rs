@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex, RwLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::archive_path::ArchivePath;
 use super::args::RunArgs;
 use super::given_records::GivenRecords;
 use super::progress::{Bar, BatchProgress};
 use super::secrets::Secrets;
 use super::signals::Signals;
 use crate::error::Error;
-use crate::place::FolderChecksums;
+use crate::path::ArchivePath;
+use crate::records::FolderChecksums;
 use crate::verify::{Archive, Outcome, Progress, VerifyOptions, verify_inside};
 
 /// Archives up to this size are verified on one thread each.

@@ -16,6 +16,7 @@ use std::io;
 use std::process::ExitCode;
 
 use super::output;
+use crate::audit::AuditError;
 use crate::backup::publish::PublishError;
 use crate::error::Error;
 use crate::report::Overall;
@@ -83,6 +84,15 @@ impl From<Overall> for Exit {
 impl From<PublishError> for CliError {
     fn from(error: PublishError) -> Self {
         Self::InputOutput(escaped_message(&error.to_string()))
+    }
+}
+
+impl From<AuditError> for CliError {
+    fn from(error: AuditError) -> Self {
+        match error {
+            AuditError::Usage(message) => Self::Usage(message),
+            AuditError::InputOutput(message) => Self::InputOutput(message),
+        }
     }
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use flate2::bufread::MultiGzDecoder;
 
-use super::archive_path::ArchivePath;
 use crate::envelope::Format;
+use crate::path::ArchivePath;
 use crate::report::listing::{FilePosition, Precision};
 use crate::verify::{Progress, ReadOptions};
 use crate::walk::VolumeLog;

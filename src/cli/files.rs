@@ -6,7 +6,7 @@ use std::path::Path;
 use zeroize::Zeroizing;
 
 use super::exit::CliError;
-pub(super) use crate::place::read_up_to;
+pub(super) use crate::path::read_up_to;
 use crate::text::{decode, decode_utf8, escaped_path};
 
 /// The first `limit` bytes of a key or certificate, which may be text with a byte order mark.

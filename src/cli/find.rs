@@ -9,19 +9,20 @@ use std::sync::{Arc, Mutex};
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use jiff::Timestamp;
 
-use super::archive_path::ArchivePath;
 use super::args::{CharsetArgs, ReadArgs, SearchArgs};
 use super::batch::for_each_archive;
 use super::exit::{CliError, Exit};
-use super::find_archives::FoundArchives;
 use super::inspect::{self, Reading};
 use super::secrets::Secrets;
 use super::{charset, options, output};
 use crate::audit::time_in_name;
+use crate::cli::archive_path::path_parser;
+use crate::cli::search;
 use crate::compare::members::{Member, NamePattern};
 use crate::digest::Digests;
 use crate::entry::{Entry, normalized};
 use crate::error::Error;
+use crate::path::ArchivePath;
 use crate::report::listing::DecodedNames;
 use crate::report::{self, FoundMember};
 use crate::text::Charset;
@@ -38,7 +39,7 @@ pub(super) struct FindArgs {
     #[arg(value_name = "PATTERN")]
     pattern: OsString,
     /// Archives, or folders that stand for all archives in them, at any depth; `-` is standard input
-    #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath)]
+    #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(super) archives: Vec<ArchivePath>,
     #[command(flatten)]
     search: SearchArgs,
@@ -112,8 +113,8 @@ pub(super) fn run(args: &FindArgs) -> Result<Exit, CliError> {
 
 /// The archives to search. What cannot be searched is reported.
 fn archives(args: &FindArgs, exit: &mut Exit) -> Result<Vec<ArchivePath>, CliError> {
-    let found = FoundArchives::new(&args.search, &[])?.at(&args.archives);
-    found.report_excluded(&args.reading.effort);
+    let found = search::prepare(&args.search, &[])?.at(&args.archives);
+    search::report_excluded(&found, &args.reading.effort);
     for (path, error) in &found.errors {
         output::print_error(&format!("failed to read {path}: {error}"));
         *exit = inspect::worse(*exit, Exit::InputOutput);

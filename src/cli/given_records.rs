@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
-use super::archive_path::ArchivePath;
 use super::exit::CliError;
 use super::{files, options};
+use crate::compare::ListingError;
 use crate::compare::{ChecksumList, Record, Scope};
-use crate::place::records::paths_of;
+use crate::path::ArchivePath;
+use crate::records::paths_of;
 use crate::repair::ExpectedMembers;
-use crate::report::listing::ListingError;
 use crate::source;
 use crate::text::{escaped_message, escaped_path};
 

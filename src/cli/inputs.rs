@@ -6,10 +6,10 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-use super::archive_path::ArchivePath;
 use super::args::{Audit, ReadArgs, Verify};
 use super::exit::CliError;
-use crate::place::records::{self, resolved};
+use crate::path::ArchivePath;
+use crate::records::{self, resolved};
 use crate::text::escaped_path;
 
 /// Device and inode number: the same for all hard links to a file.

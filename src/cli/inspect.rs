@@ -2,7 +2,6 @@
 //!
 //! Findings about each archive go to standard error, outermost first.
 
-use super::archive_path::ArchivePath;
 use super::args;
 use super::exit::{CliError, Exit};
 use super::options;
@@ -10,7 +9,8 @@ use super::output;
 use super::progress::{Bar, BatchProgress};
 use crate::code::OnError;
 use crate::finding::{Finding, Severity};
-use crate::place::records;
+use crate::path::ArchivePath;
+use crate::records;
 use crate::secret::SecretProvider;
 use crate::text::{escaped, escaped_message};
 use crate::verify::{

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use serde::de::IgnoredAny;
 
-use super::archive_path::ArchivePath;
 use super::args;
 use super::exit::CliError;
 use super::files::{read_key, read_text, read_up_to};
@@ -17,6 +16,7 @@ use crate::compare::members::PathFilter;
 use crate::document::reported_archives;
 use crate::envelope::{TrustPolicy, openpgp};
 use crate::limits::Limits;
+use crate::path::ArchivePath;
 use crate::rule::{self, RuleSelection, RuleSet, catalog};
 use crate::text::{decode, escaped, escaped_path};
 use crate::verify::{ReadOptions, SeverityOverrides, VerifyOptions};

@@ -10,26 +10,31 @@ use std::time::Duration;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use jiff::Timestamp;
 
-use super::archive_path::ArchivePath;
 use super::args::{JudgeArgs, ReadArgs};
 use super::batch::{Batch, Verified};
 use super::exit::{CliError, Exit};
-use super::find_archives::FoundArchives;
 use super::given_records::GivenRecords;
 use super::inputs::Inputs;
 use super::progress::{Bar, BatchProgress};
-use super::rehearsals;
 use super::report_file::ReportFile;
 use super::secrets::Secrets;
 use super::selection::SelectionArgs;
 use super::signals::Signals;
-use super::{options, output, receipts, values};
+use super::{options, output, values};
+use crate::audit::history_error;
+use crate::audit::in_series;
+use crate::audit::read_rehearsals;
+use crate::audit::without_rejected;
 use crate::audit::{PartKind, time_in_name};
+use crate::cli::archive_path::path_parser;
+use crate::cli::selection::select_by_receipts;
 use crate::code;
+use crate::path::ArchivePath;
 use crate::rehearse::report::Run;
 use crate::rehearse::work_dir::WorkDir;
 use crate::rehearse::{Options, Rehearsal, VerifiedArchive, rehearse, rehearsed_with_images, sandbox};
 use crate::report::{self, Overall};
+use crate::search::FoundArchives;
 use crate::text::{duration, escaped_path};
 use crate::verify::{Archive, Progress, Verdict};
 
@@ -40,7 +45,7 @@ const SHOWN_RUNS: usize = 5;
 pub(super) struct RehearseArgs {
     /// Archives to restore. A folder stands for the newest archive of each series in it. Receipts name the series; without them, the
     /// names of its archives differ only in dates and numbers
-    #[arg(required = true, value_name = "ARCHIVE", value_hint = ValueHint::AnyPath)]
+    #[arg(required = true, value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(super) archives: Vec<ArchivePath>,
     /// Folder for the restored data, which is removed at the end. It needs as much space as the content of the archives
     /// [default: TMPDIR, or /var/tmp]
@@ -171,7 +176,7 @@ fn newest_archives(
             return Err(CliError::InputOutput(format!("failed to read {path}: {error}")));
         }
         empty_folders.extend(found.empty_folders);
-        let found = receipts::selected(receipts::without_rejected(found.paths, paths), selection)?;
+        let found = select_by_receipts(without_rejected(found.paths, paths), selection)?;
         archives.extend(newest_of_each_series(&found));
     }
     Ok((archives, empty_folders))
@@ -191,7 +196,7 @@ fn name_without_counter(archive: &ArchivePath) -> String {
 /// The newest archive of each series. If its size shows that it is damaged, the ones before it are added, up to the first that may be whole.
 fn newest_of_each_series(archives: &[ArchivePath]) -> Vec<ArchivePath> {
     let mut newest = Vec::new();
-    for series in receipts::in_series(archives, name_without_counter) {
+    for series in in_series(archives, name_without_counter) {
         if let [.., _, last] = series.as_slice()
             && last.is_undated
         {
@@ -352,7 +357,7 @@ fn add_to_history(path: &Path, run: &Run) -> Result<(), CliError> {
         run.write_line(&mut line)?;
         open_history(path)?.write_all(&line)
     };
-    add().map_err(|error: io::Error| rehearsals::read_error("--history", path, &error))
+    add().map_err(|error: io::Error| history_error("--history", path, &error).into())
 }
 
 fn open_history(path: &Path) -> io::Result<File> {
@@ -361,8 +366,8 @@ fn open_history(path: &Path) -> io::Result<File> {
 
 /// The recovery times of the last runs that passed. Creates the history, which shows whether it can be written.
 fn earlier_times(path: &Path) -> Result<Vec<Duration>, CliError> {
-    let runs = open_history(path).and_then(|_| rehearsals::read_runs(path));
-    let runs = runs.map_err(|error| rehearsals::read_error("--history", path, &error))?;
+    let runs = open_history(path).and_then(|_| read_rehearsals(path));
+    let runs = runs.map_err(|error| history_error("--history", path, &error))?;
     let passed = runs.iter().filter(|run| run.verdict == Overall::Pass);
     let mut times: Vec<Duration> =
         passed.filter_map(|run| Duration::try_from_secs_f64(run.recovery_seconds).ok()).collect();

@@ -15,7 +15,7 @@ use super::exit::CliError;
 use super::inputs::{Inputs, metadata_of};
 use super::output;
 use super::spool::Spool;
-use crate::place::records;
+use crate::records;
 use crate::report;
 use crate::text::escaped_path;
 

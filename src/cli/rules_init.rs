@@ -7,7 +7,6 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::archive_path::ArchivePath;
 use super::args::RulesInit;
 use super::exit::{CliError, Exit};
 use super::progress::{Bar, BatchProgress};
@@ -19,6 +18,7 @@ use crate::extraction::{ExtractionCheck, FindingGroup, FindingTopic};
 use crate::finding::Finding;
 use crate::limits::Limits;
 use crate::location::Depth;
+use crate::path::ArchivePath;
 use crate::probe::{DigestScope, ProbeInput, ProbeRunner};
 use crate::rule::draft::{Draft, DraftError, DraftInfo, MAX_ARCHIVES, Proposal, least};
 use crate::rule::{EndMarker, RuleEvaluator, RuleSelection, catalog};

@@ -64,7 +64,7 @@ impl<'a> RunLog<'a> {
 
     /// Adds an archive, and the time that its verification took.
     pub(super) fn add(&mut self, report: ArchiveReport, time: Option<Duration>) {
-        let (verdict, verbose) = (Overall::of(&report), self.verbose);
+        let (verdict, verbose) = (report.verdict(), self.verbose);
         self.summary.add(report.source(), verdict);
         self.summary.add_warnings(&report);
         let line = || -> io::Result<Vec<u8>> {

@@ -5,13 +5,14 @@ use std::io::Write as _;
 use super::args::{Schema, SchemaOf};
 use super::exit::{CliError, Exit};
 use super::output;
+use crate::audit::render::audit_schema;
 use crate::report::{json, schema};
 
 pub(super) fn run(args: &Schema) -> Result<Exit, CliError> {
     let document = match args.what {
         SchemaOf::Rules => schema::rules().map_err(|error| CliError::output(&error.into()))?,
         SchemaOf::Report => schema::report(),
-        SchemaOf::Audit => schema::audit(),
+        SchemaOf::Audit => audit_schema(),
         SchemaOf::Diff => schema::diff(),
         SchemaOf::Receipt => schema::receipt(),
         SchemaOf::Status => crate::backup::status::Status::schema(),

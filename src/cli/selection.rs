@@ -4,6 +4,9 @@ use clap::Args as ClapArgs;
 
 use super::exit::CliError;
 use super::output;
+use crate::audit::read_receipts;
+use crate::document::ReceiptSummary;
+use crate::path::ArchivePath;
 use crate::text::escaped;
 
 /// Options of all commands that are about the backups of several clusters and hosts.
@@ -42,4 +45,21 @@ impl SelectionArgs {
             )))
         })
     }
+}
+
+/// Leaves out the archives that the options do not select, by what their receipts say.
+pub(super) fn select_by_receipts(
+    archives: Vec<ArchivePath>,
+    typed: &SelectionArgs,
+) -> Result<Vec<ArchivePath>, CliError> {
+    if typed.is_empty() {
+        return Ok(archives);
+    }
+    let receipts = read_receipts(&archives);
+    typed.check(|name| receipts.iter().flatten().any(|receipt| receipt.is_of(name)))?;
+    let is_selected = |receipt: &Option<ReceiptSummary>| {
+        typed.selects(|name| receipt.as_ref().is_some_and(|receipt| receipt.is_of(name)))
+    };
+    let selected = archives.into_iter().zip(&receipts).filter(|(_, receipt)| is_selected(receipt));
+    Ok(selected.map(|(archive, _)| archive).collect())
 }

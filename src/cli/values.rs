@@ -6,6 +6,7 @@ use super::exit::CliError;
 use super::output;
 use crate::digest::{HashAlgorithms, LegacyAlgorithms};
 use crate::parity::Percent;
+use crate::results::Partition;
 use crate::text::{Charset, DURATION_HELP, parse_duration};
 
 /// A number, optionally with K, M, G or T.
@@ -92,4 +93,19 @@ pub(super) fn redundancy(text: &str) -> Result<Option<Percent>, String> {
         "none" | "0" | "0%" => Ok(None),
         _ => text.parse().map(Some).map_err(|()| "use a whole percentage from 1% to 100%, or none".to_owned()),
     }
+}
+
+/// In place of a partition, this takes it from [`PARTITION_VARIABLE`].
+pub(super) const PARTITION_FROM_ENVIRONMENT: &str = "env";
+
+/// Set in the containers of a swarm, whose arguments cannot have the number of the task.
+pub(super) const PARTITION_VARIABLE: &str = "VERITAR_PARTITION";
+
+/// Parses the value of `--partition`.
+pub(super) fn parse_partition(typed: &str) -> Result<Partition, String> {
+    if typed == PARTITION_FROM_ENVIRONMENT {
+        let value = std::env::var(PARTITION_VARIABLE).map_err(|_| format!("{PARTITION_VARIABLE} is not set"))?;
+        return value.parse().map_err(|error| format!("{PARTITION_VARIABLE} is {value:?}; {error}"));
+    }
+    typed.parse()
 }

@@ -3,12 +3,9 @@
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex};
 
-use super::archive_path::ArchivePath;
 use super::args::Verify;
 use super::batch::Batch;
 use super::exit::{CliError, Exit};
-use super::find_archives::FoundArchives;
-use super::freshness::Freshness;
 use super::given_records::GivenRecords;
 use super::inputs::Inputs;
 use super::options;
@@ -16,14 +13,17 @@ use super::reports::Reports;
 use super::run_log::RunLog;
 use super::secrets::Secrets;
 use super::signals::Signals;
+use crate::audit::Freshness;
+use crate::cli::search;
 use crate::error::Error;
+use crate::path::ArchivePath;
 use crate::report::{ArchiveReport, Overall};
 
 pub(super) fn run(args: &Verify) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
     let mut options = options::verify_options(&args.judging, &args.reading, args.at.as_deref())?;
     options.previous_bytes = args.previous.as_deref().map(options::previous).transpose()?;
-    let found = FoundArchives::new(&args.search, &options.rules)?.with_unreadable(&args.archives);
+    let found = search::prepare(&args.search, &options.rules)?.with_unreadable(&args.archives);
     let is_single = args.archives.len() == 1 && found.are(&args.archives);
     if args.digest.is_some() && !is_single {
         return Err(CliError::Usage("--digest takes one archive; use --checksums for several".to_owned()));
@@ -37,8 +37,8 @@ pub(super) fn run(args: &Verify) -> Result<Exit, CliError> {
         secrets = secrets.for_one_archive();
     }
     let signals = if is_single { None } else { Some(Signals::register_for_reading()?) };
-    found.report_excluded(&args.reading.effort);
-    found.report_other_files(&args.reading.effort, args.verbose);
+    search::report_excluded(&found, &args.reading.effort);
+    search::report_other_files(&found, &args.reading.effort, args.verbose);
     let freshness = args.max_age.map(|max_age| Freshness::new(max_age, &found.paths));
     let mut log = RunLog::new(reports, args, is_single).with_unchecked(found.other_files);
     for (path, error) in found.errors {

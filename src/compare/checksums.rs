@@ -5,8 +5,9 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Component, Path, PathBuf};
 
-use super::checksum_lines::{ChecksumLine, ChecksumLines, ListedFile, unix_name};
-use super::{ChecksumAlgorithm, Content, RecordedDigest};
+use super::{Content, RecordedDigest};
+use crate::checksum::ChecksumAlgorithm;
+use crate::checksum::{ChecksumLine, ChecksumLines, ListedFile, unix_name};
 use crate::text::{composed, decode};
 
 /// Where a checksum file comes from, which decides how its file names are compared with the archive's.

@@ -3,10 +3,9 @@
 //!
 //! An equal digest excludes bit rot. Only a signature also excludes that an attacker replaced the file and its digest.
 
-mod checksum_algorithm;
-mod checksum_lines;
 mod checksums;
 mod content;
+mod listing;
 pub mod members;
 mod receipt;
 
@@ -19,11 +18,9 @@ use crate::finding::Finding;
 use crate::location::Location;
 use crate::text::{decode, from_hex, hex};
 
-pub use checksum_algorithm::ChecksumAlgorithm;
-pub(crate) use checksum_algorithm::from_hex as bytes_from_hex;
-pub use checksum_lines::{ChecksumLine, ChecksumLines, ListedFile, unix_name};
 pub use checksums::{ChecksumList, Scope};
 pub use content::ContentSummary;
+pub use listing::{ListingError, is_jsonl, is_other_listing, read_jsonl};
 
 /// Recorded digests or detached signatures of an archive file.
 #[derive(Clone)]

@@ -4,9 +4,12 @@
 //! is optional in the schema, even if it is always written.
 
 mod archive;
+mod archive_origin;
 mod blobs;
 mod lineage;
 mod receipt;
+mod receipt_sizes;
+mod receipt_writing;
 mod rehearsal;
 mod series;
 
@@ -28,8 +31,12 @@ pub(crate) use blobs::first;
 pub use blobs::{Blob, RegistryBlobs, TaggedImage};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
+pub use receipt_writing::{MAX_RECEIPT_BYTES, named_family};
 pub use rehearsal::{RehearsalReport, RehearsedArchive, Restored, Step};
 pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};
+
+/// The name by which reports identify veritar. It must not change, because stored reports are recognised by it.
+pub const TOOL_NAME: &str = "veritar";
 
 /// The report on one or several archives. `A` is a list of them.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -102,14 +109,14 @@ pub struct Tool {
 /// This program.
 impl Default for Tool {
     fn default() -> Self {
-        Self { name: Cow::Borrowed(env!("CARGO_PKG_NAME")), version: Cow::Borrowed(env!("CARGO_PKG_VERSION")) }
+        Self { name: Cow::Borrowed(TOOL_NAME), version: Cow::Borrowed(env!("CARGO_PKG_VERSION")) }
     }
 }
 
 impl Tool {
     /// Whether it is this program, in any version.
     pub fn is_this(&self) -> bool {
-        self.name == env!("CARGO_PKG_NAME")
+        self.name == TOOL_NAME
     }
 }
 

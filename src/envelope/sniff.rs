@@ -37,17 +37,10 @@ fn after_skippable_frame(head: &[u8]) -> &[u8] {
     rest.get(size..).unwrap_or_default()
 }
 
-/// Whether `head` starts an SQLite database.
-pub fn is_sqlite(head: &[u8]) -> bool {
-    head.starts_with(b"SQLite format 3\0")
-}
-
-/// Whether `head` starts a dump by `pg_dump --format custom`. The formats tar and directory have the same magic.
-pub fn is_postgres_dump(head: &[u8]) -> bool {
-    head.starts_with(b"PGDMP\x01") && head.get(10) == Some(&1)
-}
-
 /// Whether `head` starts a bbolt database, such as a snapshot of etcd: the magic and the version of its first meta page.
+///
+/// Other kinds of databases are detected by the reader of archives. This one is needed here, because a zip file counts as a
+/// layer only if it holds such a database.
 pub fn is_database(head: &[u8]) -> bool {
     head.get(16..24) == Some(b"\xED\xDA\x0C\xED\x02\0\0\0")
 }

@@ -20,7 +20,7 @@ use rustix::fs::Mode;
 use rustix::io::Errno;
 
 use super::{OPEN_FILE, PackError, settled};
-use crate::envelope::is_sqlite;
+use crate::detect::is_sqlite;
 
 const JOURNAL: &str = "-journal";
 const WAL: &str = "-wal";

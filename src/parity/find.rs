@@ -9,7 +9,8 @@ use std::io;
 use super::ParityError;
 use super::packet::scan;
 use super::set::{CoveredFile, Packets, RecoverySet};
-use crate::place::{ArchivePath, par2_base};
+use crate::path::ArchivePath;
+use crate::records::par2_base;
 use crate::source::ReadAt;
 use crate::text::escaped_short;
 
@@ -62,7 +63,7 @@ pub(super) fn sets(archive: &ArchivePath) -> Result<Vec<FoundSet>, ParityError> 
 
 /// Web servers have no lists, and some credentials allow none. Then the receipt tells the names.
 fn names_without_list(archive: &ArchivePath, name: &str) -> Vec<String> {
-    let recorded = crate::place::records::receipt(archive).and_then(|receipt| receipt.redundancy);
+    let recorded = crate::records::receipt(archive).and_then(|receipt| receipt.redundancy);
     let mut names: Vec<String> = recorded.into_iter().flat_map(|redundancy| redundancy.files).collect();
     let is_there = |file: &String| archive.with_file_name(file).is_some_and(|path| path.exists());
     names.retain(|file| par2_base(file) == Some(name));

@@ -12,7 +12,7 @@ use super::packet::Hash;
 use super::solve::solve;
 use super::{MAX_STRIPE_BYTES, ParityError, Survey};
 use crate::integer::{to_u64, to_usize};
-use crate::place::ArchivePath;
+use crate::path::ArchivePath;
 use crate::source::ReadAt;
 
 /// Blocks whose stripes are in memory at a time, besides those of the recovery blocks.

@@ -25,7 +25,7 @@ use std::io::{self, Read, Seek, Write};
 
 use thiserror::Error;
 
-use crate::place::ArchivePath;
+use crate::path::ArchivePath;
 use crate::source::ReadAt;
 use crate::text::escaped_message;
 use find::{FoundSet, OpenedFile};

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
+use crate::checksum::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, bytes_from_hex};
 use crate::code;
-use crate::compare::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, bytes_from_hex};
+use crate::compare::ListingError;
+use crate::compare::{is_jsonl, read_jsonl};
 use crate::condition::Condition;
 use crate::entry::{Entry, folder, normalized};
 use crate::envelope::salvage::SalvagedArchive;
@@ -12,7 +14,6 @@ use crate::envelope::{Format, Proof};
 use crate::error::Error;
 use crate::finding::{Finding, Severity};
 use crate::probe::checksums::{ChecksumAlgorithms, ChecksumHasher};
-use crate::report::listing::{self, ListingError};
 use crate::secret::KnownSecrets;
 use crate::source::{Chunk, MemorySource};
 use crate::tar::EndMarker;
@@ -47,12 +48,12 @@ impl ExpectedMembers {
     /// # Errors
     /// It is neither.
     pub fn add_listing(&mut self, listing: &[u8]) -> Result<(), ListingError> {
-        if !listing::is_jsonl(listing) {
+        if !is_jsonl(listing) {
             let reason = || "it is neither a JSON object nor a checksum with a name".to_owned();
             let count = self.add_checksums(&crate::text::decode(listing), b"");
             return if count > 0 { Ok(()) } else { Err(ListingError::Line { line: 1, reason: reason() }) };
         }
-        listing::read_jsonl(listing, |entry, digests| {
+        read_jsonl(listing, |entry, digests| {
             let digest = digests.sha256.map(|digest| (ChecksumAlgorithm::Sha256, digest.to_vec()));
             self.0.insert(normalized(entry.path).into_owned(), Expected { digest, link: entry.link.to_vec() });
             ControlFlow::Continue(())

@@ -5,8 +5,8 @@ use std::io;
 use bytes::Bytes;
 use lzma_rust2::{LzipOptions, LzipWriter, XzOptions, XzWriter};
 
-use crate::backup::encrypt::ZstdEncoder;
 use crate::envelope::Format;
+use crate::envelope::ZstdEncoder;
 use crate::envelope::openpgp::{MessageKey, Output, WriteContent};
 
 /// Higher presets of LZMA take hours for large archives.

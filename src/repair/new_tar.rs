@@ -8,8 +8,9 @@ use std::ops::{ControlFlow, Range};
 use super::digests::{Assessment, walk_content};
 use crate::code;
 use crate::condition::Condition;
+use crate::detect::SQL_HEAD_BYTES;
+use crate::detect::SingleFile;
 use crate::entry::{Entry, EntryKind};
-use crate::envelope::SQL_HEAD_BYTES;
 use crate::envelope::salvage::SalvagedArchive;
 use crate::finding::{Finding, Severity};
 use crate::limits::Limits;
@@ -17,7 +18,7 @@ use crate::source::{Chunk, Scratch, zeros};
 use crate::tar::write::{end_marker_bytes, padding_bytes, write_salvage_mark, write_sparse_header};
 use crate::tar::{EndMarker, RawHeader, Region};
 use crate::verify::ReadOptions;
-use crate::walk::{MemberAction, Segment, SingleFile, Sink};
+use crate::walk::{MemberAction, Segment, Sink};
 
 /// What came back of an archive, in its order.
 #[derive(Debug, Clone, PartialEq, Eq)]

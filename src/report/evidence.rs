@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::code::Severity;
-use crate::document::ArchiveRecord;
+use crate::document::{ArchiveRecord, TOOL_NAME};
 use crate::secret::Secret;
 use crate::text::hex;
 
@@ -112,7 +112,7 @@ impl Claim {
             (true, false) => "WARNED",
             (true, true) => "PASSED",
         };
-        let tool = concat!(env!("CARGO_PKG_NAME"), " ", env!("CARGO_PKG_VERSION"));
+        let tool = format!("{TOOL_NAME} {}", env!("CARGO_PKG_VERSION"));
         let configuration = self.rules.iter().map(|(id, sha256)| {
             json!({ "name": format!("{id}.toml"), "digest": { "sha256": sha256 }, "annotations": { "tool": tool } })
         });

@@ -6,6 +6,8 @@ use super::pipeline::{ReportedArchives, Run};
 use super::text::count_archives;
 use super::{Overall, Summary};
 use crate::code::Severity;
+use crate::report::pipeline::PrintableFinding as _;
+use crate::report::pipeline::PrintableRecord as _;
 use crate::text::{escaped, human_bytes};
 
 /// GitHub shows this many errors and as many warnings of a step.

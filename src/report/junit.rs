@@ -9,6 +9,8 @@ use std::io::{self, BufRead, Write};
 use super::Overall;
 use super::earlier::starts_with;
 use super::pipeline::{ReportedArchives, Run};
+use crate::report::pipeline::PrintableFinding as _;
+use crate::report::pipeline::PrintableRecord as _;
 
 const START: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n<testsuite name=\"veritar\"";
 const END: &str = "</testsuites>";

@@ -22,7 +22,7 @@ pub fn archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: 
     if verbose {
         return write_report(out, report, verbose);
     }
-    let overall = Overall::of(report);
+    let overall = report.verdict();
     let subject = subject(report);
     if is_only_unjudged(outcome) {
         return out.headline(&subject, &count_problems(outcome));

@@ -2,7 +2,6 @@
 //!
 //! Every byte from an archive is escaped. JSON documents are versioned and have their own types.
 
-mod audit;
 mod diff;
 mod earlier;
 mod evidence;
@@ -23,7 +22,6 @@ pub mod schema;
 mod summary;
 mod text;
 
-pub use audit::{audit, audited_archives, restore_losses, restore_step};
 pub use diff::{Compared, ComparedSides, DiffResult, diff};
 pub use earlier::is_report;
 pub use evidence::{Claim, SigningKey, evidence};
@@ -41,12 +39,11 @@ pub use prometheus::{prometheus, with_run_label};
 pub use prose::{TextOutput, TextWriter};
 pub use sarif::sarif;
 pub use summary::Summary;
-pub use text::{explain, text, verdict};
+pub use text::{DIMMED, GREEN, RED, YELLOW, explain, explain_finding, text, verdict, write_message};
 
-use crate::audit::Readiness;
 pub use crate::document::Overall;
 use crate::source::ObjectUrl;
-use crate::verify::{Outcome, Verdict};
+use crate::verify::Outcome;
 
 /// What is reported on one archive.
 #[derive(Debug)]
@@ -76,6 +73,15 @@ impl ArchiveReport {
         }
     }
 
+    /// The verdict on the archive.
+    pub fn verdict(&self) -> Overall {
+        match self {
+            Self::Unreadable { .. } => Overall::Error,
+            Self::EmptyFolder { .. } => Overall::Inconclusive,
+            Self::Outcome(outcome) => outcome.verdict.into(),
+        }
+    }
+
     /// Why nothing is known about it.
     fn error(&self) -> Option<&str> {
         match self {
@@ -92,36 +98,5 @@ pub(crate) fn empty_folder(name: &str) -> &'static str {
         "no archive below this URL; check the bucket and the folder"
     } else {
         "no archive in this folder; check that it is the right one, and mounted"
-    }
-}
-
-impl From<Verdict> for Overall {
-    fn from(verdict: Verdict) -> Self {
-        match verdict {
-            Verdict::Pass => Self::Pass,
-            Verdict::Fail => Self::Fail,
-            Verdict::Inconclusive => Self::Inconclusive,
-        }
-    }
-}
-
-impl From<Readiness> for Overall {
-    fn from(readiness: Readiness) -> Self {
-        match readiness {
-            Readiness::Ready => Self::Pass,
-            Readiness::NotReady => Self::Fail,
-            Readiness::Undecided => Self::Inconclusive,
-        }
-    }
-}
-
-impl Overall {
-    /// The verdict on one archive.
-    pub fn of(report: &ArchiveReport) -> Self {
-        match report {
-            ArchiveReport::Unreadable { .. } => Self::Error,
-            ArchiveReport::EmptyFolder { .. } => Self::Inconclusive,
-            ArchiveReport::Outcome(outcome) => outcome.verdict.into(),
-        }
     }
 }

@@ -26,45 +26,65 @@ pub struct Run<'a> {
 /// The archives of a run, in order.
 pub type ReportedArchives<'a> = &'a mut dyn Iterator<Item = io::Result<ArchiveRecord>>;
 
-impl ArchiveRecord {
+/// The parts of an archive record that the formats for pipelines print.
+pub(super) trait PrintableRecord {
     /// Its errors and warnings, errors first.
-    pub(super) fn problems(&self) -> impl Iterator<Item = &Finding> {
+    fn problems(&self) -> impl Iterator<Item = &Finding>;
+
+    /// The code and message of the first problem, or why it could not be read. `None` if all is well.
+    fn reason(&self) -> Option<(&str, String)>;
+
+    /// Its name, escaped.
+    fn name(&self) -> String;
+}
+
+impl PrintableRecord for ArchiveRecord {
+    fn problems(&self) -> impl Iterator<Item = &Finding> {
         let of = |severity| self.findings.iter().filter(move |finding| finding.severity == severity);
         of(Severity::Error).chain(of(Severity::Warning))
     }
 
-    /// The code and message of the first problem, or why it could not be read. `None` if all is well.
-    pub(super) fn reason(&self) -> Option<(&str, String)> {
+    fn reason(&self) -> Option<(&str, String)> {
         match &self.error {
             Some(error) => Some(("unreadable", escaped_message(error))),
             None => self.problems().next().map(|finding| (&*finding.code, finding.message())),
         }
     }
 
-    /// Its name, escaped.
-    pub(super) fn name(&self) -> String {
+    fn name(&self) -> String {
         escaped(self.source.as_bytes()).to_string()
     }
 }
 
-impl Finding {
+/// The parts of a finding, escaped for printing.
+pub(super) trait PrintableFinding {
     /// What happened, in printable characters.
-    pub(super) fn message(&self) -> String {
+    fn message(&self) -> String;
+
+    /// What to do about it.
+    fn fix(&self) -> String;
+
+    /// The path of the member, escaped.
+    fn member(&self) -> Option<String>;
+
+    /// The finding as lines of text.
+    fn explained(&self) -> String;
+}
+
+impl PrintableFinding for Finding {
+    fn message(&self) -> String {
         escaped_message(&self.message)
     }
 
-    /// What to do about it.
-    pub(super) fn fix(&self) -> String {
+    fn fix(&self) -> String {
         escaped_message(&self.help)
     }
 
-    /// The path of the member, escaped.
-    pub(super) fn member(&self) -> Option<String> {
+    fn member(&self) -> Option<String> {
         Some(escaped_short(&self.entry.clone()?.into_bytes().unwrap_or_default()))
     }
 
-    /// The finding as lines of text.
-    pub(super) fn explained(&self) -> String {
+    fn explained(&self) -> String {
         let Self { code, severity, .. } = self;
         let member = self.member().map(|member| format!("\n  at   member {member}")).unwrap_or_default();
         let why = escaped_message(&self.why);

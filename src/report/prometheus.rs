@@ -12,6 +12,7 @@ use super::Overall;
 use super::earlier::starts_with;
 use super::pipeline::{ReportedArchives, Run};
 use crate::document::ArchiveRecord;
+use crate::report::pipeline::PrintableRecord as _;
 
 const PREFIX: &str = "veritar_";
 

@@ -8,11 +8,12 @@ use serde_json::{Value, json};
 use super::json as document;
 use super::pipeline::{ReportedArchives, Run};
 use crate::code::{self, Severity};
-use crate::document::ArchiveRecord;
+use crate::document::{ArchiveRecord, TOOL_NAME};
+use crate::report::pipeline::PrintableFinding as _;
+use crate::report::pipeline::PrintableRecord as _;
 use crate::text::{escaped_message, hex};
 
 const SCHEMA: &str = "https://json.schemastore.org/sarif-2.1.0.json";
-const TOOL: &str = env!("CARGO_PKG_NAME");
 
 /// The rule for archives that could not be read: other formats show these errors without a code.
 const UNREADABLE: &str = "unreadable";
@@ -26,7 +27,7 @@ const MAX_RESULTS: usize = 25_000;
 /// # Errors
 /// The output could not be written, or the archives could not be read.
 pub fn sarif(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Run<'_>) -> io::Result<()> {
-    let driver = json!({ "name": TOOL, "version": env!("CARGO_PKG_VERSION"), "rules": rules() });
+    let driver = json!({ "name": TOOL_NAME, "version": env!("CARGO_PKG_VERSION"), "rules": rules() });
     write!(out, "{{\"$schema\":\"{SCHEMA}\",\"version\":\"2.1.0\",\"runs\":[{{\"tool\":{{\"driver\":")?;
     document::write(out, &driver)?;
     write!(out, "}},\n\"results\":[")?;
@@ -165,7 +166,7 @@ pub(super) fn is_sarif(input: impl Read) -> bool {
         name: String,
     }
     let log = serde_json::from_reader::<_, Log>(input);
-    log.is_ok_and(|log| !log.runs.is_empty() && log.runs.iter().all(|run| run.tool.driver.name == TOOL))
+    log.is_ok_and(|log| !log.runs.is_empty() && log.runs.iter().all(|run| run.tool.driver.name == TOOL_NAME))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
 use serde_json::{Value, json};
 
-use super::json::{AuditDocument, DiffDocument};
+use super::json::DiffDocument;
 use crate::code::{self, Severity};
 use crate::document::{ArchiveRecord, Receipt, Report};
 use crate::entry::EntryKind;
@@ -43,18 +43,13 @@ pub fn receipt() -> Value {
     of::<Receipt>()
 }
 
-/// The schema of the JSON report of audits.
-pub fn audit() -> Value {
-    of::<AuditDocument<'static>>()
-}
-
 /// The schema of the JSON document on differences.
 pub fn diff() -> Value {
     of::<DiffDocument<'static>>()
 }
 
 /// The schema of a `T` as it is serialized.
-pub(crate) fn of<T: JsonSchema>() -> Value {
+pub fn of<T: JsonSchema>() -> Value {
     // Defaults are for readers of older documents, and would say nothing about what a field means.
     let without_default = RecursiveTransform(|schema: &mut Schema| drop(schema.remove("default")));
     let settings = SchemaSettings::draft2020_12().for_serialize().with_transform(without_default);

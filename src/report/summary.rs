@@ -28,7 +28,7 @@ impl Summary {
     /// The summary of `reports`.
     pub fn of(reports: &[ArchiveReport]) -> Self {
         let mut summary = Self::default();
-        reports.iter().for_each(|report| summary.add(report.source(), Overall::of(report)));
+        reports.iter().for_each(|report| summary.add(report.source(), report.verdict()));
         summary
     }
 

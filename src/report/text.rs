@@ -14,11 +14,15 @@ use crate::rule::{CoverageStatus, catalog};
 use crate::text::{escaped, escaped_message, escaped_short, human_bytes};
 use crate::verify::{Outcome, Verdict};
 
-pub(super) const RED: Style = AnsiColor::Red.on_default().bold();
-pub(super) const YELLOW: Style = AnsiColor::Yellow.on_default().bold();
-pub(super) const GREEN: Style = AnsiColor::Green.on_default().bold();
+/// The style of errors and failures.
+pub const RED: Style = AnsiColor::Red.on_default().bold();
+/// The style of warnings and inconclusive verdicts.
+pub const YELLOW: Style = AnsiColor::Yellow.on_default().bold();
+/// The style of passing verdicts.
+pub const GREEN: Style = AnsiColor::Green.on_default().bold();
 const CYAN: Style = AnsiColor::Cyan.on_default();
-pub(super) const DIMMED: Style = Style::new().dimmed();
+/// The style of labels and details.
+pub const DIMMED: Style = Style::new().dimmed();
 
 /// Informational findings that are always shown, because they say how to restore.
 const RESTORE_ADVICE: [&Code; 2] = [&code::TAR_ACCESS_TIMES, &code::CERTIFICATE_EXPIRED];
@@ -143,7 +147,7 @@ pub(super) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
 
 /// The beginning of a line about an archive: its verdict and its name.
 pub(super) fn subject(report: &ArchiveReport) -> String {
-    format!("{} {}: ", verdict(Overall::of(report)), escaped(report.source().as_bytes()))
+    format!("{} {}: ", verdict(report.verdict()), escaped(report.source().as_bytes()))
 }
 
 /// The verdict in capitals and in colour.
@@ -373,7 +377,7 @@ pub(super) fn write_finding_at(out: &mut dyn TextWriter, finding: &Finding, loca
 }
 
 /// Writes a finding without its explanation.
-pub(super) fn write_message(out: &mut dyn TextWriter, finding: &Finding) -> io::Result<()> {
+pub fn write_message(out: &mut dyn TextWriter, finding: &Finding) -> io::Result<()> {
     let style = match finding.severity {
         Severity::Error => RED,
         Severity::Warning => YELLOW,
@@ -384,7 +388,7 @@ pub(super) fn write_message(out: &mut dyn TextWriter, finding: &Finding) -> io::
 }
 
 /// Writes where a finding is, why it matters and what to do.
-pub(super) fn explain_finding(out: &mut dyn TextWriter, finding: &Finding, location: &str) -> io::Result<()> {
+pub fn explain_finding(out: &mut dyn TextWriter, finding: &Finding, location: &str) -> io::Result<()> {
     write_location(out, location)?;
     write_explanation(out, finding)
 }

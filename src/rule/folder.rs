@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::pattern::{Component, Pattern, Target};
 use super::set::{Detection, RuleSet};
-use crate::place::Child;
+use crate::path::Child;
 
 /// `[[folder]]`.
 #[derive(Debug, Clone)]

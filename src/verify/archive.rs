@@ -13,7 +13,8 @@ use crate::error::Error;
 use crate::finding::Finding;
 use crate::limits::Limits;
 use crate::location::Location;
-use crate::place::{ArchivePath, FolderChecksums};
+use crate::path::ArchivePath;
+use crate::records::FolderChecksums;
 use crate::source::{self, BufferedSource, Object, ObjectUrl, ReaderStream, Source};
 use crate::walk::{Volume, VolumeLog, join_volumes};
 

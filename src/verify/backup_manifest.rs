@@ -4,9 +4,9 @@ use crate::code::{self, OnError, Severity};
 use crate::compare::Comparison;
 use crate::finding::Finding;
 use crate::limits::Limits;
-use crate::place::records::POSTGRES_MANIFEST;
 use crate::probe::checksums::BackupPart;
 use crate::probe::{self, Evidence, ProbeInput, ProbeResult, ProbeSettings};
+use crate::records::POSTGRES_MANIFEST;
 
 /// How the names of archives end, compressed and encrypted or not. Others are checksums and signatures.
 const ARCHIVE_SUFFIXES: [&str; 11] =

@@ -11,8 +11,9 @@ use crate::entry::{Entry, EntryKind};
 use crate::error::Error;
 use crate::finding::Finding;
 use crate::location::Location;
-use crate::place::{ArchivePath, records};
+use crate::path::ArchivePath;
 use crate::probe::{Evidence, ProbeInput};
+use crate::records;
 use crate::rule::RuleEvaluator;
 use crate::source::CHUNK_BYTES;
 

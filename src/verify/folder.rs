@@ -21,8 +21,10 @@ use crate::error::Error;
 use crate::finding::{Finding, Severity};
 use crate::location::Location;
 use crate::pack::{self, ChangedFile, PackError, PackSummary, pack_all};
-use crate::place::{ArchivePath, Child, FileKind, FolderChecksums, kind_of, records};
+use crate::path::{ArchivePath, Child};
+use crate::records::{self, FolderChecksums};
 use crate::rule::{BackupFolder, RuleSet, catalog};
+use crate::search::{FileKind, kind_of};
 use crate::text::escaped;
 
 /// A folder that is judged by the rules for backups of it.

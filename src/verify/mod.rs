@@ -48,7 +48,7 @@ use crate::envelope::Format;
 use crate::error::Error;
 use crate::finding::{CappedFindings, Finding, Severity, sort_by_location};
 use crate::location::Location;
-use crate::place::ArchivePath;
+use crate::path::ArchivePath;
 use crate::rule::{AppliedRuleSet, Evaluation, RuleEvaluator, RuleSelection, RuleSet, catalog};
 use crate::secret::SecretProvider;
 use folder::PackedFolder;

@@ -4,7 +4,7 @@ use std::io::{self, BufWriter, Read as _, Write};
 
 use crate::entry::{Entry, EntryKind, Timestamp};
 use crate::pack::{PackError, PackSummary};
-use crate::place::{ArchivePath, StoredObject};
+use crate::path::{ArchivePath, StoredObject};
 use crate::source::SourceReader;
 use crate::tar::write::{end_marker_bytes, padding_bytes, write_header};
 

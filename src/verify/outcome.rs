@@ -5,6 +5,7 @@ use std::fmt;
 use crate::code;
 use crate::compare::Comparison;
 use crate::digest::Digests;
+use crate::document::Overall;
 use crate::document::RegistryBlobs;
 use crate::entry::{Entry, EntryKind};
 use crate::envelope::{Format, Integrity, LayerReport};
@@ -32,6 +33,16 @@ impl fmt::Display for Verdict {
             Self::Fail => "fail",
             Self::Inconclusive => "inconclusive",
         })
+    }
+}
+
+impl From<Verdict> for Overall {
+    fn from(verdict: Verdict) -> Self {
+        match verdict {
+            Verdict::Pass => Self::Pass,
+            Verdict::Fail => Self::Fail,
+            Verdict::Inconclusive => Self::Inconclusive,
+        }
     }
 }
 

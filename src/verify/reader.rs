@@ -9,10 +9,12 @@ use super::options::{Progress, ReadOptions};
 use super::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
 use crate::compare::Record;
 use crate::cpio::Variant;
+use crate::detect::SQL_HEAD_BYTES;
+use crate::detect::SingleFile;
 use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
 use crate::entry::Entry;
 use crate::envelope::salvage::{self, SalvagedArchive};
-use crate::envelope::{self, Format, Layer, LayerStack, SQL_HEAD_BYTES, Unwrapped};
+use crate::envelope::{self, Format, Layer, LayerStack, Unwrapped};
 use crate::error::Error;
 use crate::finding::{CappedFindings, Finding, Severity, sort_by_location};
 use crate::limits::Limits;
@@ -21,8 +23,8 @@ use crate::secret::{Secret, SecretProvider};
 use crate::source::Chunk;
 use crate::tar::RawHeader;
 use crate::walk::{
-    MemberAction, Segment, SingleFile, Sink, VolumeLog, WalkOptions, detect_non_tar, is_cpio, no_members_finding,
-    walk_cpio, walk_file, walk_salvaged_tar, walk_tar,
+    MemberAction, Segment, Sink, VolumeLog, WalkOptions, detect_non_tar, is_cpio, no_members_finding, walk_cpio,
+    walk_file, walk_salvaged_tar, walk_tar,
 };
 
 /// Reads `archive` and passes its members to `sink`, which comes back once the result is [settled](Unsettled::settle).

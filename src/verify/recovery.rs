@@ -5,8 +5,8 @@ use crate::code::{self, OnError};
 use crate::finding::{Finding, Severity};
 use crate::location::Location;
 use crate::parity::{Assessment, Parity, ParityError};
-use crate::place::ArchivePath;
-use crate::place::records::POSTGRES_MANIFEST;
+use crate::path::ArchivePath;
+use crate::records::POSTGRES_MANIFEST;
 use crate::text::shell_quoted;
 
 /// Areas of findings that healthy files have, too: they are about what was backed up.

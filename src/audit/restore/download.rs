@@ -2,6 +2,7 @@
 
 use super::super::ArchiveRecord;
 use super::{RestoreSet, RestoreStep};
+use crate::audit::AuditedArchive as _;
 use crate::source::ObjectUrl;
 use crate::text::{human_bytes, shell_quoted};
 

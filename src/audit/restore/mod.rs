@@ -16,6 +16,7 @@ pub(super) use successors::is_successor;
 
 use super::registries::is_of_dtr;
 use super::{ArchiveRecord, Part, PartKind};
+use crate::audit::AuditedArchive as _;
 use crate::text::shell_quoted;
 
 /// A step of a restore.

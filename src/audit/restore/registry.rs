@@ -4,6 +4,7 @@ use super::super::registries::is_of_dtr;
 use super::super::{ArchiveRecord, PartKind};
 use super::archive::Place;
 use super::{RestoreStep, dtr};
+use crate::audit::AuditedArchive as _;
 
 /// Whether these are the images of a registry that is not DTR, which names its blobs by ID.
 pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {

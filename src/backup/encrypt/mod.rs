@@ -12,7 +12,6 @@ mod certificates;
 mod seipd1;
 mod error;
 mod shared_writer;
-mod zstd;
 
 pub use certificates::CertificateFile;
 pub use error::{CertificateError, EncryptError};
@@ -25,7 +24,7 @@ use flate2::write::GzEncoder;
 
 use self::openpgp::{MessageKeys, MessageWriter};
 use self::shared_writer::SharedWriter;
-pub(crate) use self::zstd::ZstdEncoder;
+use crate::envelope::{ZstdEncoder, zstd_levels};
 use crate::secret::Secret;
 
 /// 0 stores without compression.
@@ -127,7 +126,7 @@ impl Compression {
         let (format, level, (min, max)) = match self {
             Self::None => return Ok(()),
             Self::Gzip(level) => ("gzip", i64::from(level), GZIP_LEVELS),
-            Self::Zstd(level) => ("zstd", i64::from(level), zstd::levels()),
+            Self::Zstd(level) => ("zstd", i64::from(level), zstd_levels()),
         };
         if (min..=max).contains(&level) { Ok(()) } else { Err(EncryptError::Level { format, level, min, max }) }
     }

@@ -22,9 +22,9 @@ use std::path::PathBuf;
 
 use super::kubernetes::Cluster;
 use super::naming::{archive_name, hostname};
-use super::pack::{self, Change, ChangedFile, pack};
 use super::run::Command;
 use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport, product_file};
+use crate::pack::{self, Change, ChangedFile, pack};
 use crate::text::{escaped, escaped_path, escaped_short};
 
 /// Upper limit for the paths in one warning.

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use super::succession::{assume_passed, identify_secrets, join_series};
 use super::{BackupOptions, OnFailure, inspect, new_receipt};
 use crate::backup::publish::{Expired, Pruner, expired_failed};
+use crate::backup::receipt::RecordRun as _;
+use crate::backup::receipt::encoding_info;
 use crate::backup::{BackupError, CommandRecord, Context, Inspection, PlannedStep, Product};
-use crate::document::EncodingInfo;
 
 /// The result of a dry run.
 #[derive(Debug)]
@@ -40,7 +41,7 @@ pub fn preview(product: &mut dyn Product, options: &BackupOptions, context: &Con
     receipt.add_inspection(&inspection);
     let encoding = options.encoding_for(inspection.format);
     receipt.archive = options.file_name(&inspection.name, &inspection, &encoding);
-    receipt.sealed = Some(EncodingInfo::new(&encoding, inspection.format));
+    receipt.sealed = Some(encoding_info(&encoding, inspection.format));
 
     let mut pruner = Pruner::dry_run(&options.target, options.retention, Arc::clone(&context.stop))?;
     let series = join_series(&mut receipt, &inspection, &pruner, options, context)?;

@@ -26,11 +26,12 @@ use super::publish::{
     ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, TargetFolder,
     WrittenArchive, leave_trace,
 };
-use super::receipt::{EarlierWarnings, named_family};
+use super::receipt::{EarlierWarnings, RecordRun as _, encoding_info};
 use super::series::JoinedSeries;
 use super::{BackupError, Context, Inspection, Product, ProductFormat};
 use crate::digest::HashAlgorithms;
-use crate::document::{EncodingInfo, Receipt, VerifiedBytes};
+use crate::document::named_family;
+use crate::document::{Receipt, VerifiedBytes};
 use crate::parity::Layout;
 use crate::secret::SecretProvider;
 use crate::text::{escaped_path, escaped_short};
@@ -259,7 +260,7 @@ fn prepare(
     };
     let mut verify = options.verify.clone();
     verify.read.archive_hashes = verifier_hashes;
-    receipt.sealed = Some(EncodingInfo::new(&encoding, inspection.format));
+    receipt.sealed = Some(encoding_info(&encoding, inspection.format));
     receipt.set_verified(verified);
     if verify.previous_bytes.is_none() {
         let mut present = series.receipts.iter().rev().filter(|previous| pruner.is_present(previous));

@@ -13,11 +13,11 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use bytes::Bytes;
 
 use crate::backup::encrypt::{ArchiveEncoder, ArchiveEncoding, EncryptError};
-use crate::backup::pack::PackError;
 use crate::backup::publish::{ArchiveWriter, PublishError, WrittenArchive};
 use crate::backup::run::CommandFailure;
 use crate::backup::{BackupError, ProductReport};
 use crate::document::VerifiedBytes;
+use crate::pack::PackError;
 use crate::secret::SecretProvider;
 use crate::source::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer};
 use crate::verify::{Archive, Outcome, VerifyOptions, verify};

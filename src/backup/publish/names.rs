@@ -6,7 +6,8 @@ use std::hash::BuildHasher as _;
 
 use super::PublishError;
 use crate::backup::naming::{hostname, sanitize};
-use crate::place::{HOLD_SUFFIX, par2_base};
+use crate::records::par2_base;
+use crate::search::HOLD_SUFFIX;
 
 /// The folder's lock file.
 pub(super) const LOCK: &str = ".veritar.lock";

@@ -9,11 +9,9 @@ use serde::de::DeserializeOwned;
 use super::files::{FileState, Files};
 use super::names;
 use super::{PublishError, Target};
+use crate::document::MAX_RECEIPT_BYTES;
 use crate::document::{Receipt, SeriesDecisions, SeriesId};
 use crate::text::decode;
-
-/// Limit for a receipt: far more than a report with many findings needs.
-pub const MAX_RECEIPT_BYTES: u64 = 16 << 20;
 
 /// Parses the receipt of `archive`. The error is the reason for [`PublishError::Rejected`].
 pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {

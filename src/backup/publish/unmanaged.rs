@@ -6,7 +6,8 @@ use std::path::Path;
 use super::names;
 use super::receipts::History;
 use crate::backup::naming::has_time_suffix;
-use crate::place::{has_archive_suffix, par2_base};
+use crate::records::par2_base;
+use crate::search::has_archive_suffix;
 use crate::text::escaped_path;
 
 /// The number of such archives that get a warning of their own.

@@ -19,7 +19,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::audit::series::{Position, in_order};
+use crate::backup::order::{Position, in_order};
 use crate::backup::publish::Target;
 use crate::document::{SeriesId, Tool, is_origin};
 use crate::report::{self, Overall};

@@ -24,10 +24,10 @@ use rustix::io::Errno;
 
 use super::docker::{EngineInfo, NodeState};
 use super::naming::{archive_name, sanitize};
-use super::pack::{self, PackError, PackSummary, pack};
 use super::publish::PublishError;
 use super::run::Command;
 use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport, product_file};
+use crate::pack::{self, PackError, PackSummary, pack};
 use crate::secret::Secret;
 use crate::text::{escaped_path, escaped_short};
 use containers::Containers;

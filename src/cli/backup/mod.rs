@@ -32,9 +32,9 @@ use crate::backup::command::family;
 use crate::backup::encrypt::{ArchiveEncoding, CertificateFile, Compression, Encryption, SeipdVersion};
 use crate::backup::pipeline::{BackupOptions, BackupResult, OnFailure, back_up, preview};
 use crate::backup::publish::leave_trace;
+use crate::backup::receipt_of_refusal;
 use crate::backup::run::{Command, Progress, ProgressHandler};
 use crate::backup::{BackupError, Context, Product, rules_for};
-use crate::document::Receipt;
 use crate::rule::catalog;
 use crate::secret::{KnownSecrets, Secret, SecretProvider as _};
 use crate::text::{escaped_message, escaped_path};
@@ -90,7 +90,7 @@ pub(super) fn refuse_words(words: &[OsString], error: &clap::Error) {
     let notifier = Notifier::new(&NotifyArgs { notify, notify_on: NotifyOn::Failure, ping, ping_file });
     if let Some(notifier) = notifier.ok().filter(|notifier| notifier.is_set() && !words.contains(&"--dry-run")) {
         let error = CliError::Usage(first_line(error));
-        let receipt = Receipt::not_started(product, &BackupError::Usage(error.message()));
+        let receipt = receipt_of_refusal(product, &BackupError::Usage(error.message()));
         notifier.finish(&RunEnd::not_started(&error, receipt.to_json()));
     }
 }
@@ -106,7 +106,7 @@ fn first_line(error: &clap::Error) -> String {
 fn report_refusal(command: &ProductCommand, notifier: &Notifier, error: &CliError) {
     let common = command.common();
     if !common.dry_run {
-        let mut receipt = Receipt::not_started(command.product_name(), &BackupError::Usage(error.message()));
+        let mut receipt = receipt_of_refusal(command.product_name(), &BackupError::Usage(error.message()));
         if let (ProductCommand::Command(_), Some(name)) = (command, &common.name) {
             receipt.family = family(name);
         }

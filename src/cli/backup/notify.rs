@@ -21,10 +21,10 @@ use super::{parse_command, show};
 use crate::backup::BackupError;
 use crate::backup::ping::{Event, PingUrl};
 use crate::backup::pipeline::BackupResult;
+use crate::backup::receipt_of_refusal;
 use crate::cli::exit::{CliError, Exit};
 use crate::cli::signals::Signals;
 use crate::cli::{output, secrets};
-use crate::document::Receipt;
 use crate::report::{self, Overall};
 use crate::text::escaped_message;
 
@@ -102,7 +102,7 @@ impl RunEnd {
     /// Something that cannot wait until the run ends.
     fn alarm(product: &'static str, message: &str) -> Self {
         let text = format!("{} {}\n", report::verdict(Overall::Error), escaped_message(message));
-        let receipt = Receipt::not_started(product, &BackupError::Refused(message.to_owned()));
+        let receipt = receipt_of_refusal(product, &BackupError::Refused(message.to_owned()));
         Self { exit: Exit::InputOutput, has_new_warnings: false, text: text.into_bytes(), json: receipt.to_json() }
     }
 }
@@ -167,7 +167,7 @@ impl Notifier {
     pub(super) fn test(&self) -> bool {
         let text =
             format!("{} this is a test of the notifications; no backup has run\n", report::verdict(Overall::Error));
-        let receipt = Receipt::not_started("test", &BackupError::Refused("this is a test".to_owned()));
+        let receipt = receipt_of_refusal("test", &BackupError::Refused("this is a test".to_owned()));
         let end = RunEnd {
             exit: Exit::InputOutput,
             has_new_warnings: false,

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use super::{AuditLine, Word};
 use crate::cli::exit::CliError;
-use crate::cli::result_inputs::JOB_FILES;
 use crate::cli::{audit, options};
 use crate::limits::Limits;
-use crate::place::file_version;
+use crate::path::file_version;
+use crate::results::JOB_FILES;
 use crate::rule::catalog;
 use crate::source::ObjectUrl;
 use crate::text::escaped_path;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::JobArgs;
 use super::definition::{ContainerFile, Definition};
 use crate::cli::exit::CliError;
-use crate::cli::result_inputs::JOB_FILES;
+use crate::results::JOB_FILES;
 use crate::text::shell_quoted;
 
 /// A pod that fails is started again so many times. An archive that ends its pod each time is given up before that.

@@ -2,7 +2,8 @@
 
 use super::JobArgs;
 use super::definition::{ContainerFile, Definition};
-use crate::cli::partition;
+use crate::cli::values::PARTITION_FROM_ENVIRONMENT;
+use crate::cli::values::PARTITION_VARIABLE;
 use crate::text::shell_quoted;
 
 /// A task that fails is started again so many times. An archive that ends its task each time is given up before that.
@@ -21,10 +22,10 @@ pub(super) fn script(job: &JobArgs, definition: &Definition) -> String {
     let verify = [
         format!("--replicas={workers} --max-concurrent={workers}"),
         format!("--restart-condition=on-failure --restart-delay=5s --restart-max-attempts={MAX_RESTARTS}"),
-        format!("--env='{}={{{{.Task.Slot}}}}/{workers}'", partition::VARIABLE),
+        format!("--env='{}={{{{.Task.Slot}}}}/{workers}'", PARTITION_VARIABLE),
     ];
     let mut arguments = definition.verify.clone();
-    arguments.push(format!("--partition={}", partition::FROM_ENVIRONMENT));
+    arguments.push(format!("--partition={}", PARTITION_FROM_ENVIRONMENT));
     let verify = service(job, definition, name, &verify, &arguments, |file| file.to_verify);
     let judge = ["--restart-condition=none".to_owned()];
     let judge = service(job, definition, &format!("{name}-verdict"), &judge, &definition.merge, |file| file.to_merge);

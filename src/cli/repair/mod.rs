@@ -8,15 +8,16 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueHint};
 use tempfile::NamedTempFile;
 
-use super::archive_path::ArchivePath;
 use super::args::ReadArgs;
 use super::exit::{CliError, Exit};
 use super::given_records::{self, GivenRecords};
 use super::secrets::Secrets;
 use super::{inspect, options, output};
+use crate::cli::archive_path::file_parser;
 use crate::code;
 use crate::finding::{Finding, Severity};
-use crate::place::{FolderChecksums, records};
+use crate::path::ArchivePath;
+use crate::records::{self, FolderChecksums};
 use crate::repair::{Change, Evidence, Repair, RepairError, Repaired, Request, repair};
 use crate::rule::{RuleSelection, catalog};
 use crate::source::{self, MemorySource, Source};
@@ -30,7 +31,7 @@ const QUICK_BYTES: u64 = 64 << 20;
 #[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")), mut_arg("inside", |inside| inside.hide(true)))]
 pub(super) struct RepairArgs {
     /// The damaged archive, which is only read; `-` is standard input
-    #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = ArchivePath::file_parser())]
+    #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(super) archive: ArchivePath,
     /// The file to write, which must not exist. It is compressed and encrypted like the archive
     #[arg(long, value_name = "FILE")]

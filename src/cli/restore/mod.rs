@@ -16,17 +16,23 @@ use std::process::Command;
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 
-use super::archive_path::ArchivePath;
 use super::args::{JudgeArgs, PartName, ReadArgs};
 use super::audit_run::{self, AuditRun, Reading};
 use super::exit::{CliError, Exit};
-use super::find_archives::FoundArchives;
 use super::secrets::restore_options;
-use super::{options, output, receipts};
+use super::{options, output};
+use crate::audit::AuditedArchive as _;
+use crate::audit::add_receipts;
+use crate::audit::render;
+use crate::audit::without_rejected;
 use crate::audit::{Audit, AuditOptions, BackupSet, PartKind, Readiness, audit};
+use crate::cli::archive_path::path_parser;
+use crate::cli::search;
 use crate::document::ArchiveRecord;
 use crate::finding::Severity;
-use crate::report::{self, TextWriter};
+use crate::path::ArchivePath;
+use crate::report::TextWriter;
+use crate::search::FoundArchives;
 use crate::text::{escaped, escaped_message, escaped_path, shell_quoted};
 use plan::{Plan, PlannedStep};
 use terminal::Answer;
@@ -34,7 +40,7 @@ use terminal::Answer;
 #[derive(Debug, ClapArgs)]
 pub(super) struct RestoreArgs {
     /// Archives, or folders of archives. Without any, the restore that was stopped continues
-    #[arg(value_name = "PATH", value_hint = ValueHint::AnyPath)]
+    #[arg(value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     paths: Vec<ArchivePath>,
     /// Cluster to restore, named by its identifier or the start of it
     #[arg(long, value_name = "ID")]
@@ -163,13 +169,13 @@ fn judge(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), CliError> {
     if let Some((path, error)) = found.errors.first() {
         return Err(audit_run::unreadable(path, error));
     }
-    found.warn_if_empty();
+    search::warn_if_empty(&found);
     // The commands run in another folder.
     let absolute = |path: ArchivePath| match path.file().and_then(|file| std::path::absolute(file).ok()) {
         Some(file) => ArchivePath::from(&*file),
         None => path,
     };
-    let found = receipts::without_rejected(found.paths, &args.paths);
+    let found = without_rejected(found.paths, &args.paths);
     let archives: Vec<ArchivePath> = found.into_iter().map(absolute).collect();
     let mut records = vec![ArchiveRecord::default(); archives.len()];
     AuditRun::new(&args.reading, false, verifying, None)?.verify(
@@ -182,7 +188,7 @@ fn judge(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), CliError> {
             }
         },
     );
-    receipts::add_to(&mut records, &archives);
+    add_receipts(&mut records, &archives);
     // What opened them now will do so again. gpg takes one passphrase, as it is in the file, and only keys that were imported.
     let options = restore_options(&args.reading.keys);
     records.iter_mut().for_each(|record| record.opened_with = Some(options.clone()));
@@ -191,7 +197,7 @@ fn judge(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), CliError> {
 
 fn print_audit(judged: &Audit, records: &[ArchiveRecord]) {
     output::print_report(|out| {
-        report::audit(out, judged, records)?;
+        render::write_audit(out, judged, records)?;
         writeln!(out)
     });
 }
@@ -207,7 +213,7 @@ fn describe(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]
         writeln!(out, "  {:<12} {}{taken}", part.kind.title(), escaped(record.source.as_bytes()))?;
     }
 
-    report::restore_losses(out, &set.losses(records))?;
+    render::write_restore_losses(out, &set.losses(records))?;
     let mut errors = set.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
     if errors.peek().is_some() {
         writeln!(out, "These backups are {}:", set.verdict.as_str().replace('-', " "))?;
@@ -227,7 +233,7 @@ fn describe(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]
 fn perform(step: &mut PlannedStep, number: usize, args: &RestoreArgs) -> Result<Option<Exit>, CliError> {
     output::print_report(|out| {
         writeln!(out)?;
-        report::restore_step(out, number, &step.step)
+        render::write_restore_step(out, number, &step.step)
     });
     let Some(mut command) = step.step.command.clone() else { return Ok(None) };
     if !step.is_read_only && !args.yes {

@@ -8,11 +8,11 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::audit::BackupSet;
+use crate::audit::render::RestoreStep;
 use crate::cli::args::SecretArgs;
 use crate::cli::exit::CliError;
 use crate::cli::secrets::{RESTORE_FILES, secret_names};
 use crate::document::ArchiveRecord;
-use crate::report::json::RestoreStep;
 use crate::text::escaped_path;
 
 const FILE: &str = "plan.json";

@@ -4,7 +4,7 @@ use md5::{Digest as _, Md5};
 use sha1::Sha1;
 use sha2::{Sha224, Sha256, Sha384, Sha512};
 
-use crate::compare::ChecksumAlgorithm;
+use crate::checksum::ChecksumAlgorithm;
 
 /// A set of algorithms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -1,6 +1,7 @@
 //! All files of an archive with their digests, to compare them with lists that may come later.
 
-use super::{BackupPart, ChecksumAlgorithm, Content, FileTable, folder_of, resolve};
+use super::{BackupPart, Content, FileTable, folder_of, resolve};
+use crate::checksum::ChecksumAlgorithm;
 use crate::entry::{Entry, EntryKind};
 use crate::limits::Limits;
 use crate::probe::{Evidence, ProbeResult};

@@ -5,7 +5,8 @@
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
-use super::{ChecksumAlgorithm, from_hex};
+use super::from_hex;
+use crate::checksum::ChecksumAlgorithm;
 use crate::text::hex;
 
 /// Maximum size of one file's object. Paths have at most 4 KiB.

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use super::backup_manifest::{Item, ManifestReader};
 use super::mtree::Mtree;
-use super::{ChecksumAlgorithm, ChecksumAlgorithms, Content, File, FileTable, WalRange, resolve};
+use super::{ChecksumAlgorithms, Content, File, FileTable, WalRange, resolve};
+use crate::checksum::ChecksumAlgorithm;
+use crate::checksum::{ChecksumLine, ChecksumLines};
 use crate::code::{self, Severity};
-use crate::compare::{ChecksumLine, ChecksumLines};
 use crate::integer::to_usize;
 use crate::limits::Limits;
 use crate::probe::settings::has_word;

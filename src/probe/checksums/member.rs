@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::algorithm::ChecksumHasher;
-use super::{ChecksumAlgorithm, ChecksumAlgorithms, FileTable};
+use super::{ChecksumAlgorithms, FileTable};
+use crate::checksum::ChecksumAlgorithm;
 use crate::probe::{DigestScope, Evidence, Probe, ProbeKind, ProbeResult, ProbeSettings, ProbeSpec};
 
 /// Not in the catalogue: a `[[checksums]]` rule requests it for every member.

@@ -35,8 +35,8 @@ pub use member::member_probe;
 pub(super) use packed::PackedFiles;
 pub use table::{Content, File, FileTable};
 
-pub use crate::compare::ChecksumAlgorithm;
-pub(super) use crate::compare::bytes_from_hex as from_hex;
+pub use crate::checksum::ChecksumAlgorithm;
+pub(super) use crate::checksum::bytes_from_hex as from_hex;
 
 /// The folder that the file `path` is in.
 fn folder_of(path: &[u8]) -> &[u8] {

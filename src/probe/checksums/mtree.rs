@@ -1,6 +1,7 @@
 //! Specifications of `mtree`, as NetBSD's program and libarchive write them.
 
-use super::{ChecksumAlgorithm, from_hex};
+use super::from_hex;
+use crate::checksum::ChecksumAlgorithm;
 
 /// Folders below which a specification may descend.
 const MAX_DEPTH: usize = 1_024;

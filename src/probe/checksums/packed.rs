@@ -3,7 +3,8 @@
 use std::sync::{Arc, OnceLock};
 
 use super::algorithm::ChecksumHasher;
-use super::{ChecksumAlgorithm, ChecksumAlgorithms, FileTable, folder_of, resolve};
+use super::{ChecksumAlgorithms, FileTable, folder_of, resolve};
+use crate::checksum::ChecksumAlgorithm;
 use crate::entry::{Entry, EntryKind, normalized};
 use crate::probe::postgres::{WalReader, WalSegment, is_data_file, read_data_file};
 use crate::probe::{Evidence, ProbeInput};

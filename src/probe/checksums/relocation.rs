@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use super::disk::Disk;
 use super::{ChecksumList, Content, FileTable, folder_of};
-use crate::compare::unix_name;
+use crate::checksum::unix_name;
 
 /// Folders above that of a list in which its files are looked for.
 const MAX_FOLDERS: usize = 16;

@@ -1,6 +1,6 @@
 //! Files with their sizes and digests, in little memory: a cluster of databases may have a million files.
 
-use super::ChecksumAlgorithm;
+use crate::checksum::ChecksumAlgorithm;
 use crate::entry::{Entry, EntryKind};
 
 /// A list of files. It stops growing at its limit.

@@ -3,10 +3,11 @@
 use std::collections::HashMap;
 
 use super::damaged;
+use crate::checksum::ChecksumAlgorithm;
 use crate::code;
 use crate::integer::to_u64;
 use crate::probe::ContentFault;
-use crate::probe::checksums::{ChecksumAlgorithm, from_hex};
+use crate::probe::checksums::from_hex;
 use crate::text::escaped_short;
 
 /// Bytes that are kept of a line. Git stores references in files, whose paths have at most 4 KiB; the subject of a prerequisite may be longer.

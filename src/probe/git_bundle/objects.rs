@@ -10,8 +10,9 @@ use flate2::{Decompress, FlushDecompress, Status};
 
 use super::encoding::{ObjectHeader, ObjectKind, apply_delta, read_number};
 use super::header::Tip;
+use crate::checksum::ChecksumAlgorithm;
 use crate::integer::{to_u64, to_usize};
-use crate::probe::checksums::{ChecksumAlgorithm, ChecksumAlgorithms, ChecksumHasher};
+use crate::probe::checksums::{ChecksumAlgorithms, ChecksumHasher};
 
 /// Bytes of objects that are kept, once for commits and tag objects, and once for files and directories.
 const MAX_KEPT_BYTES: usize = 32 << 20;

@@ -3,9 +3,10 @@
 use super::damaged;
 use super::header::Header;
 use super::objects::{ObjectSearch, Searched};
+use crate::checksum::ChecksumAlgorithm;
 use crate::integer::to_u64;
 use crate::probe::ContentFault;
-use crate::probe::checksums::{ChecksumAlgorithm, ChecksumAlgorithms, ChecksumHasher};
+use crate::probe::checksums::{ChecksumAlgorithms, ChecksumHasher};
 
 const HEADER_BYTES: usize = 12;
 

@@ -7,7 +7,7 @@ use super::statements::Part;
 use super::syntax::SyntaxCheck;
 use super::values::Flaw;
 use crate::code::{self, Severity};
-use crate::envelope::SqlProgram;
+use crate::detect::SqlProgram;
 use crate::probe::ProbeResult;
 use crate::probe::restored::Restored;
 use crate::text::escaped_short;

@@ -29,7 +29,7 @@ pub(super) use utf8::Utf8Check;
 use super::settings::has_word;
 use super::{ContentFault, Probe, ProbeKind, ProbeResult};
 use crate::code::{self, Severity};
-use crate::envelope::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump};
+use crate::detect::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump};
 use crate::text::escaped;
 
 pub(super) static KIND: ProbeKind = ProbeKind {

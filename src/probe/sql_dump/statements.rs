@@ -11,7 +11,7 @@ use super::dollar_quotes::{DollarQuote, is_in_name};
 use super::lines::to_u64;
 use super::stream_finder::StreamFinder;
 use super::values::{Flaw, StatementValues};
-use crate::envelope::SqlProgram;
+use crate::detect::SqlProgram;
 use crate::probe::postgres::WrongRow;
 
 /// Bytes of a statement that are kept: enough to recognise it.

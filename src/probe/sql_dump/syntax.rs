@@ -6,7 +6,7 @@ use super::lines::to_u64;
 use super::quoted;
 use super::values::Flaw;
 use crate::code::{self, Severity};
-use crate::envelope::SqlProgram;
+use crate::detect::SqlProgram;
 use crate::probe::{ContentFault, ProbeResult};
 use crate::text::escaped;
 

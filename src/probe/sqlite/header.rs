@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use crate::envelope::is_sqlite;
+use crate::detect::is_sqlite;
 use crate::integer::{be_u16, be_u32};
 
 pub(super) const BYTES: usize = 100;

@@ -11,7 +11,6 @@ use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
 use super::{Overall, json};
-use crate::audit::Readiness;
 
 const TEMPLATE: &str = include_str!("page.html");
 const STYLE: &str = include_str!("style.css");
@@ -23,33 +22,35 @@ const START: &str = "<!doctype html>\n<!-- Report by veritar; the next one may r
 const DOCUMENT_START: &str = r#"<script type="application/json" id="data">"#;
 const SCRIPT_END: &str = "</script>";
 
-/// The title of a page, and the class that gives it its colour.
+/// The title of a page.
 #[derive(Debug, Clone, Copy)]
 pub struct Headline {
-    title: &'static str,
-    class: &'static str,
+    /// The verdict in words.
+    pub title: &'static str,
+    /// The verdict that determines the colour.
+    pub verdict: Overall,
+}
+
+impl Headline {
+    /// The CSS class of the title.
+    fn class(self) -> &'static str {
+        match self.verdict {
+            Overall::Pass => "good",
+            Overall::Fail => "bad",
+            Overall::Inconclusive | Overall::Error => "unsure",
+        }
+    }
 }
 
 impl From<Overall> for Headline {
     fn from(verdict: Overall) -> Self {
-        let (title, class) = match verdict {
-            Overall::Pass => ("Passed", "good"),
-            Overall::Fail => ("Failed", "bad"),
-            Overall::Inconclusive => ("Inconclusive", "unsure"),
-            Overall::Error => ("Could not be read", "unsure"),
+        let title = match verdict {
+            Overall::Pass => "Passed",
+            Overall::Fail => "Failed",
+            Overall::Inconclusive => "Inconclusive",
+            Overall::Error => "Could not be read",
         };
-        Self { title, class }
-    }
-}
-
-impl From<Readiness> for Headline {
-    fn from(verdict: Readiness) -> Self {
-        let (title, class) = match verdict {
-            Readiness::Ready => ("Ready to restore", "good"),
-            Readiness::NotReady => ("Not ready to restore", "bad"),
-            Readiness::Undecided => ("Undecided", "unsure"),
-        };
-        Self { title, class }
+        Self { title, verdict }
     }
 }
 
@@ -76,7 +77,7 @@ pub fn html(
                 digest(SCRIPT)
             )?,
             "title" => out.write_all(headline.title.as_bytes())?,
-            "verdict" => out.write_all(headline.class.as_bytes())?,
+            "verdict" => out.write_all(headline.class().as_bytes())?,
             "written" => write!(out, "{}", written.round(jiff::Unit::Second).unwrap_or(written))?,
             "style" => out.write_all(STYLE.as_bytes())?,
             "script" => out.write_all(SCRIPT.as_bytes())?,

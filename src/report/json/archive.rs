@@ -17,7 +17,7 @@ use crate::document::{
     Accounts, ArchiveRecord, Compared, Coverage, Inventory, Layer, Report, Rule, SecretMember, Secrets, TextOrBytes,
     Tool,
 };
-use crate::report::{ArchiveReport, Overall, Summary};
+use crate::report::{ArchiveReport, Summary};
 use crate::text::hex;
 use crate::verify::{ByteCounts, Outcome};
 
@@ -37,7 +37,7 @@ pub fn archive(report: &ArchiveReport, time: Option<Duration>) -> ArchiveRecord 
         },
     };
     let seconds = time.map(|time| (time.as_secs_f64() * 1000.0).round() / 1000.0);
-    ArchiveRecord { verdict: Overall::of(report), seconds, ..record }
+    ArchiveRecord { verdict: report.verdict(), seconds, ..record }
 }
 
 /// Whether `input` is a complete report by veritar on archives or on the state of backups, of any version.

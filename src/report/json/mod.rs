@@ -2,7 +2,6 @@
 //! [`document`](crate::document).
 
 mod archive;
-mod audit;
 mod diff;
 mod found;
 mod frame;
@@ -12,7 +11,6 @@ mod member;
 mod writer;
 
 pub use archive::{archive, document, is_document};
-pub use audit::{AuditDocument, RestoreStep, audit};
 pub use diff::{DiffDocument, diff};
 pub use found::found_line;
 pub use frame::{FrameObject, frame};

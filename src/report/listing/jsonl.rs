@@ -129,3 +129,54 @@ impl<'a> Member<'a> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::ops::ControlFlow;
+
+    use crate::compare::{is_jsonl, read_jsonl};
+    use crate::digest::{Digests, HashAlgorithms};
+    use crate::entry::{Attribute, Entry, EntryKind, Timestamp};
+    use crate::report::listing::{EntryResult, ListingFormat};
+
+    #[test]
+    fn written_members_are_read_again() {
+        let attributes = [Attribute { name: b"user.x".to_vec(), value: b"\xff\0".to_vec() }];
+        let mtimes = [(0, 0), (-1, 500_000_000), (1_631_549_510, 1), (i64::MAX, 0), (-62_135_596_801, 0)];
+        let entries = mtimes.map(|(seconds, nanoseconds)| Entry {
+            size: 7,
+            stored_size: 6,
+            mode: 0o4711,
+            uid: u64::MAX,
+            gid: 3,
+            uname: b"\xfe",
+            gname: b"wheel",
+            mtime: Timestamp { seconds, nanoseconds },
+            link: b"a\nb\x1b",
+            device: Some((8, 1)),
+            attributes: &attributes,
+            offset: 512,
+            archive: 2,
+            ..Entry::new(b"<a>\xff\"\\", EntryKind::Sparse)
+        });
+        let mut text = Vec::new();
+        let mut writer = ListingFormat::Jsonl.writer(HashAlgorithms::SHA256);
+        let digests = Digests { sha256: Some([9; 32]), ..Digests::default() };
+        for entry in &entries {
+            let line = writer.line(entry);
+            writer.write(&mut text, &line, &EntryResult { digests: Some(digests), ..EntryResult::default() }).unwrap();
+        }
+        assert!(is_jsonl(&text));
+        let mut expected = entries.iter();
+        read_jsonl(&text[..], |entry, read| {
+            assert_eq!((entry, read), (expected.next().unwrap(), digests));
+            ControlFlow::Continue(())
+        })
+        .unwrap();
+        assert_eq!(expected.next(), None);
+        for (end, reason) in [(text.len() - 30, "truncated"), (40, "truncated")] {
+            let error = read_jsonl(&text[..end], |_, _| ControlFlow::Continue(())).unwrap_err().to_string();
+            assert!(error.contains(reason), "{error}");
+        }
+    }
+}

@@ -9,12 +9,10 @@ mod extras;
 mod jsonl;
 mod mtree;
 mod names;
-mod reader;
 mod sha256sum;
 mod text;
 
 pub use extras::{ArchiveFile, Columns, DecodedNames, Extras, FilePosition, Precision};
-pub use reader::{ListingError, is_jsonl, is_other_listing, read_jsonl};
 pub(super) use text::format_minute;
 
 use std::borrow::Cow;

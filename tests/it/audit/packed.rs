@@ -26,14 +26,19 @@ fn finding(code: &'static str, severity: Severity, number: usize) -> Finding {
 /// The JSON report, which must not depend on packing.
 fn report(records: &[ArchiveRecord]) -> Value {
     let options = AuditOptions::at("2026-11-21T00:00:00Z".parse().unwrap());
-    let expected = serde_json::to_value(json::audit(&audit(records, &options), records, true)).unwrap();
+    let expected =
+        serde_json::to_value(veritar::audit::render::audit_document(&audit(records, &options), records, true)).unwrap();
     let mut packed = PackedRecords::default();
     // They may come in any order.
     let places: Vec<_> = records.iter().rev().map(|record| packed.pack(record.clone())).collect();
-    let mut summaries: Vec<_> = places.into_iter().rev().map(|one| packed.push(one).unwrap().into_summary()).collect();
+    let mut summaries: Vec<_> =
+        places.into_iter().rev().map(|one| veritar::audit::summarize(packed.push(one).unwrap())).collect();
     let judged = audit(&summaries, &options);
     packed.unpack_selected(&judged, &mut summaries).unwrap();
-    let actual = serde_json::to_value(json::audit(&judged, &summaries, true).with_whole_records(&packed)).unwrap();
+    let actual = serde_json::to_value(
+        veritar::audit::render::audit_document(&judged, &summaries, true).with_whole_records(&packed),
+    )
+    .unwrap();
     assert_eq!(actual, expected);
     actual
 }

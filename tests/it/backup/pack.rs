@@ -14,9 +14,9 @@ use rustix::fs::{
     AtFlags, CWD, FallocateFlags, FileType, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags, fallocate, lgetxattr,
     llistxattr, lsetxattr, makedev, mknodat, utimensat,
 };
-use veritar::backup::pack::{Change, Options, PackError, PackSummary, SkipReason, SkippedFile, pack};
 use veritar::entry::{Attribute, EntryKind};
 use veritar::finding::Severity;
+use veritar::pack::{Change, Options, PackError, PackSummary, SkipReason, SkippedFile, pack};
 use veritar::tar::AnomalyKind;
 
 use super::write::parsed;

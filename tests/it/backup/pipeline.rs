@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use veritar::backup::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
-use veritar::backup::pack::PackError;
 use veritar::backup::pipeline::{BackupOptions, BackupResult, OnFailure, back_up, preview};
 use veritar::backup::publish::{Retention, TargetFolder};
 use veritar::backup::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport};
+use veritar::pack::PackError;
 use veritar::rule::{RuleSelection, parse};
 use veritar::verify::Verdict;
 

@@ -402,7 +402,7 @@ fn audits_are_valid() {
         serde_json::from_str(&out).unwrap()
     };
     let values = [audit(&[&swarm]), audit(&[&swarm, &images]), audit(&[corpus().join("passphrase").to_str().unwrap()])];
-    let schema = schema::audit();
+    let schema = veritar::audit::render::audit_schema();
     for (value, error) in values.iter().zip(validate_all("audits_are_valid", &schema, &values)) {
         assert_eq!(error, None, "{value:#}");
     }
@@ -415,7 +415,7 @@ fn audits_are_valid() {
 fn stored_documents_stay_valid() {
     for (schema, text) in [
         (schema::receipt(), include_str!("../stored/receipt.json")),
-        (schema::audit(), include_str!("../stored/audit.json")),
+        (veritar::audit::render::audit_schema(), include_str!("../stored/audit.json")),
     ] {
         let values = [serde_json::from_str(text).unwrap()];
         assert_eq!(validate_all("stored_documents_stay_valid", &schema, &values), [None]);

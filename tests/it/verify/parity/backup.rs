@@ -1,7 +1,8 @@
 //! `veritar backup --redundancy`, and what the other commands make of its files.
 
 use serde_json::{Value, json};
-use veritar::place::{ArchivePath, records};
+use veritar::path::ArchivePath;
+use veritar::records;
 
 use super::{Folder, noise};
 use crate::support::program;

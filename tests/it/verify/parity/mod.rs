@@ -7,7 +7,7 @@ use std::io::Cursor;
 use std::path::PathBuf;
 
 use veritar::parity::{Assessment, Parity, ParityError};
-use veritar::place::ArchivePath;
+use veritar::path::ArchivePath;
 
 use crate::support::launch::wrapper;
 use crate::support::{by_tier, program};

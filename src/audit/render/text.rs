@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use super::TextWriter;
-use super::json::RestoreStep;
-use super::text::{DIMMED, GREEN, RED, YELLOW, explain_finding, write_message};
+use crate::audit::AuditedArchive as _;
+use crate::audit::render::RestoreStep;
 use crate::audit::{Audit, BackupSet, Part, PartStatus, Readiness};
 use crate::document::{ArchiveRecord, Unverified};
 use crate::finding::{Finding, Severity};
+use crate::report::TextWriter;
+use crate::report::{DIMMED, GREEN, RED, YELLOW, explain_finding, write_message};
 use crate::text::{escaped, escaped_message, human_bytes};
 
 /// Archives without a verdict that are named.
@@ -23,7 +24,7 @@ const TIME_FORMAT: &str = "%Y-%m-%d %H:%M UTC";
 ///
 /// # Errors
 /// The output could not be written.
-pub fn audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
+pub fn write_audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
     let total = total_line(audit, records);
     out.headline("", &total)?;
     writeln!(out)?;
@@ -138,7 +139,7 @@ fn why_undecided(audit: &Audit, records: &[ArchiveRecord]) -> Option<String> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn audited_archives(out: &mut dyn TextWriter, records: &[ArchiveRecord]) -> io::Result<()> {
+pub fn write_audited_archives(out: &mut dyn TextWriter, records: &[ArchiveRecord]) -> io::Result<()> {
     writeln!(out, "\narchives")?;
     records.iter().filter(|record| !record.is_deleted).try_for_each(|record| {
         let verdict = record.verdict.as_str();
@@ -213,10 +214,10 @@ fn write_steps(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveReco
     if steps.is_empty() {
         return Ok(());
     }
-    restore_losses(out, &set.losses(records))?;
+    write_restore_losses(out, &set.losses(records))?;
     writeln!(out, "How to restore it, as root with bash; stop if a step fails:")?;
     for (step, number) in steps.into_iter().zip(1..) {
-        restore_step(out, number, &step.into())?;
+        write_restore_step(out, number, &step.into())?;
     }
     writeln!(out)
 }
@@ -225,7 +226,7 @@ fn write_steps(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveReco
 ///
 /// # Errors
 /// The output could not be written.
-pub fn restore_losses(out: &mut dyn TextWriter, losses: &[String]) -> io::Result<()> {
+pub fn write_restore_losses(out: &mut dyn TextWriter, losses: &[String]) -> io::Result<()> {
     if !losses.is_empty() {
         writeln!(out, "{YELLOW}This restore loses:{YELLOW:#}")?;
     }
@@ -236,7 +237,7 @@ pub fn restore_losses(out: &mut dyn TextWriter, losses: &[String]) -> io::Result
 ///
 /// # Errors
 /// The output could not be written.
-pub fn restore_step(out: &mut dyn TextWriter, number: usize, step: &RestoreStep) -> io::Result<()> {
+pub fn write_restore_step(out: &mut dyn TextWriter, number: usize, step: &RestoreStep) -> io::Result<()> {
     out.prose(&format!("  {number:>2}. "), &escaped_message(&step.action))?;
     if let Some(warning) = &step.warning {
         out.prose(&format!("      {YELLOW}warning{YELLOW:#} "), &escaped_message(warning))?;

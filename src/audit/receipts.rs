@@ -6,20 +6,19 @@ use std::panic::resume_unwind;
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 
-use super::archive_path::ArchivePath;
-use super::exit::CliError;
-use super::selection::SelectionArgs;
-use crate::audit::series::{Position, in_order, series};
+use crate::audit::series::series;
 use crate::audit::time_in_name;
+use crate::backup::order::{Position, in_order};
 use crate::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions};
-use crate::place::records::RECORD_BYTES;
+use crate::path::ArchivePath;
+use crate::records::RECORD_BYTES;
 use crate::text::decode;
 
 /// Receipts that are read at the same time: an object store takes its time for each.
 const PARALLEL_REQUESTS: usize = 16;
 
 /// The receipt of an archive; `None` if it has none that is its own.
-fn of(archive: &ArchivePath) -> Option<Receipt> {
+fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
     let path = archive.with_suffix(".manifest.json").filter(|path| !path.is_missing())?;
     let (_, json) = path.read_if_there(RECORD_BYTES).ok()??;
     let mut receipt = Receipt::parse(&json).ok()?;
@@ -29,10 +28,10 @@ fn of(archive: &ArchivePath) -> Option<Receipt> {
 }
 
 /// The receipts of several archives. Their series are those that people have decided on.
-pub(super) fn of_all(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
+pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
     let share = archives.len().div_ceil(PARALLEL_REQUESTS).max(1);
     let receipts: Vec<Option<Receipt>> = std::thread::scope(|scope| {
-        let read = |archives: &[ArchivePath]| archives.iter().map(of).collect::<Vec<_>>();
+        let read = |archives: &[ArchivePath]| archives.iter().map(read_receipt).collect::<Vec<_>>();
         let threads: Vec<_> = archives.chunks(share).map(|archives| scope.spawn(move || read(archives))).collect();
         threads.into_iter().flat_map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
     });
@@ -79,22 +78,23 @@ fn parse_sidecar<T: DeserializeOwned>(archive: &ArchivePath, name: &str) -> Opti
 }
 
 /// An archive in its series.
-pub(super) struct Member<'a> {
-    pub(super) archive: &'a ArchivePath,
+pub struct SeriesMember<'a> {
+    /// The path of the archive.
+    pub archive: &'a ArchivePath,
     /// Whether its size shows it.
-    pub(super) is_damaged: bool,
+    pub is_damaged: bool,
     /// Whether neither a receipt nor its name says when it was taken. A copy may have a new time.
-    pub(super) is_undated: bool,
+    pub is_undated: bool,
 }
 
 /// The archives of each series, the newest last. None of them is read. Without receipts, `name` tells the series apart.
-pub(super) fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String) -> Vec<Vec<Member<'_>>> {
+pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String) -> Vec<Vec<SeriesMember<'_>>> {
     let names: Vec<String> = archives.iter().map(name).collect();
-    let receipts = of_all(archives);
+    let receipts = read_receipts(archives);
     let known =
         names.iter().zip(&receipts).map(|(name, receipt)| (&**name, receipt.as_ref().map(|receipt| &*receipt.series)));
     let known: Vec<(&str, Option<&str>)> = known.collect();
-    let mut by_series = BTreeMap::<String, Vec<(Member<'_>, Position<'_>)>>::new();
+    let mut by_series = BTreeMap::<String, Vec<(SeriesMember<'_>, Position<'_>)>>::new();
     for (((series, archive), name), receipt) in series(&known).into_iter().zip(archives).zip(&names).zip(&receipts) {
         let of_file = || archive.modified().and_then(|time| Timestamp::try_from(time).ok());
         let of_name = || time_in_name(archive.file_name()?);
@@ -109,11 +109,11 @@ pub(super) fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) ->
         let is_damaged =
             archive.bytes().is_some_and(|bytes| bytes == 0 || expected.is_some_and(|expected| expected != bytes));
         let is_undated = receipt.is_none() && of_name().is_none();
-        by_series.entry(series).or_default().push((Member { archive, is_damaged, is_undated }, position));
+        by_series.entry(series).or_default().push((SeriesMember { archive, is_damaged, is_undated }, position));
     }
     let sorted = by_series.into_values().map(|series| {
-        let (members, positions): (Vec<Member<'_>>, Vec<Position<'_>>) = series.into_iter().unzip();
-        let mut members: Vec<Option<Member<'_>>> = members.into_iter().map(Some).collect();
+        let (members, positions): (Vec<SeriesMember<'_>>, Vec<Position<'_>>) = series.into_iter().unzip();
+        let mut members: Vec<Option<SeriesMember<'_>>> = members.into_iter().map(Some).collect();
         let order = in_order(&positions, Timestamp::now()).into_iter();
         order.filter_map(|index| members.get_mut(index)?.take()).collect()
     });
@@ -121,19 +121,19 @@ pub(super) fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) ->
 }
 
 /// Adds what the receipts say to the records of archives. `found` are those that were found in folders and stores: a store has listed their receipts.
-pub(super) fn add_to(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
+pub fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
     let found: BTreeMap<String, &ArchivePath> = found.iter().map(|path| (path.name(), path)).collect();
     let path = |record: &ArchiveRecord| {
         found.get(&record.source).map_or_else(|| ArchivePath::reported_as(&record.source), |path| (*path).clone())
     };
     let paths: Vec<ArchivePath> = records.iter().map(path).collect();
-    for (record, receipt) in records.iter_mut().zip(of_all(&paths)) {
+    for (record, receipt) in records.iter_mut().zip(read_receipts(&paths)) {
         record.receipt = receipt.or(record.receipt.take());
     }
 }
 
 /// Leaves out archives that `veritar backup` has rejected, `NAME.failed`, unless the user named them.
-pub(super) fn without_rejected(found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
+pub fn without_rejected(found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
     let is_rejected = |path: &ArchivePath| {
         let name = path.file_name().unwrap_or_default();
         let name =
@@ -141,18 +141,4 @@ pub(super) fn without_rejected(found: Vec<ArchivePath>, named: &[ArchivePath]) -
         name.ends_with(".failed")
     };
     found.into_iter().filter(|path| named.contains(path) || !is_rejected(path)).collect()
-}
-
-/// Leaves out the archives that the options do not select, by what their receipts say.
-pub(super) fn selected(archives: Vec<ArchivePath>, typed: &SelectionArgs) -> Result<Vec<ArchivePath>, CliError> {
-    if typed.is_empty() {
-        return Ok(archives);
-    }
-    let receipts = of_all(&archives);
-    typed.check(|name| receipts.iter().flatten().any(|receipt| receipt.is_of(name)))?;
-    let is_selected = |receipt: &Option<ReceiptSummary>| {
-        typed.selects(|name| receipt.as_ref().is_some_and(|receipt| receipt.is_of(name)))
-    };
-    let selected = archives.into_iter().zip(&receipts).filter(|(_, receipt)| is_selected(receipt));
-    Ok(selected.map(|(archive, _)| archive).collect())
 }

@@ -9,7 +9,7 @@
 
 use std::borrow::Cow;
 
-use super::checksum_algorithm::{ChecksumAlgorithm, from_hex};
+use crate::checksum::{ChecksumAlgorithm, bytes_from_hex};
 use crate::text::composed;
 
 /// What a line says.
@@ -155,7 +155,7 @@ type Digest = Option<(ChecksumAlgorithm, Vec<u8>)>;
 
 /// The digest in hexadecimal `digits`. Without the name of an algorithm, their number tells it.
 fn digest(algorithm: Option<&[u8]>, digits: &[u8]) -> Option<Digest> {
-    let digest = from_hex(digits).filter(|digest| !digest.is_empty())?;
+    let digest = bytes_from_hex(digits).filter(|digest| !digest.is_empty())?;
     let Some(name) = algorithm else { return Some(Some((ChecksumAlgorithm::from_length(&digest)?, digest))) };
     match ChecksumAlgorithm::from_name(std::str::from_utf8(name).ok()?) {
         Some(algorithm) if algorithm.digest_bytes() == digest.len() => Some(Some((algorithm, digest))),

@@ -1,13 +1,9 @@
-//! Where backups are: in files and folders on a disk, or in an object store. What reads them, and what lies beside them, takes this type.
+//! The path of an archive or directory: on a disk, in an object store, or standard input.
 
 mod file_version;
-mod folder_checksums;
-mod kind;
-mod record_names;
-pub mod records;
 mod stored_object;
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::fmt;
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
@@ -19,9 +15,6 @@ use crate::source::{ObjectUrl, ReadAt, SizedFile, SourceReader};
 use crate::text::escaped;
 
 pub use file_version::{add_times, add_times_if_there, file_version};
-pub use folder_checksums::FolderChecksums;
-pub use kind::{FileKind, HOLD_SUFFIX, has_archive_suffix, kind_by_content, kind_by_name, kind_of};
-pub use record_names::par2_base;
 pub use stored_object::StoredObject;
 
 /// Where an archive is, or a folder of archives.
@@ -58,6 +51,33 @@ pub fn read_up_to(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
 }
 
 impl ArchivePath {
+    /// Parses a path as a user types it: `-` for standard input, a URL, or the name of a file.
+    ///
+    /// # Errors
+    /// The path is empty, or the URL is invalid.
+    pub fn parse(typed: OsString) -> Result<Self, String> {
+        if typed == "-" {
+            return Ok(Self::StandardInput);
+        }
+        if typed.is_empty() {
+            return Err("the path is empty; perhaps a variable is not set".to_owned());
+        }
+        match typed.to_str().and_then(ObjectUrl::parse) {
+            Some(url) => Ok(Self::Object(StoredObject::new(url?, None))),
+            None => Ok(Self::File(typed.into())),
+        }
+    }
+
+    /// The archive that a report calls `source`.
+    pub fn reported_as(source: &str) -> Self {
+        Self::parse(source.into()).unwrap_or_else(|_| Self::File(source.into()))
+    }
+
+    /// Whether this is standard input.
+    pub fn is_standard_input(&self) -> bool {
+        *self == Self::StandardInput
+    }
+
     /// The path, if it is in the file system.
     pub fn file(&self) -> Option<&Path> {
         if let Self::File(path) = self { Some(path) } else { None }

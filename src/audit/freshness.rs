@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::archive_path::ArchivePath;
 use super::receipts;
 use crate::audit::time_in_name;
 use crate::code;
 use crate::finding::Finding;
 use crate::location::Location;
+use crate::path::ArchivePath;
 use crate::text::duration;
 use crate::verify::{Outcome, VerifyOptions};
 
 /// The maximum age of backups, and the archives that it does not apply to.
 #[derive(Debug)]
-pub(super) struct Freshness {
+pub struct Freshness {
     /// The value of `--max-age` in seconds.
     max_age: i64,
     /// Archives of which the same series has a newer one.
@@ -34,7 +34,7 @@ fn named_time(name: &str, modified: Option<i64>) -> Option<i64> {
 
 impl Freshness {
     /// Finds the newest archive of each series among those in folders. An archive that is verified alone is always the newest.
-    pub(super) fn new(max_age: Duration, archives: &[ArchivePath]) -> Self {
+    pub fn new(max_age: Duration, archives: &[ArchivePath]) -> Self {
         let max_age = i64::try_from(max_age.as_secs()).unwrap_or(i64::MAX);
         let older = receipts::in_series(archives, ArchivePath::name).into_iter().flat_map(|mut series| {
             series.pop();
@@ -45,7 +45,7 @@ impl Freshness {
     }
 
     /// Judges the age of a verified archive.
-    pub(super) fn judge(&self, path: &ArchivePath, options: &VerifyOptions, outcome: &mut Outcome) {
+    pub fn judge(&self, path: &ArchivePath, options: &VerifyOptions, outcome: &mut Outcome) {
         if self.superseded.contains(path) {
             return;
         }

@@ -4,10 +4,11 @@ use std::str::FromStr;
 
 /// One of several runs that verify the same archives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Partition {
-    /// Below `count`.
-    pub(super) index: usize,
-    pub(super) count: usize,
+pub struct Partition {
+    /// The number of this run, from 0.
+    pub index: usize,
+    /// The number of all runs.
+    pub count: usize,
 }
 
 /// Opening an archive takes about as long as reading this many bytes.
@@ -18,12 +19,6 @@ const NODE_ID_CHARACTERS: usize = 25;
 
 /// More machines than any cluster has.
 const MAX_RUNS: usize = 100_000;
-
-/// In place of a partition, this takes it from [`VARIABLE`].
-pub(super) const FROM_ENVIRONMENT: &str = "env";
-
-/// Set in the containers of a swarm, whose arguments cannot have the number of the task.
-pub(super) const VARIABLE: &str = "VERITAR_PARTITION";
 
 impl FromStr for Partition {
     type Err = String;
@@ -43,18 +38,9 @@ impl FromStr for Partition {
 }
 
 impl Partition {
-    /// Parses the value of `--partition`.
-    pub(super) fn typed(typed: &str) -> Result<Self, String> {
-        if typed == FROM_ENVIRONMENT {
-            let value = std::env::var(VARIABLE).map_err(|_| format!("{VARIABLE} is not set"))?;
-            return value.parse().map_err(|error| format!("{VARIABLE} is {value:?}; {error}"));
-        }
-        typed.parse()
-    }
-
     /// The order in which this run reads archives, given with their sizes: first its own share, from the largest to the smallest, then those
     /// of the others, the next one first, from the smallest to the largest. So the runs meet late, and none ends before all is done.
-    pub(super) fn order<P: Ord>(self, mut archives: Vec<(u64, P)>) -> Vec<P> {
+    pub fn order<P: Ord>(self, mut archives: Vec<(u64, P)>) -> Vec<P> {
         archives.sort_unstable_by(|(bytes, path), (other_bytes, other)| {
             other_bytes.cmp(bytes).then_with(|| path.cmp(other))
         });

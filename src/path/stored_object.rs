@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use super::{ArchivePath, Child};
+use crate::path::{ArchivePath, Child};
 use crate::source::{Object, ObjectInfo, ObjectUrl};
 
 /// The objects in a folder, at any depth.
@@ -108,7 +108,7 @@ impl StoredObject {
     }
 
     /// Whether a list of its folder is known.
-    pub(super) fn is_listed(&self) -> bool {
+    pub fn is_listed(&self) -> bool {
         self.listing.is_some()
     }
 

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::archive_path::ArchivePath;
-use super::exit::CliError;
+use crate::audit::AuditError;
 use crate::backup::publish::{Files, PublishError, Target};
+use crate::path::ArchivePath;
 use crate::text::escaped_path;
 
 /// Larger files are no results.
@@ -67,22 +67,22 @@ fn replaceable_in(folder: &Path) -> Option<PathBuf> {
 
 impl ResultStorage {
     /// The storage at `place`. A folder is created if it does not exist.
-    pub(super) fn open(place: &ArchivePath) -> Result<Self, CliError> {
+    pub(super) fn open(place: &ArchivePath) -> Result<Self, AuditError> {
         let target = match place {
             ArchivePath::File(folder) => {
                 let shown = escaped_path(folder);
                 let created = std::fs::create_dir_all(folder).and_then(|()| std::fs::metadata(folder));
                 let mode = created.map(|folder| folder.permissions().mode()).map_err(|error| {
-                    CliError::Usage(format!("failed to create the folder for results {shown}: {error}"))
+                    AuditError::Usage(format!("failed to create the folder for results {shown}: {error}"))
                 })?;
                 if mode & WRITABLE_BY_ALL != 0 {
-                    return Err(CliError::Usage(format!(
+                    return Err(AuditError::Usage(format!(
                         "all users can write to the folder for results {shown}, and could forge a verdict; run `chmod o-w` on it, and \
                          delete the files in it"
                     )));
                 }
                 if let Some(parent) = replaceable_in(folder) {
-                    return Err(CliError::Usage(format!(
+                    return Err(AuditError::Usage(format!(
                         "another user may have put the folder for results {shown} into {}, to forge a verdict; use another folder",
                         escaped_path(&parent)
                     )));
@@ -91,7 +91,7 @@ impl ResultStorage {
             }
             ArchivePath::Object(object) if !object.url.is_web() => Target::Objects(object.url.clone()),
             _ => {
-                return Err(CliError::Usage(format!(
+                return Err(AuditError::Usage(format!(
                     "results cannot be stored at {place}; give a folder or a URL like s3://BUCKET/FOLDER"
                 )));
             }
@@ -100,7 +100,7 @@ impl ResultStorage {
     }
 
     /// Fails if this user must not write to the folder. A store says so later.
-    pub(super) fn check_writable(&self) -> Result<(), CliError> {
+    pub(super) fn check_writable(&self) -> Result<(), AuditError> {
         if self.names.is_some() {
             return Ok(());
         }
@@ -108,8 +108,8 @@ impl ResultStorage {
             let folder = escaped_path(self.files.path());
             let message = format!("failed to write to the folder for results {folder}: {error}");
             match error.kind() {
-                io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => CliError::Usage(message),
-                _ => CliError::InputOutput(message),
+                io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => AuditError::Usage(message),
+                _ => AuditError::InputOutput(message),
             }
         })
     }

@@ -4,9 +4,11 @@ use std::ffi::OsStr;
 use std::io;
 use std::path::Path;
 
-use super::{ArchivePath, par2_base, records};
 use crate::code;
-use crate::envelope::{SqlProgram, detect_sql_dump, is_database, is_postgres_dump, is_sqlite, mangled, sniff};
+use crate::detect::{SqlProgram, detect_sql_dump, is_postgres_dump, is_sqlite};
+use crate::envelope::{is_database, mangled, sniff};
+use crate::path::ArchivePath;
+use crate::records::{self, par2_base};
 use crate::tar::{BLOCK_BYTES, RawHeader};
 
 /// A file with such a name is a backup even if its content is not: the command that wrote it may have failed.

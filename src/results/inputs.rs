@@ -6,15 +6,28 @@ use std::sync::Arc;
 
 use blake3::Hasher;
 
-use super::archive_path::ArchivePath;
-use super::args::ReadArgs;
-use super::options;
-use crate::place::{FolderChecksums, records};
-use crate::place::{add_times, add_times_if_there, file_version};
+use crate::path::ArchivePath;
+use crate::path::{add_times, add_times_if_there, file_version};
+use crate::records::{self, FolderChecksums};
 use crate::verify::{ReadOptions, VerifyOptions};
 
 /// Where the containers of a job find their files.
-pub(super) const JOB_FILES: &str = "/run/secrets/veritar";
+pub const JOB_FILES: &str = "/run/secrets/veritar";
+
+/// The settings outside of [`VerifyOptions`] that a verdict depends on.
+#[derive(Debug, Clone, Copy)]
+pub struct ReadSettings<'a> {
+    /// The path of the archive inside other archives, outermost first.
+    pub inside: &'a [Vec<u8>],
+    /// The files that hold passphrases.
+    pub passphrase_files: &'a [PathBuf],
+    /// The files that hold the unlock keys of swarms.
+    pub unlock_key_files: &'a [PathBuf],
+    /// The files that hold OpenPGP secret keys.
+    pub secret_key_files: &'a [PathBuf],
+    /// Whether the passphrase comes from a command, a credential or a file descriptor, and so may differ in each run.
+    pub has_changing_secret: bool,
+}
 
 /// Changes whenever the archive is written or replaced, or what the records beside it say. All machines that share a folder see the same.
 ///
@@ -59,7 +72,7 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
 
 /// A digest of everything besides the archive that its verdict depends on. Of secrets, it covers only the names and times of their files:
 /// a digest of a passphrase would help to guess it.
-pub(super) fn settings(options: &VerifyOptions, reading: &ReadArgs) -> String {
+pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> String {
     let mut hasher = Hasher::new();
     let mut add = |bytes: &[u8]| {
         hasher.update(&bytes.len().to_le_bytes()).update(bytes);
@@ -75,12 +88,11 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadArgs) -> String {
     let judged = format!("{:?}", VerifyOptions { read, rules: Vec::new(), ..options.clone() });
     add_all("options", &[judged.as_bytes()]);
     add_all("certificates", &options.read.trust.certificates.iter().map(Vec::as_slice).collect::<Vec<_>>());
-    add_all("inside", &options::inside(reading).iter().map(Vec::as_slice).collect::<Vec<_>>());
-    let keys = &reading.keys;
+    add_all("inside", &reading.inside.iter().map(Vec::as_slice).collect::<Vec<_>>());
     for (name, paths) in [
-        ("passphrases", &keys.passphrase_file),
-        ("unlock keys", &keys.unlock_key_file),
-        ("secret keys", &keys.secret_key),
+        ("passphrases", reading.passphrase_files),
+        ("unlock keys", reading.unlock_key_files),
+        ("secret keys", reading.secret_key_files),
     ] {
         // The files of a job are written whenever a container starts. Their names change with the files that they were made from.
         let version = |path: &PathBuf| {

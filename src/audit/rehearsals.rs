@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use super::exit::CliError;
+use crate::audit::AuditError;
 use crate::document::{ArchiveRecord, LastRehearsal, Overall, RehearsalReport, RehearsedArchive};
 use crate::text::{decode, escaped_message, escaped_path};
 
@@ -13,7 +13,7 @@ use crate::text::{decode, escaped_message, escaped_path};
 const MAX_BYTES: u64 = 16 << 20;
 
 /// Reads the runs in a history, or the one in a JSON report.
-pub(super) fn read_runs(path: &Path) -> io::Result<Vec<RehearsalReport>> {
+pub fn read_rehearsals(path: &Path) -> io::Result<Vec<RehearsalReport>> {
     let mut file = File::open(path)?;
     let start = file.metadata()?.len().saturating_sub(MAX_BYTES);
     if start > 0 {
@@ -31,25 +31,25 @@ pub(super) fn read_runs(path: &Path) -> io::Result<Vec<RehearsalReport>> {
     if runs.is_empty() && !text.is_empty() { Err(io::ErrorKind::InvalidData.into()) } else { Ok(runs) }
 }
 
-/// The error of [`read_runs`] for the file that `option` names.
-pub(super) fn read_error(option: &str, path: &Path, error: &io::Error) -> CliError {
+/// The error of [`read_rehearsals`] for the file that `option` names.
+pub fn history_error(option: &str, path: &Path, error: &io::Error) -> AuditError {
     let path = escaped_path(path);
     if error.kind() == io::ErrorKind::InvalidData {
-        CliError::Usage(format!("{option} {path} is not a history of rehearsals; choose another file"))
+        AuditError::Usage(format!("{option} {path} is not a history of rehearsals; choose another file"))
     } else {
-        CliError::InputOutput(format!("failed to use {option} {path}: {}", escaped_message(&error.to_string())))
+        AuditError::InputOutput(format!("failed to use {option} {path}: {}", escaped_message(&error.to_string())))
     }
 }
 
 /// The last rehearsal of each archive that came to a result, by the SHA-256 of the archive.
-pub(super) struct Rehearsals(HashMap<String, LastRehearsal>);
+pub struct Rehearsals(HashMap<String, LastRehearsal>);
 
 impl Rehearsals {
     /// Reads the files that `--rehearsals` names.
-    pub(super) fn read(paths: &[PathBuf]) -> Result<Self, CliError> {
+    pub fn read(paths: &[PathBuf]) -> Result<Self, AuditError> {
         let mut last = HashMap::<String, LastRehearsal>::new();
         for path in paths {
-            for run in read_runs(path).map_err(|error| read_error("--rehearsals", path, &error))? {
+            for run in read_rehearsals(path).map_err(|error| history_error("--rehearsals", path, &error))? {
                 for archive in run.archives {
                     let Some(sha256) = archive.digests.get("sha256") else { continue };
                     let is_newer = last.get(sha256).is_none_or(|last| last.started < run.started);
@@ -64,7 +64,7 @@ impl Rehearsals {
     }
 
     /// Adds the last rehearsal to the record of an archive, unless that has a newer one.
-    pub(super) fn add_to(&self, archive: &mut ArchiveRecord) {
+    pub fn add_to(&self, archive: &mut ArchiveRecord) {
         let Some(last) = archive.digests.get("sha256").and_then(|sha256| self.0.get(sha256)) else { return };
         if archive.rehearsed.as_ref().is_none_or(|known| known.started < last.started) {
             archive.rehearsed = Some(last.clone());

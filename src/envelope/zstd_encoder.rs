@@ -4,19 +4,21 @@ use std::io::{self, Write};
 
 use zstd_safe::{CCtx, CParameter, ErrorCode, InBuffer, OutBuffer};
 
-pub(crate) struct ZstdEncoder<W> {
+/// Compresses everything that is written to it into one zstd frame.
+pub struct ZstdEncoder<W> {
     context: CCtx<'static>,
     buffer: Vec<u8>,
     out: W,
 }
 
 /// The lowest and the highest level of the library.
-pub(super) fn levels() -> (i64, i64) {
+pub fn zstd_levels() -> (i64, i64) {
     (i64::from(zstd_safe::min_c_level()), i64::from(zstd_safe::max_c_level()))
 }
 
 impl<W: Write> ZstdEncoder<W> {
-    pub(crate) fn new(out: W, level: i32) -> io::Result<Self> {
+    /// Starts a frame with the compression level `level`.
+    pub fn new(out: W, level: i32) -> io::Result<Self> {
         let mut context = CCtx::try_create().ok_or(io::ErrorKind::OutOfMemory)?;
         for parameter in [CParameter::CompressionLevel(level), CParameter::ChecksumFlag(true)] {
             context.set_parameter(parameter).map_err(zstd_error)?;
@@ -24,7 +26,8 @@ impl<W: Write> ZstdEncoder<W> {
         Ok(Self { context, buffer: vec![0; CCtx::out_size()], out })
     }
 
-    pub(crate) fn finish(mut self) -> io::Result<W> {
+    /// Ends the frame and returns the inner writer.
+    pub fn finish(mut self) -> io::Result<W> {
         loop {
             let mut output = OutBuffer::around(self.buffer.as_mut_slice());
             let left = self.context.end_stream(&mut output).map_err(zstd_error)?;

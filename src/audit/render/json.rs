@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::audit::AuditedArchive as _;
 use crate::audit::{self, PackedRecords, Readiness};
 use crate::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
 
@@ -69,7 +70,7 @@ impl Serialize for Archives<'_> {
 }
 
 /// The document on `audit`, which judged `records`. The lists of blobs take megabytes, and only another audit needs them.
-pub fn audit<'a>(audit: &'a audit::Audit, records: &'a [ArchiveRecord], has_blobs: bool) -> AuditDocument<'a> {
+pub fn audit_document<'a>(audit: &'a audit::Audit, records: &'a [ArchiveRecord], has_blobs: bool) -> AuditDocument<'a> {
     let unverified = |state| {
         let records = records.iter().filter(move |record| record.unverified == Some(state));
         records.map(|record| record.source.as_str()).collect()

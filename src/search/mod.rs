@@ -1,19 +1,19 @@
 //! Finds the backups in folders, on disk and in object stores: folders that rule sets recognise, and files by their names or first bytes.
 
+mod kind;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::archive_path::ArchivePath;
-use super::args::{RunArgs, SearchArgs};
-use super::exit::CliError;
-use super::output;
-use crate::compare::members::PathFilter;
-use crate::place::{FileKind, StoredObject, kind_by_content, kind_by_name, records};
-use crate::report;
+use crate::compare::members::{InvalidPattern, PathFilter};
+use crate::path::ArchivePath;
+use crate::path::StoredObject;
+use crate::records;
 use crate::rule::{BackupFolder, RuleSet, catalog};
-use crate::text::escaped;
+
+pub use kind::{FileKind, HOLD_SUFFIX, has_archive_suffix, kind_by_content, kind_by_name, kind_of};
 
 /// A pattern of `--exclude`.
 struct Exclusion {
@@ -24,16 +24,18 @@ struct Exclusion {
 
 /// Archives that were found, and files and folders that could not be read.
 #[derive(Default)]
-pub(super) struct FoundArchives {
-    pub(super) paths: Vec<ArchivePath>,
-    pub(super) errors: Vec<(ArchivePath, io::Error)>,
+pub struct FoundArchives {
+    /// The backups, in the order of their names.
+    pub paths: Vec<ArchivePath>,
+    /// The files and directories that could not be read.
+    pub errors: Vec<(ArchivePath, io::Error)>,
     /// Named folders in which there is none.
-    pub(super) empty_folders: Vec<ArchivePath>,
+    pub empty_folders: Vec<ArchivePath>,
     /// Files and folders that `--exclude` leaves out.
-    pub(super) excluded: Vec<ArchivePath>,
+    pub excluded: Vec<ArchivePath>,
     exclusions: Vec<Exclusion>,
     /// Files in folders that are neither archives nor about one.
-    pub(super) other_files: Vec<String>,
+    pub other_files: Vec<String>,
     /// Manifests of PostgreSQL backups, whose data is in other files.
     manifests: Vec<ArchivePath>,
     /// Rule sets that recognise folders, besides the built-in ones.
@@ -45,12 +47,15 @@ pub(super) struct FoundArchives {
 }
 
 impl FoundArchives {
-    /// Nothing yet. `own_rules` recognise folders, besides the built-in rule sets.
-    pub(super) fn new(typed: &SearchArgs, own_rules: &[Arc<RuleSet>]) -> Result<Self, CliError> {
+    /// Prepares a search that skips the paths matching `exclude`. `own_rules` recognise directories that are backups, in
+    /// addition to the built-in rule sets.
+    ///
+    /// # Errors
+    /// One of the patterns is invalid.
+    pub fn new(exclude: &[String], own_rules: &[Arc<RuleSet>]) -> Result<Self, InvalidPattern> {
         let mut found = Self { own_rules: own_rules.to_vec(), ..Self::default() };
-        for pattern in &typed.exclude {
-            let filter = PathFilter::new(std::slice::from_ref(pattern), &[]);
-            let filter = filter.map_err(|invalid| CliError::Usage(format!("--exclude: {invalid}")))?;
+        for pattern in exclude {
+            let filter = PathFilter::new(std::slice::from_ref(pattern), &[])?;
             found.exclusions.push(Exclusion { pattern: pattern.clone(), filter, has_matched: false });
         }
         Ok(found)
@@ -58,7 +63,7 @@ impl FoundArchives {
 
     /// Folders stand for all archives in them, at any depth, in the order of their names. Other paths are taken as they are. In a later search,
     /// objects that are no archives are not read again unless they have changed.
-    pub(super) fn at(self, paths: &[ArchivePath]) -> Self {
+    pub fn at(self, paths: &[ArchivePath]) -> Self {
         let Self { others, exclusions, own_rules, .. } = self;
         let mut found = Self { others, exclusions, own_rules, ..Self::default() };
         for path in records::without_records(paths) {
@@ -72,7 +77,7 @@ impl FoundArchives {
     }
 
     /// The same, but paths that cannot be read are taken as archives, too: their verification says why.
-    pub(super) fn with_unreadable(mut self, paths: &[ArchivePath]) -> Self {
+    pub fn with_unreadable(mut self, paths: &[ArchivePath]) -> Self {
         records::without_records(paths).for_each(|path| self.add(path));
         self.add_lone_manifests();
         self
@@ -89,40 +94,9 @@ impl FoundArchives {
         self.paths.extend(manifests.filter(|path| folder(path).is_none_or(|folder| !used.contains(&folder))));
     }
 
-    /// Says how much `--exclude` left out, so that nobody takes it for checked.
-    pub(super) fn report_excluded(&self, typed: &RunArgs) {
-        for exclusion in self.exclusions.iter().filter(|exclusion| !exclusion.has_matched) {
-            let pattern = escaped(exclusion.pattern.as_bytes());
-            output::print_warning(&format!("--exclude {pattern} matches nothing in the named folders"));
-        }
-        match self.excluded.len() {
-            0 => {}
-            _ if typed.quiet => {}
-            1 => output::print_note("1 file or folder is excluded, and was not checked"),
-            count => output::print_note(&format!("{count} files and folders are excluded, and were not checked")),
-        }
-    }
-
-    /// Warns of named folders without archives: the disk may not be mounted.
-    pub(super) fn warn_if_empty(&self) {
-        for folder in &self.empty_folders {
-            output::print_warning(&format!("{folder}: {}", report::empty_folder(&folder.name())));
-        }
-    }
-
-    /// Says how many files in the folders were not checked, because nothing shows that they are backups, and with `verbose` which.
-    pub(super) fn report_other_files(&self, typed: &RunArgs, verbose: bool) {
-        for name in self.other_files.iter().filter(|_| verbose && !typed.quiet) {
-            output::print_note(&format!("{} is no known kind of backup", escaped(name.as_bytes())));
-        }
-        match self.other_files.len() {
-            0 => {}
-            _ if typed.quiet => {}
-            1 => output::print_note("1 other file is no known kind of backup, and was not checked"),
-            count => {
-                output::print_note(&format!("{count} other files are no known kinds of backup, and were not checked"))
-            }
-        }
+    /// The patterns that have excluded nothing so far.
+    pub fn unused_patterns(&self) -> impl Iterator<Item = &str> {
+        self.exclusions.iter().filter(|exclusion| !exclusion.has_matched).map(|exclusion| exclusion.pattern.as_str())
     }
 
     /// Whether a path in a named folder is excluded.
@@ -143,7 +117,7 @@ impl FoundArchives {
     }
 
     /// Whether these are the typed paths themselves, without any from folders.
-    pub(super) fn are(&self, typed: &[ArchivePath]) -> bool {
+    pub fn are(&self, typed: &[ArchivePath]) -> bool {
         self.paths.iter().map(ArchivePath::name).eq(typed.iter().map(ArchivePath::name))
     }
 

@@ -1,6 +1,9 @@
 //! Reads the receipt, checksum files and detached signatures beside an archive. The archive is compared with them while it is
 //! read.
 
+mod folder_checksums;
+mod names;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -8,12 +11,13 @@ use std::time::SystemTime;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
-pub use super::record_names::RECORD_BYTES;
-use super::record_names::{FOLDER_CHECKSUMS, RECEIPT_SUFFIX, RecordKind, SUFFIXES, described, par2_base};
-use super::{ArchivePath, FolderChecksums};
 use crate::compare::{ChecksumList, Record, Scope};
 use crate::document::Receipt;
+use crate::path::ArchivePath;
 use crate::probe::checksums::BackupPart;
+use crate::records::names::{FOLDER_CHECKSUMS, RECEIPT_SUFFIX, RecordKind, SUFFIXES, described};
+pub use folder_checksums::FolderChecksums;
+pub use names::{RECORD_BYTES, par2_base};
 
 /// Maximum size of a signature file. A larger `NAME.asc` may be a copy of the archive in ASCII armor.
 const SIGNATURE_BYTES: u64 = 1 << 20;

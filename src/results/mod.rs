@@ -6,6 +6,10 @@
 //! So an interrupted audit continues, archives that have not changed are not read again, and what many machines found is judged together.
 //! If an entry stays without a report, the verification ended the process, for example because memory ran out.
 
+mod inputs;
+mod partition;
+mod storage;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
@@ -16,17 +20,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::archive_path::ArchivePath;
-use super::args::ReadArgs;
-use super::exit::CliError;
-use super::find_archives::FoundArchives;
-use super::partition::Partition;
-use super::result_inputs;
-use super::result_storage::{Presence, ResultStorage};
+use crate::audit::AuditError;
 use crate::document::{ArchiveRecord, Overall, Unverified};
-use crate::place::FolderChecksums;
+use crate::path::ArchivePath;
+use crate::records::FolderChecksums;
+use crate::search::FoundArchives;
 use crate::text::hex;
 use crate::verify::VerifyOptions;
+use storage::{Presence, ResultStorage};
+
+pub use inputs::{JOB_FILES, ReadSettings};
+pub use partition::Partition;
 
 /// After this time, an archive is read again: bits rot, and certificates expire.
 const MAX_AGE: SignedDuration = SignedDuration::from_hours(7 * 24);
@@ -45,7 +49,7 @@ const REPORTS_AT_A_TIME: usize = 32 * PARALLEL_REQUESTS;
 
 /// What a run does for an audit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
+pub enum Role {
     /// Verifies all archives, and judges them.
     Alone,
     /// Verifies a share of them.
@@ -54,7 +58,8 @@ pub(super) enum Role {
     Merge,
 }
 
-pub(super) struct Results {
+/// The stored results of an audit, as one run sees them.
+pub struct Results {
     storage: ResultStorage,
     /// Identifies this run in its entries.
     run: String,
@@ -100,7 +105,7 @@ enum Stored {
 }
 
 /// What to do with an archive.
-pub(super) enum Start {
+pub enum Start {
     /// Nothing: this is the report on it.
     Known(Box<ArchiveRecord>),
     /// Nothing: another run is verifying it.
@@ -112,25 +117,26 @@ pub(super) enum Start {
 }
 
 impl Results {
-    pub(super) fn open(
+    /// Opens the results in a directory or object store. A directory is created if it does not exist.
+    ///
+    /// # Errors
+    /// The location cannot be used, or other users could forge results in it.
+    pub fn open(
         place: &ArchivePath,
         role: Role,
         options: &VerifyOptions,
-        reading: &ReadArgs,
-    ) -> Result<Self, CliError> {
-        let (storage, secrets) = (ResultStorage::open(place)?, &reading.keys);
+        reading: &ReadSettings<'_>,
+    ) -> Result<Self, AuditError> {
+        let storage = ResultStorage::open(place)?;
         if matches!(role, Role::Share(_)) {
             storage.check_writable()?;
         }
-        let has_changing_secret = secrets.passphrase_command.is_some()
-            || secrets.passphrase_credential.is_some()
-            || secrets.passphrase_fd.is_some();
         Ok(Self {
             storage,
             run: format!("{:016x}", RandomState::new().hash_one(std::process::id())),
             checksums: Arc::default(),
-            settings: result_inputs::settings(options, reading),
-            has_changing_secret,
+            settings: inputs::settings(options, reading),
+            has_changing_secret: reading.has_changing_secret,
             role,
             started: Mutex::default(),
             error: Mutex::default(),
@@ -138,7 +144,7 @@ impl Results {
     }
 
     /// Decides whether this run verifies an archive now. `is_alone` if it verifies no other at the same time.
-    pub(super) fn start(&self, archive: &ArchivePath, is_alone: bool) -> Start {
+    pub fn start(&self, archive: &ArchivePath, is_alone: bool) -> Start {
         self.try_start(archive, is_alone).unwrap_or_else(|error| {
             self.fail(error);
             Start::Now
@@ -193,7 +199,7 @@ impl Results {
     }
 
     /// Stores the report on an archive, unless it changed meanwhile.
-    pub(super) fn store(&self, archive: &ArchivePath, report: &ArchiveRecord) {
+    pub fn store(&self, archive: &ArchivePath, report: &ArchiveRecord) {
         let Some(mut entry) = self.started().remove(archive) else { return };
         entry.attempts -= 1;
         if self.version(archive).is_ok_and(|version| version == entry.version) {
@@ -204,7 +210,7 @@ impl Results {
     }
 
     /// Takes back what this run has started and not ended, because the user or the system stops it.
-    pub(super) fn release(&self) {
+    pub fn release(&self) {
         let started = std::mem::take(&mut *self.started());
         for (archive, mut entry) in started {
             entry.attempts -= 1;
@@ -220,21 +226,21 @@ impl Results {
     }
 
     /// Notices what other runs have stored since the last call. To be called before the archives are listed.
-    pub(super) fn refresh(&self) {
+    pub fn refresh(&self) {
         self.storage.refresh();
     }
 
     /// The lists of checksums that the versions of archives depend on.
-    pub(super) fn checksums(&self) -> Arc<FolderChecksums> {
+    pub fn checksums(&self) -> Arc<FolderChecksums> {
         Arc::clone(&self.checksums)
     }
 
     fn version(&self, archive: &ArchivePath) -> io::Result<String> {
-        result_inputs::version(archive, &self.checksums)
+        inputs::version(archive, &self.checksums)
     }
 
     /// The report on each archive as far as any run has verified it.
-    pub(super) fn reports(&self, archives: &[ArchivePath]) -> impl Iterator<Item = ArchiveRecord> {
+    pub fn reports(&self, archives: &[ArchivePath]) -> impl Iterator<Item = ArchiveRecord> {
         self.refresh();
         archives.chunks(REPORTS_AT_A_TIME).flat_map(|archives| self.read_reports(archives))
     }
@@ -311,11 +317,7 @@ impl Results {
     }
 
     /// The reports on archives below `paths` that are no longer there.
-    pub(super) fn of_deleted(
-        &self,
-        paths: &[ArchivePath],
-        found: &FoundArchives,
-    ) -> impl Iterator<Item = ArchiveRecord> {
+    pub fn of_deleted(&self, paths: &[ArchivePath], found: &FoundArchives) -> impl Iterator<Item = ArchiveRecord> {
         let [audited, excluded] =
             [paths, &found.excluded].map(|paths| paths.iter().map(ArchivePath::absolute_name).collect::<Vec<_>>());
         let is_in = |paths: &[String], archive: &str| paths.iter().any(|path| Path::new(archive).starts_with(path));
@@ -338,12 +340,12 @@ impl Results {
     }
 
     /// Whether to stop after an error, because nothing but the results is left of this run.
-    pub(super) fn must_stop(&self) -> bool {
+    pub fn must_stop(&self) -> bool {
         self.partition().is_some() && self.error.lock().unwrap_or_else(PoisonError::into_inner).is_some()
     }
 
     /// The first error of reading or writing a result.
-    pub(super) fn take_error(&self) -> Option<io::Error> {
+    pub fn take_error(&self) -> Option<io::Error> {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 }

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
-use super::record_names::{RECORD_BYTES, UnusualNames};
-use super::{ArchivePath, file_version};
 use crate::compare::{ChecksumList, Scope};
+use crate::path::{ArchivePath, file_version};
+use crate::records::names::{RECORD_BYTES, UnusualNames};
 
 /// A list in a store is read again after this time, because only a request could tell whether it has changed. Archives that were replaced
 /// meanwhile do not depend on it: for them, the list is always read again.

@@ -1,0 +1,39 @@
+//! Writes the result of an audit as text and as JSON.
+
+mod json;
+mod text;
+
+use serde_json::Value;
+
+use crate::audit::Readiness;
+use crate::document::Overall;
+use crate::report::{Headline, schema};
+
+pub use json::{AuditDocument, RestoreStep, audit_document};
+pub use text::{write_audit, write_audited_archives, write_restore_losses, write_restore_step};
+
+/// The JSON Schema of the report of an audit.
+pub fn audit_schema() -> Value {
+    schema::of::<AuditDocument<'static>>()
+}
+
+impl From<Readiness> for Overall {
+    fn from(readiness: Readiness) -> Self {
+        match readiness {
+            Readiness::Ready => Self::Pass,
+            Readiness::NotReady => Self::Fail,
+            Readiness::Undecided => Self::Inconclusive,
+        }
+    }
+}
+
+impl From<Readiness> for Headline {
+    fn from(readiness: Readiness) -> Self {
+        let title = match readiness {
+            Readiness::Ready => "Ready to restore",
+            Readiness::NotReady => "Not ready to restore",
+            Readiness::Undecided => "Undecided",
+        };
+        Self { title, verdict: readiness.into() }
+    }
+}
