@@ -2,9 +2,13 @@
 
 use clap::{Parser, Subcommand};
 
-use super::args::{self, Global};
-use super::inputs::Inputs;
-use super::{backup, find, job, prune, rehearse, repair, restore, series, status};
+use super::args::Global;
+use super::args::audit::Audit;
+use super::args::inputs::Inputs;
+use super::commands::{
+    backup, cat, completions, config, diff, explain, find, job, list, man, prune, rehearse, repair, restore, rules,
+    schema, series, status, unlock_swarm, verify,
+};
 
 /// Verifies backup archives: is this archive whole, authentic and complete enough to restore from?
 #[derive(Debug, Parser)]
@@ -22,17 +26,17 @@ pub(super) struct Args {
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Verify archives: check every layer and byte, and apply the rules of the product
-    Verify(args::Verify),
+    Verify(verify::Verify),
     /// Check whether a cluster can be restored from its backups: Swarm, UCP, DTR metadata and DTR images together
     ///
     /// Finds the archives in the folders, verifies each, sorts them by cluster, and judges the newest archive of each part.
-    Audit(Box<args::Audit>),
+    Audit(Box<Audit>),
     /// Print the definition of an audit by several machines: a job of Docker Swarm or Kubernetes
     Job(Box<job::Job>),
     /// List the members, also of a damaged archive
-    List(args::List),
+    List(list::List),
     /// Write one member, or the decrypted tar, to standard output
-    Cat(args::Cat),
+    Cat(cat::Cat),
     /// Repair a damaged archive into a new file, or get out of it all that is left
     ///
     /// The archive itself is never changed. PAR2 files beside it, or a single flipped bit in gzip, give the original. Otherwise the new file is
@@ -48,13 +52,13 @@ pub(super) enum Command {
     ///
     /// Each can also be a listing by `veritar list --format jsonl --hash sha256`, or a receipt, NAME.manifest.json. The exit code is 0 if
     /// they are the same, and 1 if they differ.
-    Diff(args::Diff),
+    Diff(diff::Diff),
     /// Find the archives that have a member, and when it changed
     ///
     /// The archives are sorted by the date in their names, or else by that of their newest member. The exit code is 1 if none has it.
     Find(find::FindArgs),
     /// Show and check rule sets
-    Rules(args::Rules),
+    Rules(rules::Rules),
     /// Run a backup, verify it while it is written, and keep it only if it passes
     Backup(Box<backup::args::Backup>),
     /// Show when each backup last succeeded, from the receipts beside the archives
@@ -76,13 +80,13 @@ pub(super) enum Command {
     ///
     /// Run it while docker is stopped. It decrypts swarm-node.key, and keeps the locked file as swarm-node.key.locked. Until autolock
     /// is on again, anyone who can read the directory can read all secrets of the Swarm. docs/restore.md has all steps of a restore.
-    UnlockSwarm(args::UnlockSwarm),
+    UnlockSwarm(unlock_swarm::UnlockSwarm),
     /// Explain a finding: what it means, why it matters and what to do
-    Explain(args::Explain),
+    Explain(explain::Explain),
     /// Show the settings in effect and where they come from
-    Config(args::Config),
+    Config(config::Config),
     /// Print a JSON Schema
-    Schema(args::Schema),
+    Schema(schema::Schema),
     /// Print a script with which a shell completes commands, options and values
     ///
     /// Packages install it. Otherwise, write it to a file that your shell reads:
@@ -93,16 +97,16 @@ pub(super) enum Command {
     ///
     ///   fish  ~/.config/fish/completions/veritar.fish
     #[command(verbatim_doc_comment)]
-    Completions(args::Completions),
+    Completions(completions::Completions),
     /// Show the manual page of a command; into a pipe or file, it is written as roff
-    Man(args::Man),
+    Man(man::Man),
 }
 
 impl Command {
     /// The input files on the command line, without those that the configuration names.
     pub(super) fn inputs(&self) -> Inputs {
         match self {
-            Self::Verify(args) => Inputs::of_verify(args, &args.archives),
+            Self::Verify(args) => args.inputs(&args.archives),
             Self::Audit(args) => Inputs::of_audit(args, &args.paths),
             Self::List(args) => {
                 Inputs::new(&[std::slice::from_ref(&args.archive), &args.volumes].concat(), &args.reading)
@@ -114,7 +118,7 @@ impl Command {
             Self::Diff(args) => Inputs::new(&[args.old.clone(), args.new.clone()], &args.reading),
             Self::Find(args) => Inputs::new(&args.archives, &args.reading),
             Self::Rules(args) => match &args.command {
-                args::RulesCommand::Init(args) => Inputs::new(&args.from, &args.reading),
+                rules::RulesCommand::Init(args) => Inputs::new(&args.from, &args.reading),
                 _ => Inputs::default(),
             },
             Self::Rehearse(args) => Inputs::new(&args.archives, &args.reading),

@@ -1,79 +1,46 @@
-//! The command line.
+//! The command line. Data goes to standard output and everything else to standard error. No other crate prints.
 //!
 //! ```text
-//! command_line (as typed) ──► config (files, environment) ──► plan (checked options) ──► one module a command ──► exit code
+//! command_line (as typed) ──► args (settings, checked options) ──► commands (one module each) ──► exit code
 //! ```
-//! Data goes to standard output, everything else to standard error. Nothing outside this module prints.
+//!
+//! Each directory imports only those above it in this table, and no command imports another one.
+//!
+//! | directory | job |
+//! |---|---|
+//! | `terminal` | Writes to the terminal, and handles signals and exit codes. |
+//! | `args` | Defines and checks the options that commands share, and reads the configuration. |
+//! | `read` | Finds and reads archives on behalf of a command. |
+//! | `reports` | Writes reports to files and to standard output. |
+//! | `commands` | Has one module for each command, with its own options. |
 
-mod archive_files;
-mod archive_path;
 mod args;
-mod audit;
-mod audit_run;
-mod backup;
-mod batch;
-mod cases;
-mod cat;
-mod charset;
-mod closed_stdout;
 mod command_line;
-mod completions;
-mod config;
-mod dumps;
-pub mod exit;
-mod explain;
-mod diff;
-mod file_offsets;
-mod files;
-mod find;
-mod frames;
-mod given_records;
-mod inputs;
-mod inspect;
-mod job;
-mod layers;
-mod list;
-mod man;
-mod output;
-mod options;
-mod progress;
-mod prune;
-mod repair;
-mod rehearse;
-mod report_file;
-mod restore;
+mod commands;
+mod read;
 mod reports;
-mod rules;
-mod rules_init;
-mod run_log;
-mod schema;
-mod search;
-mod secrets;
-mod selection;
-mod series;
-mod shown_bar;
-mod signals;
-mod spool;
-mod status;
-mod typing_errors;
-mod unlock_swarm;
-mod values;
-mod verify;
+mod terminal;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::CommandFactory as _;
 
+use args::config::{Config, TypedArgs};
+use args::typing_errors;
 use command_line::{Args, Command};
-use config::{Config, TypedArgs};
-use exit::{CliError, Exit};
+use commands::{
+    audit, backup, cat, completions, config, diff, explain, find, job, list, man, prune, rehearse, repair, restore,
+    rules, schema, series, status, unlock_swarm, verify,
+};
+use terminal::exit::{CliError, Exit};
+use terminal::{core_dumps, output};
 
 use crate::source::STORE_WARNINGS;
 
 /// Runs the program with `arguments`, the first of which is its own name. Disables core dumps for the process.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    dumps::forbid();
+    core_dumps::forbid();
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let typed = match TypedArgs::<Args>::parse(arguments.clone()) {
         Ok(typed) => typed,
@@ -143,7 +110,7 @@ fn perform(args: Args) -> Result<Exit, CliError> {
         Command::Explain(args) => explain::run(&args),
         Command::Config(args) => config::run(&args.command, config),
         Command::Schema(args) => schema::run(&args),
-        Command::Completions(args) => completions::run(&args),
-        Command::Man(args) => man::run(&args),
+        Command::Completions(args) => completions::run(&args, Args::command()),
+        Command::Man(args) => man::run(&args, &command()),
     }
 }

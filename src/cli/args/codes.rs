@@ -1,0 +1,29 @@
+//! Looks up the finding codes that users type.
+
+use crate::cli::terminal::exit::CliError;
+use crate::code::{self, Code};
+use crate::rule::closest;
+
+/// The code with this identifier, or an error that suggests similar ones.
+pub(crate) fn find(id: &str) -> Result<&'static Code, CliError> {
+    code::find(id).ok_or_else(|| unknown(id))
+}
+
+fn unknown(id: &str) -> CliError {
+    let ids: Vec<&str> = code::ALL.iter().map(|code| code.id).collect();
+    if let Some(closest) = closest(id, &ids) {
+        return CliError::Usage(format!("unknown finding code {id:?}; did you mean {closest}?"));
+    }
+    let area = id.split('/').next().unwrap_or_default();
+    let close: Vec<&str> = code::ALL
+        .iter()
+        .map(|code| code.id)
+        .filter(|known| known.split('/').next() == Some(area) || known.split(['/', '-']).any(|word| word == id))
+        .collect();
+    let hint = if close.is_empty() {
+        "`veritar explain` lists all codes".to_owned()
+    } else {
+        format!("did you mean {}?", close.join(", "))
+    };
+    CliError::Usage(format!("unknown finding code {id:?}; {hint}"))
+}

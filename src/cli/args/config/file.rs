@@ -1,0 +1,160 @@
+//! Parses one `veritar.toml`. All problems are reported at once, with their lines.
+
+use std::path::Path;
+
+use toml::de::DeTable;
+
+use super::{ConfigFile, KEYS, Key, ValueKind};
+use crate::cli::args::values;
+use crate::code::{self, Severity};
+use crate::limits::Limits;
+use crate::rule::{Problems, RuleErrors, Spanned, TableReader, catalog, closest};
+use crate::text::escaped_path;
+use crate::verify::SeverityOverrides;
+
+/// Reads the text of the file at `path`.
+pub(super) fn parse(path: &Path, text: &str) -> Result<ConfigFile, RuleErrors> {
+    let problems = Problems::default();
+    let (tree, errors) = DeTable::parse_recoverable(text);
+    for error in errors {
+        // Errors without a span are about the end of the file.
+        let span = error.span().unwrap_or(text.len()..text.len());
+        problems.syntax(span, error.message());
+    }
+    let folder = path.parent().unwrap_or(Path::new(""));
+    let file = read(TableReader::new(tree.get_ref(), 0..0, "the configuration", &problems), folder, &problems);
+    if problems.is_empty() {
+        return Ok(ConfigFile { path: path.to_owned(), ..file });
+    }
+    Err(problems.into_errors(&escaped_path(path).to_string(), text))
+}
+
+fn read(mut table: TableReader<'_>, folder: &Path, problems: &Problems) -> ConfigFile {
+    let mut file = ConfigFile::default();
+    for key in KEYS {
+        let given = match &key.kind {
+            ValueKind::Number(_) => table.number(key.name).map(|number| vec![number.map(|number| number.to_string())]),
+            kind if kind.is_list() => table.strings(key.name),
+            _ => table.string(key.name).map(|text| vec![text]),
+        };
+        let Some(given) = given else { continue };
+        let values = given.into_iter().filter_map(|value| checked(key, value, folder, problems)).collect();
+        file.values.insert(key.name, values);
+    }
+    if let Some(severity) = table.table("severity") {
+        file.severity = severities(severity.into_strings(), problems);
+    }
+    if let Some(limits) = table.table("limits") {
+        file.limits = self::limits(limits.into_settings(), problems);
+    }
+    table.finish();
+    file
+}
+
+fn checked(key: &Key, value: Spanned<String>, folder: &Path, problems: &Problems) -> Option<String> {
+    let Spanned { value: text, span } = value;
+    if let Some(wanted) = key.kind.wanted_instead_of(&text) {
+        problems.invalid(&span, format!("`{}` takes {wanted}", key.name));
+        return None;
+    }
+    let is_path = matches!(key.kind, ValueKind::Files | ValueKind::Folders)
+        || (key.kind == ValueKind::Rules && text != "auto" && catalog::find(&text).is_none());
+    // Paths are relative to the configuration file.
+    Some(if is_path { folder.join(&text).to_string_lossy().into_owned() } else { text })
+}
+
+impl ValueKind {
+    /// What a key of this kind takes, if that is not `text`.
+    pub(super) fn wanted_instead_of(&self, text: &str) -> Option<String> {
+        let (is_good, wanted) = match self {
+            Self::Digests => (values::hashes(text).is_ok(), "sha256, blake3, both with a comma, or none".to_owned()),
+            Self::Files | Self::Folders | Self::Rules => (!text.is_empty(), "a name".to_owned()),
+            Self::Number(range) => {
+                let is_good = text.parse().is_ok_and(|number| range.contains(&number));
+                (is_good, format!("a number from {} to {}", range.start(), range.end()))
+            }
+            Self::Redundancy => (values::redundancy(text).is_ok(), "1% to 100%, or none".to_owned()),
+            Self::Word(words) => (words.contains(&text), words.join(" or ")),
+        };
+        (!is_good).then_some(wanted)
+    }
+}
+
+fn severities(
+    given: Vec<(Spanned<String>, Spanned<String>)>,
+    problems: &Problems,
+) -> Vec<(&'static code::Code, Severity)> {
+    let mut out = Vec::new();
+    let mut set = SeverityOverrides::default();
+    for (id, word) in given {
+        let known = code::find(&id.value);
+        if known.is_none() {
+            let ids: Vec<&str> = code::ALL.iter().map(|code| code.id).collect();
+            let message = format!("unknown finding code `{}`", id.value);
+            let near = closest(&id.value, &ids);
+            let help =
+                near.map_or("`veritar explain` lists all codes".to_owned(), |id| format!("did you mean `{id}`?"));
+            problems.invalid_with_help(&id.span, message, help);
+        }
+        let severity = Severity::from_word(&word.value);
+        if severity.is_none() {
+            problems.invalid(&word.span, format!("a severity is error, warning or info, not `{}`", word.value));
+        }
+        let (Some(code), Some(severity)) = (known, severity) else { continue };
+        match set.set(code, severity) {
+            Ok(()) => out.push((code, severity)),
+            Err(fixed) => problems.invalid(&word.span, fixed.to_string()),
+        }
+    }
+    out
+}
+
+fn limits(given: Vec<(Spanned<String>, Vec<Spanned<String>>)>, problems: &Problems) -> Vec<(String, String)> {
+    let mut out = Vec::new();
+    for (name, values) in given {
+        let [value] = &values[..] else {
+            problems.invalid(&name.span, format!("`{}` takes one number", name.value));
+            continue;
+        };
+        let names: Vec<&str> = Limits::ALL.iter().map(|(name, ..)| *name).collect();
+        if !names.contains(&name.value.as_str()) {
+            let message = format!("unknown limit `{}`", name.value);
+            let near = closest(&name.value, &names);
+            let help = near.map_or_else(
+                || format!("the limits are {}", names.join(", ")),
+                |name| format!("did you mean `{name}`?"),
+            );
+            problems.invalid_with_help(&name.span, message, help);
+        } else if values::number(&value.value).is_none() {
+            let message = format!("`{}` takes a number, or a string like \"64M\"", name.value);
+            problems.invalid(&value.span, message);
+        } else {
+            out.push((name.value, value.value.clone()));
+        }
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        /// Invalid text gives an error message, never a panic.
+        #[test]
+        fn any_text_is_parsed_or_rejected(parts in prop::collection::vec(
+            prop_oneof![
+                Just("fail-on = "), Just("rules = "), Just("threads = "), Just("[severity]\n"), Just("[limits]\n"),
+                Just("\"entry/time\" = "), Just("ratio = "), Just("\"info\"\n"), Just("[1, \"x\"]\n"), Just("7\n"),
+                Just("{ a = 1 }\n"), Just("\"\"\n"), Just("\u{e9}\0"), Just("'"), Just("\n"),
+            ],
+            0..12,
+        )) {
+            if let Err(errors) = parse(Path::new("here/veritar.toml"), &parts.concat()) {
+                prop_assert!(!errors.to_string().is_empty());
+            }
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! Reads files that people write: keys, certificates, configuration.
+
+use std::io;
+use std::path::Path;
+
+use zeroize::Zeroizing;
+
+use crate::cli::terminal::exit::CliError;
+pub(crate) use crate::path::read_up_to;
+use crate::text::{decode, decode_utf8, escaped_path};
+
+/// The first `limit` bytes of a key or certificate, which may be text with a byte order mark.
+pub(crate) fn read_key(path: &Path, limit: u64) -> io::Result<Zeroizing<Vec<u8>>> {
+    let bytes = Zeroizing::new(read_up_to(path, limit)?);
+    Ok(Zeroizing::new(decode(&bytes).into_owned()))
+}
+
+/// The text of a file that people write; `what` names it in errors.
+pub(crate) fn read_text(what: &str, path: &Path, limit: u64) -> Result<String, CliError> {
+    let failed = |reason: String| CliError::Usage(format!("failed to read {what} {}: {reason}", escaped_path(path)));
+    let bytes = read_up_to(path, limit.saturating_add(1)).map_err(|error| failed(error.to_string()))?;
+    if bytes.len() as u64 > limit {
+        return Err(failed(format!("larger than {limit} bytes")));
+    }
+    decode_utf8(&bytes).map_err(failed)
+}

@@ -1,0 +1,112 @@
+//! Collects the input files of a command, so that no output overwrites them.
+
+use std::fs::{File, Metadata};
+use std::io;
+use std::os::fd::AsFd;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
+
+use super::ReadArgs;
+use super::audit::Audit;
+use crate::cli::terminal::exit::CliError;
+use crate::path::ArchivePath;
+use crate::records::{self, resolved};
+use crate::text::escaped_path;
+
+/// Device and inode number: the same for all hard links to a file.
+type FileId = (u64, u64);
+
+/// The input files of one command.
+#[derive(Default)]
+pub(crate) struct Inputs {
+    files: Vec<(PathBuf, FileId)>,
+    /// How many of them are archives; these come first.
+    archives: usize,
+}
+
+impl Inputs {
+    /// The input files of `audit`, with the `archives` that were found.
+    pub(crate) fn of_audit(args: &Audit, archives: &[ArchivePath]) -> Self {
+        let mut inputs = Self::new(archives, &args.reading);
+        inputs.add(&args.judging.rules.iter().map(PathBuf::from).collect::<Vec<_>>());
+        inputs.add(&args.rehearsals);
+        inputs
+    }
+
+    /// Archives, and the files with secrets and certificates for them.
+    pub(crate) fn new(archives: &[ArchivePath], typed: &ReadArgs) -> Self {
+        let mut inputs = Self::default();
+        for archive in archives {
+            match archive {
+                ArchivePath::StandardInput => inputs.add_file(Path::new("standard input"), metadata_of(io::stdin())),
+                ArchivePath::File(path) => inputs.add_file(path, std::fs::metadata(path)),
+                // No output goes to an object store.
+                ArchivePath::Object(..) => {}
+            }
+        }
+        inputs.archives = inputs.files.len();
+        let keys = &typed.keys;
+        for files in [&keys.passphrase_file, &keys.unlock_key_file, &keys.secret_key, &typed.certificate] {
+            inputs.add(files);
+        }
+        inputs
+    }
+
+    /// Adds further input files.
+    pub(crate) fn add(&mut self, paths: &[PathBuf]) {
+        for path in paths {
+            self.add_file(path, std::fs::metadata(path));
+        }
+    }
+
+    fn add_file(&mut self, name: &Path, file: io::Result<Metadata>) {
+        // Pipes and terminals can be input and output at the same time.
+        let file = file.ok().filter(|file| file.is_file() || file.file_type().is_block_device());
+        self.files.extend(file.map(|file| (name.to_owned(), id(&file))));
+    }
+
+    /// Returns the input that is the same file, also by another name or link.
+    pub(crate) fn find(&self, file: &Metadata) -> Option<&Path> {
+        self.files.iter().find(|(_, known)| *known == id(file)).map(|(path, _)| path.as_path())
+    }
+
+    /// Whether veritar would read `path` as a receipt, checksum file or signature of an archive.
+    pub(crate) fn is_record(&self, path: &Path) -> bool {
+        let Some(path) = resolved(path) else { return false };
+        let archives = || self.files.iter().take(self.archives);
+        records::described_archive(&path).is_some_and(|archive| match archive {
+            Some(archive) => {
+                let archive = std::fs::metadata(archive).ok().map(|file| id(&file));
+                archives().any(|(_, known)| Some(*known) == archive)
+            }
+            None => archives().any(|(archive, _)| {
+                records::absolute_paths(archive).iter().any(|archive| archive.parent() == path.parent())
+            }),
+        })
+    }
+
+    /// Fails if standard output or standard error is redirected into an input.
+    pub(crate) fn check_streams(&self) -> Result<(), CliError> {
+        let input_at = |stream: io::Result<Metadata>| self.find(&stream.ok()?);
+        if input_at(metadata_of(io::stderr())).is_some() {
+            // A message would be written into the input.
+            return Err(CliError::Unprintable);
+        }
+        match input_at(metadata_of(io::stdout())) {
+            None => Ok(()),
+            Some(input) => Err(CliError::Usage(format!(
+                "standard output is redirected into the input {}; redirect it to another file",
+                escaped_path(input)
+            ))),
+        }
+    }
+}
+
+fn id(file: &Metadata) -> FileId {
+    (file.dev(), file.ino())
+}
+
+/// The metadata of the file that a stream is redirected to.
+pub(crate) fn metadata_of(stream: impl AsFd) -> io::Result<Metadata> {
+    File::from(stream.as_fd().try_clone_to_owned()?).metadata()
+}

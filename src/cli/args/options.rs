@@ -1,0 +1,296 @@
+//! Converts typed options to checked values. Every invalid option is reported before an archive is opened.
+
+use std::cell::RefCell;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde::de::IgnoredAny;
+
+use super::codes;
+use super::files::{read_key, read_text, read_up_to};
+use super::values::{day, hashes, number};
+use super::{FailOn, JudgeArgs, ReadArgs, RunArgs};
+use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
+use crate::code::Severity;
+use crate::compare::members::PathFilter;
+use crate::document::reported_archives;
+use crate::envelope::{TrustPolicy, openpgp};
+use crate::limits::Limits;
+use crate::path::ArchivePath;
+use crate::rule::{self, RuleSelection, RuleSet, catalog};
+use crate::text::{decode, escaped, escaped_path};
+use crate::verify::{ReadOptions, SeverityOverrides, VerifyOptions};
+
+/// Valid values of `--threads`.
+pub(crate) const THREADS: std::ops::RangeInclusive<usize> = 1..=1024;
+
+/// The options of all commands that read archives.
+pub(crate) fn read_options(typed: &ReadArgs, hash: &str, archive_hash: &str) -> Result<ReadOptions, CliError> {
+    Ok(ReadOptions { trust: trust(typed)?, ..effort_options(&typed.effort, hash, archive_hash)? })
+}
+
+fn effort_options(typed: &RunArgs, hash: &str, archive_hash: &str) -> Result<ReadOptions, CliError> {
+    let default = ReadOptions::default();
+    let threads = typed.threads.unwrap_or(default.threads);
+    if typed.threads.is_some() && !THREADS.contains(&threads) {
+        return Err(CliError::Usage(format!("--threads takes a number from 1 to 1024, not {threads}")));
+    }
+    let (limits, hashes, archive_hashes) = (limits(&typed.limit)?, hashes(hash)?, hashes(archive_hash)?);
+    Ok(ReadOptions { limits, threads, hashes, archive_hashes, ..default })
+}
+
+/// How to verify archives. `at` is the date of the restore.
+pub(crate) fn verify_options(
+    judging: &JudgeArgs,
+    reading: &ReadArgs,
+    at: Option<&str>,
+) -> Result<VerifyOptions, CliError> {
+    let mut options = judge_options(judging, &reading.effort, || catalog::all().to_vec())?;
+    options.read.trust = trust(reading)?;
+    options.read.restore_time = at.map(day).transpose()?;
+    Ok(options)
+}
+
+/// How to judge archives. `built_in` are the rule sets that `auto` selects from, besides those of the user.
+pub(crate) fn judge_options(
+    judging: &JudgeArgs,
+    effort: &RunArgs,
+    built_in: impl FnOnce() -> Vec<Arc<RuleSet>>,
+) -> Result<VerifyOptions, CliError> {
+    let hash = judging.hash.as_deref().unwrap_or("sha256");
+    let read = effort_options(effort, hash, judging.archive_hash.as_deref().unwrap_or(hash))?;
+    let (mut rules, mut selection) = rules(&judging.rules, &judging.rules_path, built_in, &read.limits)?;
+    if judging.allow_unknown && selection == RuleSelection::Auto {
+        rules.extend(catalog::find(catalog::ARCHIVE_ONLY).cloned());
+        selection = RuleSelection::AutoOrLast;
+    }
+    Ok(VerifyOptions {
+        read,
+        rules,
+        selection,
+        fail_on_warning: judging.fail_on == Some(FailOn::Warning),
+        severities: severities(&judging.severity)?,
+        previous_bytes: None,
+        judged_content: PathFilter::new(&[], &judging.skip_content)
+            .map_err(|invalid| CliError::Usage(format!("--skip-content: {invalid}")))?,
+    })
+}
+
+fn trust(typed: &ReadArgs) -> Result<TrustPolicy, CliError> {
+    Ok(TrustPolicy {
+        allow_unauthenticated: typed.allow_unauthenticated,
+        certificates: typed.certificate.iter().map(|path| certificate(path)).collect::<Result<_, _>>()?,
+    })
+}
+
+/// Larger files are no certificates; even whole keyrings are smaller.
+pub(crate) const CERTIFICATE_BYTES: u64 = 64 << 20;
+
+fn certificate(path: &Path) -> Result<Vec<u8>, CliError> {
+    let shown = escaped_path(path);
+    // A secret key contains a certificate: only that public part is kept.
+    let bytes = read_key(path, CERTIFICATE_BYTES)
+        .map_err(|error| CliError::Usage(format!("failed to read certificate {shown}: {error}")))?;
+    let certificates = openpgp::public_certificates(&bytes);
+    if certificates.is_empty() && openpgp::has_unknown_key(&bytes) {
+        return Err(CliError::Usage(format!(
+            "the key in {shown} has an unknown version, such as 5 of GnuPG; verify its signatures with `gpg --verify`"
+        )));
+    }
+    if certificates.is_empty() {
+        return Err(CliError::Usage(format!("{shown} contains no OpenPGP certificate")));
+    }
+    Ok(certificates)
+}
+
+/// The limits, changed by `NAME=VALUE` settings.
+pub(crate) fn limits(typed: &[String]) -> Result<Limits, CliError> {
+    let mut limits = Limits::default();
+    for setting in typed {
+        let (name, value) = setting
+            .split_once('=')
+            .ok_or_else(|| CliError::Usage(format!("--limit takes NAME=VALUE, not {setting:?}")))?;
+        let value = number(value).ok_or_else(|| {
+            CliError::Usage(format!("--limit {name} takes a number, optionally with K, M, G or T, not {value:?}"))
+        })?;
+        limits.set(name, value).map_err(|unknown| CliError::Usage(unknown.to_string()))?;
+    }
+    Ok(limits)
+}
+
+/// Parses `CODE=SEVERITY` settings.
+pub(crate) fn severities(typed: &[String]) -> Result<SeverityOverrides, CliError> {
+    let mut severities = SeverityOverrides::default();
+    for setting in typed {
+        let wrong = || CliError::Usage(format!("--severity takes CODE=error, =warning or =info, not {setting:?}"));
+        let (id, word) = setting.split_once('=').ok_or_else(wrong)?;
+        let severity = Severity::from_word(word).ok_or_else(wrong)?;
+        severities.set(codes::find(id)?, severity).map_err(|fixed| CliError::Usage(fixed.to_string()))?;
+    }
+    Ok(severities)
+}
+
+/// Larger files are no reports.
+pub(crate) const REPORT_BYTES: u64 = 256 << 20;
+
+/// The size of the previous backup: that of the file at `path`, or the one in a JSON report.
+pub(crate) fn previous(path: &Path) -> Result<u64, CliError> {
+    let shown = escaped_path(path).to_string();
+    let unreadable = |error: std::io::Error| CliError::Usage(format!("failed to read --previous {shown}: {error}"));
+    let metadata = std::fs::metadata(path).map_err(unreadable)?;
+    if !metadata.is_file() {
+        return Err(unreadable(std::io::Error::other("not a regular file")));
+    }
+    let start = read_up_to(path, 8).map_err(unreadable)?;
+    if metadata.len() > REPORT_BYTES || !decode(&start).starts_with(b"{") {
+        return Ok(metadata.len());
+    }
+    let bytes = read_up_to(path, REPORT_BYTES).map_err(unreadable)?;
+    if serde_json::from_slice::<IgnoredAny>(&decode(&bytes)).is_err() {
+        return Ok(metadata.len());
+    }
+    let archive = reported_archives(&bytes).ok().and_then(|archives| archives.into_iter().next());
+    archive.filter(|archive| archive.error.is_none()).map(|archive| archive.bytes).ok_or_else(|| {
+        CliError::Usage(format!(
+            "--previous {shown} is a JSON file, but not a report by veritar with the size of an archive"
+        ))
+    })
+}
+
+/// The rule sets with these names, and how to select among them. Those in `folders` can be named and selected like built-in ones.
+pub(crate) fn rules(
+    names: &[String],
+    folders: &[PathBuf],
+    built_in: impl FnOnce() -> Vec<Arc<RuleSet>>,
+    limits: &Limits,
+) -> Result<(Vec<Arc<RuleSet>>, RuleSelection), CliError> {
+    let own = rule_folders(folders, limits)?;
+    let find = |name: &String| match own.iter().find(|set| set.id() == name) {
+        Some(set) => Ok(Arc::clone(set)),
+        None => rule_set(name, limits),
+    };
+    if names.is_empty() || names.iter().any(|name| name == "auto") {
+        let others: Vec<&String> = names.iter().filter(|name| *name != "auto").collect();
+        let (last, selection) = match others.as_slice() {
+            [] => (None, RuleSelection::Auto),
+            [last] => (Some(find(last)?), RuleSelection::AutoOrLast),
+            _ => {
+                let message = "--rules auto takes one more rule set, for archives that no other recognises";
+                return Err(CliError::Usage(message.to_owned()));
+            }
+        };
+        let mut sets = built_in();
+        sets.retain(|set| !own.iter().any(|own| own.id() == set.id()));
+        sets.extend(own.iter().cloned().chain(last));
+        return Ok((sets, selection));
+    }
+    Ok((names.iter().map(find).collect::<Result<_, _>>()?, RuleSelection::Named))
+}
+
+/// The rule sets of all files in `folders` that end with `.toml`. Of two with the same identifier, the first counts.
+fn rule_folders(folders: &[PathBuf], limits: &Limits) -> Result<Vec<Arc<RuleSet>>, CliError> {
+    let mut sets: Vec<Arc<RuleSet>> = Vec::new();
+    for folder in folders {
+        let entries = std::fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+        let mut files: Vec<PathBuf> = entries.map_err(|error| {
+            CliError::Usage(format!("failed to read the folder of rule files {}: {error}", escaped_path(folder)))
+        })?;
+        files.retain(|path| path.extension().is_some_and(|suffix| suffix == "toml"));
+        files.sort();
+        for file in files {
+            let set = rule_file(&file, limits)?;
+            if !sets.iter().any(|known| known.id() == set.id()) {
+                sets.push(Arc::new(set));
+            }
+        }
+    }
+    Ok(sets)
+}
+
+/// A built-in rule set by its ID, or one in a file.
+pub(crate) fn rule_set(name: &str, limits: &Limits) -> Result<Arc<RuleSet>, CliError> {
+    if let Some(set) = catalog::find(name) {
+        return Ok(Arc::clone(set));
+    }
+    let path = Path::new(name);
+    if !path.exists() {
+        let ids: Vec<&str> = catalog::all().iter().map(|set| set.id()).collect();
+        let shown = escaped(name.as_bytes());
+        return Err(CliError::Usage(format!(
+            "{shown} is neither a rule set nor a file; the rule sets are {}",
+            ids.join(", ")
+        )));
+    }
+    rule_file(path, limits).map(Arc::new)
+}
+
+/// Reads a rule file and those it extends. A name that ends with `.toml` is a file in the same directory.
+pub(crate) fn rule_file(path: &Path, limits: &Limits) -> Result<RuleSet, CliError> {
+    extended(path, limits, MAX_EXTENDED, &RefCell::default())
+}
+
+/// The files that a rule file extends, each with the name by which the one before extends it.
+pub(crate) fn extended_files(path: &Path, limits: &Limits) -> Result<Vec<(String, PathBuf)>, CliError> {
+    let files = RefCell::default();
+    extended(path, limits, MAX_EXTENDED, &files)?;
+    Ok(files.into_inner())
+}
+
+/// Length of a chain of files that extend each other.
+const MAX_EXTENDED: usize = 8;
+
+/// Adds each file that is extended to `files`.
+fn extended(
+    path: &Path,
+    limits: &Limits,
+    left: usize,
+    files: &RefCell<Vec<(String, PathBuf)>>,
+) -> Result<RuleSet, CliError> {
+    let shown = escaped_path(path).to_string();
+    if path.is_dir() {
+        return Err(CliError::Usage(format!(
+            "{shown} is a folder: `--rules-path {shown}` selects from the rule files in it"
+        )));
+    }
+    // A file that is too large has an error of its own.
+    let text = read_text("rule file", path, limits.rule_file_bytes.saturating_add(1))?;
+    let base = |id: &str| {
+        if !id.ends_with(".toml") {
+            return catalog::base(id);
+        }
+        let Some(left) = left.checked_sub(1) else {
+            return Err(format!("more than {MAX_EXTENDED} rule files extend each other; check for a cycle"));
+        };
+        let path = path.parent().unwrap_or(Path::new("")).join(id);
+        files.borrow_mut().push((id.to_owned(), path.clone()));
+        extended(&path, limits, left, files).map(Arc::new).map_err(|error| match error {
+            CliError::Rules(errors) => format!("`{id}` is invalid: {}", first_line(&errors.to_string())),
+            CliError::Usage(message) | CliError::InputOutput(message) => message,
+            _ => format!("`{id}` could not be read"),
+        })
+    };
+    rule::parse_with(&shown, &text, limits, &base).map_err(CliError::Rules)
+}
+
+fn first_line(text: &str) -> &str {
+    text.lines().next().unwrap_or_default()
+}
+
+/// The members named by `--inside`, outermost first.
+pub(crate) fn inside(typed: &ReadArgs) -> Vec<Vec<u8>> {
+    typed.inside.iter().map(|member| member.as_encoded_bytes().to_vec()).collect()
+}
+
+/// Rejects standard input given twice, and warns about other duplicates.
+pub(crate) fn check_archives(paths: &[ArchivePath]) -> Result<(), CliError> {
+    if paths.iter().filter(|path| path.is_standard_input()).count() > 1 {
+        return Err(CliError::Usage("standard input can be read only once; give - once".to_owned()));
+    }
+    for (index, path) in paths.iter().enumerate() {
+        if paths.iter().take(index).any(|before| before == path) {
+            output::print_warning(&format!("{path} is given twice"));
+        }
+    }
+    Ok(())
+}

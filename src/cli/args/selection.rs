@@ -1,0 +1,65 @@
+//! Selects backups by their cluster, node, host or series.
+
+use clap::Args as ClapArgs;
+
+use crate::audit::read_receipts;
+use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
+use crate::document::ReceiptSummary;
+use crate::path::ArchivePath;
+use crate::text::escaped;
+
+/// Options of all commands that are about the backups of several clusters and hosts.
+#[derive(Debug, Default, ClapArgs)]
+pub(crate) struct SelectionArgs {
+    /// Only the backups of this cluster, node, host or series (repeatable). The start of an identifier is enough
+    #[arg(long, value_name = "NAME")]
+    pub(crate) cluster: Vec<String>,
+    /// Leave out the backups of a cluster, node, host or series, such as one that no longer exists (repeatable)
+    #[arg(long, value_name = "NAME")]
+    pub(crate) ignore: Vec<String>,
+}
+
+impl SelectionArgs {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.cluster.is_empty() && self.ignore.is_empty()
+    }
+
+    /// Whether a backup is selected. `is_named` tells whether a name stands for it.
+    pub(crate) fn selects(&self, is_named: impl Fn(&str) -> bool) -> bool {
+        (self.cluster.is_empty() || self.cluster.iter().any(|name| is_named(name)))
+            && !self.ignore.iter().any(|name| is_named(name))
+    }
+
+    /// Refuses names that nothing has: a typing error would look like a cluster without any backup. What is ignored may be gone in the end.
+    pub(crate) fn check(&self, is_known: impl Fn(&str) -> bool) -> Result<(), CliError> {
+        let unknown = |names: &[String]| {
+            names.iter().find(|name| !is_known(name)).map(|name| escaped(name.as_bytes()).to_string())
+        };
+        if let Some(name) = unknown(&self.ignore) {
+            output::print_warning(&format!("--ignore {name} leaves out nothing; remove it if the backups are gone"));
+        }
+        unknown(&self.cluster).map_or(Ok(()), |name| {
+            Err(CliError::Usage(format!(
+                "--cluster {name}: no backup is of a cluster, node, host or series with this name; without it, the report names all"
+            )))
+        })
+    }
+}
+
+/// Leaves out the archives that the options do not select, by what their receipts say.
+pub(crate) fn select_by_receipts(
+    archives: Vec<ArchivePath>,
+    typed: &SelectionArgs,
+) -> Result<Vec<ArchivePath>, CliError> {
+    if typed.is_empty() {
+        return Ok(archives);
+    }
+    let receipts = read_receipts(&archives);
+    typed.check(|name| receipts.iter().flatten().any(|receipt| receipt.is_of(name)))?;
+    let is_selected = |receipt: &Option<ReceiptSummary>| {
+        typed.selects(|name| receipt.as_ref().is_some_and(|receipt| receipt.is_of(name)))
+    };
+    let selected = archives.into_iter().zip(&receipts).filter(|(_, receipt)| is_selected(receipt));
+    Ok(selected.map(|(archive, _)| archive).collect())
+}

@@ -1,0 +1,43 @@
+//! Suggestions for commands and options that do not exist, but whose meaning is clear.
+
+use std::path::Path;
+
+use clap::error::{ContextKind, ContextValue};
+
+/// Names that other programs have for a command, and what to run instead.
+const COMMANDS: [(&[&str], &str); 5] = [
+    (&["check", "test", "validate", "scan"], "to verify archives, run `veritar verify PATH`"),
+    (
+        &["extract", "unpack", "untar", "export"],
+        "to write one member, run `veritar cat ARCHIVE MEMBER`; to extract all, run `veritar cat ARCHIVE | tar -x`",
+    ),
+    (&["version"], "run `veritar --version`"),
+    (&["ls", "show", "info"], "to list the members, run `veritar list ARCHIVE`"),
+    (&["create", "save"], "to make a backup, run `veritar backup`"),
+];
+
+/// The start of options for a secret. With its value, it would be shown to all users of the machine.
+const SECRET: &str = "--pass";
+
+/// Adds a suggestion to the error about an unknown command or option.
+pub(crate) fn with_suggestion(mut error: clap::Error) -> clap::Error {
+    let typed = |kind| match error.get(kind) {
+        Some(ContextValue::String(typed)) => Some(typed.clone()),
+        _ => None,
+    };
+    if let Some(command) = typed(ContextKind::InvalidSubcommand) {
+        let known = COMMANDS.iter().find(|(names, _)| names.contains(&&*command)).map(|(_, tip)| *tip);
+        let archive =
+            || Path::new(&command).exists().then_some("to verify an archive or a folder, run `veritar verify PATH`");
+        if let Some(tip) = known.or_else(archive) {
+            error.remove(ContextKind::SuggestedSubcommand);
+            error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+        }
+    } else if typed(ContextKind::InvalidArg).is_some_and(|option| option.starts_with(SECRET)) {
+        // The usage would show the option that has the most similar name.
+        error.remove(ContextKind::Usage);
+        let suggested = ContextValue::String("--passphrase-file".to_owned());
+        error.insert(ContextKind::SuggestedArg, suggested);
+    }
+    error
+}

@@ -1,0 +1,111 @@
+//! Values of options from their text.
+
+use std::time::Duration;
+
+use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
+use crate::digest::{HashAlgorithms, LegacyAlgorithms};
+use crate::parity::Percent;
+use crate::results::Partition;
+use crate::text::{Charset, DURATION_HELP, parse_duration};
+
+/// A number, optionally with K, M, G or T.
+pub(crate) fn number(text: &str) -> Option<u64> {
+    let digits = text.trim_end_matches(['K', 'M', 'G', 'T']);
+    let unit = match text.strip_prefix(digits)? {
+        "" => 1,
+        "K" => 1 << 10,
+        "M" => 1 << 20,
+        "G" => 1 << 30,
+        "T" => 1_u64 << 40,
+        _ => return None,
+    };
+    digits.parse::<u64>().ok()?.checked_mul(unit)
+}
+
+pub(crate) fn hashes(names: &str) -> Result<HashAlgorithms, CliError> {
+    let mut hashes = HashAlgorithms::NONE;
+    for name in names.split(',') {
+        match name {
+            "sha256" => hashes.sha256 = true,
+            "blake3" => hashes.blake3 = true,
+            "none" if names == "none" => {}
+            _ => {
+                return Err(CliError::Usage(format!(
+                    "--hash and --archive-hash take sha256, blake3, both with a comma, or none, not {names:?}"
+                )));
+            }
+        }
+    }
+    Ok(hashes)
+}
+
+/// The digests of a listing, which may be MD5 and SHA-1, too.
+pub(crate) fn listed_hashes(names: &str) -> Result<(HashAlgorithms, LegacyAlgorithms), CliError> {
+    let has = |name| names.split(',').any(|typed| typed == name);
+    if names != "none" && !names.split(',').all(|name| ["sha256", "blake3", "md5", "sha1"].contains(&name)) {
+        return Err(CliError::Usage(format!(
+            "--hash and --archive-hash take sha256, blake3, md5, sha1, several with commas, or none, not {names:?}"
+        )));
+    }
+    let legacy = LegacyAlgorithms { md5: has("md5"), sha1: has("sha1") };
+    Ok((HashAlgorithms { sha256: has("sha256"), blake3: has("blake3") }, legacy))
+}
+
+/// The value of `--charset`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum CharsetChoice {
+    Named(Charset),
+    Guess,
+}
+
+pub(crate) fn charset(name: &str) -> Result<CharsetChoice, &'static str> {
+    let known = "use auto, or a name such as latin1, iso-8859-2, windows-1251, koi8-r, cp437, cp850, cp866, macintosh, shift_jis, \
+                 euc-jp, euc-kr, gbk or big5";
+    if name == "auto" { Ok(CharsetChoice::Guess) } else { Charset::named(name).map(CharsetChoice::Named).ok_or(known) }
+}
+
+/// Parses a date or a time as seconds since 1970.
+pub(crate) fn day(typed: &str) -> Result<i64, CliError> {
+    let day = typed.parse::<jiff::civil::Date>().ok().filter(|_| typed.len() == DATE_CHARACTERS);
+    let midnight = day.map(|day| jiff::tz::Offset::UTC.to_timestamp(day.to_datetime(jiff::civil::Time::midnight())));
+    let time = midnight.unwrap_or_else(|| typed.parse::<jiff::Timestamp>());
+    time.map(jiff::Timestamp::as_second).map_err(|_| {
+        CliError::Usage(format!("--at takes a date like 2026-03-01 or a time like 2026-03-01T08:00:00Z, not {typed:?}"))
+    })
+}
+
+/// Parses a duration, and warns if it has no unit: some options take seconds, others days.
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+    let duration = parse_duration(text).ok_or_else(|| DURATION_HELP.to_owned())?;
+    if text.ends_with(|last: char| last.is_ascii_digit()) {
+        output::print_warning(&format!("{text} without a unit means {text} days; write {text}d, or {text}h for hours"));
+    }
+    Ok(duration)
+}
+
+/// Length of a date. Anything longer is a time and needs a time zone.
+const DATE_CHARACTERS: usize = 10;
+
+/// The size of PAR2 recovery data. `none` replaces the setting of a file.
+pub(crate) fn redundancy(text: &str) -> Result<Option<Percent>, String> {
+    match text {
+        "none" | "0" | "0%" => Ok(None),
+        _ => text.parse().map(Some).map_err(|()| "use a whole percentage from 1% to 100%, or none".to_owned()),
+    }
+}
+
+/// In place of a partition, this takes it from [`PARTITION_VARIABLE`].
+pub(crate) const PARTITION_FROM_ENVIRONMENT: &str = "env";
+
+/// Set in the containers of a swarm, whose arguments cannot have the number of the task.
+pub(crate) const PARTITION_VARIABLE: &str = "VERITAR_PARTITION";
+
+/// Parses the value of `--partition`.
+pub(crate) fn parse_partition(typed: &str) -> Result<Partition, String> {
+    if typed == PARTITION_FROM_ENVIRONMENT {
+        let value = std::env::var(PARTITION_VARIABLE).map_err(|_| format!("{PARTITION_VARIABLE} is not set"))?;
+        return value.parse().map_err(|error| format!("{PARTITION_VARIABLE} is {value:?}; {error}"));
+    }
+    typed.parse()
+}

@@ -1,0 +1,259 @@
+//! `veritar audit`: verifies the archives of clusters, and judges whether these can be restored from them.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+
+use crate::audit::Rehearsals;
+use crate::audit::add_receipts;
+use crate::audit::render;
+use crate::audit::summarize;
+use crate::audit::without_rejected;
+use crate::audit::{Audit, PackedRecord, PackedRecords, Readiness, audit};
+use crate::cli::args::audit::Audit as AuditArgs;
+use crate::cli::args::audit::audit_options;
+use crate::cli::args::inputs::Inputs;
+use crate::cli::args::options;
+use crate::cli::args::secrets::restore_options;
+use crate::cli::args::{self, VerdictFormat};
+use crate::cli::read::audit_run::{self, AuditRun, Reading};
+use crate::cli::read::search;
+use crate::cli::reports::{Reports, current_folder, pipeline_writer, write_evidence};
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::cli::terminal::signals::Signals;
+use crate::document::{ArchiveRecord, Finding, Unverified, reported_archives};
+use crate::path::ArchivePath;
+use crate::report::{self, Claim, Overall, Run, SigningKey, Summary, TextWriter, json};
+use crate::results::ReadSettings;
+use crate::results::{Results, Role};
+use crate::verify::VerifyOptions;
+
+/// Larger files are no reports.
+const MAX_REPORT_BYTES: u64 = 256 << 20;
+
+pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
+    let mut verifying = options::verify_options(&args.judging, &args.reading, args.at.as_deref())?;
+    verifying.read.blobs = true;
+    let auditing = audit_options(args, &verifying)?;
+    let role = match args.partition {
+        Some(partition) => Role::Share(partition),
+        None if args.merge => Role::Merge,
+        None => Role::Alone,
+    };
+    let open = |place: &ArchivePath| open_results(place, role, &verifying, &args.reading).map(Arc::new);
+    let results = args.results.as_ref().map(open).transpose()?;
+    if let (Role::Share(partition), Some(results)) = (role, &results) {
+        return audit_run::share(args, partition, verifying, results);
+    }
+    let rehearsals = Rehearsals::read(&args.rehearsals)?;
+    let mut found = search::prepare(&args.search, &verifying.rules)?;
+    let is_long = role == Role::Alone || args.wait.is_some();
+    let signals = if results.is_some() && is_long { Some(Signals::register_for_reading()?) } else { None };
+    if let (Some(limit), Some(results), Some(signals)) = (args.wait, &results, &signals) {
+        found = audit_run::wait(found, &args.paths, limit, results, signals);
+        if let Some(signal) = signals.received() {
+            return Ok(Exit::Signal(signal));
+        }
+    }
+    let mut found = found.at(&args.paths);
+    found.paths = without_rejected(found.paths, &args.paths);
+    search::report_excluded(&found, &args.reading.effort);
+    search::warn_if_empty(&found);
+    let inputs = Inputs::of_audit(args, &found.paths);
+    let reports = Reports::new(&args.reports, &inputs)?;
+    if found.paths.iter().any(audit_run::is_json) {
+        // A statement says what this run has checked, and certificates were judged for the day of the report.
+        let conflict = if reports.has_key() { Some("--sign-key") } else { args.at.as_ref().map(|_| "--at") };
+        if let Some(option) = conflict {
+            let message = format!("{option} cannot be used with JSON reports; use it where the archives are verified");
+            return Err(CliError::Usage(message));
+        }
+    }
+    let started = Timestamp::now();
+    let mut packed = PackedRecords::default();
+    let verified = verify(args, &found.paths, verifying, results.as_ref(), signals.as_ref(), &mut packed)?;
+    if let Some(signal) = signals.and_then(|signals| signals.received()) {
+        return Ok(Exit::Signal(signal));
+    }
+    let summary = |mut record: ArchiveRecord| {
+        rehearsals.add_to(&mut record);
+        summarize(record)
+    };
+    let not_unpacked = |error| CliError::InputOutput(format!("failed to unpack a result: {error}; please report this"));
+    let records = verified.into_iter().map(|record| packed.push(record).map(summary));
+    let mut records = records.collect::<io::Result<Vec<_>>>().map_err(not_unpacked)?;
+    add_receipts(&mut records, &found.paths);
+    records.extend(results.iter().flat_map(|results| results.of_deleted(&args.paths, &found)).map(summary));
+    // gpg takes one passphrase.
+    if args.reading.keys.passphrase_file.len() > 1 {
+        let options = restore_options(&args.reading.keys);
+        records.iter_mut().for_each(|record| record.opened_with = Some(options.clone()));
+    }
+    let mut audit = audit(&records, &auditing);
+    packed.unpack_selected(&audit, &mut records).map_err(not_unpacked)?;
+    audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));
+    // An unset variable of a script leaves out nothing.
+    args.selection.check(|name| name.is_empty() || records.iter().any(|record| record.is_of(name)))?;
+    let document = Document { audit: &audit, records: &records, packed: &packed, started };
+    let errors = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
+    // Whatever is known about the other archives, the next run can change the verdict.
+    let is_incomplete = records.iter().any(|record| match record.unverified {
+        Some(Unverified::Missing) => true,
+        Some(Unverified::Failed) => false,
+        // Another run or machine may be able to read it.
+        None => record.verdict == Overall::Error && !record.is_deleted,
+    });
+    let verdict = if is_incomplete { Exit::InputOutput } else { Overall::from(audit.verdict).into() };
+    let is_silent =
+        args.reading.effort.quiet && reports.format == VerdictFormat::Text && audit.verdict == Readiness::Ready;
+    Ok(reports.finish(verdict, is_silent, errors, |out, format, key| document.write(out, format, key)))
+}
+
+fn open_results(
+    place: &ArchivePath,
+    role: Role,
+    verifying: &VerifyOptions,
+    reading: &args::ReadArgs,
+) -> Result<Results, CliError> {
+    let keys = &reading.keys;
+    let settings = ReadSettings {
+        inside: &options::inside(reading),
+        passphrase_files: &keys.passphrase_file,
+        unlock_key_files: &keys.unlock_key_file,
+        secret_key_files: &keys.secret_key,
+        has_changing_secret: keys.passphrase_command.is_some()
+            || keys.passphrase_credential.is_some()
+            || keys.passphrase_fd.is_some(),
+    };
+    Ok(Results::open(place, role, verifying, &settings)?)
+}
+
+/// Packs the record of each archive, as in the JSON report of `verify`.
+fn verify(
+    args: &AuditArgs,
+    paths: &[ArchivePath],
+    options: VerifyOptions,
+    results: Option<&Arc<Results>>,
+    signals: Option<&Signals>,
+    packed: &mut PackedRecords,
+) -> Result<Vec<PackedRecord>, CliError> {
+    let (reports, archives): (Vec<ArchivePath>, Vec<ArchivePath>) = paths.iter().cloned().partition(audit_run::is_json);
+    let mut reported = BTreeMap::new();
+    for report in reports {
+        archives_in(&report)?.into_iter().for_each(|archive| keep_worse(&mut reported, archive, packed));
+    }
+    let mut audited: Vec<Option<PackedRecord>> = archives.iter().map(|_| None).collect();
+    if let Some(results) = results.filter(|_| args.merge) {
+        audited = results.reports(&archives).map(|report| Some(packed.pack(report))).collect();
+    } else {
+        let from_stdin = archives.iter().any(ArchivePath::is_standard_input);
+        let run = AuditRun::new(&args.reading, from_stdin, options, results)?;
+        run.verify(&archives, &args.reading.effort, signals, |index, reading| {
+            if let (Some(place), Reading::Verified(report) | Reading::Known(report)) = (audited.get_mut(index), reading)
+            {
+                *place = Some(packed.pack(report));
+            }
+        });
+        run.warn_if_not_stored();
+    }
+    // What was read now is more certain than an earlier report on it.
+    for archive in &archives {
+        reported.remove(&archive.absolute_name());
+    }
+    Ok(audited.into_iter().flatten().chain(reported.into_values().map(|(_, record)| record)).collect())
+}
+
+/// Adds a reported archive. Of several reports on the same one, the worst counts.
+fn keep_worse(reported: &mut BTreeMap<String, (u8, PackedRecord)>, archive: ArchiveRecord, packed: &mut PackedRecords) {
+    let rank = match archive.verdict {
+        Overall::Pass => 0,
+        Overall::Inconclusive | Overall::Error => 1,
+        Overall::Fail => 2,
+    };
+    let path = ArchivePath::reported_as(&archive.source).absolute_name();
+    if reported.get(&path).is_none_or(|(known, _)| *known < rank) {
+        reported.insert(path, (rank, packed.pack(archive)));
+    }
+}
+
+/// The archives in a JSON report by `veritar verify`.
+fn archives_in(path: &ArchivePath) -> Result<Vec<ArchiveRecord>, CliError> {
+    let json = path.read_up_to(MAX_REPORT_BYTES).map_err(|error| error.to_string());
+    json.and_then(|json| reported_archives(&json)).map_err(|reason| CliError::Usage(format!("{path}: {reason}")))
+}
+
+/// What the reports show.
+struct Document<'a> {
+    audit: &'a Audit,
+    /// Summaries, except for those that the audit has selected.
+    records: &'a [ArchiveRecord],
+    packed: &'a PackedRecords,
+    started: Timestamp,
+}
+
+impl Document<'_> {
+    fn write(&self, out: &mut dyn TextWriter, format: VerdictFormat, key: Option<&SigningKey>) -> io::Result<()> {
+        let (verdict, finished) = (self.audit.verdict, Timestamp::now());
+        if let Some(write) = pipeline_writer(format) {
+            let mut summary = Summary::default();
+            self.clusters().for_each(|cluster| summary.add(&cluster.source, cluster.verdict));
+            self.archives().for_each(|(_, archive)| summary.add(&archive.source, archive.verdict));
+            let run = Run { summary: &summary, started: self.started, finished, folder: &current_folder() };
+            let archives = self.archives().map(|(index, archive)| self.packed.whole(index, archive));
+            return write(out, &mut self.clusters().map(Ok).chain(archives), &run);
+        }
+        match format {
+            VerdictFormat::Text => render::write_audit(out, self.audit, self.records),
+            VerdictFormat::Jsonl => self.archives().try_for_each(|(index, archive)| {
+                json::write(
+                    out,
+                    &ArchiveRecord { blobs: archive.blobs.clone(), ..self.packed.whole(index, archive)? },
+                )?;
+                out.write_all(b"\n")
+            }),
+            VerdictFormat::Html => {
+                let text = output::plain_text(|text| {
+                    render::write_audit(text, self.audit, self.records)?;
+                    render::write_audited_archives(text, self.records)
+                })?;
+                let document = render::audit_document(self.audit, self.records, false).with_whole_records(self.packed);
+                report::html(out, verdict.into(), finished, &document, &text)
+            }
+            VerdictFormat::Intoto => {
+                let mut claim = Claim::default();
+                let findings = self.audit.sets.iter().flat_map(|set| &set.findings);
+                claim.add_findings(findings.map(|finding| (finding.code.id, finding.severity)));
+                // The other archives did not contribute to the verdict.
+                let selected = self.audit.sets.iter().flat_map(|set| &set.parts);
+                let selected = selected.filter_map(|part| self.records.get(part.archive?));
+                selected.for_each(|archive| claim.add_archive(archive, finished));
+                write_evidence(out, key, claim, verdict == Readiness::Ready)
+            }
+            _ => {
+                json::write_pretty(
+                    out,
+                    &render::audit_document(self.audit, self.records, true).with_whole_records(self.packed),
+                )?;
+                out.write_all(b"\n")
+            }
+        }
+    }
+
+    /// The archives that exist, with their indexes.
+    fn archives(&self) -> impl Iterator<Item = (usize, &ArchiveRecord)> {
+        self.records.iter().enumerate().filter(|(_, record)| !record.is_deleted)
+    }
+
+    /// The clusters, each like an archive with the findings of the audit.
+    fn clusters(&self) -> impl Iterator<Item = ArchiveRecord> {
+        self.audit.sets.iter().map(|set| ArchiveRecord {
+            source: set.cluster.as_deref().map_or_else(|| "cluster".to_owned(), |id| format!("cluster {id}")),
+            verdict: set.verdict.into(),
+            findings: set.findings.iter().map(Finding::from).collect(),
+            ..ArchiveRecord::default()
+        })
+    }
+}

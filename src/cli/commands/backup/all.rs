@@ -1,0 +1,328 @@
+//! `veritar backup all`: runs several backups from a plan, in the order in which they are restored.
+//!
+//! A plan is a TOML file with a table for each backup and a `[common]` table. Its keys are option names, which the
+//! parser of the command line reads, so plan and command line have the same options. The whole plan is checked before
+//! the first backup starts.
+
+use std::ffi::OsString;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use clap::{Args as ClapArgs, Parser};
+use toml::de::{DeTable, DeValue};
+use toml::{Table, Value};
+
+use super::args::ProductCommand;
+use super::notify::{Notifier, NotifyArgs, NotifyOn, RunEnd};
+use super::shared_series::{PlanEntry, find_shared_series};
+use super::{PreparedBackup, show};
+use crate::backup::pipeline::BackupResult;
+use crate::cli::args::config::{Config, TypedArgs};
+use crate::cli::args::files;
+use crate::cli::args::{Global, ReportFormat};
+use crate::cli::read::inspect::worse;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::cli::terminal::signals::Signals;
+use crate::report;
+use crate::text::{escaped_message, escaped_path};
+
+/// The tables of a plan, in the order of their backups.
+const TABLES: &[&str] = &["swarm", "ucp", "ucp-api", "dtr", "msr", "images", "command"];
+
+/// The table with keys for all backups.
+const COMMON_TABLE: &str = "common";
+
+/// Options for the whole run, which are allowed only on the command line.
+const RUN_OPTIONS: &[&str] = &["dry-run", "format", "verbose", "quiet", "color", "help", "version"];
+
+const MAX_PLAN_BYTES: u64 = 1 << 20;
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct AllArgs {
+    /// TOML file with a table for each backup (`[swarm]`, `[ucp]`, `[ucp-api]`, `[dtr]`, `[msr]`, `[images]`, `[command]`;
+    /// `[[command]]` for several) and `[common]` for all; keys are the options of `veritar backup` without dashes
+    #[arg(long, value_name = "FILE")]
+    plan: PathBuf,
+    /// Continue with the next backup after a failure
+    #[arg(long)]
+    keep_going: bool,
+    /// Print what the backups would do, without doing it
+    #[arg(long)]
+    dry_run: bool,
+    /// Format of standard output
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    format: ReportFormat,
+    /// Also show informational findings
+    #[arg(long, short)]
+    verbose: bool,
+    /// Do not show progress, and print nothing if all backups succeed without new warnings
+    #[arg(long, short)]
+    quiet: bool,
+    /// Check the plan, and send a test to everyone who is told of a failure, without a backup
+    #[arg(long, conflicts_with = "dry_run")]
+    test_notify: bool,
+    /// For the whole run; in the plan, the same options work for each backup
+    #[command(flatten)]
+    notify: NotifyArgs,
+}
+
+/// A backup of the plan, as `veritar backup` takes it.
+#[derive(Debug, Parser)]
+#[command(name = "veritar")]
+struct PlannedCommand {
+    #[command(flatten)]
+    _global: Global,
+    #[command(subcommand)]
+    backup: ProductCommand,
+}
+
+/// A backup of the plan: its title, its options, and the same options checked.
+type PlannedBackup = (String, ProductCommand, PreparedBackup, Arc<Notifier>);
+
+pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliError> {
+    let notifier = Arc::new(Notifier::new(&args.notify)?);
+    let backups = Config::read(config).and_then(|config| prepare(args, &config)).inspect_err(|error| {
+        if !args.dry_run {
+            let end = RunEnd::not_started(error, json(&[], &[], error.exit(), Some(error.message())));
+            notifier.finish(&end);
+            notifier_in(&args.plan).iter().for_each(|notifier| notifier.finish(&end));
+        }
+    })?;
+    if args.test_notify {
+        return test_notifications(&notifier, &backups);
+    }
+    let signals = Signals::register()?;
+    if args.dry_run {
+        return preview(backups, args.keep_going, &signals);
+    }
+    notifier.start(&signals);
+    let mut results: Vec<BackupResult> = Vec::new();
+    let mut not_run = Vec::new();
+    let mut exit = Exit::Pass;
+    for (title, _, prepared, own_notifier) in backups {
+        if (exit != Exit::Pass && !args.keep_going) || signals.received().is_some() {
+            not_run.push(title);
+        } else {
+            own_notifier.start(&signals);
+            let result = prepared.run(&signals, &[Arc::clone(&own_notifier), Arc::clone(&notifier)]);
+            let end = RunEnd::of(&result, super::exit_code(&result, &signals));
+            own_notifier.finish(&end);
+            exit = worse(exit, end.exit);
+            results.push(result);
+        }
+    }
+    if let Some(signal) = signals.received() {
+        exit = Exit::Signal(signal);
+    }
+    let has_new_warnings = results.iter().any(|result| !result.receipt.new_warnings.is_empty());
+    let mut end = RunEnd {
+        exit,
+        has_new_warnings,
+        text: text(&results, &not_run, exit, args.verbose),
+        json: json(&results, &not_run, exit, None),
+    };
+    let written = match args.format {
+        ReportFormat::Text if args.quiet && exit == Exit::Pass => new_warnings(&results),
+        ReportFormat::Text => write_all(&mut output::standard(), &end.text),
+        ReportFormat::Json => write_all(&mut output::buffered(), &end.json),
+    };
+    if let Err(error) = written {
+        CliError::output(&error).print();
+        end.exit = worse(exit, Exit::InputOutput);
+    }
+    notifier.finish(&end);
+    Ok(end.exit)
+}
+
+/// What the plan says for all backups about notifications, as far as it can be read: whatever else is wrong in it.
+fn notifier_in(plan: &Path) -> Option<Notifier> {
+    let text = files::read_text("plan", plan, MAX_PLAN_BYTES).ok()?;
+    let (tree, _) = DeTable::parse_recoverable(&text);
+    let common = tree.get_ref().iter().find(|(name, _)| name.get_ref() == COMMON_TABLE)?.1;
+    let DeValue::Table(common) = common.get_ref() else { return None };
+    let text = |key: &str| match common.iter().find(|(name, _)| name.get_ref() == key)?.1.get_ref() {
+        DeValue::String(text) => Some(text.to_string()),
+        _ => None,
+    };
+    let (notify, ping, ping_file) = (text("notify"), text("ping"), text("ping-file").map(PathBuf::from));
+    Notifier::new(&NotifyArgs { notify, notify_on: NotifyOn::Failure, ping, ping_file }).ok()
+}
+
+fn test_notifications(of_run: &Arc<Notifier>, backups: &[PlannedBackup]) -> Result<Exit, CliError> {
+    let notifiers: Vec<_> = backups.iter().map(|(.., own)| own).chain([of_run]).filter(|one| one.is_set()).collect();
+    if notifiers.is_empty() {
+        return Err(CliError::Usage("nobody is told of a failure; set --notify or --ping-file".to_owned()));
+    }
+    let failed = notifiers.iter().filter(|notifier| !notifier.test()).count();
+    let mut out = output::standard();
+    let written = writeln!(out, "{} of {} test notifications sent", notifiers.len() - failed, notifiers.len());
+    written.and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
+    Ok(if failed == 0 { Exit::Pass } else { Exit::InputOutput })
+}
+
+/// Prints the backups that succeeded with new warnings.
+fn new_warnings(results: &[BackupResult]) -> std::io::Result<()> {
+    let mut results = results.iter().filter(|result| !result.receipt.new_warnings.is_empty());
+    results.try_for_each(|result| show::new_warnings(&mut output::standard(), result))
+}
+
+fn write_all(out: &mut dyn Write, bytes: &[u8]) -> std::io::Result<()> {
+    out.write_all(bytes).and_then(|()| out.flush())
+}
+
+/// Checks the whole plan.
+fn prepare(args: &AllArgs, config: &Config) -> Result<Vec<PlannedBackup>, CliError> {
+    let entries = read_plan(args, config)?;
+    let shared = find_shared_series(&entries);
+    let mut backups = Vec::new();
+    for (entry, shared) in entries.into_iter().zip(shared) {
+        let title = entry.title();
+        let PlanEntry { table, command, .. } = entry;
+        let notifier = Notifier::new(&command.common().notify).map(Arc::new);
+        let prepared = notifier.and_then(|notifier| Ok((PreparedBackup::new(&command)?, notifier)));
+        let (mut prepared, notifier) = prepared.map_err(|error| add_location(&args.plan, table, error))?;
+        if let Some(shared) = shared {
+            prepared.options.plan_entry = Some(shared.plan_entry);
+            prepared.warnings.extend(shared.warning);
+        }
+        backups.push((title, command, prepared, notifier));
+    }
+    Ok(backups)
+}
+
+/// Prints what the backups would do.
+fn preview(backups: Vec<PlannedBackup>, keep_going: bool, signals: &Signals) -> Result<Exit, CliError> {
+    let mut exit = Exit::Pass;
+    for (title, command, prepared, _) in backups {
+        if (exit != Exit::Pass && !keep_going) || signals.received().is_some() {
+            break;
+        }
+        writeln!(output::standard(), "[{title}]").map_err(|error| CliError::output(&error))?;
+        exit = worse(exit, prepared.preview(command.common(), signals)?);
+    }
+    Ok(signals.received().map_or(exit, Exit::Signal))
+}
+
+/// Reads the backups of a plan, in the order in which they run.
+fn read_plan(args: &AllArgs, config: &Config) -> Result<Vec<PlanEntry>, CliError> {
+    let path = escaped_path(&args.plan);
+    let invalid = |reason: String| CliError::Usage(format!("invalid plan {path}: {reason}"));
+    let text = files::read_text("plan", &args.plan, MAX_PLAN_BYTES)?;
+    let mut tables: Table = toml::from_str(&text).map_err(|error| invalid(format!("not TOML: {error}")))?;
+    let common = match tables.remove(COMMON_TABLE) {
+        None => Table::new(),
+        Some(Value::Table(common)) => common,
+        Some(_) => return Err(invalid(format!("{COMMON_TABLE} is not a table; write [{COMMON_TABLE}]"))),
+    };
+    if let Some(unknown) = tables.keys().find(|table| !TABLES.contains(&table.as_str())) {
+        return Err(invalid(format!("unknown table {unknown:?}; use [{COMMON_TABLE}] and [{}]", TABLES.join("], ["))));
+    }
+    let mut commands = Vec::new();
+    for table in TABLES {
+        let values = match tables.remove(*table) {
+            None => continue,
+            Some(Value::Array(values)) => values,
+            Some(value) => vec![value],
+        };
+        for value in values {
+            let Value::Table(own) = value else {
+                return Err(invalid(format!("{table} is not a table; write [{table}]")));
+            };
+            let mut keys = common.clone();
+            keys.extend(own.clone());
+            let command =
+                parse_keys(args, table, &keys, config).map_err(|error| add_location(&args.plan, table, error))?;
+            commands.push(PlanEntry { table, keys: own, command });
+        }
+    }
+    if commands.is_empty() {
+        return Err(invalid(format!("no backups; add one of [{}]", TABLES.join("], ["))));
+    }
+    Ok(commands)
+}
+
+/// Turns the keys of a table into command-line options, and parses them.
+fn parse_keys(args: &AllArgs, table: &str, keys: &Table, config: &Config) -> Result<ProductCommand, CliError> {
+    let mut words: Vec<OsString> = ["veritar", table].map(OsString::from).to_vec();
+    for (key, value) in keys {
+        if RUN_OPTIONS.contains(&key.as_str()) {
+            return Err(CliError::Usage(format!("{key} applies to the whole run; use --{key} on the command line")));
+        }
+        let values = match value {
+            Value::Array(values) => values.as_slice(),
+            value => std::slice::from_ref(value),
+        };
+        for value in values {
+            match value {
+                Value::Boolean(true) => words.push(format!("--{key}").into()),
+                Value::Boolean(false) => {}
+                Value::String(text) => words.push(format!("--{key}={text}").into()),
+                Value::Integer(number) => words.push(format!("--{key}={number}").into()),
+                _ => {
+                    return Err(CliError::Usage(format!(
+                        "invalid value for {key}; use a string, integer, boolean or \
+                                                        array"
+                    )));
+                }
+            }
+        }
+    }
+    for (flag, is_set) in [("--dry-run", args.dry_run), ("--verbose", args.verbose), ("--quiet", args.quiet)] {
+        words.extend(is_set.then(|| flag.into()));
+    }
+    let typed =
+        TypedArgs::<PlannedCommand>::parse(words).map_err(|error| CliError::Usage(super::first_line(&error)))?;
+    Ok(config.complete(typed)?.backup)
+}
+
+/// Adds plan and table to an error message.
+fn add_location(path: &Path, table: &str, error: CliError) -> CliError {
+    let add = |message: String| format!("plan {}, [{table}]: {message}", escaped_path(path));
+    match error {
+        CliError::Usage(message) => CliError::Usage(add(message)),
+        CliError::InputOutput(message) => CliError::InputOutput(add(message)),
+        other => other,
+    }
+}
+
+fn text(results: &[BackupResult], not_run: &[String], exit: Exit, verbose: bool) -> Vec<u8> {
+    let published = results.iter().filter(|result| result.is_success()).count();
+    let not_run = if not_run.is_empty() { String::new() } else { format!("; not run: {}", not_run.join(", ")) };
+    let warnings = results.iter().filter(|_| exit == Exit::Pass).flat_map(|result| &result.receipt.new_warnings);
+    let warning = warnings.map(|warning| format!("; new warning: {}", escaped_message(warning))).next();
+    let verdict = format!(
+        "{} {published} of {} backups published{not_run}{}\n",
+        report::verdict(exit.verdict()),
+        results.len(),
+        warning.unwrap_or_default()
+    );
+    let mut out = format!("{verdict}\n").into_bytes();
+    for result in results {
+        // Writing to memory cannot fail.
+        let _ = show::result_text(&mut out, result, verbose);
+        out.push(b'\n');
+    }
+    out.extend_from_slice(verdict.as_bytes());
+    out
+}
+
+/// The report on all backups; `error` is why none was started.
+fn json(results: &[BackupResult], not_run: &[String], exit: Exit, error: Option<String>) -> Vec<u8> {
+    let receipts: Vec<_> = results.iter().filter_map(|result| serde_json::to_value(&result.receipt).ok()).collect();
+    let mut document = serde_json::json!({
+        "schema": 1,
+        "verdict": exit.verdict().as_str(),
+        "backups": receipts,
+        "not_run": not_run,
+    });
+    if let Some(error) = error {
+        document["error"] = error.into();
+    }
+    let mut out = Vec::new();
+    // Writing to memory cannot fail.
+    let _ = report::json::write_pretty(&mut out, &document);
+    out.push(b'\n');
+    out
+}

@@ -1,0 +1,106 @@
+//! Options of `veritar backup command`.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Arg, Args as ClapArgs};
+
+use super::args::CommonArgs;
+use super::parse_command;
+use crate::backup::Product;
+use crate::backup::command::{CommandBackup, Options};
+use crate::backup::pipeline::BackupOptions;
+use crate::backup::run::Command;
+use crate::cli::args::secrets;
+use crate::cli::terminal::exit::CliError;
+use crate::code;
+use crate::finding::Severity;
+use crate::rule::{RuleSelection, catalog};
+
+#[derive(Debug, ClapArgs)]
+pub(super) struct CommandArgs {
+    /// File or folder that the command writes, instead of standard output; without a command, it is backed up as it is
+    #[arg(long, value_name = "PATH")]
+    path: Option<PathBuf>,
+    /// The command as one text, with quotes as in a shell; for plans
+    #[arg(long, value_name = "COMMAND")]
+    run: Option<String>,
+    /// Suffix of the archive, such as sql [default: that of the file, or tar for a folder]
+    #[arg(long, value_name = "SUFFIX")]
+    suffix: Option<String>,
+    /// File that the command gets at standard input, such as one with a passphrase
+    #[arg(long, value_name = "FILE", help_heading = "Secrets")]
+    stdin_file: Option<PathBuf>,
+    /// Timeout without output from the command
+    #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = clap::value_parser!(u32).range(1..=86400))]
+    stall_timeout: u32,
+    #[command(flatten)]
+    pub(super) common: CommonArgs,
+    /// The command and its arguments; no shell runs it, so pipes need `bash -c 'set -o pipefail; …'`
+    #[arg(last = true, value_name = "COMMAND", conflicts_with = "run")]
+    command: Vec<OsString>,
+}
+
+impl CommandArgs {
+    /// The option that names the archive for other products.
+    pub(super) fn name(option: Arg) -> Arg {
+        option.required(true).help("What is backed up, such as shop; the archives and their series are named after it")
+    }
+
+    pub(super) fn product(&self) -> Result<Box<dyn Product>, CliError> {
+        let command = match (&self.run, self.command.split_first()) {
+            (Some(text), _) => Some(shell_free(text)?),
+            (None, Some((program, arguments))) => Some(Command::new(program).args(arguments)),
+            (None, None) => None,
+        };
+        if command.is_none() && self.path.is_none() {
+            return Err(CliError::Usage(
+                "nothing to back up; give a command after `--`, such as `-- pg_dump -Fc shop`, or a file or folder with --path".to_owned(),
+            ));
+        }
+        let input = self.stdin_file.as_ref().map(|path| secrets::whole_secret("input file", path)).transpose()?;
+        let command = command.map(|command| {
+            let command = command.with_watchdog().stall_timeout(Duration::from_secs(self.stall_timeout.into()));
+            match input {
+                Some(input) => command.stdin(input),
+                None => command,
+            }
+        });
+        Ok(Box::new(CommandBackup::new(Options {
+            name: self.common.name.clone().unwrap_or_default(),
+            command,
+            path: self.path.clone(),
+            suffix: self.suffix.clone(),
+            target: Some(self.common.to.clone()),
+        })))
+    }
+}
+
+/// The command in a text, without what only a shell understands.
+fn shell_free(text: &str) -> Result<Command, CliError> {
+    let command = parse_command("--run", text)?;
+    let is_operator = |word: &&OsString| ["|", "||", "&&", "&", ";", ">", ">>", "<"].iter().any(|known| *word == known);
+    match command.args.iter().find(is_operator) {
+        None => Ok(command),
+        Some(word) => Err(CliError::Usage(format!(
+            "no shell runs {text:?}, so it cannot contain {}; use `bash -c 'set -o pipefail; …'`, or leave compression to \
+             --compress",
+            word.display()
+        ))),
+    }
+}
+
+/// What no rule set recognises is judged by its content, and an archive without any is no backup.
+pub(super) fn adapt(options: &mut BackupOptions) {
+    options.name = None;
+    let verify = &mut options.verify;
+    if verify.selection == RuleSelection::Auto {
+        verify.rules.extend(catalog::find(catalog::ARCHIVE_ONLY).cloned());
+        verify.selection = RuleSelection::AutoOrLast;
+    }
+    if verify.severities.get(&code::TAR_NO_FILES).is_none() {
+        // Its severity is not fixed.
+        let _ = verify.severities.set(&code::TAR_NO_FILES, Severity::Error);
+    }
+}

@@ -1,0 +1,346 @@
+//! `veritar backup`: turns the options into a [`Product`] and [`BackupOptions`], runs the backup, and prints the
+//! result.
+//!
+//! All options are checked before anything runs. Signals set a stop flag, so that the backup can clean up.
+
+mod all;
+pub(crate) mod args;
+mod command;
+mod images;
+mod kubernetes;
+mod msr;
+mod dtr;
+mod notify;
+mod shared_series;
+mod show;
+mod swarm;
+mod ucp;
+mod ucp_api;
+
+use std::ffi::{OsStr, OsString};
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::backup::command::family;
+use crate::backup::encrypt::{ArchiveEncoding, CertificateFile, Compression, Encryption, SeipdVersion};
+use crate::backup::pipeline::{BackupOptions, BackupResult, OnFailure, back_up, preview};
+use crate::backup::publish::leave_trace;
+use crate::backup::receipt_of_refusal;
+use crate::backup::run::{Command, Progress, ProgressHandler};
+use crate::backup::{BackupError, Context, Product, rules_for};
+use crate::cli::args::ReportFormat;
+use crate::cli::args::secrets::Secrets;
+use crate::cli::args::{files, options};
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::cli::terminal::signals::Signals;
+use crate::rule::catalog;
+use crate::secret::{KnownSecrets, Secret, SecretProvider as _};
+use crate::text::{escaped_message, escaped_path};
+use crate::verify::Verdict;
+use args::{BackupCommand, CommonArgs, ProductCommand, Seipd};
+use notify::{Notifier, NotifyArgs, NotifyOn, RunEnd};
+
+pub(crate) fn run(args: args::Backup, config: Option<&Path>) -> Result<Exit, CliError> {
+    let command = match args.command {
+        BackupCommand::All(args) => return all::run(&args, config),
+        BackupCommand::RestartEngine => return swarm::restart_engine(),
+        BackupCommand::Product(command) => command,
+    };
+    let common = command.common();
+    let notifier = Arc::new(Notifier::new(&common.notify)?);
+    let prepared = PreparedBackup::new(&command).inspect_err(|error| report_refusal(&command, &notifier, error))?;
+    let signals = Signals::register()?;
+    if common.dry_run {
+        return prepared.preview(common, &signals);
+    }
+    notifier.start(&signals);
+    let result = prepared.run(&signals, &[Arc::clone(&notifier)]);
+    let mut end = RunEnd::of(&result, exit_code(&result, &signals));
+    if let Err(error) = show::result(&result, common) {
+        error.print();
+        // The archive is published, but the caller does not know.
+        end.exit = if end.exit == Exit::Pass { Exit::InputOutput } else { end.exit };
+    }
+    notifier.finish(&end);
+    Ok(end.exit)
+}
+
+/// Tells of a backup of which the settings of a file are invalid, as far as the command line says whom.
+pub(crate) fn refuse(args: &args::Backup, error: &CliError) {
+    if let BackupCommand::Product(command) = &args.command
+        && let Ok(notifier) = Notifier::new(&command.common().notify)
+    {
+        report_refusal(command, &notifier, error);
+    }
+}
+
+/// Tells of a backup whose command line is invalid, as far as its words say whom.
+pub(crate) fn refuse_words(words: &[OsString], error: &clap::Error) {
+    // After `--` come the words of another program.
+    let words: Vec<&str> = words.iter().take_while(|word| *word != "--").filter_map(|word| word.to_str()).collect();
+    let Some(product) = words.iter().skip_while(|word| **word != "backup").nth(1) else { return };
+    let value = |option: &str| {
+        let typed = words.iter().position(|word| word.split('=').next() == Some(option))?;
+        let (word, next) = (words.get(typed)?, words.get(typed + 1));
+        word.split_once('=').map(|(_, value)| value).or(next.copied()).map(str::to_owned)
+    };
+    let (notify, ping, ping_file) = (value("--notify"), value("--ping"), value("--ping-file").map(PathBuf::from));
+    let notifier = Notifier::new(&NotifyArgs { notify, notify_on: NotifyOn::Failure, ping, ping_file });
+    if let Some(notifier) = notifier.ok().filter(|notifier| notifier.is_set() && !words.contains(&"--dry-run")) {
+        let error = CliError::Usage(first_line(error));
+        let receipt = receipt_of_refusal(product, &BackupError::Usage(error.message()));
+        notifier.finish(&RunEnd::not_started(&error, receipt.to_json()));
+    }
+}
+
+/// The first line of clap's message. The others are hints.
+fn first_line(error: &clap::Error) -> String {
+    let message = error.render().to_string();
+    let first_line = message.lines().next().unwrap_or_default();
+    escaped_message(first_line.strip_prefix("error: ").unwrap_or(first_line))
+}
+
+/// Reports a backup that does not start, also to `veritar status`.
+fn report_refusal(command: &ProductCommand, notifier: &Notifier, error: &CliError) {
+    let common = command.common();
+    if !common.dry_run {
+        let mut receipt = receipt_of_refusal(command.product_name(), &BackupError::Usage(error.message()));
+        if let (ProductCommand::Command(_), Some(name)) = (command, &common.name) {
+            receipt.family = family(name);
+        }
+        if let Some(series) = common.series() {
+            receipt.set_named_series(series);
+        }
+        leave_trace(receipt.clone(), &common.to, common.require_mount.as_deref());
+        notifier.finish(&RunEnd::not_started(error, receipt.to_json()));
+    }
+}
+
+/// A backup whose options are valid.
+struct PreparedBackup {
+    product: Box<dyn Product>,
+    options: BackupOptions,
+    secrets: KnownSecrets,
+    quiet: bool,
+    /// Further ones for the receipt.
+    warnings: Vec<String>,
+}
+
+impl PreparedBackup {
+    /// Checks all options, and reads or asks for all secrets.
+    fn new(command: &ProductCommand) -> Result<Self, CliError> {
+        let common = command.common();
+        let secrets = BackupSecrets::read(common)?;
+        let product: Box<dyn Product> = match command {
+            ProductCommand::Swarm(args) => args.product(secrets.known.unlock_keys.clone())?,
+            ProductCommand::Ucp(args) => args.product(secrets.passphrase())?,
+            ProductCommand::UcpApi(args) => args.product(secrets.passphrase())?,
+            ProductCommand::Dtr(args) => args.product()?,
+            ProductCommand::Msr(args) => args.product(),
+            ProductCommand::Images(args) => args.product(),
+            ProductCommand::Command(args) => args.product()?,
+        };
+        let mut options = backup_options(common, product.name(), &secrets)?;
+        if let ProductCommand::Command(_) = command {
+            command::adapt(&mut options);
+        }
+        Ok(Self { product, options, secrets: secrets.known, quiet: common.effort.quiet, warnings: Vec::new() })
+    }
+
+    fn context(&self, signals: &Signals, notifiers: &[Arc<Notifier>]) -> Context {
+        let progress = progress_handler(self.quiet, self.product.name(), notifiers.to_vec());
+        Context::new(Arc::clone(&signals.stop), jiff::ZonedDateTime::now(), progress)
+    }
+
+    /// Prints what the backup would do.
+    fn preview(mut self, common: &CommonArgs, signals: &Signals) -> Result<Exit, CliError> {
+        let context = self.context(signals, &[]);
+        match preview(self.product.as_mut(), &self.options, &context) {
+            Ok(preview) => show::preview(&preview, &self.options, common.format).map(|()| Exit::Pass),
+            Err(error) => {
+                output::print_error_verbatim(&escaped_message(&error.to_string()));
+                if matches!(error, BackupError::Command(_)) && common.format == ReportFormat::Text {
+                    show::outline(&self.product.plan())?;
+                }
+                Ok(signals.received().map_or_else(|| error_exit_code(&error), Exit::Signal))
+            }
+        }
+    }
+
+    /// Runs the backup. `notifiers` get its alarms at once.
+    fn run(mut self, signals: &Signals, notifiers: &[Arc<Notifier>]) -> BackupResult {
+        let context = self.context(signals, notifiers);
+        for problem in notifiers.iter().filter_map(|notifier| notifier.problem.clone()) {
+            output::print_warning(&problem);
+            context.add_warning(problem);
+        }
+        std::mem::take(&mut self.warnings).into_iter().for_each(|warning| context.add_warning(warning));
+        back_up(self.product.as_mut(), &self.options, &context, &mut self.secrets)
+    }
+}
+
+fn exit_code(result: &BackupResult, signals: &Signals) -> Exit {
+    if result.is_success() {
+        return Exit::Pass;
+    }
+    if result.errors.iter().any(BackupError::is_stopped)
+        && let Some(signal) = signals.received()
+    {
+        return Exit::Signal(signal);
+    }
+    match (result.errors.first(), result.outcome.as_ref().map(|outcome| outcome.verdict)) {
+        (Some(error), _) => error_exit_code(error),
+        (None, Some(Verdict::Fail)) => Exit::Fail,
+        (None, Some(Verdict::Inconclusive)) => Exit::Inconclusive,
+        (None, _) => Exit::InputOutput,
+    }
+}
+
+fn error_exit_code(error: &BackupError) -> Exit {
+    match error {
+        BackupError::Usage(_) | BackupError::Encrypt(_) => Exit::Usage,
+        _ => Exit::InputOutput,
+    }
+}
+
+/// Prints progress to standard error. `quiet` does not hide alarms, and `notifiers` get them, too.
+fn progress_handler(quiet: bool, product: &'static str, notifiers: Vec<Arc<Notifier>>) -> ProgressHandler {
+    Arc::new(move |progress| match progress {
+        Progress::Alarm(message) => {
+            output::print_error_verbatim(message);
+            notifiers.iter().for_each(|notifier| notifier.alarm(product, message));
+        }
+        _ if quiet => {}
+        progress => output::print_message(&progress.to_string()),
+    })
+}
+
+/// All secrets, read before the backup starts.
+struct BackupSecrets {
+    known: KnownSecrets,
+    /// Whether to encrypt the archive with the first passphrase.
+    has_passphrase: bool,
+}
+
+impl BackupSecrets {
+    fn read(common: &CommonArgs) -> Result<Self, CliError> {
+        let has_passphrase = common.keys.names_passphrase();
+        if common.unencrypted && has_passphrase {
+            return Err(CliError::Usage(
+                "--unencrypted cannot be combined with a passphrase; leave one of them out".to_owned(),
+            ));
+        }
+        if !common.unencrypted && !has_passphrase && common.recipient.is_empty() {
+            return Err(CliError::Usage(
+                "a backup contains keys, passwords or personal data, so it must be encrypted; set \
+                 --passphrase-file or --recipient, or turn encryption off with --unencrypted"
+                    .to_owned(),
+            ));
+        }
+        let mut secrets = Secrets::gather(&common.keys, false)?;
+        let read_error = |error: std::io::Error| CliError::Usage(format!("failed to read a secret: {error}"));
+        let passphrases = if has_passphrase { secrets.passphrases().map_err(read_error)? } else { Vec::new() };
+        secrets.check_for_backup()?;
+        let secret_keys = secrets.secret_keys().map_err(read_error)?;
+        let unlock_keys = secrets.unlock_keys().map_err(read_error)?;
+        Ok(Self { known: KnownSecrets { passphrases, secret_keys, unlock_keys }, has_passphrase })
+    }
+
+    fn passphrase(&self) -> Option<&Secret> {
+        self.known.passphrases.first().filter(|_| self.has_passphrase)
+    }
+}
+
+fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -> Result<BackupOptions, CliError> {
+    let encryption = if common.unencrypted {
+        None
+    } else {
+        Some(Encryption {
+            passphrases: secrets.passphrase().cloned().into_iter().collect(),
+            certificates: common.recipient.iter().map(|path| read_certificate(path)).collect::<Result<_, _>>()?,
+            seipd: match common.seipd {
+                Seipd::One => SeipdVersion::V1,
+                Seipd::Two => SeipdVersion::V2,
+            },
+        })
+    };
+    let encoding = ArchiveEncoding { compression: parse_compression(&common.compress)?, encryption };
+    encoding.check().map_err(|error| CliError::Usage(escaped_message(&error.to_string())))?;
+    let keep_failed = common.keep_failed.and_then(|count| NonZeroUsize::new(usize::try_from(count).ok()?));
+    if common.require_mount.is_some() && common.to.folder().is_none() {
+        return Err(CliError::Usage("--require-mount needs a directory in --to, not a URL".to_owned()));
+    }
+    if common.object_lock.is_some() && common.to.folder().is_some() {
+        return Err(CliError::Usage("--object-lock needs the URL of a store in --to, not a directory".to_owned()));
+    }
+    let rule_sets = || catalog::all().iter().filter(|rules| rules_for(product, rules.id())).cloned().collect();
+    let mut verify = options::judge_options(&common.judging, &common.effort, rule_sets)?;
+    // The digests of layers tell whether they were copied whole. `veritar verify` unpacks them, which takes several times as long.
+    if product == "images" && !common.effort.limit.iter().any(|limit| limit.starts_with("layer-bytes=")) {
+        verify.read.limits.layer_bytes = 0;
+    }
+    Ok(BackupOptions {
+        target: common.to.clone(),
+        required_mount: common.require_mount.clone(),
+        lock_timeout: Duration::from_secs(common.retry_lock.into()),
+        name: common.name.clone(),
+        series: common.series().map(str::to_owned),
+        plan_entry: None,
+        can_decrypt: secrets.has_passphrase || !secrets.known.secret_keys.is_empty(),
+        encoding,
+        verify,
+        read_back: common.read_back,
+        object_lock: common.object_lock,
+        redundancy: common.redundancy,
+        retention: common.keep.retention(),
+        on_failure: match keep_failed {
+            _ if common.discard_failed => OnFailure::Discard,
+            Some(count) => OnFailure::KeepNewest(count),
+            None => OnFailure::Keep,
+        },
+    })
+}
+
+fn read_certificate(path: &Path) -> Result<CertificateFile, CliError> {
+    let bytes = files::read_key(path, options::CERTIFICATE_BYTES)
+        .map(|bytes| bytes.to_vec())
+        .map_err(|error| CliError::Usage(format!("failed to read certificate {}: {error}", escaped_path(path))))?;
+    Ok(CertificateFile { name: path.to_string_lossy().into_owned(), bytes })
+}
+
+fn parse_compression(text: &str) -> Result<Compression, CliError> {
+    let (format, level) = text.split_once(':').map_or((text, None), |(format, level)| (format, Some(level)));
+    let invalid =
+        || CliError::Usage(format!("invalid value {text:?} for --compress; use none, gzip[:LEVEL] or zstd[:LEVEL]"));
+    match (format, level) {
+        ("none", None) => Ok(Compression::None),
+        ("gzip", level) => level.unwrap_or("6").parse().map(Compression::Gzip).map_err(|_| invalid()),
+        ("zstd", level) => level.unwrap_or("3").parse().map(Compression::Zstd).map_err(|_| invalid()),
+        _ => Err(invalid()),
+    }
+}
+
+/// The Docker client, with a limit in seconds for how long it can be silent.
+fn docker_client(program: &OsStr, host: Option<&OsStr>, stall_timeout: u32) -> Command {
+    let command = Command::new(program).stall_timeout(Duration::from_secs(stall_timeout.into()));
+    match host {
+        Some(host) => command.arg("-H").arg(host),
+        None => command,
+    }
+}
+
+/// Splits the value of `option` into a program and its arguments, with quotes as in a shell.
+fn parse_command(option: &str, text: &str) -> Result<Command, CliError> {
+    let words = shlex::split(text).filter(|words| !words.is_empty());
+    let mut words = words.map(Vec::into_iter).ok_or_else(|| {
+        CliError::Usage(format!(
+            "invalid value {text:?} for {option}; give a program with arguments, and close all \
+                                quotes"
+        ))
+    })?;
+    let program = words.next().unwrap_or_default();
+    Ok(Command::new(program).args(words))
+}

@@ -1,0 +1,269 @@
+//! Reports the end of a run to a command and to a monitoring service. Neither can change the result of a backup.
+//!
+//! The ping is sent before the first and after the last step of a backup, and the command runs after it; neither while a product
+//! is stopped. Only an engine that does not start again is reported at once.
+
+use std::ffi::OsString;
+use std::io::{self, Write as _};
+use std::os::fd::AsFd as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use anstream::StripStream;
+use clap::{Args as ClapArgs, ValueEnum};
+
+use super::{parse_command, show};
+use crate::backup::BackupError;
+use crate::backup::ping::{Event, PingUrl};
+use crate::backup::pipeline::BackupResult;
+use crate::backup::receipt_of_refusal;
+use crate::cli::args::secrets;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::cli::terminal::signals::Signals;
+use crate::report::{self, Overall};
+use crate::text::escaped_message;
+
+/// A notifier that takes longer is killed.
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The kernel allows 128 KiB for an environment variable.
+const MAX_SUMMARY_BYTES: usize = 10_000;
+
+#[derive(Debug, ClapArgs)]
+pub(super) struct NotifyArgs {
+    /// Command to run after a run that failed or has a new warning, and at once if the engine does not start again. It gets the
+    /// receipt as JSON on standard input, and VERITAR_VERDICT, VERITAR_EXIT_CODE and VERITAR_SUMMARY; quotes work as in a shell, but
+    /// no shell runs it
+    #[arg(long, value_name = "COMMAND", help_heading = "Notifications")]
+    pub(super) notify: Option<String>,
+    /// When to run the command
+    #[arg(long, value_name = "WHEN", default_value = "failure", help_heading = "Notifications")]
+    pub(super) notify_on: NotifyOn,
+    /// Monitor to report start, success and failure to: the ping URL of Healthchecks, or the push URL of Uptime Kuma
+    #[arg(long, value_name = "URL", help_heading = "Notifications")]
+    pub(super) ping: Option<String>,
+    /// File with that URL in its first line, so that other users of this machine cannot see it
+    #[arg(long, value_name = "FILE", help_heading = "Notifications", conflicts_with = "ping")]
+    pub(super) ping_file: Option<PathBuf>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum NotifyOn {
+    /// After a run that did not succeed, or has a warning that the last good backup did not have
+    Failure,
+    /// After every run
+    Always,
+}
+
+/// Checked options.
+pub(super) struct Notifier {
+    /// Program and arguments.
+    command: Option<(OsString, Vec<OsString>)>,
+    on: NotifyOn,
+    ping: Option<PingUrl>,
+    /// Why the command cannot run.
+    pub(super) problem: Option<String>,
+    /// Reports the first alarm of the run.
+    alarm: Mutex<Option<JoinHandle<()>>>,
+}
+
+/// The end of a run, or an alarm before it.
+pub(super) struct RunEnd {
+    pub(super) exit: Exit,
+    /// Whether a successful run has warnings that the one before did not have.
+    pub(super) has_new_warnings: bool,
+    /// The result as text; the first line is the verdict.
+    pub(super) text: Vec<u8>,
+    pub(super) json: Vec<u8>,
+}
+
+impl RunEnd {
+    pub(super) fn of(result: &BackupResult, exit: Exit) -> Self {
+        let mut text = Vec::new();
+        // Writing to memory cannot fail.
+        let _ = show::result_text(&mut text, result, false);
+        let has_new_warnings = !result.receipt.new_warnings.is_empty();
+        Self { exit, has_new_warnings, text, json: result.receipt.to_json() }
+    }
+
+    /// A run whose options were rejected.
+    pub(super) fn not_started(error: &CliError, json: Vec<u8>) -> Self {
+        let text = format!("{} no backup: {}\n", report::verdict(Overall::Error), error.message());
+        Self { exit: error.exit(), has_new_warnings: false, text: text.into_bytes(), json }
+    }
+
+    /// Something that cannot wait until the run ends.
+    fn alarm(product: &'static str, message: &str) -> Self {
+        let text = format!("{} {}\n", report::verdict(Overall::Error), escaped_message(message));
+        let receipt = receipt_of_refusal(product, &BackupError::Refused(message.to_owned()));
+        Self { exit: Exit::InputOutput, has_new_warnings: false, text: text.into_bytes(), json: receipt.to_json() }
+    }
+}
+
+impl Notifier {
+    pub(super) fn new(args: &NotifyArgs) -> Result<Self, CliError> {
+        let command = args.notify.as_deref().map(|text| parse_command("--notify", text)).transpose()?;
+        let url = match (&args.ping, &args.ping_file) {
+            (Some(url), _) => Some(url.clone()),
+            (None, Some(path)) => {
+                let secret = secrets::secret_file("ping file", path)?;
+                Some(String::from_utf8_lossy(secret.reveal()).trim().to_owned())
+            }
+            (None, None) => None,
+        };
+        let ping = url.map(|url| PingUrl::parse(&url)).transpose();
+        let command = command.map(|command| (command.program, command.args));
+        let missing = command.as_ref().map(|(program, _)| program).filter(|program| !can_run(program));
+        Ok(Self {
+            problem: missing.map(|program| {
+                let program = escaped_message(&program.to_string_lossy());
+                format!("nobody will hear of a failure: --notify names `{program}`, which is no program here")
+            }),
+            command,
+            on: args.notify_on,
+            ping: ping.map_err(|error| CliError::Usage(error.to_string()))?,
+            alarm: Mutex::default(),
+        })
+    }
+
+    /// Reports the start of a run.
+    pub(super) fn start(&self, signals: &Signals) {
+        if let Some(url) = &self.ping
+            && let Err(error) = url.send(Event::Start, &signals.stop)
+        {
+            output::print_warning(&error);
+        }
+    }
+
+    /// Reports the first alarm of a run at once. On a thread, because the work to end the alarm goes on.
+    pub(super) fn alarm(self: &Arc<Self>, product: &'static str, message: &str) {
+        let mut alarm = self.alarm.lock().unwrap_or_else(PoisonError::into_inner);
+        if alarm.is_none() {
+            let (notifier, end) = (Arc::clone(self), RunEnd::alarm(product, message));
+            let thread = std::thread::Builder::new().name("alarm".to_owned());
+            // Without a thread, the end of the run is reported.
+            *alarm = thread.spawn(move || _ = notifier.send(&end)).ok();
+        }
+    }
+
+    /// Reports the end of a run.
+    pub(super) fn finish(&self, end: &RunEnd) {
+        let alarm = self.alarm.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(alarm) = alarm {
+            // A panic there must not prevent this report.
+            let _ = alarm.join();
+        }
+        self.send(end);
+    }
+
+    /// Sends a failure that says that it is a test. Returns whether everything arrived.
+    pub(super) fn test(&self) -> bool {
+        let text =
+            format!("{} this is a test of the notifications; no backup has run\n", report::verdict(Overall::Error));
+        let receipt = receipt_of_refusal("test", &BackupError::Refused("this is a test".to_owned()));
+        let end = RunEnd {
+            exit: Exit::InputOutput,
+            has_new_warnings: false,
+            text: text.into_bytes(),
+            json: receipt.to_json(),
+        };
+        self.send(&end)
+    }
+
+    /// Whether anybody is told of anything.
+    pub(super) fn is_set(&self) -> bool {
+        self.command.is_some() || self.ping.is_some()
+    }
+
+    /// Failures are only warnings. Returns whether there were none.
+    fn send(&self, end: &RunEnd) -> bool {
+        let mut is_sent = true;
+        let mut text = StripStream::new(Vec::new());
+        // Writing to memory cannot fail.
+        let _ = text.write_all(&end.text);
+        let text = String::from_utf8_lossy(&text.into_inner()).into_owned();
+        if let Some(url) = &self.ping {
+            let event = if end.exit == Exit::Pass { Event::Success } else { Event::Failure(&text) };
+            // Not the stop flag of the run: its cancellation must be reported, too.
+            if let Err(error) = url.send(event, &Arc::default()) {
+                is_sent = false;
+                output::print_warning(&error);
+            }
+        }
+        if let Some((program, args)) = &self.command
+            && (self.on == NotifyOn::Always || end.exit != Exit::Pass || end.has_new_warnings)
+        {
+            let summary = text.lines().next().unwrap_or_default();
+            let summary = summary.get(..summary.floor_char_boundary(MAX_SUMMARY_BYTES)).unwrap_or_default();
+            let mut command = notify_command(program, args);
+            command.env("VERITAR_VERDICT", end.exit.verdict().as_str());
+            command.env("VERITAR_EXIT_CODE", end.exit.number().to_string()).env("VERITAR_SUMMARY", summary);
+            if let Err(reason) = run(&mut command, &end.json) {
+                let program = escaped_message(&program.to_string_lossy());
+                output::print_warning(&format!("notification by `{program}` failed: {reason}; check --notify"));
+                is_sent = false;
+            }
+        }
+        is_sent
+    }
+}
+
+/// Whether a program is there, as the shell finds it.
+fn can_run(program: &OsString) -> bool {
+    let is_program = |path: PathBuf| {
+        std::fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+    };
+    if program.as_encoded_bytes().contains(&b'/') {
+        return is_program(program.into());
+    }
+    std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).any(|folder| is_program(folder.join(program)))
+}
+
+/// A command without veritar's environment variables and descriptors, because these can contain secrets. Its output goes to standard error.
+fn notify_command(program: &OsString, args: &[OsString]) -> Command {
+    close_fds::set_fds_cloexec_threadsafe(3, &[]);
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"VERITAR_")) {
+        command.env_remove(name);
+    }
+    let stderr = || io::stderr().as_fd().try_clone_to_owned().map_or_else(|_| Stdio::null(), Stdio::from);
+    command.args(args).process_group(0).stdin(Stdio::piped()).stdout(stderr()).stderr(stderr());
+    command
+}
+
+fn run(command: &mut Command, input: &[u8]) -> Result<(), String> {
+    let mut child = command.spawn().map_err(|error| error.to_string())?;
+    if let Some(mut stdin) = child.stdin.take() {
+        let input = input.to_vec();
+        // On a thread that nobody waits for: the program may never read its input, which is not an error.
+        let write = move || drop(stdin.write_all(&input));
+        std::thread::Builder::new().name("notify".to_owned()).spawn(write).map_err(|error| error.to_string())?;
+    }
+    match wait(&mut child).map_err(|error| error.to_string())? {
+        Some(status) if status.success() => Ok(()),
+        Some(status) => Err(status.to_string()),
+        None => Err(format!("killed after {} seconds", TIMEOUT.as_secs())),
+    }
+}
+
+/// Waits until the program exits, and kills it after the timeout.
+fn wait(child: &mut Child) -> io::Result<Option<ExitStatus>> {
+    let start = Instant::now();
+    while start.elapsed() < TIMEOUT {
+        if let Some(status) = child.try_wait()? {
+            return Ok(Some(status));
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    child.kill()?;
+    child.wait()?;
+    Ok(None)
+}

@@ -1,0 +1,221 @@
+//! Prints the result of a backup, or the preview of one.
+//!
+//! The errors and warnings of a backup contain commands and the output of other programs, so they are not written as prose.
+
+use std::io::Write;
+
+use super::args::CommonArgs;
+use crate::backup::pipeline::{BackupOptions, BackupResult, Preview};
+use crate::backup::publish::{Expired, Target};
+use crate::backup::{BackupError, PlannedStep};
+use crate::cli::args::ReportFormat;
+use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
+use crate::document::VerifiedBytes;
+use crate::report::{self, Overall, TextOutput, TextWriter};
+use crate::text::{duration, escaped_message, escaped_path, human_bytes};
+use crate::verify::Verdict;
+
+/// Prints the result, as far as `--quiet` allows.
+pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), CliError> {
+    let written = match common.format {
+        ReportFormat::Text if common.effort.quiet && result.is_success() => match &result.receipt.new_warnings[..] {
+            [] => Ok(()),
+            _ => new_warnings(&mut output::standard(), result),
+        },
+        ReportFormat::Text => result_text(&mut output::text(), result, common.verbose),
+        ReportFormat::Json => {
+            let mut out = output::buffered();
+            out.write_all(&result.receipt.to_json()).and_then(|()| out.flush())
+        }
+    };
+    written.map_err(|error| CliError::output(&error))
+}
+
+/// Writes the result as text. The first and the last line are the verdict, unless there is nothing between them.
+pub(super) fn result_text(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
+    let verdict = format!("{} {}", report::verdict(overall(result)), escaped_message(&summary(result)));
+    let mut details = Vec::new();
+    write_details(&mut TextOutput::new(&mut details, out.width()), result, verbose)?;
+    writeln!(out, "{verdict}")?;
+    if !details.is_empty() {
+        out.write_all(&details)?;
+        writeln!(out, "{verdict}")?;
+    }
+    out.flush()
+}
+
+/// Writes what `--quiet` shows of a backup that succeeded: its new warnings.
+pub(super) fn new_warnings(out: &mut dyn Write, result: &BackupResult) -> std::io::Result<()> {
+    writeln!(out, "{} {}", report::verdict(overall(result)), escaped_message(&summary(result)))?;
+    // The summary contains the first one.
+    for warning in result.receipt.new_warnings.iter().skip(1) {
+        writeln!(out, "warning: {}", escaped_message(warning))?;
+    }
+    out.flush()
+}
+
+fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
+    for (name, value) in &result.receipt.facts {
+        writeln!(out, "  {name:<9} {value}")?;
+    }
+    if let Some(published) = &result.published {
+        writeln!(out, "  {:<9} {}", "receipt", escaped_path(&published.receipt))?;
+        let is_written =
+            !result.errors.iter().any(|error| matches!(error, BackupError::Parity(_)) || error.is_stopped());
+        if let Some(par2) = result.receipt.redundancy.as_ref().filter(|_| is_written) {
+            let (replaced, blocks, size) = (par2.recovery_blocks, par2.blocks, human_bytes(par2.block_bytes));
+            writeln!(out, "  {:<9} {}%: can replace {replaced} of {blocks} blocks of {size}", "par2", par2.percent)?;
+        }
+    }
+    if let Some(path) = &result.failed_file {
+        let is_receipt = path.extension().is_some_and(|extension| extension == "json");
+        writeln!(out, "  {:<9} {}", if is_receipt { "receipt" } else { "kept as" }, escaped_path(path))?;
+    }
+    if result.receipt.verified == Some(VerifiedBytes::BeforeEncryption) {
+        writeln!(
+            out,
+            "  {:<9} the data before encryption, because no key to decrypt the archive was \
+                       given",
+            "verified"
+        )?;
+    }
+    for path in result.expired.archives.iter().chain(&result.expired_failed.archives) {
+        writeln!(out, "  {:<9} {}", "deleted", escaped_path(path))?;
+    }
+    for warning in &result.receipt.warnings {
+        writeln!(out, "warning: {}", escaped_message(warning))?;
+    }
+    // Without an archive, the summary contains the first error.
+    for error in result.errors.iter().skip(usize::from(result.published.is_none())) {
+        writeln!(out, "error: {}", escaped_message(&error.to_string()))?;
+    }
+    // An interrupted run leaves a truncated archive: its findings say nothing new.
+    let is_stopped = result.published.is_none() && result.errors.iter().any(BackupError::is_stopped);
+    if let Some(outcome) = result.outcome.as_ref().filter(|_| !is_stopped) {
+        writeln!(out)?;
+        report::text(out, &[report::ArchiveReport::Outcome(Box::new(outcome.clone()))], verbose)?;
+        writeln!(out)?;
+    }
+    Ok(())
+}
+
+fn overall(result: &BackupResult) -> Overall {
+    match (&result.published, result.errors.is_empty(), result.outcome.as_ref().map(|outcome| outcome.verdict)) {
+        (Some(_), true, _) => Overall::Pass,
+        (None, true, Some(Verdict::Fail)) => Overall::Fail,
+        (None, true, Some(Verdict::Inconclusive)) => Overall::Inconclusive,
+        _ => Overall::Error,
+    }
+}
+
+fn summary(result: &BackupResult) -> String {
+    let reason = || result.errors.first().map_or_else(|| "verification did not pass".to_owned(), ToString::to_string);
+    match &result.published {
+        Some(published) if result.errors.is_empty() => {
+            let warning = result.receipt.new_warnings.first();
+            let warning = warning.map_or_else(String::new, |warning| format!("; new warning: {warning}"));
+            format!("{}: verified and published, {} bytes{warning}", escaped_path(&published.archive), published.bytes)
+        }
+        Some(published) => {
+            format!("{}: verified and published, but {}", escaped_path(&published.archive), reason())
+        }
+        None if result.receipt.archive.is_empty() => format!("no backup: {}", reason()),
+        None => format!("{}: not published: {}", result.receipt.archive, reason()),
+    }
+}
+
+/// Prints what a backup would do if its product answered.
+pub(super) fn outline(steps: &[PlannedStep]) -> Result<(), CliError> {
+    let write = |out: &mut dyn Write| {
+        writeln!(out, "nothing was changed; when this is mended, the backup will")?;
+        for (index, step) in steps.iter().enumerate() {
+            writeln!(out, "{:>3}. {}", index + 1, escaped_message(&step.to_string()))?;
+        }
+        writeln!(
+            out,
+            "{:>3}. verify the archive while it is written, and publish it only if it passes",
+            steps.len() + 1
+        )?;
+        out.flush()
+    };
+    write(&mut output::standard()).map_err(|error| CliError::output(&error))
+}
+
+pub(super) fn preview(preview: &Preview, options: &BackupOptions, format: ReportFormat) -> Result<(), CliError> {
+    let written = match format {
+        ReportFormat::Text => preview_text(&mut output::standard(), preview, options),
+        ReportFormat::Json => preview_json(&mut output::buffered(), preview),
+    };
+    written.map_err(|error| CliError::output(&error))
+}
+
+fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions) -> std::io::Result<()> {
+    writeln!(out, "would write {} and its receipt in these steps:", escaped_path(&preview.archive))?;
+    let target = escaped_path(&options.target.path()).to_string();
+    let mut steps = vec![match options.target {
+        Target::Folder(_) => format!("lock {target}, and check that the name is free and the disk has space"),
+        Target::Objects(_) => format!("check that the name is free in {target}, and start an upload"),
+    }];
+    steps.extend(preview.steps.iter().map(PlannedStep::to_string));
+    steps.push("verify the archive while it is written, and publish it only if it passes".to_owned());
+    steps.extend(options.read_back.then(|| "read the archive again before writing its receipt".to_owned()));
+    steps.extend(options.object_lock.map(|lock| {
+        format!(
+            "lock both for {} ({})",
+            duration(i64::try_from(lock.duration.as_secs()).unwrap_or(i64::MAX)),
+            lock.mode.as_str()
+        )
+    }));
+    steps.extend(
+        options.redundancy.map(|percent| format!("write PAR2 files with {percent} redundancy beside the archive")),
+    );
+    let expired = preview.expired.archives.iter().chain(&preview.expired_failed.archives);
+    steps.extend(expired.map(|path| format!("delete {}", escaped_path(path))));
+    for (index, step) in steps.iter().enumerate() {
+        writeln!(out, "{:>3}. {}", index + 1, escaped_message(step))?;
+    }
+    for (path, reasons) in &preview.expired.kept {
+        let reasons: Vec<&str> = reasons.iter().map(|reason| reason.as_str()).collect();
+        writeln!(out, "  {:<9} {} ({})", "keeps", escaped_path(path), reasons.join(", "))?;
+    }
+    for (name, value) in &preview.inspection.facts {
+        writeln!(out, "  {name:<9} {value}")?;
+    }
+    for warning in &preview.warnings {
+        writeln!(out, "warning: {}", escaped_message(warning))?;
+    }
+    if !preview.expired.archives.is_empty() {
+        writeln!(out, "the deletions assume that the new archive passes and is as large as the latest one")?;
+    }
+    let queries = if preview.commands.is_empty() { "" } else { "; these queries were run:" };
+    writeln!(out, "nothing was changed{queries}")?;
+    for query in &preview.commands {
+        writeln!(out, "  {}: {}", query.action, query.command)?;
+    }
+    out.flush()
+}
+
+fn preview_json(out: &mut dyn Write, preview: &Preview) -> std::io::Result<()> {
+    let steps = preview.steps.iter().map(|step| serde_json::json!({ "action": step.action, "command": step.command }));
+    let queries =
+        preview.commands.iter().map(|query| serde_json::json!({ "action": query.action, "command": query.command }));
+    let facts: serde_json::Map<_, _> =
+        preview.inspection.facts.iter().map(|(name, value)| ((*name).to_owned(), value.clone().into())).collect();
+    let paths =
+        |expired: &Expired| expired.archives.iter().map(|path| escaped_path(path).to_string()).collect::<Vec<_>>();
+    let document = serde_json::json!({
+        "schema": 1,
+        "archive": escaped_path(&preview.archive).to_string(),
+        "family": preview.inspection.family,
+        "facts": facts,
+        "warnings": preview.warnings,
+        "queries": queries.collect::<Vec<_>>(),
+        "steps": steps.collect::<Vec<_>>(),
+        "expired": paths(&preview.expired),
+        "expired_failed": paths(&preview.expired_failed),
+    });
+    report::json::write_pretty(out, &document)?;
+    out.write_all(b"\n")?;
+    out.flush()
+}

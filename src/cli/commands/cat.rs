@@ -1,0 +1,210 @@
+//! `veritar cat`: writes one member, or the decrypted tar, to standard output.
+
+use std::io::{self, Read as _, Write};
+use std::ops::ControlFlow;
+use std::os::unix::ffi::OsStrExt as _;
+
+use crate::cli::args::CharsetArgs;
+use crate::cli::args::ReadArgs;
+use crate::cli::args::archive_path::file_parser;
+use crate::cli::args::options;
+use crate::cli::args::secrets::Secrets;
+use crate::cli::read::archive_files::ArchiveFiles;
+use crate::cli::read::charset;
+use crate::cli::read::inspect::{self, inspect};
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::entry::{Entry, EntryKind, normalized};
+use crate::path::ArchivePath;
+use crate::repair::{self, ExpectedMembers, assess};
+use crate::source::Chunk;
+use crate::text::{Charset, composed, escaped, escaped_message, unescaped};
+use crate::verify::{Archive, ArchiveReader, ReadOptions};
+use crate::walk::{MemberAction, NoContent, Sink};
+use clap::Args as ClapArgs;
+use clap::ValueHint;
+
+#[derive(Debug, ClapArgs)]
+#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")))]
+pub(crate) struct Cat {
+    /// Archive to read; `-` is standard input
+    #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    pub(crate) archive: ArchivePath,
+    /// Member to write, also as `list` prints it; `./x`, `/x` and `x` are the same. If it exists several times, the first is written, with
+    /// a warning. Without MEMBER, the tar itself is written, decrypted and decompressed
+    #[arg(value_name = "MEMBER")]
+    pub(crate) member: Option<std::ffi::OsString>,
+    /// Further volumes of the same archive in their order, by `tar --multi-volume` or `split`. Put this after MEMBER
+    #[arg(long, value_name = "VOLUME", num_args = 1.., value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    pub(crate) volumes: Vec<ArchivePath>,
+    #[command(flatten)]
+    pub(crate) names: CharsetArgs,
+    /// Also search for the member after damage. Without MEMBER, a new tar of all members that came back is written
+    #[arg(long)]
+    pub(crate) salvage: bool,
+    #[command(flatten)]
+    pub(crate) reading: ReadArgs,
+}
+
+pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
+    let mut options = options::read_options(&args.reading, "none", "none")?;
+    options.salvage = args.salvage;
+    let files = ArchiveFiles::new(&args.archive, &args.volumes)?;
+    let Some(member) = &args.member else { return write_tar(args, &files, &options) };
+    let member = member.as_bytes();
+    args.names.check(files.can_be_read_again())?;
+    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
+    let name = MemberName::new(member, args, &files, &options, &mut secrets)?;
+    let archive = files.open(&options);
+    charset::report_guess(name.charset, archive.name());
+    let new_writer =
+        |_: &_| MemberWriter { out: output::raw(), name, matches: 0, is_file: false, hard_link: None, error: None };
+    let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_writer, MemberWriter::finish)?;
+    let name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
+    let (exit, written) = inspected.conclude();
+    let Some(MemberWriter { matches, is_file, hard_link, .. }) = written else { return Ok(exit) };
+    // A name with escapes is shown as it was typed.
+    let path = str::from_utf8(member).map_or_else(|_| escaped(member).to_string(), escaped_message);
+    let problem = match (matches, is_file) {
+        (0, _) => format!("{} has no member {path}; `veritar list` shows all", escaped(name.as_bytes())),
+        (_, false) => {
+            let advice = hard_link.map(|target| format!("; it is a hard link to {}, which has it", escaped(&target)));
+            format!("{path} is not a regular file and has no content{}", advice.unwrap_or_default())
+        }
+        (1, true) => return Ok(exit),
+        (count, true) => {
+            output::print_warning(&format!("{path} is in the archive {count} times; the first one was written"));
+            return Ok(exit);
+        }
+    };
+    output::print_error(&problem);
+    Ok(if exit == Exit::Pass { Exit::Fail } else { exit })
+}
+
+fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<Exit, CliError> {
+    if !args.reading.inside.is_empty() {
+        return Err(CliError::Usage(
+            "--inside needs a MEMBER; `veritar cat ARCHIVE MEMBER` writes an archive inside".to_owned(),
+        ));
+    }
+    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
+    let archive = if let [only] = files.paths() { Archive::of(only) } else { files.open(options) };
+    let reader = ArchiveReader::open(archive, options, &mut secrets)?;
+    let outcome = match reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged) {
+        Some(archive) => {
+            let (assessment, mut out) = (assess(archive, &ExpectedMembers::default(), options)?, output::buffered());
+            let written = repair::write_tar(archive, &assessment, options, &mut out);
+            written.and_then(|_| out.flush()).map_err(|error| CliError::output(&error))?;
+            reader.walk(NoContent)?.settle().outcome
+        }
+        None => {
+            let written = reader.copy_to(&mut output::raw())?;
+            written.try_map(|written| written.map_err(|error| CliError::output(&error)))?.settle().outcome
+        }
+    };
+    inspect::warn_if_untrusted(&outcome);
+    inspect::report(&outcome, false);
+    Ok(inspect::exit(outcome.all_findings()))
+}
+
+/// The paths that a typed name stands for.
+struct MemberName {
+    /// In the form of [`comparable`].
+    paths: Vec<Vec<u8>>,
+    charset: Option<Charset>,
+}
+
+impl MemberName {
+    fn new(
+        typed: &[u8],
+        args: &Cat,
+        files: &ArchiveFiles,
+        options: &ReadOptions,
+        secrets: &mut Secrets,
+    ) -> Result<Self, CliError> {
+        let inside = options::inside(&args.reading);
+        let charset = args.names.resolve(|| files.open(options), &inside, options, secrets)?;
+        let mut name = Self { paths: vec![comparable(typed)], charset };
+        let Some(decoded) = unescaped(typed).filter(|decoded| decoded != typed) else { return Ok(name) };
+        // Names can look like escapes, as those of systemd do: `dev-disk-by\x2duuid.swap`. A member with the very name wins.
+        let mut is_literal = false;
+        if files.can_be_read_again() {
+            charset::read_ahead(files.open(options), &inside, options, secrets, |entry| {
+                is_literal = name.matches(entry.path);
+                is_literal
+            })?;
+        } else {
+            is_literal = escaped(&decoded).to_string().as_bytes() != typed;
+        }
+        name.paths.extend((!is_literal).then(|| comparable(&decoded)));
+        Ok(name)
+    }
+
+    fn matches(&self, path: &[u8]) -> bool {
+        let is_named = |path: &[u8]| {
+            let path = normalized(path);
+            let path = composed(&path);
+            self.paths.iter().any(|name| *name == *path)
+        };
+        is_named(path)
+            || self.charset.and_then(|charset| charset.decode(path)).is_some_and(|path| is_named(path.as_bytes()))
+    }
+}
+
+/// One spelling for all forms of a path.
+fn comparable(path: &[u8]) -> Vec<u8> {
+    composed(&normalized(path)).into_owned()
+}
+
+struct MemberWriter<W> {
+    out: W,
+    name: MemberName,
+    matches: u64,
+    is_file: bool,
+    /// The target, if the member is a hard link.
+    hard_link: Option<Vec<u8>>,
+    error: Option<io::Error>,
+}
+
+impl<W: Write> MemberWriter<W> {
+    fn finish(mut self) -> Result<Self, CliError> {
+        let written = self.error.take().map_or_else(|| self.out.flush(), Err);
+        written.map(|()| self).map_err(|error| CliError::output(&error))
+    }
+
+    /// Stops reading the archive if the output cannot be written.
+    fn check(&mut self, written: io::Result<()>) -> ControlFlow<()> {
+        match written {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(error) => {
+                self.error = Some(error);
+                ControlFlow::Break(())
+            }
+        }
+    }
+}
+
+impl<W: Write> Sink for MemberWriter<W> {
+    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        if !self.name.matches(entry.path) {
+            return MemberAction::Skip;
+        }
+        self.matches += 1;
+        if self.matches > 1 {
+            return MemberAction::Skip;
+        }
+        self.is_file = entry.kind.is_file();
+        self.hard_link = (entry.kind == EntryKind::Hardlink).then(|| entry.link.to_vec());
+        if self.is_file { MemberAction::Read } else { MemberAction::Skip }
+    }
+
+    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        let written = self.out.write_all(&chunk.bytes);
+        self.check(written)
+    }
+
+    fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
+        let written = io::copy(&mut io::repeat(0).take(bytes), &mut self.out).map(|_| ());
+        self.check(written)
+    }
+}

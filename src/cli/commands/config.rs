@@ -1,0 +1,31 @@
+//! `veritar config`: shows the settings in effect and where they come from.
+
+use std::io::Write as _;
+use std::path::Path;
+
+use clap::{Args as ClapArgs, Subcommand};
+
+use crate::cli::args::config;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct Config {
+    #[command(subcommand)]
+    pub(crate) command: ConfigCommand,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ConfigCommand {
+    /// Show the settings in effect, and which file or environment variable sets each
+    Show,
+}
+
+pub(crate) fn run(command: &ConfigCommand, named: Option<&Path>) -> Result<Exit, CliError> {
+    let ConfigCommand::Show = command;
+    let settings = config::Config::read(named)?;
+    config::check_environment()?;
+    let mut out = output::standard();
+    config::show(&mut out, &settings).and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
+    Ok(Exit::Pass)
+}

@@ -1,0 +1,306 @@
+//! `veritar diff`: compares two archives, listings or receipts.
+
+use std::io::{BufRead, BufReader, Cursor, Read, Write as _};
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::cli::args::ReadArgs;
+use crate::cli::args::ReportFormat;
+use crate::cli::args::archive_path::file_parser;
+use crate::cli::args::options;
+use crate::cli::args::secrets::Secrets;
+use crate::cli::read::inspect;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::compare::ContentSummary;
+use crate::compare::members::{Member, MemberComparison, PathFilter, Property, TooManyMembers};
+use crate::compare::{ListingError, is_jsonl, is_other_listing, read_jsonl};
+use crate::digest::{ContentHasher, Digests, HashAlgorithms};
+use crate::entry::Entry;
+use crate::error::Error;
+use crate::path::ArchivePath;
+use crate::report::{self, Compared, ComparedSides, DiffResult, json};
+use crate::text::{TextReader, decode, escaped_path};
+use crate::verify::{Archive, MemberDigester, Progress, ReadOptions};
+use clap::Args as ClapArgs;
+use clap::ValueEnum;
+use clap::ValueHint;
+
+/// Bytes at the start of a file that tell what it is.
+const START_BYTES: u64 = 512;
+
+#[derive(Debug, ClapArgs)]
+#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress, and print nothing if there is no difference")))]
+pub(crate) struct Diff {
+    /// The earlier archive, listing or receipt; `-` is standard input
+    #[arg(value_name = "OLD", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    pub(crate) old: ArchivePath,
+    /// The later one
+    #[arg(value_name = "NEW", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    pub(crate) new: ArchivePath,
+    /// Properties that may differ, separated by commas. With `content`, nothing is hashed
+    #[arg(long, value_name = "PROPERTIES", value_delimiter = ',')]
+    pub(crate) ignore: Vec<IgnoredProperty>,
+    /// The same as --ignore mode,owner,mtime,attributes
+    #[arg(long)]
+    pub(crate) content_only: bool,
+    /// Compare only members that match, and what is below them (repeatable). Patterns are those of `find`
+    #[arg(long, value_name = "PATTERN")]
+    pub(crate) only: Vec<String>,
+    /// Do not compare members that match, and what is below them (repeatable)
+    #[arg(long, value_name = "PATTERN")]
+    pub(crate) exclude: Vec<String>,
+    /// Format of standard output
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    pub(crate) format: ReportFormat,
+    #[command(flatten)]
+    pub(crate) reading: ReadArgs,
+}
+
+/// A property that `diff` can ignore.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum IgnoredProperty {
+    /// The content. Files with another size still differ
+    Content,
+    /// Permission bits
+    Mode,
+    /// Owner and group
+    Owner,
+    /// Modification time
+    Mtime,
+    /// Extended attributes and access control lists
+    Attributes,
+}
+
+pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
+    if args.old.is_standard_input() && args.new.is_standard_input() {
+        return Err(CliError::Usage("standard input can be only one of the two".to_owned()));
+    }
+    let ignored = ignored(args);
+    let hash = if ignored.contains(&Property::Content) { "none" } else { "sha256" };
+    let options = options::read_options(&args.reading, hash, "none")?;
+    let filter = PathFilter::new(&args.only, &args.exclude).map_err(|invalid| CliError::Usage(invalid.to_string()))?;
+    let secrets = Secrets::gather(&args.reading.keys, args.old.is_standard_input() || args.new.is_standard_input())?;
+    let (old, new) = (Side::open(&args.old, &options)?, Side::open(&args.new, &options)?);
+    let mut reader = SideReader { args, options, secrets, exit: Exit::Pass };
+    let names = (old.name.clone(), new.name.clone());
+    let show = |compared, exit| {
+        let is_damaged = exit != Exit::Pass;
+        write(args, &ComparedSides { old: &names.0, new: &names.1, compared, is_damaged })
+            .map(|result| inspect::worse(exit, result))
+    };
+    if let Some(hashes) = old.summary().or(new.summary()).map(|summary| summary.hashes) {
+        if !args.ignore.is_empty() || !args.only.is_empty() || !args.exclude.is_empty() {
+            let message =
+                "a receipt does not list the members: --ignore, --only and --exclude need two archives or listings";
+            return Err(CliError::Usage(message.to_owned()));
+        }
+        let (old, new) = (reader.content(old, hashes)?, reader.content(new, hashes)?);
+        let (Some(old), Some(new)) = (old, new) else { return Ok(reader.exit) };
+        return show(Compared::Content(old, new), reader.exit);
+    }
+    let mut comparison = MemberComparison::new(ignored, reader.options.limits.compared_bytes);
+    let is_read = reader.members(old, |member| comparison.add_old(member))?
+        && reader.members(new, |member| comparison.add_new(member))?;
+    if !is_read {
+        return Ok(reader.exit);
+    }
+    let differences = comparison.finish(&filter);
+    show(Compared::Members(&differences), reader.exit)
+}
+
+fn ignored(args: &Diff) -> Vec<Property> {
+    let mut ignored: Vec<Property> = args.ignore.iter().copied().map(Property::from).collect();
+    if args.content_only {
+        ignored.extend([Property::Mode, Property::Owner, Property::Mtime, Property::Attributes]);
+    }
+    ignored
+}
+
+impl From<IgnoredProperty> for Property {
+    fn from(typed: IgnoredProperty) -> Self {
+        match typed {
+            IgnoredProperty::Content => Self::Content,
+            IgnoredProperty::Mode => Self::Mode,
+            IgnoredProperty::Owner => Self::Owner,
+            IgnoredProperty::Mtime => Self::Mtime,
+            IgnoredProperty::Attributes => Self::Attributes,
+        }
+    }
+}
+
+/// Writes the differences. Returns the exit code for them.
+fn write(args: &Diff, sides: &ComparedSides<'_>) -> Result<Exit, CliError> {
+    let result = sides.result();
+    let is_silent = args.reading.effort.quiet && result == DiffResult::Same;
+    let written = match args.format {
+        ReportFormat::Text if is_silent => Ok(()),
+        ReportFormat::Text => {
+            let mut out = output::standard();
+            report::diff(&mut out, sides).and_then(|()| out.flush())
+        }
+        ReportFormat::Json => {
+            let mut out = output::buffered();
+            json::diff(&mut out, sides).and_then(|()| out.flush())
+        }
+    };
+    written.map_err(|error| CliError::output(&error))?;
+    Ok(match result {
+        DiffResult::Same => Exit::Pass,
+        DiffResult::Different => Exit::Fail,
+        DiffResult::Undecided => Exit::Inconclusive,
+    })
+}
+
+/// OLD or NEW.
+struct Side {
+    name: String,
+    content: SideContent,
+}
+
+enum SideContent {
+    Archive(Box<Archive>),
+    Listing(Box<dyn BufRead>),
+    Summary(ContentSummary),
+}
+
+impl Side {
+    /// Finds out what is at `path`.
+    fn open(path: &ArchivePath, options: &ReadOptions) -> Result<Self, CliError> {
+        let name = path.name();
+        let unreadable = |error| CliError::from(Error::Input { archive: name.clone(), error });
+        let invalid = |reason: String| CliError::Usage(format!("{path}: {reason}"));
+        let mut file = path.reader().map_err(unreadable)?;
+        let mut start = Vec::new();
+        file.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
+        let text = decode(&start);
+        let is_text = !text.contains(&0);
+        let is_json = text.trim_ascii_start().starts_with(b"{");
+        if is_text && is_other_listing(&text) {
+            return Err(invalid(
+                "listings are compared if they were written with --format jsonl --hash sha256".to_owned(),
+            ));
+        }
+        let content = if is_text && is_jsonl(&text) {
+            SideContent::Listing(Box::new(BufReader::new(TextReader::new(Cursor::new(start).chain(file)))))
+        } else if is_text && is_json {
+            let mut document = start;
+            file.take(options::REPORT_BYTES).read_to_end(&mut document).map_err(unreadable)?;
+            SideContent::Summary(ContentSummary::from_json(&document).map_err(invalid)?)
+        } else if path.can_be_read_again() {
+            SideContent::Archive(Box::new(inspect::with_signatures(path, options)))
+        } else {
+            SideContent::Archive(Box::new(Archive::from_reader(&name, Cursor::new(start).chain(file))))
+        };
+        Ok(Self { name, content })
+    }
+
+    fn summary(&self) -> Option<ContentSummary> {
+        if let SideContent::Summary(summary) = self.content { Some(summary) } else { None }
+    }
+}
+
+/// Reads both sides with the same options.
+struct SideReader<'a> {
+    args: &'a Diff,
+    options: ReadOptions,
+    secrets: Secrets,
+    /// The worst exit code so far.
+    exit: Exit,
+}
+
+impl SideReader<'_> {
+    /// Passes all members to `add`. Returns whether they are known: not if an archive could not be opened or is forged.
+    fn members(
+        &mut self,
+        side: Side,
+        mut add: impl FnMut(Member<'static>) -> Result<(), TooManyMembers>,
+    ) -> Result<bool, CliError> {
+        let mut is_too_large = false;
+        let mut add = |member| {
+            is_too_large = add(member).is_err();
+            if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        };
+        // Programs do not extract archives after the end-of-archive marker.
+        let select = |entry: &Entry<'_>| (entry.archive == 0).then(|| Member::of(entry, None));
+        let is_read = self.read(side, select, |mut member, digests| {
+            member.sha256 = digests.and_then(|digests| digests.sha256);
+            add(member)
+        })?;
+        if is_too_large {
+            let limit = self.options.limits.compared_bytes;
+            output::print_error(&format!(
+                "the members need more than {limit} bytes of memory; --limit compared-bytes=N allows more"
+            ));
+            self.exit = inspect::worse(self.exit, Exit::Inconclusive);
+        }
+        Ok(is_read && !is_too_large)
+    }
+
+    /// The content digest of a side, from `hashes` of its members.
+    fn content(&mut self, side: Side, hashes: HashAlgorithms) -> Result<Option<ContentSummary>, CliError> {
+        if let Some(summary) = side.summary() {
+            if summary.hashes != hashes {
+                let message = "the receipts were written with different --hash, so they cannot be compared";
+                return Err(CliError::Usage(message.to_owned()));
+            }
+            return Ok(Some(summary));
+        }
+        self.options.hashes = hashes;
+        let name = side.name.clone();
+        let (mut hasher, mut members, mut lacks_digest) = (ContentHasher::default(), 0, false);
+        let select = |entry: &Entry<'_>| {
+            (entry.archive == 0).then(|| (ContentHasher::record(entry), entry.content_bytes().is_some()))
+        };
+        let is_read = self.read(side, select, |(record, has_content), digests| {
+            let digests = digests.filter(|digests| digests.named().next().is_some());
+            lacks_digest |= has_content && digests.is_none();
+            hasher.add(&record, digests.as_ref());
+            members += 1;
+            ControlFlow::Continue(())
+        })?;
+        if is_read && lacks_digest {
+            return Err(CliError::Usage(format!(
+                "{name} has members without a digest, so it cannot be compared with a receipt; write listings with --hash sha256"
+            )));
+        }
+        Ok(is_read.then(|| ContentSummary { sha256: hasher.finish(), hashes, members }))
+    }
+
+    /// Passes what `select` keeps of each member to `receive`, with the digests of its content.
+    fn read<T: Send + 'static>(
+        &mut self,
+        side: Side,
+        mut select: impl FnMut(&Entry<'_>) -> Option<T>,
+        mut receive: impl FnMut(T, Option<Digests>) -> ControlFlow<()>,
+    ) -> Result<bool, CliError> {
+        let name = side.name;
+        let archive = match side.content {
+            SideContent::Archive(archive) => *archive,
+            SideContent::Summary(_) => return Ok(false),
+            SideContent::Listing(input) => {
+                let read = read_jsonl(input, |entry, digests| match select(entry) {
+                    Some(value) => receive(value, Some(digests)),
+                    None => ControlFlow::Continue(()),
+                });
+                return read.map(|()| true).map_err(|error| match error {
+                    ListingError::Input(error) => Error::Input { archive: name, error }.into(),
+                    ListingError::Line { .. } => {
+                        CliError::Usage(format!("{}: {error}", escaped_path(Path::new(&name))))
+                    }
+                });
+            }
+        };
+        let options = ReadOptions { progress: Arc::<Progress>::default(), ..self.options.clone() };
+        let _bar = Bar::start(self.args.reading.effort.shows_progress(), &name, &BatchProgress::of(&options.progress));
+        let inside = options::inside(&self.args.reading);
+        let new_sink = |_: &_| MemberDigester::new(&options, select, receive);
+        let finish = |sink: MemberDigester<_, _, _>| sink.finish().map_err(|error| Error::from(error).into());
+        let reading = inspect::read(archive, &inside, &options, &mut self.secrets, new_sink, finish)?;
+        let (exit, is_read) = reading.report(true)?.result();
+        self.exit = inspect::worse(self.exit, exit);
+        Ok(is_read.is_some())
+    }
+}

@@ -1,0 +1,29 @@
+//! `veritar explain`: what a finding means, why it matters and what to do.
+
+use std::io::Write as _;
+
+use crate::cli::args::codes;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::code::{self};
+use crate::report;
+use clap::Args as ClapArgs;
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct Explain {
+    /// Finding code, such as tar/truncated; without one, all codes are listed
+    pub(crate) code: Option<String>,
+}
+
+pub(crate) fn run(args: &Explain) -> Result<Exit, CliError> {
+    let mut out = output::text();
+    let written = match &args.code {
+        // As it stands in reports: error[tar/truncated].
+        Some(id) => report::explain(&mut out, codes::find(id.split(['[', ']']).nth(1).unwrap_or(id))?),
+        None => code::ALL
+            .iter()
+            .try_for_each(|code| writeln!(out, "{:<28} {:<8} {}", code.id, code.severity.as_str(), code.title)),
+    };
+    written.and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
+    Ok(Exit::Pass)
+}

@@ -1,0 +1,250 @@
+//! `veritar find`: which archives have a member, and when it changed.
+
+use std::ffi::OsString;
+use std::io::Write as _;
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use jiff::Timestamp;
+
+use crate::audit::time_in_name;
+use crate::cli::args::archive_path::path_parser;
+use crate::cli::args::options;
+use crate::cli::args::secrets::Secrets;
+use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs};
+use crate::cli::read::batch::for_each_archive;
+use crate::cli::read::charset;
+use crate::cli::read::inspect::{self, Reading};
+use crate::cli::read::search;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::compare::members::{Member, NamePattern};
+use crate::digest::Digests;
+use crate::entry::{Entry, normalized};
+use crate::error::Error;
+use crate::path::ArchivePath;
+use crate::report::listing::DecodedNames;
+use crate::report::{self, FoundMember};
+use crate::text::Charset;
+use crate::verify::{MemberDigester, Progress, ReadOptions};
+
+/// Memory that a member takes besides its path.
+const MEMBER_BYTES: u64 = 256;
+
+#[derive(Debug, ClapArgs)]
+#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress, and print nothing if nothing is found")))]
+pub(crate) struct FindArgs {
+    /// Name or path of the member. `*`, `?`, `[…]`, `{a,b}` and `**` are special, as in rule files. Without a slash, it is a name in any
+    /// folder. Names may be written as `list` prints them
+    #[arg(value_name = "PATTERN")]
+    pattern: OsString,
+    /// Archives, or folders that stand for all archives in them, at any depth; `-` is standard input
+    #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
+    pub(crate) archives: Vec<ArchivePath>,
+    #[command(flatten)]
+    search: SearchArgs,
+    /// Do not distinguish upper and lower case
+    #[arg(long, short)]
+    ignore_case: bool,
+    #[command(flatten)]
+    names: CharsetArgs,
+    /// Format of standard output
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    format: FoundFormat,
+    #[command(flatten)]
+    pub(crate) reading: ReadArgs,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum FoundFormat {
+    Text,
+    /// One JSON object for each member and archive
+    Jsonl,
+}
+
+pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
+    options::check_archives(&args.archives)?;
+    let filter = NamePattern::new(args.pattern.as_encoded_bytes(), args.ignore_case);
+    let filter = filter.map_err(|invalid| CliError::Usage(invalid.to_string()))?;
+    let options = options::read_options(&args.reading, "sha256", "none")?;
+    let max_bytes = options.limits.compared_bytes;
+    let secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
+    let mut exit = Exit::Pass;
+    let paths = archives(args, &mut exit)?;
+    args.names
+        .check(paths.iter().all(|path| path.can_be_read_again() || !path.exists() && !path.is_standard_input()))?;
+    let (count, threads, inside) = (paths.len(), options.threads, options::inside(&args.reading));
+    let search = Search { filter, names: args.names, inside, options, secrets: Mutex::new(secrets) };
+    let search =
+        move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| search.run(path, threads, progress);
+    let (mut searched, mut free_bytes) = (Vec::new(), max_bytes);
+    let mut is_too_large = false;
+    for_each_archive(paths, threads, &args.reading.effort, None, search, |path, reading| {
+        let reported = reading.and_then(|(reading, found)| Ok((reading.report(true)?.result(), found)));
+        match reported {
+            Ok(((archive_exit, is_read), found)) => {
+                exit = inspect::worse(exit, archive_exit);
+                // What a forged archive contains does not count.
+                if is_read.is_some() {
+                    charset::report_guess(found.charset, &path.name());
+                    is_too_large = found.is_too_large || free_bytes < found.bytes;
+                    free_bytes = free_bytes.saturating_sub(found.bytes);
+                    searched.push((path.clone(), found));
+                }
+            }
+            Err(error) => {
+                error.print();
+                exit = inspect::worse(exit, error.exit());
+            }
+        }
+        if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+    if is_too_large {
+        output::print_error(&format!(
+            "the matching members need more than {max_bytes} bytes of memory; use a narrower pattern, or --limit compared-bytes=N"
+        ));
+        return Ok(inspect::worse(exit, Exit::Inconclusive));
+    }
+    let unread = count.saturating_sub(searched.len());
+    let found = sorted(searched);
+    write(args, &found, count, unread)?;
+    Ok(if found.is_empty() && exit == Exit::Pass { Exit::Fail } else { exit })
+}
+
+/// The archives to search. What cannot be searched is reported.
+fn archives(args: &FindArgs, exit: &mut Exit) -> Result<Vec<ArchivePath>, CliError> {
+    let found = search::prepare(&args.search, &[])?.at(&args.archives);
+    search::report_excluded(&found, &args.reading.effort);
+    for (path, error) in &found.errors {
+        output::print_error(&format!("failed to read {path}: {error}"));
+        *exit = inspect::worse(*exit, Exit::InputOutput);
+    }
+    for folder in &found.empty_folders {
+        output::print_error(&format!("no archive in {folder}; check that it is the right folder"));
+        *exit = inspect::worse(*exit, Exit::Inconclusive);
+    }
+    let (folders, archives): (Vec<ArchivePath>, _) =
+        found.paths.into_iter().partition(|path| path.file().is_some_and(Path::is_dir));
+    for folder in folders {
+        output::print_warning(&format!("{folder} is data and no archive, and is not searched"));
+    }
+    Ok(archives)
+}
+
+/// The members of all archives by path, and then by the age of the archive.
+fn sorted(mut archives: Vec<(ArchivePath, ArchiveMembers)>) -> Vec<FoundMember> {
+    archives.sort_by_cached_key(|(path, members)| {
+        let file_name = path.file_name().unwrap_or_default();
+        let newest = || members.newest.and_then(|seconds| Timestamp::from_second(seconds).ok());
+        // If nothing changed between two backups, their newest members are the same.
+        (time_in_name(file_name).or_else(newest), path.modified())
+    });
+    let members = archives.into_iter().flat_map(|(path, found)| {
+        let archive = path.name();
+        found.members.into_iter().map(move |(member, decoded)| FoundMember {
+            archive: archive.clone(),
+            member,
+            decoded,
+        })
+    });
+    let mut members: Vec<FoundMember> = members.collect();
+    members.sort_by(|one, other| one.member.path.cmp(&other.member.path));
+    // Of several members with the same path, an extraction leaves the last.
+    members.dedup_by(|later, earlier| {
+        let is_replaced = later.archive == earlier.archive && later.member.path == earlier.member.path;
+        if is_replaced {
+            std::mem::swap(later, earlier);
+        }
+        is_replaced
+    });
+    members
+}
+
+fn write(args: &FindArgs, found: &[FoundMember], archives: usize, unread: usize) -> Result<(), CliError> {
+    let written = match args.format {
+        FoundFormat::Text if args.reading.effort.quiet && found.is_empty() => Ok(()),
+        FoundFormat::Text => {
+            let mut out = output::standard();
+            report::found(&mut out, found, archives)
+                .and_then(|()| if unread > 0 { writeln!(out, "could not be read: {unread}") } else { Ok(()) })
+                .and_then(|()| out.flush())
+        }
+        FoundFormat::Jsonl => {
+            let mut out = output::buffered();
+            report::found_lines(&mut out, found).and_then(|()| out.flush())
+        }
+    };
+    written.map_err(|error| CliError::output(&error))
+}
+
+/// What to look for, and how to read archives.
+struct Search {
+    filter: NamePattern,
+    names: CharsetArgs,
+    inside: Vec<Vec<u8>>,
+    options: ReadOptions,
+    secrets: Mutex<Secrets>,
+}
+
+/// A member, and its names in the character set that was asked for.
+type Match = (Member<'static>, Option<Box<DecodedNames>>);
+
+/// What was found in one archive.
+#[derive(Default)]
+struct ArchiveMembers {
+    members: Vec<Match>,
+    charset: Option<Charset>,
+    /// Modification time of the newest member, matching or not, in seconds since 1970.
+    newest: Option<i64>,
+    /// Memory that the members take.
+    bytes: u64,
+    /// Whether members were left out, because they take too much.
+    is_too_large: bool,
+}
+
+impl Search {
+    /// Finds the members of one archive. They count only once the layers around it are known to be authentic.
+    fn run(
+        &self,
+        path: &ArchivePath,
+        threads: usize,
+        progress: &Arc<Progress>,
+    ) -> Result<(Reading<()>, ArchiveMembers), CliError> {
+        let options = ReadOptions { progress: Arc::clone(progress), threads, ..self.options.clone() };
+        let open = || inspect::with_signatures(path, &options);
+        let charset = self.names.resolve(open, &self.inside, &options, &mut &self.secrets)?;
+        let (mut found, mut newest) = (ArchiveMembers::default(), None);
+        let select = |entry: &Entry<'_>| {
+            newest = newest.max(Some(entry.mtime.seconds));
+            let path = normalized(entry.path);
+            let decoded = || charset?.decode(&path);
+            let matches =
+                self.filter.matches(&path) || decoded().is_some_and(|path| self.filter.matches(path.as_bytes()));
+            let names = || DecodedNames::of(&Entry { path: &path, ..entry.clone() }, charset?).map(Box::new);
+            // Programs do not extract archives after the end-of-archive marker.
+            (entry.archive == 0 && matches).then(|| (Member::of(entry, None), names()))
+        };
+        let receive = |(member, names): Match, digests: Option<Digests>| {
+            // Decoded names take up to three bytes for one.
+            let weight = MEMBER_BYTES.saturating_add(member.path.len() as u64).saturating_mul(if names.is_some() {
+                4
+            } else {
+                1
+            });
+            let bytes = found.bytes.saturating_add(weight);
+            if bytes > options.limits.compared_bytes {
+                found.is_too_large = true;
+            } else {
+                found.bytes = bytes;
+                found.members.push((Member { sha256: digests.and_then(|digests| digests.sha256), ..member }, names));
+            }
+            ControlFlow::Continue(())
+        };
+        let new_sink = |_: &_| MemberDigester::new(&options, select, receive);
+        let finish = |sink: MemberDigester<_, _, _>| sink.finish().map_err(|error| Error::from(error).into());
+        let reading = inspect::read(open(), &self.inside, &options, &mut &self.secrets, new_sink, finish)?;
+        Ok((reading, ArchiveMembers { charset, newest, ..found }))
+    }
+}

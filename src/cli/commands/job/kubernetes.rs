@@ -1,0 +1,176 @@
+//! The definition for Kubernetes: an Indexed Job that verifies, and a Job that judges.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::JobArgs;
+use super::definition::{ContainerFile, Definition};
+use crate::cli::terminal::exit::CliError;
+use crate::results::JOB_FILES;
+use crate::text::shell_quoted;
+
+/// A pod that fails is started again so many times. An archive that ends its pod each time is given up before that.
+const MAX_RESTARTS: usize = 30;
+
+/// How often the pod that judges is started again if it ends without a verdict.
+const MAX_MERGES: usize = 6;
+
+/// Hours until the results are judged even if some are missing.
+const MAX_HOURS: u32 = 12;
+
+/// The longest name of a volume.
+const MAX_VOLUME_NAME: usize = 63;
+
+/// The manifest as YAML, with the commands that create what it needs.
+pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Definition) -> Result<String, CliError> {
+    let JobArgs { name, workers, .. } = job;
+    let claims = claims(definition)?;
+    let mut arguments: Vec<String> = definition.verify.iter().map(|word| escaped(word)).collect();
+    // Kubernetes counts from 0.
+    arguments.push(format!("--partition=$(JOB_COMPLETION_INDEX)/{workers}"));
+    let verify = json!({
+        "completionMode": "Indexed",
+        "completions": workers,
+        "parallelism": workers,
+        "backoffLimitPerIndex": MAX_RESTARTS,
+        "activeDeadlineSeconds": MAX_HOURS * 3600,
+        // Invalid options stay invalid.
+        "podFailurePolicy": failing_at_once(&[2]),
+        "template": pod(job, definition, &claims, "verify", &arguments, |file| file.to_verify),
+    });
+    let mut arguments: Vec<String> = definition.merge.iter().map(|word| escaped(word)).collect();
+    arguments.push(format!("--wait={MAX_HOURS}h"));
+    let merge = json!({
+        "backoffLimit": MAX_MERGES,
+        // An hour is left for the start and the report.
+        "activeDeadlineSeconds": (MAX_HOURS + 1) * 3600,
+        "podFailurePolicy": failing_at_once(&[1, 2, 3, 4]),
+        "template": pod(job, definition, &claims, "judge", &arguments, |file| file.to_merge),
+    });
+    let mut text = format!(
+        "# {name} verifies the archives. {name}-verdict waits for the results and judges them: kubectl logs --follow job/{name}-verdict\n"
+    );
+    if !claims.is_empty() {
+        text.push_str("# The PersistentVolumeClaims must exist, and the one for the results allow ReadWriteMany.\n");
+    }
+    if !definition.files.is_empty() {
+        let files =
+            definition.files.iter().map(|file| format!(" --from-file={}={}", file.name, shell_quoted(&file.path)));
+        let files: String = files.collect();
+        text.push_str(&format!(
+            "# First: kubectl create secret generic {name}{files} --dry-run=client --output=yaml | kubectl apply --filename -\n"
+        ));
+    }
+    for (name, spec) in [(name.clone(), verify), (format!("{name}-verdict"), merge)] {
+        let document = match schedule {
+            None => json!({ "apiVersion": "batch/v1", "kind": "Job", "metadata": { "name": name }, "spec": spec }),
+            Some(schedule) => json!({
+                "apiVersion": "batch/v1",
+                "kind": "CronJob",
+                "metadata": { "name": name },
+                "spec": { "schedule": schedule, "concurrencyPolicy": "Forbid", "jobTemplate": { "spec": spec } },
+            }),
+        };
+        let document = serde_saphyr::to_string(&document)
+            .map_err(|error| CliError::Usage(format!("the definition cannot be written as YAML: {error}")))?;
+        text.push_str("---\n");
+        text.push_str(&document);
+    }
+    Ok(text)
+}
+
+/// Kubernetes replaces `$(NAME)` in arguments.
+fn escaped(word: &str) -> String {
+    word.replace("$(", "$$(")
+}
+
+/// Ends the Job with these exit codes. Pods that make room for others do not count.
+fn failing_at_once(codes: &[u8]) -> Value {
+    json!({ "rules": [
+        { "action": "FailJob", "onExitCodes": { "operator": "In", "values": codes } },
+        { "action": "Ignore", "onPodConditions": [{ "type": "DisruptionTarget", "status": "True" }] },
+    ] })
+}
+
+fn pod(
+    job: &JobArgs,
+    definition: &Definition,
+    claims: &BTreeMap<String, &str>,
+    container: &str,
+    arguments: &[String],
+    is_needed: impl Fn(&ContainerFile) -> bool,
+) -> Value {
+    let JobArgs { name, image, memory, cpus, user, .. } = job;
+    let mut resources = json!({ "requests": { "memory": memory }, "limits": { "memory": memory } });
+    if let Some(cpus) = cpus {
+        resources["requests"]["cpu"] = json!(cpus);
+        resources["limits"]["cpu"] = json!(cpus);
+    }
+    let (mut mounts, mut volumes) = (Vec::new(), Vec::new());
+    for (volume, folder) in claims {
+        let is_written = definition.folders.get(*folder).is_some_and(|is_written| *is_written);
+        mounts.push(json!({ "name": volume, "mountPath": folder, "readOnly": !is_written }));
+        volumes
+            .push(json!({ "name": volume, "persistentVolumeClaim": { "claimName": volume, "readOnly": !is_written } }));
+    }
+    let files = definition.files.iter().filter(|file| is_needed(file));
+    let files: Vec<Value> = files.map(|file| json!({ "key": file.name, "path": file.file_name })).collect();
+    if !files.is_empty() {
+        mounts.push(json!({ "name": "files", "mountPath": JOB_FILES, "readOnly": true }));
+        // Octal 0440: `fsGroup` gives the user access.
+        volumes
+            .push(json!({ "name": "files", "secret": { "secretName": name, "defaultMode": 0o440, "items": files } }));
+    }
+    let variables = definition.variables.iter().map(|(name, value)| json!({ "name": name, "value": escaped(value) }));
+    let variables: Vec<Value> = variables.collect();
+    let mut pod = json!({ "spec": {
+        "restartPolicy": "Never",
+        "automountServiceAccountToken": false,
+        "securityContext": {
+            "runAsNonRoot": *user != 0,
+            "runAsUser": user,
+            "runAsGroup": user,
+            "fsGroup": user,
+            "fsGroupChangePolicy": "OnRootMismatch",
+            "seccompProfile": { "type": "RuntimeDefault" },
+        },
+        "containers": [{
+            "name": container,
+            "image": image,
+            "args": arguments,
+            "resources": resources,
+            "securityContext": {
+                "allowPrivilegeEscalation": false,
+                "readOnlyRootFilesystem": true,
+                "capabilities": { "drop": ["ALL"] },
+            },
+            "volumeMounts": mounts,
+        }],
+        "volumes": volumes,
+    } });
+    if !variables.is_empty() {
+        pod["spec"]["containers"][0]["env"] = Value::from(variables);
+    }
+    pod
+}
+
+/// The folders by the name of their PersistentVolumeClaim: `/mnt/backups` is `mnt-backups`.
+fn claims(definition: &Definition) -> Result<BTreeMap<String, &str>, CliError> {
+    let mut claims = BTreeMap::new();
+    for folder in definition.folders.keys() {
+        let name = folder.to_ascii_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
+        let name = name.trim_matches('-').to_owned();
+        if name.is_empty() || name.len() > MAX_VOLUME_NAME {
+            let message =
+                format!("{folder:?} gives no valid name for a volume; mount it at another place with a short name");
+            return Err(CliError::Usage(message));
+        }
+        if let Some(other) = claims.insert(name.clone(), folder.as_str()) {
+            let message =
+                format!("{other:?} and {folder:?} would both be the volume {name}; mount one of them at another place");
+            return Err(CliError::Usage(message));
+        }
+    }
+    Ok(claims)
+}

@@ -1,0 +1,170 @@
+//! `veritar job`: prints the definition with which a cluster runs an audit on its machines.
+//!
+//! ```text
+//! options of audit ──► AuditLine ──► Definition (commands, volumes, files) ──► swarm, kubernetes
+//! ```
+//! Schedule, secrets and retries are left to the cluster.
+
+mod definition;
+mod kubernetes;
+mod schedule;
+mod swarm;
+
+use std::ffi::OsString;
+use std::io::Write as _;
+
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args as ClapArgs, Command, FromArgMatches, Subcommand};
+
+use crate::cli::args::audit::Audit;
+use crate::cli::args::values;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use definition::Definition;
+
+/// Longer names would not fit into those of secrets and containers.
+const MAX_NAME: usize = 32;
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct Job {
+    #[command(subcommand)]
+    cluster: Cluster,
+}
+
+#[derive(Debug, Subcommand)]
+enum Cluster {
+    /// Print a shell script that runs the audit as a job of a Docker Swarm, with the options of `audit`
+    ///
+    /// Run it on a manager: `veritar job swarm … >audit.sh && bash audit.sh`. Its exit code is that of the audit, and 4 if the job cannot run.
+    Swarm(JobArgs),
+    /// Print an Indexed Job for Kubernetes that verifies the archives, and a Job that judges them, with the options of `audit`
+    ///
+    /// Apply it with `veritar job kubernetes … | kubectl apply --filename -`.
+    Kubernetes(KubernetesArgs),
+}
+
+#[derive(Debug, ClapArgs)]
+struct JobArgs {
+    /// Name of the job: lower-case letters, digits and hyphens
+    #[arg(long, value_name = "NAME", default_value = "veritar-audit", value_parser = name, help_heading = "Job")]
+    name: String,
+    /// Number of containers that verify archives at the same time
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..), help_heading = "Job")]
+    workers: u16,
+    /// Image with veritar, which all machines can pull or have already
+    #[arg(long, value_name = "IMAGE", default_value = concat!("veritar:", env!("CARGO_PKG_VERSION")), help_heading = "Job")]
+    image: String,
+    /// Memory of each container
+    #[arg(long, value_name = "BYTES", default_value = "1G", value_parser = bytes, help_heading = "Job")]
+    memory: u64,
+    /// Processors of each container [default: all]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..), help_heading = "Job")]
+    cpus: Option<u16>,
+    /// User ID in the containers. This user must be able to read the archives and to write the results
+    #[arg(long, value_name = "UID", default_value_t = 65532, help_heading = "Job")]
+    user: u32,
+    #[command(flatten)]
+    audit: AuditLine,
+}
+
+#[derive(Debug, ClapArgs)]
+struct KubernetesArgs {
+    /// Run it at these times, such as "17 2 * * *": prints CronJobs
+    #[arg(long, value_name = "CRON", value_parser = schedule::checked, help_heading = "Job")]
+    schedule: Option<String>,
+    #[command(flatten)]
+    job: JobArgs,
+}
+
+fn name(typed: &str) -> Result<String, String> {
+    let is_valid = |letter: u8| letter == b'-' || letter.is_ascii_digit() || letter.is_ascii_lowercase();
+    let has_hyphen_outside = typed.starts_with('-') || typed.ends_with('-');
+    if typed.is_empty() || typed.len() > MAX_NAME || has_hyphen_outside || !typed.bytes().all(is_valid) {
+        return Err(format!("give up to {MAX_NAME} lower-case letters, digits and hyphens, such as nightly-audit"));
+    }
+    Ok(typed.to_owned())
+}
+
+fn bytes(typed: &str) -> Result<u64, String> {
+    values::number(typed)
+        .filter(|bytes| *bytes > 0)
+        .ok_or_else(|| "give a number of bytes, such as 512M or 2G".to_owned())
+}
+
+/// The options of `audit`, and how they were typed or set: containers have neither configuration files nor variables.
+#[derive(Debug)]
+struct AuditLine {
+    typed: Audit,
+    words: Vec<Word>,
+}
+
+/// An option or path, as typed or from the environment.
+#[derive(Debug)]
+struct Word {
+    /// The name of the field in [`Audit`] or the structs in it.
+    id: String,
+    /// `None` for a path.
+    option: Option<String>,
+    /// `None` for a flag.
+    value: Option<OsString>,
+}
+
+impl ClapArgs for AuditLine {
+    fn augment_args(command: Command) -> Command {
+        Audit::augment_args(command).mut_args(|option| {
+            let is_hidden = option.is_hide_set() || definition::is_refused(option.get_id().as_str());
+            option.hide(is_hidden)
+        })
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Audit::augment_args_for_update(command)
+    }
+}
+
+impl FromArgMatches for AuditLine {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let mut words = Vec::new();
+        for argument in Audit::augment_args(Command::new("audit")).get_arguments() {
+            let id = argument.get_id().as_str();
+            if matches.value_source(id).is_none_or(|source| source == ValueSource::DefaultValue) {
+                continue;
+            }
+            let option = argument.get_long().map(|name| format!("--{name}"));
+            let word = |value| Word { id: id.to_owned(), option: option.clone(), value };
+            if argument.get_action().takes_values() {
+                words.extend(matches.get_raw(id).into_iter().flatten().map(|value| word(Some(value.to_owned()))));
+            } else {
+                words.push(word(None));
+            }
+        }
+        Ok(Self { typed: Audit::from_arg_matches(matches)?, words })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+pub(crate) fn run(args: &Job) -> Result<Exit, CliError> {
+    let text = definition(&args.cluster);
+    let mut out = output::buffered();
+    let script = match &text {
+        Ok(text) => text,
+        // A shell that reads the script from a pipe must not end with success.
+        Err(_) if matches!(args.cluster, Cluster::Swarm(_)) => "exit 2\n",
+        Err(_) => "",
+    };
+    out.write_all(script.as_bytes()).and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
+    text.map(|_| Exit::Pass)
+}
+
+fn definition(cluster: &Cluster) -> Result<String, CliError> {
+    match cluster {
+        Cluster::Swarm(job) => Ok(swarm::script(job, &Definition::new(&job.audit, None)?)),
+        Cluster::Kubernetes(KubernetesArgs { schedule, job }) => {
+            kubernetes::manifest(job, schedule.as_deref(), &Definition::new(&job.audit, Some(&job.name))?)
+        }
+    }
+}

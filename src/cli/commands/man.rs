@@ -1,0 +1,122 @@
+//! `veritar man`: manual pages, from the same definitions as `--help`.
+
+use std::io::{self, IsTerminal as _, Write as _};
+use std::path::Path;
+use std::process;
+
+use clap::Command;
+use clap_mangen::roff::{Roff, roman};
+
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::text::escaped_path;
+use clap::Args as ClapArgs;
+use std::path::PathBuf;
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct Man {
+    /// Command, such as `verify` or `backup swarm` [default: veritar itself]
+    pub(crate) command: Vec<String>,
+    /// Write the pages of all commands to this folder, such as ~/.local/share/man/man1
+    #[arg(long, value_name = "FOLDER", conflicts_with = "command")]
+    pub(crate) to: Option<PathBuf>,
+}
+
+/// `veritar` is the definition of the whole command line.
+pub(crate) fn run(args: &Man, veritar: &Command) -> Result<Exit, CliError> {
+    if let Some(folder) = &args.to {
+        return write_all(veritar, veritar, folder);
+    }
+    let mut command = veritar;
+    for name in &args.command {
+        command = command.find_subcommand(name).filter(|command| !command.is_hide_set()).ok_or_else(|| {
+            let known = command.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name);
+            let known: Vec<&str> = known.collect();
+            let hint = if known.is_empty() {
+                "it has no subcommands".to_owned()
+            } else {
+                format!("it has {}", known.join(", "))
+            };
+            CliError::Usage(format!("`{}` has no command {name:?}; {hint}", bin_name(command)))
+        })?;
+    }
+    let page = page(command, veritar).map_err(|error| CliError::output(&error))?;
+    let written = if io::stdout().is_terminal() {
+        show(command, &page)
+    } else {
+        let mut out = output::buffered();
+        out.write_all(&page).and_then(|()| out.flush())
+    };
+    written.map_err(|error| CliError::output(&error))?;
+    Ok(Exit::Pass)
+}
+
+/// Opens `page` with man(1), or prints the long help if that is not installed.
+fn show(command: &Command, page: &[u8]) -> io::Result<()> {
+    let mut file = tempfile::NamedTempFile::new()?;
+    file.write_all(page)?;
+    if process::Command::new("man").arg("-l").arg(file.path()).status().is_ok_and(|status| status.success()) {
+        return Ok(());
+    }
+    let mut out = output::standard();
+    write!(out, "{}", command.clone().render_long_help().ansi())?;
+    out.flush()
+}
+
+/// Writes the pages of `command` and all its subcommands to `folder`.
+fn write_all(command: &Command, veritar: &Command, folder: &Path) -> Result<Exit, CliError> {
+    let path = folder.join(format!("{}.1", page_name(command)));
+    page(command, veritar)
+        .and_then(|page| std::fs::write(&path, page))
+        .map_err(|error| CliError::InputOutput(format!("failed to write {}: {error}", escaped_path(&path))))?;
+    for subcommand in command.get_subcommands().filter(|command| !command.is_hide_set()) {
+        write_all(subcommand, veritar, folder)?;
+    }
+    Ok(Exit::Pass)
+}
+
+fn bin_name(command: &Command) -> &str {
+    command.get_bin_name().unwrap_or_else(|| command.get_name())
+}
+
+fn page_name(command: &Command) -> &str {
+    command.get_display_name().unwrap_or_else(|| command.get_name())
+}
+
+fn page(command: &Command, veritar: &Command) -> io::Result<Vec<u8>> {
+    let usage = command.clone().render_usage().to_string();
+    let usage = usage.trim_start_matches("Usage: ").to_owned();
+    let man = clap_mangen::Man::new(command.clone().override_usage(usage));
+    let mut page = Vec::new();
+    // clap_mangen leaves out an empty date, so that the version takes its place.
+    writeln!(page, ".TH {} 1 \"\" \"veritar {}\" \"User Commands\"", page_name(command), env!("CARGO_PKG_VERSION"))?;
+    man.render_name_section(&mut page)?;
+    man.render_synopsis_section(&mut page)?;
+    man.render_description_section(&mut page)?;
+    man.render_options_section(&mut page)?;
+    if command.has_subcommands() {
+        man.render_subcommands_section(&mut page)?;
+    }
+    let mut end = Roff::new();
+    if let Some(exit_codes) = command.get_after_help().or_else(|| veritar.get_after_help()) {
+        end.control("SH", ["EXIT STATUS"]).text([roman(exit_codes.to_string())]);
+    }
+    let is_veritar = command.get_name() == veritar.get_name();
+    let more = if is_veritar { "/usr/share/doc/veritar, if a package installed veritar" } else { "veritar(1)" };
+    end.control("SH", ["SEE ALSO"]).text([roman(more)]);
+    end.to_writer(&mut page)?;
+    ascii(&String::from_utf8_lossy(&page))
+}
+
+/// Replaces other characters, which groff reads as Latin-1, by their escapes. Some terminals have no ellipsis.
+fn ascii(page: &str) -> io::Result<Vec<u8>> {
+    let mut out = Vec::new();
+    for letter in page.replace('…', "\\&...").chars() {
+        if letter.is_ascii() {
+            write!(out, "{letter}")?;
+        } else {
+            write!(out, "\\[u{:04X}]", u32::from(letter))?;
+        }
+    }
+    Ok(out)
+}

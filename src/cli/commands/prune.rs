@@ -1,0 +1,108 @@
+//! `veritar prune`: deletes old archives according to the `--keep` options, without running a backup.
+
+use std::collections::BTreeSet;
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use clap::builder::{OsStringValueParser, TypedValueParser as _};
+use clap::{Args as ClapArgs, ValueHint};
+
+use crate::backup::publish::{Expired, History, Pruner, Retention, Target, TargetFolder};
+use crate::cli::args::keep::KeepArgs;
+use crate::cli::read::inspect::worse;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::document::SeriesId;
+use crate::text::{escaped, escaped_path};
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct PruneArgs {
+    /// Folders with archives and their receipts, also in an object store, such as s3://BUCKET/backups/
+    #[arg(required = true, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
+    folders: Vec<Target>,
+    #[command(flatten)]
+    keep: KeepArgs,
+    /// Only this series (repeatable)
+    #[arg(long, value_name = "NAME")]
+    series: Vec<String>,
+    /// Print what would be deleted, without doing it
+    #[arg(long)]
+    dry_run: bool,
+    /// Print only warnings
+    #[arg(long, short)]
+    quiet: bool,
+}
+
+pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
+    let retention = args.keep.retention();
+    if retention == Retention::default() {
+        return Err(CliError::Usage("say which archives stay, for example with --keep-last 7".to_owned()));
+    }
+    let (mut exit, mut seen) = (Exit::Pass, BTreeSet::new());
+    for target in &args.folders {
+        // As long as it is locked, no backup adds archives.
+        let mut pruner = if args.dry_run {
+            Pruner::dry_run(target, retention, Arc::default())?
+        } else {
+            Pruner::new(&TargetFolder::open(target)?, retention, Arc::default())
+        };
+        let history = History::read(target)?.with_decisions()?;
+        if history.receipts.is_empty() {
+            let path = target.path();
+            output::print_warning(&format!("no receipts in {}; check that the disk is mounted", escaped_path(&path)));
+            exit = worse(exit, Exit::Inconclusive);
+        }
+        for series in history.series() {
+            seen.insert(series.name.clone());
+            if !args.series.is_empty() && !args.series.contains(&series.name) {
+                continue;
+            }
+            let result = pruner.prune(&series);
+            if !result.warnings.is_empty() {
+                exit = worse(exit, Exit::InputOutput);
+            }
+            if !result.damaged.is_empty() {
+                exit = worse(exit, Exit::Fail);
+            }
+            let mut out = output::standard();
+            let written = show(&mut out, &series, &result, args).and_then(|()| out.flush());
+            written.map_err(|error| CliError::output(&error))?;
+        }
+        let mut out = output::standard();
+        let written = show_warnings(&mut out, &history.unmanaged_warnings(&target.path())).and_then(|()| out.flush());
+        written.map_err(|error| CliError::output(&error))?;
+    }
+    match args.series.iter().find(|name| !seen.contains(*name)) {
+        Some(name) => Err(CliError::Usage(format!(
+            "no backup belongs to a series {name:?}; there are {}",
+            seen.into_iter().collect::<Vec<_>>().join(", ")
+        ))),
+        None => Ok(exit),
+    }
+}
+
+fn show(out: &mut dyn Write, series: &SeriesId, result: &Expired, args: &PruneArgs) -> io::Result<()> {
+    if !args.quiet {
+        let word = if args.dry_run { "would be deleted" } else { "deleted" };
+        let (gone, kept) = (result.archives.len(), result.kept.len());
+        let details: Vec<&str> = series.host.iter().chain(&series.plan_entry).map(String::as_str).collect();
+        let title = match details.is_empty() {
+            true => series.name.clone(),
+            false => format!("{} ({})", series.name, details.join(", ")),
+        };
+        writeln!(out, "{}: {gone} {word}, {kept} kept", escaped(title.as_bytes()))?;
+        for path in &result.archives {
+            writeln!(out, "  {word:<9} {}", escaped_path(path))?;
+        }
+        for (path, reasons) in &result.kept {
+            let reasons: Vec<&str> = reasons.iter().map(|reason| reason.as_str()).collect();
+            writeln!(out, "  {:<9} {} ({})", "kept", escaped_path(path), reasons.join(", "))?;
+        }
+    }
+    show_warnings(out, &result.all_warnings())
+}
+
+fn show_warnings(out: &mut dyn Write, warnings: &[String]) -> io::Result<()> {
+    warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))
+}

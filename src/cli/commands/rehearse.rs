@@ -1,0 +1,376 @@
+//! `veritar rehearse`: restores backups into temporary engines, and says whether everything came back, and how fast.
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use jiff::Timestamp;
+
+use crate::audit::history_error;
+use crate::audit::in_series;
+use crate::audit::read_rehearsals;
+use crate::audit::without_rejected;
+use crate::audit::{PartKind, time_in_name};
+use crate::cli::args::archive_path::path_parser;
+use crate::cli::args::given_records::GivenRecords;
+use crate::cli::args::inputs::Inputs;
+use crate::cli::args::secrets::Secrets;
+use crate::cli::args::selection::SelectionArgs;
+use crate::cli::args::selection::select_by_receipts;
+use crate::cli::args::{JudgeArgs, ReadArgs};
+use crate::cli::args::{options, values};
+use crate::cli::read::batch::{Batch, Verified};
+use crate::cli::reports::report_file::ReportFile;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::cli::terminal::signals::Signals;
+use crate::code;
+use crate::path::ArchivePath;
+use crate::rehearse::report::Run;
+use crate::rehearse::work_dir::WorkDir;
+use crate::rehearse::{Options, Rehearsal, VerifiedArchive, rehearse, rehearsed_with_images, sandbox};
+use crate::report::{self, Overall};
+use crate::search::FoundArchives;
+use crate::text::{duration, escaped_path};
+use crate::verify::{Archive, Progress, Verdict};
+
+/// Recovery times of earlier runs that are shown.
+const SHOWN_RUNS: usize = 5;
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct RehearseArgs {
+    /// Archives to restore. A folder stands for the newest archive of each series in it. Receipts name the series; without them, the
+    /// names of its archives differ only in dates and numbers
+    #[arg(required = true, value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
+    pub(crate) archives: Vec<ArchivePath>,
+    /// Folder for the restored data, which is removed at the end. It needs as much space as the content of the archives
+    /// [default: TMPDIR, or /var/tmp]
+    #[arg(long, value_name = "FOLDER", env = "VERITAR_WORK_DIR")]
+    work_dir: Option<PathBuf>,
+    /// Engine to restore Swarm backups with, instead of the installed ones (repeatable). Of several, the one with the version that wrote the
+    /// backup is used
+    #[arg(long, value_name = "PROGRAM")]
+    dockerd: Vec<PathBuf>,
+    /// Also run UCP's own restore in a new Swarm, with its images on this machine. Its containers run as root, but without a network
+    #[arg(long)]
+    with_ucp: bool,
+    /// Exit with 1 if the restore takes longer, such as 90s, 15m or 2h
+    #[arg(long, value_name = "TIME", value_parser = values::duration)]
+    max_duration: Option<Duration>,
+    /// File that each run adds a line to: its JSON report. Earlier recovery times are shown, and `veritar audit --rehearsals` reads it, too
+    #[arg(long, value_name = "FILE")]
+    history: Option<PathBuf>,
+    /// Format of standard output
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    format: RehearsalFormat,
+    /// Also write a report to a file: text=PATH or json=PATH (repeatable). Only an earlier report is replaced
+    #[arg(long, value_name = "FORMAT=PATH")]
+    report: Vec<String>,
+    #[command(flatten)]
+    selection: SelectionArgs,
+    #[command(flatten)]
+    pub(crate) judging: JudgeArgs,
+    #[command(flatten)]
+    pub(crate) reading: ReadArgs,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum RehearsalFormat {
+    Text,
+    Json,
+}
+
+/// Longer limits are probably numbers whose unit was forgotten.
+const A_DAY: Duration = Duration::from_hours(24);
+
+pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
+    options::check_archives(&args.archives)?;
+    let (archives, empty_folders) = newest_archives(&args.archives, &args.selection)?;
+    if args.archives.iter().any(ArchivePath::is_standard_input) {
+        return Err(CliError::Usage("a rehearsal reads the archive twice, so it cannot be standard input".to_owned()));
+    }
+    if !args.reading.inside.is_empty() {
+        let message = "--inside cannot be rehearsed; write the inner archive to a file with `veritar cat` first";
+        return Err(CliError::Usage(message.to_owned()));
+    }
+    let verifying = options::verify_options(&args.judging, &args.reading, None)?;
+    let inputs = Inputs::new(&archives, &args.reading);
+    let reports = args.report.iter().map(|typed| ReportFile::parse(typed, &inputs)).collect::<Result<Vec<_>, _>>()?;
+    ReportFile::check_distinct(&reports)?;
+    if let Some(limit) = args.max_duration.filter(|limit| *limit >= A_DAY) {
+        let allowed = duration(i64::try_from(limit.as_secs()).unwrap_or(i64::MAX));
+        output::print_warning(&format!(
+            "--max-duration allows {allowed}; a limit in minutes has the unit m, such as 15m"
+        ));
+    }
+    // Before the rehearsal, which can take hours.
+    let earlier = args.history.as_deref().map(earlier_times).transpose()?.unwrap_or_default();
+    let secrets = Secrets::gather(&args.reading.keys, false)?;
+    let work_parent = args.work_dir.clone().unwrap_or_else(default_work_dir);
+    let started = Timestamp::now();
+    let missing = sandbox::missing(&[]);
+    let mut signal = None;
+    let mut rehearsals = if missing.is_empty() {
+        clean_up(&work_parent)?;
+        let batch = Batch {
+            archives,
+            records: GivenRecords::default(),
+            checksums: Arc::default(),
+            inside: Vec::new(),
+            options: verifying,
+            secrets: Mutex::new(secrets),
+        };
+        // Until here, a signal ends the program at once: there is nothing to remove.
+        let verified = verify_all(args, &batch);
+        let signals = Signals::register()?;
+        let (read, stop) = (batch.options.read.clone(), Arc::clone(&signals.stop));
+        let options = Options { work_parent, dockerd: args.dockerd.clone(), with_ucp: args.with_ucp, read, stop };
+        let rehearsals = rehearse_all(verified, &batch, &options);
+        signal = signals.received();
+        rehearsals
+    } else {
+        // Nothing else is tried: the archives are not even read.
+        let not_possible = |path: &ArchivePath| {
+            let mut rehearsal = Rehearsal::new(&path.name(), "not read");
+            rehearsal.add(&code::REHEARSE_NOT_POSSIBLE, missing.join("; "));
+            rehearsal
+        };
+        archives.iter().map(not_possible).collect()
+    };
+    if let Some(signal) = signal {
+        output::print_error("cancelled; everything that was restored is removed");
+        return Ok(Exit::Signal(signal));
+    }
+    for folder in empty_folders {
+        let mut rehearsal = Rehearsal::new(&folder.name(), "empty folder");
+        rehearsal.add(&code::REHEARSE_UNSUPPORTED, report::empty_folder(&folder.name()));
+        rehearsals.push(rehearsal);
+    }
+    let mut run = Run { rehearsals, started, earlier };
+    check_duration(&mut run, args.max_duration);
+    finish(args, &run, reports)
+}
+
+/// `/tmp` is in memory on many machines.
+fn default_work_dir() -> PathBuf {
+    std::env::var_os("TMPDIR").filter(|folder| !folder.is_empty()).map_or_else(|| "/var/tmp".into(), PathBuf::from)
+}
+
+/// The archives to restore, and the folders without any. Older archives of a series are not even read.
+fn newest_archives(
+    paths: &[ArchivePath],
+    selection: &SelectionArgs,
+) -> Result<(Vec<ArchivePath>, Vec<ArchivePath>), CliError> {
+    let (mut archives, mut empty_folders) = (Vec::new(), Vec::new());
+    for path in paths {
+        if !path.is_folder() {
+            archives.push(path.clone());
+            continue;
+        }
+        let found = FoundArchives::default().at(std::slice::from_ref(path));
+        if let Some((path, error)) = found.errors.first() {
+            return Err(CliError::InputOutput(format!("failed to read {path}: {error}")));
+        }
+        empty_folders.extend(found.empty_folders);
+        let found = select_by_receipts(without_rejected(found.paths, paths), selection)?;
+        archives.extend(newest_of_each_series(&found));
+    }
+    Ok((archives, empty_folders))
+}
+
+/// In a folder of cluster backups, a number without a date counts them.
+fn name_without_counter(archive: &ArchivePath) -> String {
+    let name = archive.name();
+    match name.rsplit_once('/') {
+        Some((folder, file)) if time_in_name(file).is_none() => {
+            format!("{folder}/{}", file.replace(|letter: char| letter.is_ascii_digit(), ""))
+        }
+        _ => name,
+    }
+}
+
+/// The newest archive of each series. If its size shows that it is damaged, the ones before it are added, up to the first that may be whole.
+fn newest_of_each_series(archives: &[ArchivePath]) -> Vec<ArchivePath> {
+    let mut newest = Vec::new();
+    for series in in_series(archives, name_without_counter) {
+        if let [.., _, last] = series.as_slice()
+            && last.is_undated
+        {
+            output::print_warning(&format!(
+                "{} is the newest of {} by the times of the files, which a copy may have changed; name another archive to restore that",
+                last.archive,
+                series.len()
+            ));
+        }
+        let whole = series.iter().rposition(|member| !member.is_damaged).unwrap_or_default();
+        newest.extend(series.get(whole..).unwrap_or_default().iter().rev().map(|member| member.archive.clone()));
+    }
+    newest
+}
+
+/// Removes what killed runs left.
+fn clean_up(parent: &Path) -> Result<(), CliError> {
+    if !parent.is_dir() {
+        let parent = escaped_path(parent);
+        return Err(CliError::Usage(format!(
+            "the work directory {parent} does not exist; create it, or set --work-dir to another folder"
+        )));
+    }
+    let removed = WorkDir::remove_abandoned(parent).map_err(|error| {
+        let parent = escaped_path(parent);
+        CliError::InputOutput(format!("failed to remove what an earlier run left in {parent}: {error}"))
+    })?;
+    for path in removed {
+        output::print_warning(&format!("removed {}, which a killed run had left", escaped_path(&path)));
+    }
+    Ok(())
+}
+
+fn verify_all<'a>(args: &RehearseArgs, batch: &'a Batch) -> Vec<(&'a ArchivePath, Verified)> {
+    let threads = batch.options.read.threads;
+    let verify = |path: &'a ArchivePath| {
+        let progress = Arc::new(Progress::of_bytes(path.bytes()));
+        let _bar = Bar::start(args.reading.effort.shows_progress(), &path.name(), &BatchProgress::of(&progress));
+        (path, batch.verify_one(path, threads, &progress))
+    };
+    batch.archives.iter().map(verify).collect()
+}
+
+/// Restores the archives in the order of the manuals: Swarm, UCP, DTR, images.
+fn rehearse_all(mut verified: Vec<(&ArchivePath, Verified)>, batch: &Batch, options: &Options) -> Vec<Rehearsal> {
+    verified.sort_by_key(|(_, verified)| {
+        let outcome = verified.outcomes.as_ref().ok().and_then(|outcomes| outcomes.last());
+        let part = outcome.and_then(|outcome| PartKind::of_product(&outcome.rules.first()?.product));
+        (part.is_none(), part)
+    });
+    let is_running = |_: &_| !options.stop.load(Ordering::Relaxed);
+    let openers: Vec<_> = verified.iter().map(|(path, _)| move || Archive::of(path)).collect();
+    let archives: Vec<Result<VerifiedArchive<'_>, Box<Rehearsal>>> =
+        verified.iter().zip(&openers).map(|((path, verified), open)| verified_archive(path, verified, open)).collect();
+    let passed: Vec<VerifiedArchive<'_>> =
+        archives.iter().flatten().filter(|archive| archive.outcome.verdict == Verdict::Pass).copied().collect();
+    let mut rehearsals = Vec::new();
+    let mut of_metadata = None;
+    for archive in archives.into_iter().take_while(is_running) {
+        let rehearsal = match archive {
+            Ok(archive) => {
+                let metadata = metadata_for(&archive, &passed);
+                let rehearsal = rehearse(archive, metadata, options, &mut &batch.secrets);
+                of_metadata = metadata.map(|metadata| rehearsed_with_images(metadata, &rehearsal)).or(of_metadata);
+                rehearsal
+            }
+            Err(rehearsal) => *rehearsal,
+        };
+        rehearsals.push(rehearsal);
+    }
+    if let Some(of_metadata) = of_metadata
+        && let Some(rehearsal) = rehearsals.iter_mut().find(|rehearsal| rehearsal.source == of_metadata.source)
+    {
+        *rehearsal = of_metadata;
+    }
+    rehearsals
+}
+
+/// The metadata of DTR that belongs to an archive of images: the only one beside it, or the only one at all.
+fn metadata_for<'a>(images: &VerifiedArchive<'_>, archives: &[VerifiedArchive<'a>]) -> Option<VerifiedArchive<'a>> {
+    let part = |archive: &VerifiedArchive<'_>| PartKind::of_product(archive.product());
+    let folder = |archive: &VerifiedArchive<'_>| Path::new(&archive.outcome.source).parent().map(Path::to_owned);
+    let of_part = |kind| archives.iter().filter(move |archive| part(archive) == Some(kind));
+    if part(images) != Some(PartKind::Images) {
+        return None;
+    }
+    let beside: Vec<_> = of_part(PartKind::Dtr).filter(|archive| folder(archive) == folder(images)).collect();
+    let all: Vec<_> = of_part(PartKind::Dtr).collect();
+    match (&beside[..], &all[..]) {
+        ([metadata], _) => Some(**metadata),
+        // With several registries, it may belong to another one.
+        ([], [metadata]) if of_part(PartKind::Images).count() == 1 => Some(**metadata),
+        _ => None,
+    }
+}
+
+/// The archive to restore, or why there is none.
+fn verified_archive<'a>(
+    path: &ArchivePath,
+    verified: &'a Verified,
+    open: &'a dyn Fn() -> Archive,
+) -> Result<VerifiedArchive<'a>, Box<Rehearsal>> {
+    let name = path.name();
+    let error = match &verified.outcomes {
+        Ok(_) if path.is_folder() => {
+            let mut rehearsal = Rehearsal::new(&name, "folder");
+            rehearsal.add(&code::REHEARSE_UNSUPPORTED, "it is the data folder of a program; rehearse a backup of it");
+            return Err(Box::new(rehearsal));
+        }
+        Ok(outcomes) => match outcomes.last() {
+            Some(outcome) => return Ok(VerifiedArchive { outcome, duration: verified.time, open }),
+            None => "no archive was read".to_owned(),
+        },
+        Err(error) => error.to_string(),
+    };
+    Err(Box::new(Rehearsal { error: Some(error), ..Rehearsal::new(&name, "not read") }))
+}
+
+fn check_duration(run: &mut Run, limit: Option<Duration>) {
+    let time = run.recovery_time();
+    if let Some(limit) = limit.filter(|limit| time > *limit)
+        && let Some(last) = run.rehearsals.last_mut()
+    {
+        let (time, limit) = (time.as_secs_f64(), limit.as_secs_f64());
+        let message = format!("the restore took {time:.1} seconds, and {limit} are allowed");
+        last.add(&code::REHEARSE_TOO_SLOW, message);
+    }
+}
+
+fn finish(args: &RehearseArgs, run: &Run, reports: Vec<ReportFile<'_, RehearsalFormat>>) -> Result<Exit, CliError> {
+    let exit = Exit::from(run.verdict());
+    let write = |out: &mut dyn Write, format| match format {
+        RehearsalFormat::Text => run.write_text(out),
+        RehearsalFormat::Json => run.write_json(out),
+    };
+    let mut errors = Vec::new();
+    if let Some(history) = &args.history {
+        errors.extend(add_to_history(history, run).err());
+    }
+    if !(args.reading.effort.quiet && exit == Exit::Pass && args.format == RehearsalFormat::Text) {
+        let written = match args.format {
+            RehearsalFormat::Text => write(&mut output::standard(), args.format),
+            RehearsalFormat::Json => write(&mut output::buffered(), args.format),
+        };
+        errors.extend(written.err().map(|error| CliError::output(&error)));
+    }
+    for file in reports {
+        let text = |out: &mut dyn Write| out.write_all(output::plain_text(|text| write(text, file.format))?.as_bytes());
+        errors.extend(file.write(text).err());
+    }
+    errors.iter().for_each(CliError::print);
+    Ok(if errors.is_empty() || exit == Exit::Fail { exit } else { Exit::InputOutput })
+}
+
+fn add_to_history(path: &Path, run: &Run) -> Result<(), CliError> {
+    let add = || {
+        let mut line = Vec::new();
+        run.write_line(&mut line)?;
+        open_history(path)?.write_all(&line)
+    };
+    add().map_err(|error: io::Error| history_error("--history", path, &error).into())
+}
+
+fn open_history(path: &Path) -> io::Result<File> {
+    OpenOptions::new().append(true).create(true).open(path)
+}
+
+/// The recovery times of the last runs that passed. Creates the history, which shows whether it can be written.
+fn earlier_times(path: &Path) -> Result<Vec<Duration>, CliError> {
+    let runs = open_history(path).and_then(|_| read_rehearsals(path));
+    let runs = runs.map_err(|error| history_error("--history", path, &error))?;
+    let passed = runs.iter().filter(|run| run.verdict == Overall::Pass);
+    let mut times: Vec<Duration> =
+        passed.filter_map(|run| Duration::try_from_secs_f64(run.recovery_seconds).ok()).collect();
+    Ok(times.split_off(times.len().saturating_sub(SHOWN_RUNS)))
+}

@@ -1,0 +1,375 @@
+//! `veritar rules init`: drafts a rule file from archives that are known to be good. An archive that is damaged, incomplete or
+//! forged is refused.
+
+use std::ffi::OsStr;
+use std::io::Write as _;
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::cli::args::ReadArgs;
+use crate::cli::args::archive_path::file_parser;
+use crate::cli::args::options;
+use crate::cli::args::secrets::Secrets;
+use crate::cli::read::inspect;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::digest::{HashAlgorithms, Hasher};
+use crate::entry::{Entry, normalized};
+use crate::extraction::{ExtractionCheck, FindingGroup, FindingTopic};
+use crate::finding::Finding;
+use crate::limits::Limits;
+use crate::location::Depth;
+use crate::path::ArchivePath;
+use crate::probe::{DigestScope, ProbeInput, ProbeRunner};
+use crate::rule::draft::{Draft, DraftError, DraftInfo, MAX_ARCHIVES, Proposal, least};
+use crate::rule::{EndMarker, RuleEvaluator, RuleSelection, catalog};
+use crate::source::{Chunk, touch_pages, zeros};
+use crate::text::escaped;
+use crate::verify::{ArchiveReader, Progress, ReadOptions};
+use crate::walk::{MemberAction, Sink};
+use clap::Args as ClapArgs;
+use clap::ValueHint;
+
+#[derive(Debug, ClapArgs)]
+#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")))]
+pub(crate) struct RulesInit {
+    /// An archive that is known to be good; `-` is standard input. With several, such as those of the last days, what differs between
+    /// them is left open (repeatable)
+    #[arg(long, value_name = "ARCHIVE", required = true, value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    pub(crate) from: Vec<ArchivePath>,
+    /// ID of the rule set [default: from the archive's name]
+    #[arg(long, value_name = "ID")]
+    pub(crate) id: Option<String>,
+    /// Title of the rule set [default: from the archive's name]
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) title: Option<String>,
+    /// Product that makes such backups, in one word [default: from the archive's name]
+    #[arg(long, value_name = "WORD")]
+    pub(crate) product: Option<String>,
+    #[command(flatten)]
+    pub(crate) reading: ReadArgs,
+}
+
+pub(crate) fn run(args: &RulesInit) -> Result<Exit, CliError> {
+    options::check_archives(&args.from)?;
+    if args.from.len() > MAX_ARCHIVES {
+        return Err(CliError::Usage(format!("--from takes up to {MAX_ARCHIVES} archives")));
+    }
+    let about = draft_info(args)?;
+    let options = options::read_options(&args.reading, "none", "none")?;
+    let mut secrets = Secrets::gather(&args.reading.keys, args.from.iter().any(ArchivePath::is_standard_input))?;
+    let mut draft = Draft::new(&options.limits);
+    let mut archives = Vec::new();
+    for path in &args.from {
+        if !archives.is_empty() {
+            draft.begin_next_archive();
+        }
+        match read(path, args, &options, &mut secrets, draft)? {
+            Ok((extended, archive)) => {
+                draft = extended;
+                archives.push(archive);
+            }
+            Err(exit) => return Ok(exit),
+        }
+    }
+    let text = match draft.finish(&common(&archives, about)) {
+        Ok(text) => text,
+        Err(why) => return Ok(report_draft_error(&why)),
+    };
+    let mut out = output::buffered();
+    out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
+    Ok(Exit::Pass)
+}
+
+/// Adds the members of the archive at `path` to `draft`. Returns what else a draft needs to know, or the exit code if the archive is not
+/// good.
+fn read(
+    path: &ArchivePath,
+    args: &RulesInit,
+    options: &ReadOptions,
+    secrets: &mut Secrets,
+    draft: Draft,
+) -> Result<Result<(Draft, DraftInfo), Exit>, CliError> {
+    let several = args.from.len() > 1;
+    let options = ReadOptions { progress: Arc::<Progress>::default(), ..options.clone() };
+    let archive = inspect::with_signatures(path, &options);
+    let _bar = Bar::start(args.reading.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress));
+    let new_drafter = |reader: &ArchiveReader| Drafter::new(&options, reader.depth(), draft);
+    let inside = options::inside(&args.reading);
+    let inspected = inspect::read(archive, &inside, &options, secrets, new_drafter, Ok)?.report(several)?;
+    let Some(archive) = inspected.archive else { return Ok(Err(report_refusal(inspected.outer_exit))) };
+    let (outcome, drafter) = archive.into_parts();
+    if outcome.is_stopped() {
+        return Ok(Err(report_draft_error(&DraftError::TooLarge(options.limits.draft_bytes))));
+    }
+    let Some(Drafter { draft, extraction, evaluator, members, depth, .. }) = drafter else {
+        inspect::report(&outcome, several);
+        let exit = inspect::worse(inspected.outer_exit, inspect::exit(outcome.all_findings()));
+        return Ok(Err(report_refusal(exit)));
+    };
+    let (policies, others): (Vec<FindingGroup>, Vec<FindingGroup>) =
+        extraction.finish(depth).into_iter().partition(|group| {
+            matches!(group.topic, FindingTopic::UnsafePath | FindingTopic::AbsolutePath | FindingTopic::Duplicate)
+        });
+    let others: Vec<Finding> = others.into_iter().flat_map(FindingGroup::into_findings).collect();
+    let all = || outcome.all_findings().chain(&others);
+    let prefix = if several { format!("{}: ", escaped(outcome.archive.as_bytes())) } else { String::new() };
+    inspect::report_findings(all(), &prefix);
+    let exit = inspect::worse(inspected.outer_exit, inspect::exit(all()));
+    if exit != Exit::Pass {
+        return Ok(Err(report_refusal(exit)));
+    }
+    if !outcome.is_complete() {
+        return Ok(Err(report_refusal(Exit::Inconclusive)));
+    }
+    let facts = outcome.facts(members, file_name(args, path), None);
+    let recognised = evaluator.finish(&facts).rule_sets;
+    let info = DraftInfo {
+        recognised: recognised.into_iter().map(|set| set.id).filter(|id| has_checks(id)).collect(),
+        entries: facts.entries,
+        encrypted: facts.encrypted,
+        has_end_marker: facts.end_marker == EndMarker::Complete,
+        no_trailing_data: facts.trailing_bytes == 0,
+        unique_paths: !policies.iter().any(|group| group.topic == FindingTopic::Duplicate),
+        safe_paths: !policies.iter().any(|group| group.topic != FindingTopic::Duplicate),
+        ..DraftInfo::default()
+    };
+    Ok(Ok((draft, info)))
+}
+
+/// What all archives have in common.
+fn common(archives: &[DraftInfo], about: DraftInfo) -> DraftInfo {
+    let entries: Vec<u64> = archives.iter().map(|archive| archive.entries).collect();
+    let all = |holds: fn(&DraftInfo) -> bool| archives.iter().all(holds);
+    let recognised = archives.first().map(|first| first.recognised.clone()).unwrap_or_default();
+    let is_common = |id: &String| archives.iter().all(|archive| archive.recognised.contains(id));
+    DraftInfo {
+        recognised: recognised.into_iter().filter(is_common).collect(),
+        entries: least(&entries),
+        encrypted: all(|archive| archive.encrypted),
+        has_end_marker: all(|archive| archive.has_end_marker),
+        no_trailing_data: all(|archive| archive.no_trailing_data),
+        unique_paths: all(|archive| archive.unique_paths),
+        safe_paths: all(|archive| archive.safe_paths),
+        ..about
+    }
+}
+
+/// Whether a built-in rule set checks the archives that it recognises.
+fn has_checks(id: &str) -> bool {
+    catalog::find(id).is_some_and(|set| set.declines().is_none())
+}
+
+/// Says that nothing was drafted.
+fn report_refusal(exit: Exit) -> Exit {
+    // What is wrong with an archive around this one must not become a pass.
+    let exit = if exit == Exit::Pass { Exit::Inconclusive } else { exit };
+    output::print_error("no rules are drafted: an archive is not known to be good");
+    exit
+}
+
+/// Says why there is no draft of an archive that is good.
+fn report_draft_error(why: &DraftError) -> Exit {
+    let why = match why {
+        DraftError::Empty => "the archive has no member".to_owned(),
+        DraftError::TooLarge(limit) => {
+            format!("the members need more than {limit} bytes to be remembered (--limit draft-bytes=N)")
+        }
+        DraftError::Invalid(errors) => format!("by a mistake of the program, {errors}"),
+    };
+    output::print_error(&format!("no rules are drafted: {why}"));
+    Exit::Inconclusive
+}
+
+/// The name of the file that is read from the archive at `from`, where it has one.
+fn file_name(args: &RulesInit, from: &ArchivePath) -> Option<String> {
+    let name = match args.reading.inside.last() {
+        Some(member) => Path::new(member).file_name().and_then(OsStr::to_str),
+        None => from.file_name(),
+    };
+    name.map(str::to_owned)
+}
+
+/// The identifier, title and product of the draft, from the options or the file name.
+fn draft_info(args: &RulesInit) -> Result<DraftInfo, CliError> {
+    let names: Vec<String> = args.from.iter().filter_map(|from| file_name(args, from)).collect();
+    let name = names.first().cloned().unwrap_or_default();
+    let stem = common_stem(&names);
+    let id = match &args.id {
+        Some(id) => {
+            let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte);
+            let starts = id.bytes().next().is_some_and(|byte| byte.is_ascii_alphanumeric());
+            if !starts || id.len() > ID_BYTES || !id.bytes().all(is_plain) {
+                return Err(CliError::Usage(format!(
+                    "--id takes up to {ID_BYTES} lower-case letters, digits, `-` and `.`, not {id:?}"
+                )));
+            }
+            id.clone()
+        }
+        None => identifier(stem),
+    };
+    for (option, given) in [("--title", &args.title), ("--product", &args.product)] {
+        if given.as_ref().is_some_and(|text| text.trim().is_empty()) {
+            return Err(CliError::Usage(format!("{option} is empty")));
+        }
+    }
+    let word: String = id.chars().take_while(char::is_ascii_alphabetic).collect();
+    let product = args.product.clone().unwrap_or(if word.is_empty() { "backup".to_owned() } else { word });
+    let shown = if name.is_empty() { "standard input".to_owned() } else { escaped(name.as_bytes()).to_string() };
+    let title = args.title.clone().unwrap_or_else(|| format!("backups like {shown}"));
+    let source = match args.from.len() {
+        1 => shown,
+        count => format!("{count} archives, the first of which is {shown}"),
+    };
+    Ok(DraftInfo { id, title, product, source, ..DraftInfo::default() })
+}
+
+/// Characters of an identifier.
+const ID_BYTES: usize = 64;
+
+/// What the names of all archives begin with, without suffixes. Dates and numbers at its end are left out if there are several.
+fn common_stem(names: &[String]) -> &str {
+    let mut stems = names.iter().map(|name| stem(name));
+    let first = stems.next().unwrap_or_default();
+    let common = stems.fold(first, |common, other| {
+        let end =
+            common.char_indices().zip(other.chars()).find(|((_, one), other)| one != other).map(|((at, _), _)| at);
+        common.get(..end.unwrap_or(common.len().min(other.len()))).unwrap_or_default()
+    });
+    let name = common.trim_end_matches(|letter: char| !letter.is_alphabetic());
+    if common.len() == first.len() || name.is_empty() { first } else { name }
+}
+
+/// A file name without the suffixes of archives and wrappers.
+fn stem(name: &str) -> &str {
+    const SUFFIXES: [&str; 20] = [
+        "tar", "tgz", "tbz", "tbz2", "txz", "tlz", "tzst", "taz", "gz", "bz2", "xz", "zst", "lz", "Z", "gpg", "pgp",
+        "asc", "enc", "age", "bak",
+    ];
+    let mut stem = name;
+    while let Some((rest, suffix)) = stem.rsplit_once('.')
+        && SUFFIXES.iter().any(|known| known.eq_ignore_ascii_case(suffix))
+    {
+        stem = rest;
+    }
+    stem
+}
+
+/// An identifier from a file name; dates and the like do not belong into it.
+fn identifier(stem: &str) -> String {
+    let mut id = String::new();
+    for character in stem.chars().map(|character| character.to_ascii_lowercase()) {
+        if character.is_ascii_lowercase() || character.is_ascii_digit() {
+            id.push(character);
+        } else if character == '.' && id.ends_with(|last: char| last.is_ascii_digit()) {
+            id.push('.');
+        } else if !id.is_empty() && !id.ends_with(['-', '.']) {
+            id.push('-');
+        }
+    }
+    id.truncate(ID_BYTES);
+    let id = id.trim_end_matches(['-', '.']);
+    if id.is_empty() || catalog::find(id).is_some() {
+        format!("my-{}", if id.is_empty() { "backup" } else { id })
+    } else {
+        id.to_owned()
+    }
+}
+
+/// Passes members and the results of their probes to the draft.
+struct Drafter {
+    draft: Draft,
+    extraction: ExtractionCheck,
+    evaluator: RuleEvaluator,
+    depth: Depth,
+    members: u64,
+    probes: ProbeRunner,
+    /// The probes that run, and the digests that they need.
+    current: Vec<(Proposal, Option<Hasher>)>,
+    /// Whether the member belongs to a further archive after the end-of-archive marker.
+    is_after_end: bool,
+    limits: Limits,
+    restore_time: Option<i64>,
+}
+
+impl Drafter {
+    fn new(options: &ReadOptions, depth: Depth, draft: Draft) -> Self {
+        let limits = &options.limits;
+        Self {
+            draft,
+            extraction: ExtractionCheck::new(limits, options.now),
+            evaluator: RuleEvaluator::new(catalog::all().to_vec(), RuleSelection::Auto, depth, limits),
+            depth,
+            members: 0,
+            probes: ProbeRunner::default(),
+            current: Vec::new(),
+            is_after_end: false,
+            limits: limits.clone(),
+            restore_time: options.effective_restore_time(),
+        }
+    }
+
+    fn feed(&mut self, bytes: &[u8]) {
+        self.probes.data(bytes);
+        self.current.iter_mut().filter_map(|(_, hasher)| hasher.as_mut()).for_each(|hasher| hasher.update(bytes));
+    }
+}
+
+impl Sink for Drafter {
+    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        self.is_after_end = entry.archive > 0;
+        self.current.clear();
+        if self.is_after_end {
+            return MemberAction::Read;
+        }
+        self.members = self.members.saturating_add(1);
+        self.extraction.entry(entry);
+        self.evaluator.entry(entry);
+        let proposals = self.draft.entry(entry);
+        if self.draft.is_too_large() {
+            return MemberAction::Stop;
+        }
+        let Some(size) = entry.content_bytes() else { return MemberAction::Skip };
+        let (path, limits, at) = (normalized(entry.path), &self.limits, self.restore_time);
+        let probes: Vec<_> = proposals.iter().filter_map(|proposal| Some((*proposal, proposal.probe()?))).collect();
+        self.probes.begin(probes.iter().map(|(_, (kind, settings))| {
+            (*kind, ProbeInput { path: &path, size, settings, limits, restore_time: at })
+        }));
+        let hasher =
+            |scope: DigestScope| Hasher::with_prefix(HashAlgorithms::NONE, size.saturating_sub(scope.trailer_bytes()));
+        self.current.extend(probes.into_iter().map(|(proposal, (kind, _))| (proposal, kind.digest.map(hasher))));
+        MemberAction::Read
+    }
+
+    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        touch_pages(&chunk.bytes);
+        if !self.is_after_end && !self.current.is_empty() {
+            self.feed(&chunk.bytes);
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
+        if !self.is_after_end && !self.current.is_empty() {
+            zeros(bytes).for_each(|piece| self.feed(&piece));
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        if self.is_after_end {
+            return ControlFlow::Continue(());
+        }
+        for (mut result, (proposal, hasher)) in self.probes.end(is_complete).into_iter().zip(self.current.drain(..)) {
+            if let Some(expected) = result.expected_digest.take()
+                && hasher.and_then(|hasher| hasher.finish().sha256_before_trailer) != Some(expected.sha256)
+            {
+                result.push_fault(expected.on_mismatch);
+            }
+            self.draft.add_probe_result(proposal, &result);
+        }
+        ControlFlow::Continue(())
+    }
+}

@@ -1,0 +1,124 @@
+//! `veritar series`: shows the series of backups in a folder, and records what people decide about them.
+
+use std::collections::BTreeSet;
+use std::io::Write as _;
+
+use clap::builder::{OsStringValueParser, TypedValueParser as _};
+use clap::{Args as ClapArgs, ValueHint};
+use jiff::Timestamp;
+
+use crate::backup::publish::{History, Target, TargetFolder, held_archives};
+use crate::backup::status::{Expectations, Status, write_text};
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::document::SeriesDecisions;
+use crate::text::escaped;
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct SeriesArgs {
+    /// Folder with archives and their receipts, also in an object store, such as s3://BUCKET/backups/
+    #[arg(value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
+    folder: Target,
+    /// Let the host and the passphrase or key of the newest archive replace those of the older archives that exist now (repeatable)
+    #[arg(long, value_name = "SERIES")]
+    accept: Vec<String>,
+    /// Let a series go on under the name of a later one, such as that of a new host (repeatable)
+    #[arg(long = "continue", value_name = "OLD=NEW")]
+    continued: Vec<String>,
+    /// Expect no more backups of a series; `veritar prune` still applies to it (repeatable)
+    #[arg(long, value_name = "SERIES")]
+    end: Vec<String>,
+    /// Hold an archive, so that no option deletes it; the reason is shown (repeatable)
+    #[arg(long, value_name = "ARCHIVE[=REASON]")]
+    hold: Vec<String>,
+    /// Hold an archive no longer (repeatable)
+    #[arg(long, value_name = "ARCHIVE")]
+    release: Vec<String>,
+}
+
+pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
+    let has_decisions =
+        [&args.accept, &args.continued, &args.end, &args.hold, &args.release].iter().any(|list| !list.is_empty());
+    if has_decisions {
+        let folder = TargetFolder::open(&args.folder)?;
+        let history = History::read(&args.folder)?.with_decisions()?;
+        let decisions = decide(args, &history)?;
+        for (archive, reason) in args.hold.iter().map(|typed| parse_hold(typed)) {
+            folder.write_hold(archive, reason)?;
+        }
+        folder.decide(&decisions)?;
+        for archive in &args.release {
+            folder.remove_hold(file_name(archive))?;
+        }
+    }
+    let status = Status::read(std::slice::from_ref(&args.folder), &Expectations::default(), Timestamp::now());
+    let held = held_archives(&args.folder)?;
+    let mut out = output::standard();
+    let write = |out: &mut dyn std::io::Write| {
+        write_text(out, &status)?;
+        held.iter().try_for_each(|(archive, reason)| {
+            let reason = if reason.is_empty() { String::new() } else { format!(": {}", escaped(reason.as_bytes())) };
+            writeln!(out, "held {}{reason}", escaped(archive.as_bytes()))
+        })
+    };
+    write(&mut out).and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
+    Ok(if has_decisions { Exit::Pass } else { status.overall().into() })
+}
+
+/// The decisions after those that `args` name.
+fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliError> {
+    let mut decisions = history.decisions.clone();
+    let families = history.receipts.iter().map(|receipt| receipt.family.as_str());
+    let names: BTreeSet<&str> = families.flat_map(|name| [name, history.decisions.current_name(name)]).collect();
+    let known = |name: &str| {
+        names.get(name).map(|name| (*name).to_owned()).ok_or_else(|| {
+            if names.is_empty() {
+                return CliError::Usage("the folder has no receipts; check that the disk is mounted".to_owned());
+            }
+            let names = names.iter().copied().collect::<Vec<_>>().join(", ");
+            CliError::Usage(format!("no backup here belongs to a series {name:?}; there are {names}"))
+        })
+    };
+    for typed in &args.continued {
+        let (old, new) = typed.split_once('=').filter(|(old, new)| old != new).ok_or_else(|| {
+            CliError::Usage(format!("--continue takes the old and the new name of a series, OLD=NEW, not {typed:?}"))
+        })?;
+        let (old, new) = (known(old)?, known(new)?);
+        if decisions.current_name(&new) == old {
+            decisions.series.entry(new.clone()).or_default().continued_as = None;
+        }
+        decisions.series.entry(old).or_default().continued_as = Some(new);
+    }
+    for name in &args.accept {
+        decisions.accept(&known(name)?, &history.receipts);
+    }
+    for name in &args.end {
+        let name = decisions.current_name(&known(name)?).to_owned();
+        decisions.series.entry(name).or_default().ended = Some(Timestamp::now());
+    }
+    for typed in &args.hold {
+        let (archive, reason) = parse_hold(typed);
+        if !history.receipts.iter().any(|receipt| receipt.archive == archive) {
+            return Err(CliError::Usage(format!("no archive here has the name {archive:?} and a receipt")));
+        }
+        decisions.held.insert(archive.to_owned(), reason.to_owned());
+    }
+    for archive in &args.release {
+        if decisions.held.remove(file_name(archive)).is_none() && !history.is_held(file_name(archive)) {
+            return Err(CliError::Usage(format!("nobody holds an archive with the name {archive:?}")));
+        }
+    }
+    Ok(decisions)
+}
+
+/// Splits `ARCHIVE=REASON` into the file name of the archive and the reason, which may be empty.
+fn parse_hold(typed: &str) -> (&str, &str) {
+    let (archive, reason) = typed.split_once('=').unwrap_or((typed, ""));
+    (file_name(archive), reason)
+}
+
+/// People also type the path of an archive.
+fn file_name(archive: &str) -> &str {
+    archive.rsplit_once('/').map_or(archive, |(_, name)| name)
+}

@@ -1,0 +1,107 @@
+//! `veritar status`: when each backup last succeeded, for people and for monitoring.
+
+use std::io::Write;
+use std::time::Duration;
+
+use clap::builder::{OsStringValueParser, TypedValueParser as _};
+use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+
+use crate::backup::publish::Target;
+use crate::backup::status::{Expectations, Status, write_prometheus, write_text};
+use crate::cli::args::inputs::Inputs;
+use crate::cli::args::selection::SelectionArgs;
+use crate::cli::args::values;
+use crate::cli::reports::report_file::ReportFile;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::report::json;
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct StatusArgs {
+    /// Folders with archives and their receipts, also in an object store, such as s3://BUCKET/backups/
+    #[arg(required = true, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
+    folders: Vec<Target>,
+    /// Exit with 1 if the last good backup of a series is older, such as 26h or 8d
+    #[arg(long, value_name = "AGE", value_parser = values::duration)]
+    max_age: Option<Duration>,
+    /// Exit with 1 if this product or series has no backup, or if there are fewer than this number of series (repeatable)
+    #[arg(long, value_name = "NAME|N")]
+    expect: Vec<String>,
+    #[command(flatten)]
+    selection: SelectionArgs,
+    /// Format of standard output
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    format: StatusFormat,
+    /// Also write a report to a file: text=PATH, json=PATH or prometheus=PATH (repeatable). Only an earlier report is replaced
+    #[arg(long, value_name = "FORMAT=PATH")]
+    report: Vec<String>,
+    /// Print nothing if all backups are up to date
+    #[arg(long, short)]
+    quiet: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum StatusFormat {
+    Text,
+    Json,
+    /// Metrics for the textfile collector of the node exporter
+    Prometheus,
+}
+
+pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
+    let inputs = Inputs::default();
+    let reports = args.report.iter().map(|typed| ReportFile::parse(typed, &inputs)).collect::<Result<Vec<_>, _>>()?;
+    ReportFile::check_distinct(&reports)?;
+    let mut folders: Vec<Target> = Vec::new();
+    for folder in &args.folders {
+        // Metrics with the same labels are an error for Prometheus.
+        if !folders.contains(folder) {
+            folders.push(folder.clone());
+        }
+    }
+    let status = Status::read(&folders, &expectations(args), jiff::Timestamp::now());
+    args.selection.check(|name| status.is_known(name))?;
+    let exit = Exit::from(status.overall());
+    let mut errors = Vec::new();
+    let is_silent = args.quiet && exit == Exit::Pass && args.format == StatusFormat::Text;
+    if !is_silent {
+        let written = match args.format {
+            StatusFormat::Text => write(&mut output::standard(), args.format, &status),
+            _ => write(&mut output::buffered(), args.format, &status),
+        };
+        errors.extend(written.err().map(|error| CliError::output(&error)));
+    }
+    for file in reports {
+        let written =
+            file.write(|out| out.write_all(output::plain_text(|text| write(text, file.format, &status))?.as_bytes()));
+        errors.extend(written.err());
+    }
+    errors.iter().for_each(CliError::print);
+    Ok(if errors.is_empty() || exit == Exit::Fail { exit } else { Exit::InputOutput })
+}
+
+fn expectations(args: &StatusArgs) -> Expectations {
+    let mut expected = Expectations { max_age: args.max_age, ..Expectations::default() };
+    expected.selected.clone_from(&args.selection.cluster);
+    expected.ignored.clone_from(&args.selection.ignore);
+    for word in &args.expect {
+        match word.parse::<usize>() {
+            Ok(count) => expected.count = expected.count.max(count),
+            Err(_) => expected.names.push(word.clone()),
+        }
+    }
+    expected
+}
+
+fn write(out: &mut dyn Write, format: StatusFormat, status: &Status) -> std::io::Result<()> {
+    match format {
+        StatusFormat::Text => write_text(out, status),
+        StatusFormat::Prometheus => write_prometheus(out, status),
+        StatusFormat::Json => {
+            json::write_pretty(out, status)?;
+            out.write_all(b"\n")?;
+            out.flush()
+        }
+    }
+}

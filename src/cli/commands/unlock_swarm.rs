@@ -1,0 +1,156 @@
+//! `veritar unlock-swarm`: takes the autolock off a restored Swarm directory.
+//!
+//! The key file is replaced in one step, so that a crash leaves the old or the new one. The old one keeps a second name.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
+use std::path::{Path, PathBuf};
+
+use crate::cli::args::secrets;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::probe::raft::{UnlockError, UnlockKey, unlock_key_file};
+use crate::secret::Secret;
+use crate::text::escaped_path;
+use clap::Args as ClapArgs;
+
+/// The key file in the Swarm directory, in the engine's data directory, and in the directory of certificates.
+const KEY_FILES: [&str; 3] = ["certificates/swarm-node.key", "swarm/certificates/swarm-node.key", "swarm-node.key"];
+/// Larger files contain no key.
+const MAX_BYTES: u64 = 1 << 20;
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct UnlockSwarm {
+    /// The restored Swarm directory, such as /var/lib/docker/swarm, or its swarm-node.key
+    #[arg(value_name = "DIRECTORY|KEY_FILE")]
+    pub(crate) path: PathBuf,
+    /// File with the unlock key, SWMKEY-1-… (repeatable; each is tried)
+    #[arg(long, value_name = "FILE", env = "VERITAR_UNLOCK_KEY_FILE")]
+    pub(crate) unlock_key_file: Vec<PathBuf>,
+}
+
+pub(crate) fn run(args: &UnlockSwarm) -> Result<Exit, CliError> {
+    let keys = args.unlock_key_file.iter().map(|path| secrets::unlock_key_file(path)).collect::<Result<Vec<_>, _>>()?;
+    let keys: Vec<UnlockKey> = keys.iter().filter_map(UnlockKey::parse).collect();
+    let path = find_key_file(&args.path)?;
+    let shown = escaped_path(&path);
+    let (file, content) = read(&path).map_err(|error| CliError::Usage(format!("failed to read {shown}: {error}")))?;
+    let result = match unlock_key_file(content.reveal(), &keys) {
+        Ok(None) => format!("{shown} is not locked; nothing to do"),
+        Ok(Some(unlocked)) => {
+            let kept = replace(&path, &file, &content, &unlocked)?;
+            format!(
+                "{shown} is unlocked; the locked file is kept as {}\n\
+                 next: start docker, then run `docker swarm init --force-new-cluster`",
+                escaped_path(&kept)
+            )
+        }
+        Err(UnlockError::Damaged(reason)) => {
+            output::print_error(&format!("{shown} is damaged: {reason}; restore it from the backup again"));
+            return Ok(Exit::Fail);
+        }
+        Err(UnlockError::WrongKey) if keys.is_empty() => {
+            return Err(CliError::Usage(format!("{shown} is locked; set --unlock-key-file")));
+        }
+        Err(UnlockError::WrongKey) => {
+            return Err(CliError::Usage(format!(
+                "wrong unlock key for {shown}; find the one that was valid on the day of the backup"
+            )));
+        }
+        Err(UnlockError::Unsupported) => {
+            output::print_error(&format!("unknown encryption of {shown}; check for a newer version of veritar"));
+            return Ok(Exit::Inconclusive);
+        }
+    };
+    let mut out = output::standard();
+    writeln!(out, "{result}").and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
+    Ok(Exit::Pass)
+}
+
+/// The key file at or below `path`.
+fn find_key_file(path: &Path) -> Result<PathBuf, CliError> {
+    if !path.is_dir() {
+        return Ok(path.to_owned());
+    }
+    let mut candidates = KEY_FILES.iter().map(|name| path.join(name));
+    candidates.find(|candidate| candidate.symlink_metadata().is_ok()).ok_or_else(|| {
+        CliError::Usage(format!(
+            "{} has no certificates/swarm-node.key; give the restored Swarm directory, such as /var/lib/docker/swarm",
+            escaped_path(path)
+        ))
+    })
+}
+
+fn read(path: &Path) -> io::Result<(File, Secret)> {
+    // O_NONBLOCK: opening a named pipe must not wait for a writer.
+    let opened = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path);
+    let file = opened.map_err(|error| match error.raw_os_error() {
+        Some(libc::ELOOP) => io::Error::other("it is a symbolic link; give the file itself"),
+        _ => error,
+    })?;
+    let metadata = file.metadata()?;
+    if !metadata.is_file() || metadata.len() > MAX_BYTES {
+        return Err(io::Error::other("it is not a key file; give swarm-node.key or the restored Swarm directory"));
+    }
+    let mut content = vec![0; usize::try_from(metadata.len()).unwrap_or_default()];
+    (&file).read_exact(&mut content)?;
+    Ok((file, Secret::new(content)))
+}
+
+/// Replaces the key file at `path`, and returns the new name of the old one.
+fn replace(path: &Path, old: &File, old_content: &Secret, unlocked: &Secret) -> Result<PathBuf, CliError> {
+    let with_suffix = |suffix| {
+        let mut name = path.as_os_str().to_owned();
+        name.push(suffix);
+        PathBuf::from(name)
+    };
+    let (kept, temporary) = (with_suffix(".locked"), with_suffix(".unlocking"));
+    let failed = |action: &str, path: &Path, error: &io::Error| {
+        CliError::InputOutput(format!("failed to {action} {}: {error}; the key file is unchanged", escaped_path(path)))
+    };
+    write_synced(&temporary, old, unlocked).map_err(|error| {
+        let _ = fs::remove_file(&temporary);
+        failed("write", &temporary, &error)
+    })?;
+    let replaced = keep(path, &kept, old_content)
+        .map_err(|error| failed("keep the locked file as", &kept, &error))
+        .and_then(|()| fs::rename(&temporary, path).map_err(|error| failed("replace", path, &error)));
+    if replaced.is_err() {
+        let _ = fs::remove_file(&temporary);
+    }
+    replaced?;
+    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    File::open(directory).and_then(|directory| directory.sync_all()).map_err(|error| {
+        let directory = escaped_path(directory);
+        CliError::InputOutput(format!("key file is unlocked, but failed to sync {directory}: {error}; run `sync`"))
+    })?;
+    Ok(kept)
+}
+
+/// Writes a new file with the owner of `old`, and with the mode that the engine gives to key files.
+fn write_synced(path: &Path, old: &File, content: &Secret) -> io::Result<()> {
+    // A killed run may have left one.
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    let (owner, own) = (old.metadata()?, file.metadata()?);
+    if (owner.uid(), owner.gid()) != (own.uid(), own.gid()) {
+        fchown(&file, Some(owner.uid()), Some(owner.gid()))?;
+    }
+    file.write_all(content.reveal())?;
+    file.sync_all()
+}
+
+/// Gives the file at `path` a second name, unless a killed run did so.
+fn keep(path: &Path, kept: &Path, content: &Secret) -> io::Result<()> {
+    match fs::hard_link(path, kept) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            let is_same = read(kept).is_ok_and(|(_, known)| known.reveal() == content.reveal());
+            if is_same { Ok(()) } else { Err(io::Error::other("another file has this name; move it away")) }
+        }
+        result => result,
+    }
+}

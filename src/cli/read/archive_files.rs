@@ -1,0 +1,82 @@
+//! The file or the volumes of one archive, for commands that look into it.
+
+use super::inspect;
+use crate::cli::args::options;
+use crate::cli::terminal::exit::CliError;
+use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, LegacyAlgorithms};
+use crate::error::Error;
+use crate::path::ArchivePath;
+use crate::report::listing::ArchiveFile;
+use crate::verify::{Archive, ReadOptions};
+
+/// The files in their order; at least one.
+pub(crate) struct ArchiveFiles(Vec<ArchivePath>);
+
+impl ArchiveFiles {
+    /// The first file may be repeated at the start of the others, so that a pattern of the shell can name them.
+    pub(crate) fn new(first: &ArchivePath, others: &[ArchivePath]) -> Result<Self, CliError> {
+        let others = others.strip_prefix(std::slice::from_ref(first)).unwrap_or(others);
+        let paths: Vec<ArchivePath> = std::iter::once(first).chain(others).cloned().collect();
+        options::check_archives(&paths)?;
+        // Volumes are opened in their turn, which can be hours later.
+        for file in others.iter().filter_map(ArchivePath::file) {
+            std::fs::metadata(file)
+                .map_err(|error| Error::Input { archive: format!("volume {}", file.display()), error })?;
+        }
+        Ok(Self(paths))
+    }
+
+    pub(crate) fn paths(&self) -> &[ArchivePath] {
+        &self.0
+    }
+
+    pub(crate) fn has_standard_input(&self) -> bool {
+        self.0.iter().any(ArchivePath::is_standard_input)
+    }
+
+    pub(crate) fn can_be_read_again(&self) -> bool {
+        self.0.iter().all(ArchivePath::can_be_read_again)
+    }
+
+    pub(crate) fn open(&self, options: &ReadOptions) -> Archive {
+        self.open_each(options, |file| file)
+    }
+
+    /// The same, and the digests of each file, which are computed while it is read.
+    pub(crate) fn open_hashed(
+        &self,
+        options: &ReadOptions,
+        (hashes, legacy): (HashAlgorithms, LegacyAlgorithms),
+    ) -> (Archive, FileDigests) {
+        if !hashes.any() && !legacy.any() {
+            return (self.open(options), FileDigests(Vec::new()));
+        }
+        let mut files = Vec::new();
+        let archive = self.open_each(options, |file| {
+            let digests = ArchiveDigests::default();
+            files.push((file.name().to_owned(), digests.clone()));
+            file.hashed(ArchiveHasher::new(hashes, Vec::new()).with_legacy(legacy), digests, options.threads)
+        });
+        (archive, FileDigests(files))
+    }
+
+    fn open_each(&self, options: &ReadOptions, mut prepare: impl FnMut(Archive) -> Archive) -> Archive {
+        match self.paths() {
+            [only] => prepare(inspect::with_signatures(only, options)),
+            paths => Archive::of_volumes(paths.iter().map(Archive::of).map(prepare).collect(), &options.limits),
+        }
+    }
+}
+
+/// The name and the digests of each file.
+pub(crate) struct FileDigests(Vec<(String, ArchiveDigests)>);
+
+impl FileDigests {
+    /// The files that were read to their end.
+    pub(crate) fn finish(self) -> impl Iterator<Item = ArchiveFile> {
+        self.0.into_iter().filter_map(|(source, file)| {
+            let digests = file.digests()?.named().chain(file.legacy_digests().iter().cloned()).collect();
+            Some(ArchiveFile { source, bytes: file.bytes(), digests })
+        })
+    }
+}

@@ -1,0 +1,245 @@
+//! Verifies or searches several archives: small ones at the same time, and larger ones one after another.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, channel, sync_channel};
+use std::sync::{Arc, Mutex, RwLock};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use crate::cli::args::RunArgs;
+use crate::cli::args::given_records::GivenRecords;
+use crate::cli::args::secrets::Secrets;
+use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::cli::terminal::signals::Signals;
+use crate::error::Error;
+use crate::path::ArchivePath;
+use crate::records::FolderChecksums;
+use crate::verify::{Archive, Outcome, Progress, VerifyOptions, verify_inside};
+
+/// Archives up to this size are verified on one thread each.
+const SMALL_ARCHIVE_BYTES: u64 = 16 << 20;
+
+/// Archives in stores that are read at the same time, for each thread: most of the time, they wait for an answer.
+const REMOTE_ARCHIVES: usize = 4;
+
+/// Results that wait for that of an earlier archive, for each thread. They take memory.
+const WAITING_RESULTS: usize = 8;
+
+/// How soon a signal takes effect.
+const SIGNAL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Archives to verify with the same options.
+pub(crate) struct Batch {
+    pub(crate) archives: Vec<ArchivePath>,
+    /// What the archives are compared with, besides the records beside them.
+    pub(crate) records: GivenRecords,
+    /// The lists of checksums in the folders of the archives.
+    pub(crate) checksums: Arc<FolderChecksums>,
+    /// The members of members that `--inside` names.
+    pub(crate) inside: Vec<Vec<u8>>,
+    pub(crate) options: VerifyOptions,
+    pub(crate) secrets: Mutex<Secrets>,
+}
+
+/// What is known about one archive.
+pub(crate) struct Verified {
+    pub(crate) outcomes: Result<Vec<Outcome>, Error>,
+    /// How long the verification took.
+    pub(crate) time: Duration,
+}
+
+impl Batch {
+    /// Verifies the archives, and passes each result to `receive`, in the order of the archives, until one returns `Break` or a signal comes.
+    pub(crate) fn verify(
+        mut self,
+        typed: &RunArgs,
+        signals: Option<&Signals>,
+        receive: impl FnMut(&ArchivePath, Verified) -> ControlFlow<()>,
+    ) {
+        let (archives, threads) = (std::mem::take(&mut self.archives), self.options.read.threads);
+        let verify = move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| {
+            self.verify_one(path, threads, progress)
+        };
+        for_each_archive(archives, threads, typed, signals, verify, receive);
+    }
+
+    /// Verifies one archive.
+    pub(crate) fn verify_one(&self, path: &ArchivePath, threads: usize, progress: &Arc<Progress>) -> Verified {
+        let started = Instant::now();
+        let mut options = self.options.clone();
+        options.read.progress = Arc::clone(progress);
+        options.read.threads = threads;
+        let outcomes = self.read(path, &options);
+        Verified { outcomes, time: started.elapsed() }
+    }
+
+    fn read(&self, path: &ArchivePath, options: &VerifyOptions) -> Result<Vec<Outcome>, Error> {
+        let archive = Archive::of(path).sharing(&self.checksums).compared_with(self.records.of(path));
+        verify_inside(archive, &self.inside, options, &mut &self.secrets)
+    }
+}
+
+/// Calls `work` for each archive with a number of threads: for small ones at the same time, for larger ones one after another. Passes each result
+/// to `receive`, in the order of the archives, until one returns `Break` or a signal comes.
+pub(crate) fn for_each_archive<T: Send + 'static>(
+    archives: Vec<ArchivePath>,
+    threads: usize,
+    typed: &RunArgs,
+    signals: Option<&Signals>,
+    work: impl Fn(&ArchivePath, usize, &Arc<Progress>) -> T + Send + Sync + 'static,
+    mut receive: impl FnMut(&ArchivePath, T) -> ControlFlow<()>,
+) {
+    let name = match &archives[..] {
+        [archive] => archive.name(),
+        archives => format!("{} archives", archives.len()),
+    };
+    let is_remote = archives.iter().any(|archive| matches!(archive, ArchivePath::Object(..)));
+    let workers = if is_remote { threads.saturating_mul(REMOTE_ARCHIVES) } else { threads };
+    let progress = Arc::new(BatchProgress::new(archives.iter().map(ArchivePath::bytes)));
+    let _bar = Bar::start(typed.shows_progress(), &name, &progress);
+    let (count, archives) = (archives.len(), Arc::new(archives));
+    let worker = Arc::clone(&archives);
+    // Small archives share this lock; a larger one takes it alone, because it uses all threads.
+    let processors = RwLock::new(());
+    let work = move |index: usize| {
+        let path = worker.get(index)?;
+        let bytes = path.bytes();
+        let one = progress.start(bytes);
+        let result = if count > 1 && bytes.is_some_and(|bytes| bytes <= SMALL_ARCHIVE_BYTES) {
+            let _shared = processors.read();
+            work(path, 1, &one)
+        } else {
+            // A pipe can wait for ever, and must not hold up the archives before it.
+            let _alone = (path.can_be_read_again() || path.is_folder()).then(|| processors.write());
+            work(path, threads, &one)
+        };
+        progress.end(&one);
+        Some(result)
+    };
+    let mut receive = |index: usize, result: Option<T>| match (archives.get(index), result) {
+        (Some(path), Some(result)) => receive(path, result),
+        _ => ControlFlow::Continue(()),
+    };
+    let is_stopped = || signals.is_some_and(|signals| signals.received().is_some());
+    if count <= 1 && signals.is_none() {
+        let _ = (0..count).try_for_each(|index| receive(index, work(index)));
+        return;
+    }
+    for_each_in_order(count, workers, work, receive, is_stopped);
+}
+
+/// Calls `work` for each index below `count` on up to `threads` threads, and `receive` with each result, in order, until it returns `Break`.
+/// When `is_stopped`, only results that are there already are received. The threads are then left to themselves: reading can take hours.
+///
+/// # Panics
+/// `work` panicked.
+fn for_each_in_order<T: Send + 'static>(
+    count: usize,
+    threads: usize,
+    work: impl Fn(usize) -> T + Send + Sync + 'static,
+    mut receive: impl FnMut(usize, T) -> ControlFlow<()>,
+    is_stopped: impl Fn() -> bool,
+) {
+    let threads = threads.clamp(1, count.max(1));
+    // Each archive occupies a place from its start until its result is received, so that a slow one holds up the others.
+    let (occupy, release) = sync_channel(threads * WAITING_RESULTS);
+    let (sender, results) = channel();
+    let next = Arc::new(AtomicUsize::new(0));
+    let work = Arc::new(work);
+    let workers = (0..threads).map(|_| {
+        let (next, work, sender, occupy) = (Arc::clone(&next), Arc::clone(&work), sender.clone(), occupy.clone());
+        std::thread::spawn(move || {
+            while occupy.send(()).is_ok() {
+                let index = next.fetch_add(1, Ordering::Relaxed);
+                if index >= count || sender.send((index, work(index))).is_err() {
+                    return;
+                }
+            }
+        })
+    });
+    let workers: Vec<JoinHandle<()>> = workers.collect();
+    drop((sender, occupy));
+    let (mut early, mut expected) = (BTreeMap::new(), 0);
+    loop {
+        match results.recv_timeout(SIGNAL_INTERVAL) {
+            Ok((index, result)) => drop(early.insert(index, result)),
+            Err(RecvTimeoutError::Timeout) => {}
+            // All threads have ended, also if one panicked.
+            Err(RecvTimeoutError::Disconnected) => break,
+        }
+        while let Some(result) = early.remove(&expected) {
+            if receive(expected, result).is_break() {
+                return;
+            }
+            expected += 1;
+            let _ = release.recv();
+        }
+        if is_stopped() {
+            early.extend(results.try_iter());
+            let _ = early.into_iter().try_for_each(|(index, result)| receive(index, result));
+            return;
+        }
+    }
+    for worker in workers {
+        if let Err(panic) = worker.join() {
+            std::panic::resume_unwind(panic);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn results_come_in_the_order_of_the_items() {
+        for threads in [1, 2, 7, 300] {
+            let mut received = Vec::new();
+            let work = |item: usize| {
+                // Later items are done first.
+                std::thread::sleep(Duration::from_micros((item as u64 * 7919) % 500));
+                item * 2
+            };
+            let receive = |item, result| {
+                received.push((item, result));
+                ControlFlow::Continue(())
+            };
+            for_each_in_order(200, threads, work, receive, || false);
+            assert_eq!(received, (0..200).map(|item| (item, item * 2)).collect::<Vec<_>>(), "{threads} threads");
+        }
+    }
+
+    #[test]
+    fn a_slow_archive_holds_up_the_others() {
+        let started = Arc::new(AtomicUsize::new(0));
+        let (counter, seen) = (Arc::clone(&started), Mutex::new(0));
+        let work = move |item: usize| {
+            counter.fetch_add(1, Ordering::Relaxed);
+            std::thread::sleep(Duration::from_millis(if item == 0 { 200 } else { 0 }));
+        };
+        let receive = |item, ()| {
+            if item == 0 {
+                *seen.lock().unwrap() = started.load(Ordering::Relaxed);
+            }
+            ControlFlow::Continue(())
+        };
+        for_each_in_order(1000, 2, work, receive, || false);
+        assert!(*seen.lock().unwrap() <= 2 * WAITING_RESULTS, "{seen:?}");
+    }
+
+    #[test]
+    fn what_is_known_is_received_when_a_signal_comes() {
+        let mut received = Vec::new();
+        // The first never ends.
+        let work = |item: usize| std::thread::sleep(Duration::from_secs(if item == 0 { 3600 } else { 0 }));
+        let started = Instant::now();
+        let receive = |item, ()| {
+            received.push(item);
+            ControlFlow::Continue(())
+        };
+        for_each_in_order(5, 2, work, receive, || started.elapsed() > Duration::from_millis(300));
+        assert_eq!(received, [1, 2, 3, 4]);
+    }
+}

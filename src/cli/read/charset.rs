@@ -1,0 +1,82 @@
+//! `--charset`: the character set of names, as it is named or guessed.
+
+use std::sync::Arc;
+
+use super::inspect;
+use crate::cli::args::CharsetArgs;
+use crate::cli::args::values::CharsetChoice;
+use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
+use crate::entry::Entry;
+use crate::secret::SecretProvider;
+use crate::text::{Charset, CharsetGuesser, escaped};
+use crate::verify::{Archive, ReadOptions};
+use crate::walk::{MemberAction, Sink};
+
+impl CharsetArgs {
+    pub(crate) fn is_given(self) -> bool {
+        self.charset.is_some()
+    }
+
+    /// Fails if there is to be a guess, and the input can be read only once.
+    pub(crate) fn check(self, can_be_read_again: bool) -> Result<(), CliError> {
+        if matches!(self.charset, Some(CharsetChoice::Guess)) && !can_be_read_again {
+            let message = "--charset auto reads the archive twice; save it to a file, or name the character set";
+            return Err(CliError::Usage(message.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// The character set for one archive. For a guess, that is read here.
+    pub(crate) fn resolve(
+        self,
+        open: impl FnOnce() -> Archive,
+        inside: &[Vec<u8>],
+        options: &ReadOptions,
+        secrets: &mut dyn SecretProvider,
+    ) -> Result<Option<Charset>, CliError> {
+        let Some(CharsetChoice::Guess) = self.charset else {
+            return Ok(if let Some(CharsetChoice::Named(charset)) = self.charset { Some(charset) } else { None });
+        };
+        let mut guesser = CharsetGuesser::default();
+        read_ahead(open(), inside, options, secrets, |entry| {
+            add_names(&mut guesser, entry);
+            guesser.has_enough()
+        })?;
+        Ok(guesser.guess())
+    }
+}
+
+pub(crate) fn add_names(guesser: &mut CharsetGuesser, entry: &Entry<'_>) {
+    [entry.path, entry.link, entry.uname, entry.gname].into_iter().for_each(|name| guesser.add(name));
+}
+
+/// Says on standard error that the character set of an archive is a guess, if it is one.
+pub(crate) fn report_guess(charset: Option<Charset>, archive: &str) {
+    if let Some(charset) = charset.filter(|charset| charset.is_guessed) {
+        let (archive, name) = (escaped(archive.as_bytes()), charset.name());
+        output::print_note(&format!(
+            "the names in {archive} are read as {name}, which is a guess; --charset NAME sets another"
+        ));
+    }
+}
+
+/// Reads the members until `is_done`, before the archive is read in earnest. Damage is reported then.
+pub(crate) fn read_ahead(
+    archive: Archive,
+    inside: &[Vec<u8>],
+    options: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
+    is_done: impl FnMut(&Entry<'_>) -> bool,
+) -> Result<(), CliError> {
+    struct Until<F>(F);
+
+    impl<F: FnMut(&Entry<'_>) -> bool> Sink for Until<F> {
+        fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+            if self.0(entry) { MemberAction::Stop } else { MemberAction::Skip }
+        }
+    }
+
+    let options = ReadOptions { progress: Arc::default(), ..options.clone() };
+    inspect::read(archive, inside, &options, secrets, |_| Until(is_done), |_| Ok(())).map(drop)
+}

@@ -1,0 +1,8 @@
+//! Finds and reads archives on behalf of the commands.
+
+pub(crate) mod archive_files;
+pub(crate) mod audit_run;
+pub(crate) mod batch;
+pub(crate) mod charset;
+pub(crate) mod inspect;
+pub(crate) mod search;

@@ -1,0 +1,54 @@
+//! Starts a search for archives, and tells the user what it left out.
+
+use std::sync::Arc;
+
+use crate::cli::args::{RunArgs, SearchArgs};
+use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
+use crate::report::empty_folder;
+use crate::rule::RuleSet;
+use crate::search::FoundArchives;
+use crate::text::escaped;
+
+/// Prepares a search. `own_rules` recognise directories that are backups, in addition to the built-in rule sets.
+pub(crate) fn prepare(typed: &SearchArgs, own_rules: &[Arc<RuleSet>]) -> Result<FoundArchives, CliError> {
+    FoundArchives::new(&typed.exclude, own_rules).map_err(|invalid| CliError::Usage(format!("--exclude: {invalid}")))
+}
+
+/// Says how much `--exclude` left out, so that the user does not assume that it was checked.
+pub(crate) fn report_excluded(found: &FoundArchives, typed: &RunArgs) {
+    for pattern in found.unused_patterns() {
+        let pattern = escaped(pattern.as_bytes());
+        output::print_warning(&format!("--exclude {pattern} matches nothing in the named folders"));
+    }
+    match found.excluded.len() {
+        0 => {}
+        _ if typed.quiet => {}
+        1 => output::print_note("1 file or folder is excluded, and was not checked"),
+        count => output::print_note(&format!("{count} files and folders are excluded, and were not checked")),
+    }
+}
+
+/// Warns about named directories without archives, because their disk may not be mounted.
+pub(crate) fn warn_if_empty(found: &FoundArchives) {
+    for folder in &found.empty_folders {
+        output::print_warning(&format!("{folder}: {}", empty_folder(&folder.name())));
+    }
+}
+
+/// Says how many files were skipped because they do not look like backups. With `verbose`, also names them.
+pub(crate) fn report_other_files(found: &FoundArchives, typed: &RunArgs, verbose: bool) {
+    if typed.quiet {
+        return;
+    }
+    if verbose {
+        for name in &found.other_files {
+            output::print_note(&format!("{} is no known kind of backup", escaped(name.as_bytes())));
+        }
+    }
+    match found.other_files.len() {
+        0 => {}
+        1 => output::print_note("1 other file is no known kind of backup, and was not checked"),
+        count => output::print_note(&format!("{count} other files are no known kinds of backup, and were not checked")),
+    }
+}

@@ -1,0 +1,182 @@
+//! Writes verdicts in the formats that `--format` and `--report` name.
+
+pub(crate) mod report_file;
+pub(crate) mod run_log;
+pub(crate) mod spool;
+
+use std::ffi::OsString;
+use std::fs::OpenOptions;
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use super::args::inputs::Inputs;
+use super::args::secrets::whole_secret;
+use super::args::{ReportArgs, VerdictFormat};
+use super::terminal::exit::{CliError, Exit};
+use super::terminal::output;
+use super::terminal::shown_bar::without_bar;
+use crate::report::{self, Claim, ReportedArchives, Run, SigningKey, TextOutput, TextWriter, json};
+use crate::text::escaped_path;
+use report_file::ReportFile;
+
+/// Names the file with the summary of a step in a GitHub workflow.
+const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
+
+/// The reports of one run. All options are checked before an archive is opened.
+pub(crate) struct Reports<'a> {
+    /// The format of standard output.
+    pub(crate) format: VerdictFormat,
+    files: Vec<ReportFile<'a, VerdictFormat>>,
+    key: Option<SigningKey>,
+    step_summary: Option<OsString>,
+    errors: Vec<CliError>,
+}
+
+impl<'a> Reports<'a> {
+    pub(crate) fn new(typed: &ReportArgs, inputs: &'a Inputs) -> Result<Self, CliError> {
+        let files = typed.report.iter().map(|typed| ReportFile::parse(typed, inputs)).collect::<Result<Vec<_>, _>>()?;
+        ReportFile::check_distinct(&files)?;
+        let key = typed.sign_key.as_deref().map(signing_key).transpose()?;
+        let reports = Self { format: typed.format, files, key, step_summary: None, errors: Vec::new() };
+        if reports.key.is_none() && reports.has(VerdictFormat::Intoto) {
+            let message = "the format intoto is signed; name a private key with --sign-key";
+            return Err(CliError::Usage(message.to_owned()));
+        }
+        let step_summary =
+            std::env::var_os(STEP_SUMMARY).filter(|path| !path.is_empty() && reports.has(VerdictFormat::Github));
+        Ok(Self { step_summary, ..reports })
+    }
+
+    /// Whether a report has this format.
+    pub(crate) fn has(&self, format: VerdictFormat) -> bool {
+        self.format == format || self.files.iter().any(|file| file.format == format)
+    }
+
+    /// Whether reports are written to files.
+    pub(crate) fn has_files(&self) -> bool {
+        !self.files.is_empty()
+    }
+
+    /// Whether statements are signed.
+    pub(crate) fn has_key(&self) -> bool {
+        self.key.is_some()
+    }
+
+    /// Writes to standard output. After an error, nothing more is written there.
+    pub(crate) fn print(&mut self, write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) {
+        if !self.errors.is_empty() {
+            return;
+        }
+        let written = without_bar(|| match self.format {
+            VerdictFormat::Text => flushed(output::text(), write),
+            _ => flushed(TextOutput::new(output::buffered(), None), write),
+        });
+        self.errors.extend(written.err().map(|error| CliError::output(&error)));
+    }
+
+    /// Whether nobody reads the reports any more.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.files.is_empty() && matches!(self.errors[..], [CliError::ClosedPipe])
+    }
+
+    /// Writes every report with `write`, except to standard output if that `is_printed` already. Prints the `errors` of the run and those of
+    /// writing, and returns the exit code for `verdict`.
+    pub(crate) fn finish(
+        mut self,
+        verdict: Exit,
+        is_printed: bool,
+        errors: Vec<CliError>,
+        mut write: impl FnMut(&mut dyn TextWriter, VerdictFormat, Option<&SigningKey>) -> io::Result<()>,
+    ) -> Exit {
+        let (format, key) = (self.format, self.key.take());
+        if !is_printed {
+            self.print(|out| write(out, format, key.as_ref()));
+        }
+        for file in &self.files {
+            let written = file.write(|out| match file.format {
+                VerdictFormat::Text => {
+                    out.write_all(output::plain_text(|text| write(text, file.format, None))?.as_bytes())
+                }
+                VerdictFormat::Prometheus => {
+                    let mut metrics = Vec::new();
+                    write(&mut metrics, file.format, None)?;
+                    out.write_all(report::with_run_label(&String::from_utf8_lossy(&metrics), &file.name()).as_bytes())
+                }
+                _ => write(&mut TextOutput::new(out, None), file.format, key.as_ref()),
+            });
+            self.errors.extend(written.err());
+        }
+        if let Some(path) = &self.step_summary {
+            let file = OpenOptions::new().create(true).append(true).open(path);
+            let written = file.and_then(|file| {
+                let out = TextOutput::new(BufWriter::new(file), None);
+                flushed(out, |out| write(out, VerdictFormat::GithubSummary, None))
+            });
+            self.errors.extend(written.err().map(|error| {
+                let path = escaped_path(Path::new(path));
+                CliError::InputOutput(format!(
+                    "failed to write the summary {path}, which {STEP_SUMMARY} names: {error}"
+                ))
+            }));
+        }
+        let errors = errors.into_iter().chain(self.errors);
+        // A report that cannot be written does not change a failed verdict, but a pass that was not reported is none.
+        errors.inspect(CliError::print).fold(verdict, |exit, _| match exit {
+            Exit::Fail | Exit::Signal(_) => exit,
+            _ => Exit::InputOutput,
+        })
+    }
+}
+
+fn flushed(mut out: impl TextWriter, write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> io::Result<()> {
+    write(&mut out).and_then(|()| out.flush())
+}
+
+/// Writes archives in one format.
+type PipelineWriter = fn(&mut dyn Write, ReportedArchives<'_>, &Run<'_>) -> io::Result<()>;
+
+/// The writer of a format for pipelines.
+pub(crate) fn pipeline_writer(format: VerdictFormat) -> Option<PipelineWriter> {
+    match format {
+        VerdictFormat::Junit => Some(report::junit),
+        VerdictFormat::Sarif => Some(report::sarif),
+        VerdictFormat::Github => Some(report::github),
+        VerdictFormat::GithubSummary => Some(report::github_summary),
+        VerdictFormat::Prometheus => Some(report::prometheus),
+        VerdictFormat::Text
+        | VerdictFormat::Json
+        | VerdictFormat::Jsonl
+        | VerdictFormat::Html
+        | VerdictFormat::Intoto => None,
+    }
+}
+
+/// The current folder. Archives are named relative to it.
+pub(crate) fn current_folder() -> PathBuf {
+    std::env::current_dir().unwrap_or_default()
+}
+
+/// Writes the signed statement with `claim`.
+pub(crate) fn write_evidence(
+    out: &mut dyn Write,
+    key: Option<&SigningKey>,
+    claim: Claim,
+    has_passed: bool,
+) -> io::Result<()> {
+    let envelope = key.and_then(|key| report::evidence(claim, has_passed, key));
+    let envelope =
+        envelope.ok_or_else(|| io::Error::other("no archive has a digest to sign; use --archive-hash sha256"))?;
+    json::write_pretty(out, &envelope)?;
+    out.write_all(b"\n")
+}
+
+/// The key for signed statements.
+fn signing_key(path: &Path) -> Result<SigningKey, CliError> {
+    SigningKey::from_pem(&whole_secret("signing key", path)?).ok_or_else(|| {
+        CliError::Usage(format!(
+            "{} is no private key of the type Ed25519 or P-256; create a new file with \
+             `openssl genpkey -algorithm ed25519 -out verdicts.key`",
+            escaped_path(path)
+        ))
+    })
+}

@@ -1,0 +1,231 @@
+//! Writes report files. Each path is checked before an archive is read, and the file is replaced atomically.
+//!
+//! A report only replaces an earlier report or an empty file: `--report json=backup.tar` must not destroy the backup.
+
+use std::collections::hash_map::RandomState;
+use std::fs::{File, Metadata, OpenOptions, Permissions};
+use std::hash::BuildHasher as _;
+use std::io::{self, BufReader, BufWriter, Write};
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+
+use clap::ValueEnum;
+
+use super::spool::Spool;
+use crate::cli::args::inputs::{Inputs, metadata_of};
+use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
+use crate::records;
+use crate::report;
+use crate::text::escaped_path;
+
+/// Paths of open descriptors. Opening one again would truncate its file.
+const DESCRIPTORS: [&str; 4] = ["/dev/stdout", "/dev/stderr", "/dev/fd/", "/proc/self/fd/"];
+
+/// A file that a report is written to.
+pub(crate) struct ReportFile<'a, F> {
+    pub(crate) format: F,
+    path: PathBuf,
+    inputs: &'a Inputs,
+}
+
+/// The current file at the path of a report.
+enum Target {
+    /// A pipe, a device or an open descriptor: the report is appended.
+    Stream,
+    /// No file yet.
+    New,
+    /// An earlier report or an empty file, with links resolved.
+    Earlier { path: PathBuf, metadata: Metadata },
+}
+
+impl<'a, F: ValueEnum> ReportFile<'a, F> {
+    /// Parses `FORMAT=PATH`, and checks that the report may be written there.
+    pub(crate) fn parse(typed: &str, inputs: &'a Inputs) -> Result<Self, CliError> {
+        let invalid = || {
+            let formats = F::value_variants().iter().filter_map(F::to_possible_value);
+            let formats: Vec<String> = formats.map(|format| format!("{}=PATH", format.get_name())).collect();
+            CliError::Usage(format!("--report takes {}, not {typed:?}", formats.join(", ")))
+        };
+        let (format, path) = typed.split_once('=').filter(|(_, path)| !path.is_empty()).ok_or_else(invalid)?;
+        let format = F::from_str(format, false).map_err(|_| invalid())?;
+        let report = Self { format, path: PathBuf::from(path), inputs };
+        report.target().map_err(CliError::Usage)?;
+        Ok(report)
+    }
+
+    /// The name of the file, without its extension.
+    pub(crate) fn name(&self) -> String {
+        self.path.file_stem().unwrap_or_default().to_string_lossy().into_owned()
+    }
+
+    /// Whether another user reads the file: the collector of the node exporter.
+    fn is_for_others(&self) -> bool {
+        self.format.to_possible_value().is_some_and(|format| format.get_name() == "prometheus")
+    }
+
+    /// Fails if two reports go to the same file.
+    pub(crate) fn check_distinct(reports: &[Self]) -> Result<(), CliError> {
+        let mut files = Vec::new();
+        for report in reports.iter().filter(|report| !matches!(report.target(), Ok(Target::Stream))) {
+            let file = report.path.canonicalize().ok().or_else(|| records::resolved(&report.path));
+            if file.is_some() && files.contains(&file) {
+                let path = escaped_path(&report.path);
+                return Err(CliError::Usage(format!("two reports cannot be written to the same file {path}")));
+            }
+            files.push(file);
+        }
+        Ok(())
+    }
+
+    /// Writes the report with `write`. An earlier report is kept until the new one is complete.
+    pub(crate) fn write(&self, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> Result<(), CliError> {
+        let mut report = Spool::default();
+        // Another file may have appeared there while the archives were read.
+        let target = self.target().map_err(CliError::InputOutput)?;
+        let mut out = BufWriter::with_capacity(64 << 10, &mut report);
+        let written = write(&mut out).and_then(|()| out.flush());
+        drop(out);
+        let mut written = written.and_then(|()| self.put(&mut report, target));
+        if written.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AlreadyExists) {
+            // Another run may have written its report at the same moment.
+            written = self.put(&mut report, self.target().map_err(CliError::InputOutput)?);
+        }
+        written.map_err(|error| {
+            CliError::InputOutput(format!("failed to write report {}: {error}", escaped_path(&self.path)))
+        })
+    }
+
+    fn put(&self, report: &mut Spool, target: Target) -> io::Result<()> {
+        match target {
+            Target::Stream if self.path == Path::new("/dev/stdout") => report.copy_to(&mut output::raw()),
+            Target::Stream => report.copy_to(&mut OpenOptions::new().append(true).open(&self.path)?),
+            Target::New => {
+                // Whatever the umask is.
+                let permissions = self.is_for_others().then(|| Permissions::from_mode(0o644));
+                publish(report, &self.path, permissions, false)
+            }
+            Target::Earlier { path, metadata } => match publish(report, &path, Some(metadata.permissions()), true) {
+                // Overwriting would need the same room, and leave neither the earlier report nor the new one.
+                Err(error) if is_out_of_room(&error) => Err(error),
+                // The folder may not be writable, or the file itself be mounted, as into a container.
+                Err(_) => overwrite(report, &path, &metadata),
+                Ok(()) => Ok(()),
+            },
+        }
+    }
+
+    /// What is at the path. An error if it must not be replaced.
+    fn target(&self) -> Result<Target, String> {
+        Target::find(&self.path, self.inputs).map_err(|reason| {
+            format!("--report would replace {}, {reason}; choose another path", escaped_path(&self.path))
+        })
+    }
+}
+
+impl Target {
+    /// Returns the target at `path`, or the reason why it must not be replaced.
+    fn find(path: &Path, inputs: &Inputs) -> Result<Self, String> {
+        if inputs.is_record(path) {
+            return Err("the name of a receipt, checksum file or signature of an archive".to_owned());
+        }
+        let Ok(metadata) = std::fs::metadata(path) else {
+            // A dangling link is not replaced either.
+            let is_link = path.symlink_metadata().is_ok();
+            return if is_link { Err("a symbolic link without a target".to_owned()) } else { Ok(Self::New) };
+        };
+        if let Some(input) = inputs.find(&metadata) {
+            return Err(format!("which is the input {}", escaped_path(input)));
+        }
+        let is_descriptor =
+            DESCRIPTORS.iter().any(|name| path.as_os_str().as_encoded_bytes().starts_with(name.as_bytes()));
+        let kind = metadata.file_type();
+        if is_descriptor || kind.is_char_device() || kind.is_fifo() {
+            return Ok(Self::Stream);
+        }
+        if !kind.is_file() {
+            return Err("which is not a regular file".to_owned());
+        }
+        let is_same = |stream: io::Result<Metadata>| stream.is_ok_and(|stream| is_same_file(&stream, &metadata));
+        if is_same(metadata_of(io::stdout())) || is_same(metadata_of(io::stderr())) {
+            return Err("which standard output or standard error is redirected to".to_owned());
+        }
+        match File::open(path).and_then(|file| Ok(metadata.len() == 0 || report::is_report(&mut BufReader::new(file))?))
+        {
+            Ok(true) => {}
+            Ok(false) => return Err("which is not a report by veritar".to_owned()),
+            Err(error) => return Err(format!("which may not be a report, because it cannot be read ({error})")),
+        }
+        let path = path.canonicalize().map_err(|error| error.to_string())?;
+        Ok(Self::Earlier { path, metadata })
+    }
+}
+
+fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
+    (one.dev(), one.ino()) == (other.dev(), other.ino())
+}
+
+/// Writes a file beside `path` and renames it. Only an earlier report is replaced.
+fn publish(report: &mut Spool, path: &Path, permissions: Option<Permissions>, has_earlier: bool) -> io::Result<()> {
+    // Each `RandomState` has its own random keys.
+    let partial = path.with_file_name(format!(".veritar-report-{:016x}", RandomState::new().hash_one(path)));
+    let mut file = OpenOptions::new().write(true).create_new(true).open(&partial)?;
+    let written = report.copy_to(&mut file).and_then(|()| {
+        permissions.map_or(Ok(()), |permissions| file.set_permissions(permissions))?;
+        if has_earlier {
+            return std::fs::rename(&partial, path);
+        }
+        // Unlike a rename, a link fails if a file has appeared there. Some file systems have no links.
+        match std::fs::hard_link(&partial, path) {
+            Err(_) if path.symlink_metadata().is_err() => std::fs::rename(&partial, path),
+            linked => linked,
+        }
+    });
+    // After a rename, this file no longer exists.
+    let _ = std::fs::remove_file(&partial);
+    written
+}
+
+fn is_out_of_room(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded | io::ErrorKind::FileTooLarge)
+}
+
+/// Overwrites an earlier report in place.
+fn overwrite(report: &mut Spool, path: &Path, earlier: &Metadata) -> io::Result<()> {
+    let mut file = OpenOptions::new().write(true).open(path)?;
+    if !is_same_file(&file.metadata()?, earlier) {
+        return Err(io::Error::other("another file has appeared there"));
+    }
+    file.set_len(0)?;
+    report.copy_to(&mut file)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::args::ReportFormat;
+
+    #[test]
+    fn two_runs_can_write_the_same_report() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("report.json");
+        let inputs = Inputs::default();
+        let report = ReportFile { format: ReportFormat::Json, path: path.clone(), inputs: &inputs };
+        let document =
+            |verdict: &str| format!(r#"{{"tool":{{"name":"veritar"}},"verdict":"{verdict}","archives":[]}}"#);
+        let written = report.write(|out| {
+            std::fs::write(&path, document("fail"))?;
+            out.write_all(document("pass").as_bytes())
+        });
+        assert!(written.is_ok(), "{written:?}");
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), document("pass"));
+        // Another file stays.
+        std::fs::remove_file(&path).unwrap();
+        let written = report.write(|out| {
+            std::fs::write(&path, "a backup")?;
+            out.write_all(document("pass").as_bytes())
+        });
+        assert!(matches!(written, Err(CliError::InputOutput(_))), "{written:?}");
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), "a backup");
+    }
+}

@@ -1,0 +1,27 @@
+//! Detects whether standard output was closed or read-only when the program started.
+//!
+//! Before `main`, the standard library replaces a closed descriptor with `/dev/null`, and it ignores errors of a read-only one. The
+//! verdict would be lost without an error. Only a function that the loader runs earlier can detect this.
+#![expect(unsafe_code, reason = "the loader finds the function by the section it is in")]
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+static WAS_CLOSED: AtomicBool = AtomicBool::new(false);
+
+/// Whether standard output was closed or read-only at the start.
+pub(crate) fn was_closed() -> bool {
+    WAS_CLOSED.load(Ordering::Relaxed)
+}
+
+#[cfg(target_os = "linux")]
+extern "C" fn check() {
+    // SAFETY: this only reads the flags of a descriptor, which may be closed.
+    let flags = unsafe { libc::fcntl(libc::STDOUT_FILENO, libc::F_GETFL) };
+    WAS_CLOSED.store(flags == -1 || flags & libc::O_ACCMODE == libc::O_RDONLY, Ordering::Relaxed);
+}
+
+// SAFETY: the loader calls every function pointer in this section once; `check` needs nothing that `main` sets up.
+#[cfg(target_os = "linux")]
+#[used]
+#[unsafe(link_section = ".init_array")]
+static CHECK: extern "C" fn() = check;

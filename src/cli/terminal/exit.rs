@@ -1,0 +1,164 @@
+//! Exit codes, and the errors behind those that are not verdicts.
+//!
+//! | code | meaning |
+//! |---|---|
+//! | 0 | pass: every byte was read and every check passed |
+//! | 1 | fail: an archive is damaged, tampered with, truncated, or breaks a rule; `cat` or `find` find no member; or `diff` finds differences |
+//! | 2 | usage error: invalid options, or an unreadable or invalid rule file or secret |
+//! | 3 | inconclusive: missing or wrong passphrase, unsupported format, no matching rule set, a limit was reached |
+//! | 4 | input or output error: something could not be read or written; the only code worth a retry |
+//! | 129, 130, 131, 143 | SIGHUP, SIGINT, SIGQUIT, SIGTERM: a backup was cancelled and cleaned up |
+//!
+//! With several archives, 1 takes precedence over 4, 4 over 3, and 3 over 0.
+
+use std::fmt;
+use std::io;
+use std::process::ExitCode;
+
+use super::output;
+use crate::audit::AuditError;
+use crate::backup::publish::PublishError;
+use crate::error::Error;
+use crate::report::Overall;
+use crate::rule::RuleErrors;
+use crate::text::escaped_message;
+
+/// An exit code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Exit {
+    /// 0
+    Pass,
+    /// 1
+    Fail,
+    /// 2
+    Usage,
+    /// 3
+    Inconclusive,
+    /// 4
+    InputOutput,
+    /// 128 plus the number of the signal that cancelled the work.
+    Signal(u8),
+}
+
+impl Exit {
+    /// The code as a number.
+    pub fn number(self) -> u8 {
+        match self {
+            Self::Pass => 0,
+            Self::Fail => 1,
+            Self::Usage => 2,
+            Self::Inconclusive => 3,
+            Self::InputOutput => 4,
+            Self::Signal(number) => number.saturating_add(128),
+        }
+    }
+
+    /// The verdict that the code stands for.
+    pub(crate) fn verdict(self) -> Overall {
+        match self {
+            Self::Pass => Overall::Pass,
+            Self::Fail => Overall::Fail,
+            Self::Inconclusive => Overall::Inconclusive,
+            Self::Usage | Self::InputOutput | Self::Signal(_) => Overall::Error,
+        }
+    }
+}
+
+impl From<Exit> for ExitCode {
+    fn from(exit: Exit) -> Self {
+        Self::from(exit.number())
+    }
+}
+
+impl From<Overall> for Exit {
+    fn from(overall: Overall) -> Self {
+        match overall {
+            Overall::Pass => Self::Pass,
+            Overall::Fail => Self::Fail,
+            Overall::Inconclusive => Self::Inconclusive,
+            Overall::Error => Self::InputOutput,
+        }
+    }
+}
+
+impl From<PublishError> for CliError {
+    fn from(error: PublishError) -> Self {
+        Self::InputOutput(escaped_message(&error.to_string()))
+    }
+}
+
+impl From<AuditError> for CliError {
+    fn from(error: AuditError) -> Self {
+        match error {
+            AuditError::Usage(message) => Self::Usage(message),
+            AuditError::InputOutput(message) => Self::InputOutput(message),
+        }
+    }
+}
+
+/// An error that ends a command without a verdict.
+#[derive(Debug)]
+pub(crate) enum CliError {
+    /// Invalid options or files named by them.
+    Usage(String),
+    /// A rule file is invalid.
+    Rules(RuleErrors),
+    /// Reading or writing failed.
+    InputOutput(String),
+    /// The reader of the output closed it.
+    ClosedPipe,
+    /// Standard error is redirected into an input, where a message would damage it.
+    Unprintable,
+}
+
+impl CliError {
+    pub(crate) fn exit(&self) -> Exit {
+        match self {
+            Self::Usage(_) | Self::Rules(_) | Self::Unprintable => Exit::Usage,
+            Self::InputOutput(_) | Self::ClosedPipe => Exit::InputOutput,
+        }
+    }
+
+    /// The error as text.
+    pub(crate) fn message(&self) -> String {
+        match self {
+            Self::Usage(message) | Self::InputOutput(message) => message.clone(),
+            Self::Rules(errors) => errors.to_string(),
+            Self::ClosedPipe | Self::Unprintable => "output could not be written".to_owned(),
+        }
+    }
+
+    /// Prints the error on standard error.
+    pub(crate) fn print(&self) {
+        match self {
+            Self::Usage(message) | Self::InputOutput(message) => output::print_error(message),
+            Self::Rules(errors) => output::print_rule_errors(errors),
+            Self::ClosedPipe | Self::Unprintable => {}
+        }
+    }
+
+    /// The error of writing to standard output.
+    pub(crate) fn output(error: &io::Error) -> Self {
+        if error.kind() == io::ErrorKind::BrokenPipe {
+            Self::ClosedPipe
+        } else {
+            Self::InputOutput(format!("failed to write the output: {error}"))
+        }
+    }
+}
+
+impl From<Error> for CliError {
+    fn from(error: Error) -> Self {
+        let message = escaped_message(&error.to_string());
+        match error {
+            Error::Secret(_) => Self::Usage(message),
+            _ => Self::InputOutput(message),
+        }
+    }
+}
+
+impl fmt::Display for Exit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self:?}")
+    }
+}

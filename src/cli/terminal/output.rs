@@ -1,0 +1,142 @@
+//! Standard output and standard error, with or without colours.
+
+use std::io::{self, BufWriter, Write};
+use std::os::fd::AsFd;
+
+use anstream::{AutoStream, ColorChoice, StripStream};
+use anstyle::{AnsiColor, Style};
+use clap::ValueEnum;
+
+use super::closed_stdout;
+use super::shown_bar::without_bar;
+use crate::report::{TextOutput, TextWriter};
+use crate::rule::RuleErrors;
+
+const ERROR: Style = AnsiColor::Red.on_default().bold();
+const WARNING: Style = AnsiColor::Yellow.on_default().bold();
+const NOTE: Style = AnsiColor::Cyan.on_default();
+
+/// When to do what depends on the terminal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum When {
+    Auto,
+    Always,
+    Never,
+}
+
+/// Sets the use of colours for the whole process.
+pub(crate) fn choose_colour(when: When) {
+    match when {
+        When::Auto => ColorChoice::Auto,
+        When::Always => ColorChoice::Always,
+        When::Never => ColorChoice::Never,
+    }
+    .write_global();
+}
+
+/// Standard output. Writing fails if it was closed when the program started.
+pub(crate) struct Stdout<W>(W);
+
+impl<W: Write> Write for Stdout<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if closed_stdout::was_closed() {
+            return Err(io::Error::other("standard output is closed"));
+        }
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+/// Buffered standard output for text; removes colours if they are not wanted.
+pub(crate) fn standard() -> BufWriter<Stdout<AutoStream<io::StdoutLock<'static>>>> {
+    BufWriter::with_capacity(64 << 10, Stdout(AutoStream::auto(io::stdout().lock())))
+}
+
+/// Like [`standard`], for reports whose prose is wrapped at the width of the terminal.
+pub(crate) fn text() -> impl TextWriter {
+    TextOutput::new(standard(), terminal_width(io::stdout()))
+}
+
+/// Buffered standard output for documents.
+pub(crate) fn buffered() -> BufWriter<Stdout<io::StdoutLock<'static>>> {
+    BufWriter::with_capacity(64 << 10, Stdout(io::stdout().lock()))
+}
+
+/// Unbuffered standard output for binary data.
+pub(crate) fn raw() -> Stdout<io::StdoutLock<'static>> {
+    Stdout(io::stdout().lock())
+}
+
+/// Prints an error. The message is prose, so commands in it must be quoted in backticks.
+pub(crate) fn print_error(message: &str) {
+    print_prose(&label(ERROR, "error"), message);
+}
+
+/// Prints an error without wrapping it, for messages that may contain unquoted commands.
+pub(crate) fn print_error_verbatim(message: &str) {
+    print_message(&format!("{}{message}", label(ERROR, "error")));
+}
+
+/// Prints a warning. The message is prose.
+pub(crate) fn print_warning(message: &str) {
+    print_prose(&label(WARNING, "warning"), message);
+}
+
+/// Prints what is good to know. The message is prose.
+pub(crate) fn print_note(message: &str) {
+    print_prose(&label(NOTE, "note"), message);
+}
+
+/// Prints a note without wrapping it, for messages that contain an unquoted command.
+pub(crate) fn print_note_verbatim(message: &str) {
+    print_message(&format!("{}{message}", label(NOTE, "note")));
+}
+
+/// Prints a message on standard error, without a prefix and without wrapping it.
+pub(crate) fn print_message(message: &str) {
+    print_bytes(format!("{message}\n").as_bytes());
+}
+
+/// Prints all problems of a rule file.
+pub(crate) fn print_rule_errors(errors: &RuleErrors) {
+    print_message(&errors.to_string());
+}
+
+/// Prints the text that `write` writes on standard error, without styles.
+pub(crate) fn print_report(write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) {
+    let mut text = Vec::new();
+    // Writing to memory cannot fail.
+    let _ = write(&mut TextOutput::new(StripStream::new(&mut text), terminal_width(io::stderr())));
+    print_bytes(&text);
+}
+
+fn label(style: Style, word: &str) -> String {
+    format!("{style}{word}{style:#}: ")
+}
+
+fn print_prose(label: &str, message: &str) {
+    let mut text = Vec::new();
+    // Writing to memory cannot fail.
+    let _ = TextOutput::new(&mut text, terminal_width(io::stderr())).headline(label, message);
+    print_bytes(&text);
+}
+
+fn print_bytes(text: &[u8]) {
+    // If standard error is closed, there is no way to report it.
+    let _ = without_bar(|| AutoStream::auto(io::stderr().lock()).write_all(text));
+}
+
+/// The number of columns of `stream`, or `None` if it is not a terminal.
+fn terminal_width(stream: impl AsFd) -> Option<usize> {
+    terminal_size::terminal_size_of(stream).map(|(width, _)| usize::from(width.0))
+}
+
+/// The text that `write` writes, without styles and without wrapping.
+pub(crate) fn plain_text(write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> io::Result<String> {
+    let mut text = Vec::new();
+    write(&mut TextOutput::new(StripStream::new(&mut text), None))?;
+    String::from_utf8(text).map_err(io::Error::other)
+}

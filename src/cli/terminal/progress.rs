@@ -1,0 +1,162 @@
+//! A progress bar for long work on a terminal.
+
+use std::io::{self};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use indicatif::{ProgressBar, ProgressStyle};
+
+use super::shown_bar;
+use crate::text::escaped;
+use crate::verify::Progress;
+
+/// Shorter work shows no bar.
+const DELAY: Duration = Duration::from_millis(400);
+const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Terminals with fewer columns get a short bar: a longer line would be repeated each time it changes.
+const WIDE_COLUMNS: u16 = 110;
+
+/// The progress of several archives. Of those that are done, only the sums stay.
+#[derive(Default)]
+pub(crate) struct BatchProgress {
+    archives: usize,
+    /// Unknown if the size of an archive is.
+    total_bytes: Option<u64>,
+    state: Mutex<BatchState>,
+}
+
+#[derive(Default)]
+struct BatchState {
+    read_bytes: u64,
+    members: u64,
+    running: Vec<Arc<Progress>>,
+}
+
+impl BatchProgress {
+    /// The progress of archives with these sizes.
+    pub(crate) fn new(bytes: impl ExactSizeIterator<Item = Option<u64>>) -> Self {
+        Self { archives: bytes.len(), total_bytes: bytes.sum(), state: Mutex::default() }
+    }
+
+    /// The progress of a single archive.
+    pub(crate) fn of(archive: &Arc<Progress>) -> Arc<Self> {
+        let state = BatchState { running: vec![Arc::clone(archive)], ..BatchState::default() };
+        Arc::new(Self { archives: 1, total_bytes: None, state: Mutex::new(state) })
+    }
+
+    /// Adds an archive that is read from now on.
+    pub(crate) fn start(&self, bytes: Option<u64>) -> Arc<Progress> {
+        let progress = Arc::new(Progress::of_bytes(bytes));
+        self.state().running.push(Arc::clone(&progress));
+        progress
+    }
+
+    pub(crate) fn end(&self, progress: &Arc<Progress>) {
+        let mut state = self.state();
+        state.read_bytes += progress.read_bytes();
+        state.members += progress.members();
+        state.running.retain(|running| !Arc::ptr_eq(running, progress));
+    }
+
+    fn state(&self) -> MutexGuard<'_, BatchState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether members are being read. Before that, a passphrase may still be asked for, and the size of a single archive is unknown.
+    fn is_walking(&self) -> bool {
+        let state = self.state();
+        state.members > 0 || state.running.iter().any(|archive| archive.is_walking())
+    }
+
+    fn total_bytes(&self) -> Option<u64> {
+        if self.archives > 1 { self.total_bytes } else { self.state().running.first()?.total_bytes() }
+    }
+
+    fn show(&self, bar: &ProgressBar) {
+        let state = self.state();
+        bar.set_position(state.read_bytes + state.running.iter().map(|archive| archive.read_bytes()).sum::<u64>());
+        let members = state.members + state.running.iter().map(|archive| archive.members()).sum::<u64>();
+        bar.set_message(match &state.running[..] {
+            [archive] if self.archives == 1 => format!("{members} members, {}", path_end(&archive.member(), 40)),
+            _ => format!("{members} members"),
+        });
+    }
+}
+
+/// Shows a bar until it is dropped.
+pub(crate) struct Bar(Option<(Sender<()>, JoinHandle<()>)>);
+
+impl Bar {
+    /// Shows the progress of one or several archives, if `is_wanted`.
+    pub(crate) fn start(is_wanted: bool, name: &str, progress: &Arc<BatchProgress>) -> Self {
+        if !is_wanted {
+            return Self(None);
+        }
+        let (done, watch) = channel::<()>();
+        let (progress, name) = (Arc::clone(progress), name.to_owned());
+        let show = move || {
+            if watch.recv_timeout(DELAY) != Err(RecvTimeoutError::Timeout) {
+                return;
+            }
+            while !progress.is_walking() {
+                if watch.recv_timeout(REFRESH_INTERVAL) != Err(RecvTimeoutError::Timeout) {
+                    return;
+                }
+            }
+            let bar = bar(progress.total_bytes(), &name);
+            shown_bar::set(Some(bar.clone()));
+            while watch.recv_timeout(REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                progress.show(&bar);
+            }
+            bar.finish_and_clear();
+            shown_bar::set(None);
+        };
+        // Without a thread there is no bar, and the work goes on.
+        Self(std::thread::Builder::new().name("progress".to_owned()).spawn(show).ok().map(|thread| (done, thread)))
+    }
+}
+
+impl Drop for Bar {
+    fn drop(&mut self) {
+        if let Some((done, thread)) = self.0.take() {
+            drop(done);
+            let _ = thread.join();
+        }
+    }
+}
+
+/// The end of a path, which is more specific than its start.
+fn path_end(path: &[u8], max_characters: usize) -> String {
+    let shown = escaped(path).to_string();
+    let cut = shown.chars().count().saturating_sub(max_characters);
+    if cut == 0 { shown } else { std::iter::once('…').chain(shown.chars().skip(cut + 1)).collect() }
+}
+
+/// A bar that fits into 60 columns. In a wider terminal, it also shows the speed and the current member.
+fn bar(total: Option<u64>, name: &str) -> ProgressBar {
+    let width = terminal_size::terminal_size_of(io::stderr()).map_or(WIDE_COLUMNS, |(width, _)| width.0);
+    let is_wide = width >= WIDE_COLUMNS;
+    let (bar, template) = match total {
+        Some(bytes) if is_wide => {
+            (ProgressBar::new(bytes), "{prefix} {bar:24} {bytes}/{total_bytes} {bytes_per_sec} eta {eta} {wide_msg}")
+        }
+        Some(bytes) => (ProgressBar::new(bytes), "{prefix} {bar:8} {bytes}/{total_bytes} eta {eta}"),
+        None => (ProgressBar::no_length(), "{prefix} {spinner} {bytes} {bytes_per_sec} {wide_msg}"),
+    };
+    let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
+    bar.with_style(style).with_prefix(path_end(name.as_bytes(), if is_wide { 40 } else { 16 }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_names_keep_their_end() {
+        assert_eq!(path_end(b"a/b.tar", 7), "a/b.tar");
+        assert_eq!(path_end("backups/müller.tar".as_bytes(), 11), "…müller.tar");
+    }
+}

@@ -1,0 +1,63 @@
+//! Signals set a stop flag instead of ending veritar: a backup cleans up and starts what it stopped, and `verify` says what it knows.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGXFSZ};
+use signal_hook::flag;
+
+use super::exit::CliError;
+
+#[derive(Debug)]
+pub(crate) struct Signals {
+    /// Set by the first signal.
+    pub(crate) stop: Arc<AtomicBool>,
+    last: Arc<AtomicUsize>,
+}
+
+impl Signals {
+    /// Registers the handlers of a backup.
+    pub(crate) fn register() -> Result<Self, CliError> {
+        let signals = Self { stop: Arc::default(), last: Arc::default() };
+        let register = || -> io::Result<()> {
+            for signal in [SIGHUP, SIGINT, SIGQUIT, SIGTERM] {
+                // Handlers run in this order, so the number is known when the flag is set.
+                let number = usize::try_from(signal).unwrap_or_default();
+                flag::register_usize(signal, Arc::clone(&signals.last), number)?;
+                flag::register(signal, Arc::clone(&signals.stop))?;
+            }
+            // With a handler, a write beyond the file size limit returns an error instead of killing veritar.
+            flag::register(SIGXFSZ, Arc::default())?;
+            Ok(())
+        };
+        register().map_err(failed)?;
+        Ok(signals)
+    }
+
+    /// The same for work that may be cut off: a second signal ends the process at once.
+    pub(crate) fn register_for_reading() -> Result<Self, CliError> {
+        let signals = Self { stop: Arc::default(), last: Arc::default() };
+        let register = || -> io::Result<()> {
+            for signal in [SIGHUP, SIGINT, SIGTERM] {
+                // Handlers run in this order, so the first signal does not end the process itself.
+                flag::register_conditional_shutdown(signal, 128 + signal, Arc::clone(&signals.stop))?;
+                flag::register_usize(signal, Arc::clone(&signals.last), usize::try_from(signal).unwrap_or_default())?;
+                flag::register(signal, Arc::clone(&signals.stop))?;
+            }
+            Ok(())
+        };
+        register().map_err(failed)?;
+        Ok(signals)
+    }
+
+    /// The number of the last signal, if one was received.
+    pub(crate) fn received(&self) -> Option<u8> {
+        let is_set = self.stop.load(Ordering::Relaxed);
+        is_set.then(|| u8::try_from(self.last.load(Ordering::Relaxed)).unwrap_or_default())
+    }
+}
+
+fn failed(error: io::Error) -> CliError {
+    CliError::InputOutput(format!("failed to register signal handlers: {error}"))
+}
