@@ -10,7 +10,7 @@ nightly:
 
 # format and lint
 check:
-    cargo fmt --check
+    cargo fmt --all --check
     cargo clippy --workspace --all-targets --locked --features object-store -- -D warnings
 
 # all everyday tests
@@ -87,7 +87,7 @@ package: pages
     $program completions zsh > target/package/zsh/_veritar
     $program completions fish > target/package/fish/veritar.fish
     mkdir -p target/generate-rpm
-    cargo deb --no-build --target {{linux}} --profile symbols --dbgsym --output target/debian/
+    cargo deb --package veritar --no-build --target {{linux}} --profile symbols --dbgsym --output target/debian/
     # cargo-generate-rpm packs the program as it is.
     strip $program
     cargo generate-rpm --target {{linux}} --profile symbols --output target/generate-rpm/
@@ -104,7 +104,7 @@ release: package
         target/{{linux}}/symbols/veritar README.md CHANGELOG.md LICENSE-MIT LICENSE-APACHE
     cargo cyclonedx --format json --features object-store --override-filename veritar.cdx
     mv veritar.cdx.json $files
-    rm -f fuzz/veritar.cdx.json
+    rm -f fuzz/veritar.cdx.json src/*/veritar.cdx.json
     cd $files && sha256sum -- * > SHA256SUMS
     ../{{linux}}/symbols/veritar verify --rules none veritar-{{linux}}.tar.gz
 

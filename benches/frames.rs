@@ -6,11 +6,9 @@ use std::hint::black_box;
 
 use bytes::Bytes;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use veritar::entry::Entry;
-use veritar::limits::Limits;
-use veritar::location::Depth;
-use veritar::source::MemorySource;
-use veritar::walk::{MemberAction, Sink, WalkOptions, walk_tar};
+use veritar_archive::{MemberAction, Sink, WalkOptions, walk_tar};
+use veritar_core::{Depth, Entry, Limits};
+use veritar_io::MemorySource;
 
 struct Count(u64);
 

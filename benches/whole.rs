@@ -9,17 +9,16 @@ use std::hint::black_box;
 use std::io::Write as _;
 use std::sync::Arc;
 
-use archive::Seed;
 use bytes::Bytes;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use sequoia_openpgp as pgp;
 use sha2::{Digest as _, Sha256};
-use veritar::limits::Limits;
-use veritar::rule::{RuleSelection, catalog, parse};
-use veritar::secret::{KnownSecrets, Secret};
-use veritar::source::MemorySource;
-use veritar::text::hex;
-use veritar::verify::{Archive, ReadOptions, VerifyOptions, verify};
+use veritar_core::{KnownSecrets, Limits, Secret, hex};
+use veritar_io::MemorySource;
+use veritar_rule::{RuleSelection, find_built_in, parse_rules};
+use veritar_verify::{Archive, ReadOptions, VerifyOptions, verify};
+
+use archive::Seed;
 
 const PASSPHRASE: &str = "benchmark";
 
@@ -118,8 +117,8 @@ why = "images need their blobs"
 /// Measures the cost of probes: the same archive with and without them.
 fn probed(criterion: &mut Criterion) {
     let scale = scale();
-    let plain = Arc::new(parse("unprobed.toml", UNPROBED, &Limits::default()).unwrap());
-    let probing = Arc::clone(catalog::find("dtr-images").unwrap());
+    let plain = Arc::new(parse_rules("unprobed.toml", UNPROBED, &Limits::default()).unwrap());
+    let probing = Arc::clone(find_built_in("dtr-images").unwrap());
     let tar = Bytes::from(registry(4 * scale, 1 << 20));
     let mut group = criterion.benchmark_group("verify/registry");
     group.sample_size(10).throughput(Throughput::Bytes(tar.len() as u64));

@@ -21,115 +21,51 @@
 //!
 //! `cli` is on by default and includes `backup` and `parity`; a library needs none: `veritar = { version = "0.1", default-features = false }`.
 
-// Shared terms, without logic of their own.
-#[doc(hidden)]
-pub mod code;
-#[doc(hidden)]
-pub mod condition;
-#[doc(hidden)]
-pub mod finding;
-#[doc(hidden)]
-pub mod integer;
-#[doc(hidden)]
-pub mod limits;
-#[doc(hidden)]
-pub mod location;
-#[doc(hidden)]
-pub mod secret;
-#[doc(hidden)]
-pub mod text;
-#[cfg(any(feature = "backup", feature = "object-store"))]
-#[doc(hidden)]
-pub mod tls;
-
-// From the bytes to the verdict, in the order of the data flow. Each module imports only those before it. Hidden modules are
-// public for the tests, benchmarks and fuzz targets alone, and may change in any release.
-#[doc(hidden)]
-pub mod document;
-#[doc(hidden)]
-pub mod hash_index;
-#[doc(hidden)]
-pub mod source;
-#[doc(hidden)]
-pub mod envelope;
-pub mod tar;
-#[doc(hidden)]
-pub mod entry;
-#[doc(hidden)]
-pub mod cpio;
-#[doc(hidden)]
-pub mod pack;
-#[doc(hidden)]
-pub mod walk;
-#[doc(hidden)]
-pub mod digest;
-#[doc(hidden)]
-pub mod compare;
-#[doc(hidden)]
-pub mod extraction;
-#[doc(hidden)]
-pub mod probe;
-#[doc(hidden)]
-pub mod checksum;
-#[doc(hidden)]
-pub mod detect;
-#[doc(hidden)]
-pub mod path;
-#[doc(hidden)]
-pub mod records;
-#[doc(hidden)]
-pub mod search;
-#[cfg(feature = "parity")]
-#[doc(hidden)]
-pub mod parity;
-#[doc(hidden)]
-pub mod rule;
-#[doc(hidden)]
-pub mod error;
-#[doc(hidden)]
-pub mod verify;
-#[doc(hidden)]
-pub mod audit;
-#[doc(hidden)]
-pub mod results;
-#[doc(hidden)]
-pub mod report;
-#[cfg(feature = "backup")]
-#[doc(hidden)]
-pub mod backup;
-#[cfg(feature = "backup")]
-#[doc(hidden)]
-pub mod rehearse;
-#[cfg(feature = "backup")]
-#[doc(hidden)]
-pub mod repair;
 #[cfg(feature = "cli")]
 #[doc(hidden)]
 pub mod cli;
 
-pub use code::{Code, OnError};
-pub use compare::members::{InvalidPattern, PathFilter};
-pub use compare::{Comparison, Record};
-pub use digest::{Digests, HashAlgorithms, HashingPanicked};
-pub use document::RegistryBlobs;
-pub use entry::{Attribute, Entry, EntryKind, Timestamp, normalized};
-pub use envelope::{Format, Integrity, LayerReport, TrustPolicy};
-pub use error::{Damaged, Error};
-pub use finding::{Finding, Severity};
-pub use limits::{Limits, UnknownLimit};
-pub use location::{Depth, Location};
-pub use records::FolderChecksums;
-pub use rule::{
-    AppliedRuleSet, Coverage, CoverageStatus, RuleErrors, RuleProblem, RuleSelection, RuleSet, parse as parse_rules,
+#[doc(inline)]
+pub use veritar_archive::{MemberAction, Segment, Sink, WalkSummary, tar};
+#[doc(inline)]
+pub use veritar_core::code::{Code, OnError, Severity};
+#[doc(inline)]
+pub use veritar_core::{
+    Attribute, Depth, Entry, EntryKind, ExpectedEncryption, Finding, KnownSecrets, Limits, Location, Secret,
+    SecretProvider, Timestamp, UnknownLimit, normalized,
 };
-pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretProvider};
-pub use source::{Chunk, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, Source, Upload};
-pub use verify::{
-    Archive, BackupManifest, ByteCounts as ByteTotals, Layer, Member, MemberCounts, MemberDigest, Outcome, Progress,
-    ReadOptions, ReadOutcome, SecretMember, Secrets, Settled, SeverityLocked, SeverityOverrides, Unsettled, Verdict,
-    VerifyOptions, member_digests, read_members, verify, verify_with_digests, walk,
+#[doc(inline)]
+pub use veritar_envelope::{Format, Integrity, LayerReport, TrustPolicy};
+#[doc(inline)]
+pub use veritar_io::{Chunk, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, Source, Upload};
+#[doc(inline)]
+pub use veritar_rule::{
+    AppliedRuleSet, Coverage, CoverageStatus, RuleErrors, RuleProblem, RuleSelection, RuleSet, parse_rules,
 };
-pub use walk::{MemberAction, Segment, Sink, WalkSummary};
+#[doc(inline)]
+pub use veritar_verify::document::RegistryBlobs;
+#[doc(inline)]
+pub use veritar_verify::{
+    Archive, BackupManifest, Comparison, Damaged, Digests, Error, FolderChecksums, HashAlgorithms, HashingPanicked,
+    InvalidPattern, Layer, Member, MemberCounts, MemberDigest, Outcome, PathFilter, Progress, ReadOptions, ReadOutcome,
+    Record, SecretMember, Secrets, Settled, SeverityLocked, SeverityOverrides, Unsettled, Verdict, VerifyOptions,
+    member_digests, read_members, verify, verify_with_digests, walk,
+};
+
+#[doc(inline)]
+pub use self::tar::ByteCounts as ByteTotals;
+
+/// Keeps a path working that a released example used.
+#[doc(hidden)]
+pub mod limits {
+    pub use veritar_core::Limits;
+}
+
+/// Keeps a path working that a released example used.
+#[doc(hidden)]
+pub mod text {
+    pub use veritar_core::escaped;
+}
 
 /// Compiles the example in the book.
 #[cfg(doctest)]

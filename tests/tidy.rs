@@ -1,5 +1,5 @@
-//! Checks the invariants of ARCHITECTURE.md on the source text: which module may import what, and which may use files,
-//! environment and output.
+//! Checks the invariants of ARCHITECTURE.md that the compiler cannot check: imports inside a crate, and which files may
+//! use the file system, the environment and the terminal.
 
 #![expect(clippy::unwrap_used, reason = "tests fail by panicking")]
 
@@ -7,59 +7,22 @@
 mod book;
 #[path = "tidy/commands.rs"]
 mod commands;
+#[path = "tidy/imports.rs"]
+mod imports;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-/// The modules in the order of the data flow: each may import only modules before it.
-const MODULES: &[&str] = &[
-    "code",
-    "condition",
-    "finding",
-    "integer",
-    "limits",
-    "location",
-    "secret",
-    "text",
-    "tls",
-    "document",
-    "hash_index",
-    "source",
-    "envelope",
-    "tar",
-    "entry",
-    "cpio",
-    "pack",
-    "walk",
-    "digest",
-    "compare",
-    "extraction",
-    "probe",
-    "place",
-    "parity",
-    "rule",
-    "error",
-    "verify",
-    "audit",
-    "report",
-    "backup",
-    "rehearse",
-    "repair",
-    "cli",
-];
-
-/// Modules without logic, which may import each other in any order.
-const VOCABULARY: &[&str] = &["code", "condition", "finding", "integer", "limits", "location", "secret", "text"];
-
-/// Allowed imports of a later module. The tar parser describes members as entries, which know nothing of tar.
-const ALLOWED_IMPORTS: &[(&str, &str)] = &[("tar", "entry")];
+use veritar_core::code::{ALL, OnError};
+use veritar_probe::PROBES;
+use veritar_rule::BUILT_IN_FILES;
 
 /// Longest source file, without its tests.
 const MAX_LINES: usize = 600;
 
 /// Files that may be longer: `code.rs` is a table with an entry for each finding code.
-const LONG_FILES: &[&str] = &["code.rs"];
+const LONG_FILES: &[&str] = &["core/code.rs"];
 
 struct SourceFile {
     /// Path from `src/`, with slashes.
@@ -68,12 +31,6 @@ struct SourceFile {
 }
 
 impl SourceFile {
-    /// The top-level module that the file belongs to.
-    fn module(&self) -> &str {
-        let first = self.name.split('/').next().unwrap();
-        first.strip_suffix(".rs").unwrap_or(first)
-    }
-
     /// Numbered lines of code, without comments and without the tests at the end of the file.
     fn code(&self) -> impl Iterator<Item = (usize, &str)> {
         let lines = self.text.lines().take_while(|line| *line != "#[cfg(test)]").enumerate();
@@ -101,140 +58,47 @@ fn source_files() -> Vec<SourceFile> {
     files
 }
 
-/// The modules that some code names after `prefix`, as in `crate::tar::Parser` or `crate::{entry::Entry, tar}`.
-fn modules_after<'a>(prefix: &str, code: &'a str) -> impl Iterator<Item = &'a str> {
-    code.split(prefix).skip(1).flat_map(|rest| {
-        let list: &'a str = rest.strip_prefix('{').map_or(rest, |list| list.split('}').next().unwrap_or(list));
-        let is_list = rest.starts_with('{');
-        list.split(',').take(if is_list { usize::MAX } else { 1 }).map(|path| {
-            let path = path.trim();
-            let end = path.find(|letter: char| !letter.is_alphanumeric() && letter != '_').unwrap_or(path.len());
-            &path[..end]
-        })
-    })
-}
-
-#[test]
-fn modules_import_only_earlier_modules() {
-    let files = source_files();
-    let mut problems = String::new();
-    let mut imports = BTreeSet::new();
-    for file in files.iter().filter(|file| !matches!(file.module(), "lib" | "main")) {
-        let module = file.module();
-        let position = MODULES.iter().position(|name| *name == module);
-        let position = position.unwrap_or_else(|| panic!("{} belongs to no module of MODULES", file.name));
-        for (number, line) in file.code() {
-            for target in modules_after("crate::", line) {
-                let Some(target_position) = MODULES.iter().position(|name| *name == target) else { continue };
-                imports.insert((module, target));
-                let is_allowed = target_position <= position
-                    || VOCABULARY.contains(&module) && VOCABULARY.contains(&target)
-                    || ALLOWED_IMPORTS.contains(&(module, target));
-                if !is_allowed {
-                    writeln!(problems, "{}:{number} imports the later module {target}", file.name).unwrap();
-                }
-            }
-        }
-    }
-    assert!(problems.is_empty(), "{problems}");
-    // Proves that the check recognizes imports.
-    for import in [("walk", "tar"), ("verify", "rule"), ("cli", "report")] {
-        assert!(imports.contains(&import), "{import:?} not found in {imports:?}");
-    }
-}
-
-/// So each part of the command line can be read without those that use it.
-#[test]
-fn no_modules_of_the_command_line_import_each_other() {
-    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for file in source_files() {
-        let Some(name) = file.name.strip_prefix("cli/").filter(|name| *name != "mod.rs") else { continue };
-        let (module, rest) = name.split_once('/').unwrap_or((name.trim_end_matches(".rs"), "mod.rs"));
-        let code: String = file.code().flat_map(|(_, line)| [line, " "]).collect();
-        let prefixes = if rest == "mod.rs" { &["crate::cli::", "super::"][..] } else { &["crate::cli::"] };
-        let named = prefixes.iter().flat_map(|prefix| modules_after(prefix, &code)).map(str::to_owned);
-        imports.entry(module.to_owned()).or_default().extend(named.filter(|name| name != module));
-    }
-    assert!(imports["verify"].contains("options") && imports["options"].contains("args"), "{imports:?}");
-    // What imports nothing that is left cannot be part of a circle.
-    loop {
-        let left: BTreeSet<String> = imports.keys().cloned().collect();
-        imports.retain(|_, named| !named.is_disjoint(&left));
-        if imports.len() == left.len() {
-            break;
-        }
-    }
-    assert!(imports.is_empty(), "in or above a circle: {imports:#?}");
-}
-
-#[test]
-fn independent_modules_do_not_import_each_other() {
-    for (module, other) in [
-        ("tar", "envelope"),
-        ("envelope", "tar"),
-        ("report", "tar"),
-        ("report", "envelope"),
-        ("rule", "tar"),
-        ("rule", "walk"),
-        ("extraction", "tar"),
-        ("extraction", "walk"),
-        ("digest", "probe"),
-        ("probe", "digest"),
-        ("probe", "extraction"),
-        ("probe", "tar"),
-    ] {
-        for file in source_files().iter().filter(|file| file.module() == module) {
-            for (number, line) in file.code() {
-                let imports = modules_after("crate::", line).any(|target| target == other);
-                assert!(!imports, "{}:{number} imports {other}", file.name);
-            }
-        }
-    }
-}
-
-#[test]
-fn lib_declares_the_modules_in_order() {
-    let files = source_files();
-    let lib = files.iter().find(|file| file.name == "lib.rs").unwrap();
-    let declared: Vec<&str> =
-        lib.code().filter_map(|(_, line)| line.strip_prefix("pub mod ")?.strip_suffix(';')).collect();
-    assert_eq!(declared, MODULES);
-}
-
 /// Code that only some files may contain, and the beginnings of their paths.
 const RESTRICTED: &[(&str, &[&str])] = &[
     // The backup commands read the files that the products wrote.
     (
         "std::fs",
         &[
-            "source/",
+            "io/source/",
             "backup/dtr/ucp_ca.rs",
             "backup/command/",
             "backup/images",
             "backup/kubernetes",
-            "pack",
-            "place/",
+            "archive/pack",
+            "io/path/",
+            "verify/records/",
+            "verify/search/",
             "verify/folder.rs",
             "backup/publish",
             "backup/series.rs",
             "backup/swarm",
             "backup/ucp/output_dir.rs",
             "backup/product_file.rs",
-            "rehearse/",
+            "audit/rehearsals.rs",
+            "audit/results/",
+            "audit/rehearse/",
             "cli/",
         ],
     ),
     (
         "fs::File",
         &[
-            "source/",
-            "pack",
-            "place/",
+            "io/source/",
+            "archive/pack",
+            "io/path/",
+            "verify/records/",
+            "verify/search/",
             "verify/folder.rs",
             "backup/command/",
             "backup/publish",
             "backup/swarm",
-            "rehearse/",
+            "audit/rehearsals.rs",
+            "audit/rehearse/",
             "cli/",
         ],
     ),
@@ -243,42 +107,48 @@ const RESTRICTED: &[(&str, &[&str])] = &[
         &[
             "backup/command/",
             "backup/naming",
-            "pack",
-            "place/",
+            "archive/pack",
+            "io/path/",
+            "verify/records/",
+            "verify/search/",
             "verify/folder.rs",
             "backup/publish",
             "backup/run",
             "backup/swarm",
-            "rehearse/",
-            "cli/dumps.rs",
-            "cli/restore/plan.rs",
-            "cli/result_storage.rs",
-            "cli/secrets.rs",
+            "audit/rehearse/",
+            "cli/terminal/core_dumps.rs",
+            "cli/commands/restore/plan.rs",
+            "audit/results/storage.rs",
+            "cli/args/secrets.rs",
         ],
     ),
-    ("std::net", &["backup/http/", "cli/restore/host"]),
+    ("std::net", &["backup/http/", "cli/commands/restore/host"]),
     // `backup/swarm/downtime.rs` runs in two processes, which exchange JSON on pipes.
-    ("std::process", &["cli/", "main.rs", "backup/run", "backup/swarm/downtime.rs", "rehearse/"]),
+    (
+        "std::process",
+        &["cli/", "main.rs", "backup/run", "backup/swarm/downtime.rs", "audit/rehearse/", "audit/results/"],
+    ),
     ("process::abort", &[]),
-    ("std::env", &["cli/", "main.rs", "backup/run", "rehearse/sandbox.rs", "source/object/"]),
+    ("std::env", &["cli/", "main.rs", "backup/run", "audit/rehearse/sandbox.rs", "io/source/object/"]),
     ("println!", &["cli/"]),
     ("print!(", &["cli/"]),
     ("stdout()", &["cli/", "backup/swarm/downtime.rs"]),
     // `backup/run.rs` calls `take_stderr()` of a child process.
     ("stderr()", &["cli/", "backup/run.rs"]),
-    ("unsafe ", &["source/guarded_map.rs", "cli/closed_stdout.rs"]),
+    ("unsafe ", &["io/source/guarded_map.rs", "cli/terminal/closed_stdout.rs"]),
     (
         "Serialize",
         &[
-            "code.rs",
-            "document/",
+            "core/code.rs",
+            "verify/document/",
             "report/",
             "backup/context.rs",
             "backup/run",
             "backup/status",
             "backup/swarm",
-            "cli/restore/plan.rs",
-            "cli/results.rs",
+            "cli/commands/restore/plan.rs",
+            "audit/render/json.rs",
+            "audit/results/mod.rs",
         ],
     ),
     ("#[allow(", &[]),
@@ -308,14 +178,14 @@ fn files_environment_and_output_are_used_only_where_allowed() {
 #[test]
 fn parsers_use_no_io_and_no_paths() {
     let parsers = [
-        "tar/",
-        "cpio/",
+        "archive/tar/",
+        "archive/cpio/",
         "envelope/openpgp/packet.rs",
-        "entry.rs",
-        "finding.rs",
-        "code.rs",
-        "location.rs",
-        "limits.rs",
+        "core/entry.rs",
+        "core/finding.rs",
+        "core/code.rs",
+        "core/location.rs",
+        "core/limits.rs",
     ];
     // Names from the tar format that contain `Path` or `PATH`.
     let format_terms = ["LongPath", "TAR_LONG_PATH", "ENTRY_UNSAFE_PATH"];
@@ -367,10 +237,10 @@ fn write_page(name: &str, page: &str) {
 fn findings_page() {
     let mut page =
         String::from("# Findings\n\nEvery code that veritar can report, as `veritar explain CODE` shows it.\n");
-    for code in veritar::code::ALL {
+    for code in ALL {
         let decides = match code.on_error {
-            veritar::code::OnError::Fail => "fails the archive",
-            veritar::code::OnError::Inconclusive => "leaves it undecided",
+            OnError::Fail => "fails the archive",
+            OnError::Inconclusive => "leaves it undecided",
         };
         write!(
             page,
@@ -399,7 +269,7 @@ fn probes_page_is_up_to_date() {
             lines.iter().for_each(|(name, about)| writeln!(page, "- `{name}`: {about}").unwrap());
         }
     };
-    for kind in veritar::probe::ALL {
+    for kind in PROBES {
         write!(page, "\n## {}\n\n{}{}.\n", kind.name, kind.about[..1].to_uppercase(), &kind.about[1..]).unwrap();
         list(&mut page, "Settings", kind.settings);
         list(&mut page, "Facts", kind.facts);
@@ -414,7 +284,7 @@ fn every_probe_has_a_test_module() {
         .unwrap()
         .map(|entry| entry.unwrap().file_name().to_str().unwrap().trim_end_matches(".rs").replace('_', "-"))
         .collect();
-    for kind in veritar::probe::ALL {
+    for kind in PROBES {
         let name = kind.name;
         // Related probes may share a module: `registry-blob` and `registry-link` are tested in `registry`.
         let has = modules.iter().any(|module| module == name || name.split('-').next() == Some(module.as_str()));
@@ -425,7 +295,6 @@ fn every_probe_has_a_test_module() {
 #[test]
 fn every_rule_file_is_described() {
     let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/rules.md")).unwrap();
-    let missing: Vec<_> =
-        veritar::rule::catalog::FILES.iter().map(|(name, _)| name).filter(|name| !page.contains(**name)).collect();
+    let missing: Vec<_> = BUILT_IN_FILES.iter().map(|(name, _)| name).filter(|name| !page.contains(**name)).collect();
     assert!(missing.is_empty(), "docs/rules.md does not describe {missing:?}");
 }

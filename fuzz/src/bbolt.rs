@@ -1,7 +1,7 @@
 //! bbolt databases: arbitrary bytes, also with valid meta pages.
 
-use veritar::limits::Limits;
-use veritar::probe::{self, ProbeInput, ProbeResult, ProbeSettings};
+use veritar_core::Limits;
+use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use crate::pieces::Random;
 
@@ -41,7 +41,7 @@ fn run_probe(name: &str, content: &[u8], mut size: impl FnMut() -> usize) -> Pro
         limits: &limits,
         restore_time: None,
     };
-    let mut probe = (probe::find(name).expect("the probe exists").start)(&input);
+    let mut probe = (find_probe(name).expect("the probe exists").start)(&input);
     let mut rest = content;
     while !rest.is_empty() {
         let (piece, after) = rest.split_at(size().min(rest.len()));

@@ -3,9 +3,11 @@
 use std::io::Read as _;
 
 use bytes::Bytes;
-use veritar::envelope::{Format, Integrity, Layer, LayerReport, bzip2, compress, lz4, lzip, sniff, xz, zstd};
-use veritar::location::Depth;
-use veritar::source::Source;
+use veritar_core::Depth;
+use veritar_envelope::{
+    Format, Integrity, Layer, LayerReport, open_bzip2, open_compress, open_lz4, open_lzip, open_xz, open_zstd, sniff,
+};
+use veritar_io::Source;
 
 use crate::gzip::drain;
 use crate::limits;
@@ -49,12 +51,12 @@ fn read(format: Format, source: Box<dyn Source>, threads: usize) -> Option<(Vec<
     limits.decoder_memory = 8 << 20;
     let raw: Box<dyn Layer> = Box::new(source);
     let layer = match format {
-        Format::Zstd => zstd::open(raw, Depth::default(), &limits),
-        Format::Xz => xz::open(raw, Depth::default(), &limits, threads),
-        Format::Bzip2 => bzip2::open(raw, Depth::default(), &limits),
-        Format::Lzip => lzip::open(raw, Depth::default(), &limits),
-        Format::Lz4 => lz4::open(raw, Depth::default(), &limits),
-        Format::Compress => compress::open(raw, Depth::default(), &limits),
+        Format::Zstd => open_zstd(raw, Depth::default(), &limits),
+        Format::Xz => open_xz(raw, Depth::default(), &limits, threads),
+        Format::Bzip2 => open_bzip2(raw, Depth::default(), &limits),
+        Format::Lzip => open_lzip(raw, Depth::default(), &limits),
+        Format::Lz4 => open_lz4(raw, Depth::default(), &limits),
+        Format::Compress => open_compress(raw, Depth::default(), &limits),
         _ => return None,
     };
     Some(drain(layer))

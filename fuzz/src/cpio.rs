@@ -3,12 +3,10 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
-use veritar::entry::Entry;
-use veritar::envelope::Layer;
-use veritar::finding::Finding;
-use veritar::location::Depth;
-use veritar::source::{Chunk, Source, SplitSource};
-use veritar::walk::{MemberAction, Sink, WalkOptions, WalkSummary, walk_cpio};
+use veritar_archive::{MemberAction, Sink, WalkOptions, WalkSummary, walk_cpio};
+use veritar_core::{Depth, Entry, Finding};
+use veritar_envelope::Layer;
+use veritar_io::{Chunk, Source, SplitSource};
 
 use crate::limits;
 use crate::pieces::{pieces, whole};

@@ -1,15 +1,15 @@
 //! Probes of databases, JSON documents, inspect dumps and registry files. JSON results are compared with serde_json.
 
 use sha2::{Digest as _, Sha256};
-use veritar::limits::Limits;
-use veritar::probe::{self, Evidence, ProbeInput, ProbeResult, ProbeSettings, ReferenceGraph};
+use veritar_core::Limits;
+use veritar_probe::{Evidence, ProbeInput, ProbeResult, ProbeSettings, ReferenceGraph, find_probe};
 
 use crate::pieces::Random;
 
 /// Runs a probe. The result must not depend on the sizes of the pieces.
 fn run_probe(name: &str, path: &str, content: &[u8], settings: &ProbeSettings) -> ProbeResult {
     let limits = Limits::default();
-    let kind = probe::find(name).unwrap();
+    let kind = find_probe(name).unwrap();
     let run = |sizes: &mut dyn FnMut() -> usize| {
         let size = content.len() as u64;
         let input = ProbeInput { path: path.as_bytes(), size, settings, limits: &limits, restore_time: None };
@@ -58,7 +58,7 @@ pub fn probe_json(data: &[u8]) {
     let references =
         [("refers", "part=/layers/*/digest"), ("refers-size", "/size"), ("unless", "/urls"), ("defines", "/id")];
     settings.extend(references.map(|(name, value)| (name.to_owned(), vec![value.to_owned()])));
-    if (probe::find("json").unwrap().check_settings)(&settings).is_err() {
+    if (find_probe("json").unwrap().check_settings)(&settings).is_err() {
         return;
     }
     let result = run_probe("json", "row", document, &settings);

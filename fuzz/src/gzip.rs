@@ -3,10 +3,9 @@
 use std::io::{Read as _, Write as _};
 
 use bytes::Bytes;
-use veritar::code;
-use veritar::envelope::{Integrity, Layer, LayerReport, gzip as layer};
-use veritar::location::Depth;
-use veritar::source::Source;
+use veritar_core::{Depth, code};
+use veritar_envelope::{Integrity, Layer, LayerReport, open_gzip};
+use veritar_io::Source;
 
 use crate::limits;
 use crate::pieces::{Random, pieces, whole};
@@ -38,7 +37,7 @@ pub fn gzip(data: &[u8]) {
 }
 
 fn read(source: Box<dyn Source>) -> (Vec<u8>, Vec<LayerReport>) {
-    let layer = layer::open(Box::new(source), Depth::default(), &limits());
+    let layer = open_gzip(Box::new(source), Depth::default(), &limits());
     drain(layer)
 }
 

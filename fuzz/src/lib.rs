@@ -28,8 +28,7 @@ pub use rules::rule_file;
 pub use tarball::{tar_differential, tar_frames};
 pub use verify::verify_archive;
 
-use veritar::limits::Limits;
-use veritar::secret::{KnownSecrets, Secret};
+use veritar_core::{KnownSecrets, Limits, Secret};
 
 /// The default limits, except those that would make a run take seconds.
 fn limits() -> Limits {

@@ -1,6 +1,6 @@
 //! The `archive` probe, which reads inner archives.
 
-use veritar::probe::{self, Probe, ProbeInput, ProbeResult, ProbeSettings};
+use veritar_probe::{Probe, ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use crate::limits;
 
@@ -23,7 +23,7 @@ pub fn probe_nested(data: &[u8]) {
 
 fn start(data: &[u8], settings: &ProbeSettings) -> Box<dyn Probe> {
     let limits = limits();
-    let kind = probe::find("archive").expect("the probe exists");
+    let kind = find_probe("archive").expect("the probe exists");
     (kind.start)(&ProbeInput {
         path: b"inside.tar.gz",
         size: data.len() as u64,

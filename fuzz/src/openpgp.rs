@@ -9,12 +9,12 @@ use sequoia_openpgp::crypto::SessionKey;
 use sequoia_openpgp::crypto::aead::{SEIPv2Schedule, Schedule as _};
 use sequoia_openpgp::types::{AEADAlgorithm, SymmetricAlgorithm};
 use sha1::Digest as _;
-use veritar::code;
-use veritar::envelope::openpgp::{Encoding, detect_message, open};
-use veritar::envelope::{Format, Integrity, LayerReport, OpenedLayer, TrustPolicy};
-use veritar::location::Depth;
-use veritar::secret::{KnownSecrets, Secret};
-use veritar::source::Source;
+use veritar_core::code::{self, OPENPGP_ARMOR_NO_CHECKSUM, OPENPGP_LEADING};
+use veritar_core::{Depth, KnownSecrets, Secret};
+use veritar_envelope::{
+    Format, Integrity, LayerReport, MessageEncoding, OpenedLayer, TrustPolicy, detect_message, open_openpgp,
+};
+use veritar_io::Source;
 
 use crate::gzip::drain;
 use crate::limits;
@@ -196,7 +196,7 @@ pub fn armor(data: &[u8]) {
     }
     // `read` only knows the passphrase if a message begins with a packet of this module, which armor hides.
     let is_own_message = [SKESK_4, SKESK_5, SKESK_6].iter().any(|skesk| rest.starts_with(skesk));
-    if is_own_message || detect_message(rest) != Some(Encoding::Binary) {
+    if is_own_message || detect_message(rest) != Some(MessageEncoding::Binary) {
         return;
     }
     let (output, mut report) = decrypt(&Bytes::copy_from_slice(rest));
@@ -205,7 +205,7 @@ pub fn armor(data: &[u8]) {
     assert!(output == again, "{} bytes, but {} with armor", output.len(), again.len());
     assert_eq!(other.details.pop().map(|(name, _)| name), Some("armor"));
     // Text before the armor and a missing checksum are reported; there may be no other difference.
-    let is_about_armor = [&veritar::code::OPENPGP_LEADING, &veritar::code::OPENPGP_ARMOR_NO_CHECKSUM];
+    let is_about_armor = [&OPENPGP_LEADING, &OPENPGP_ARMOR_NO_CHECKSUM];
     other.findings.retain(|finding| !is_about_armor.contains(&finding.code));
     (report.input_bytes, other.input_bytes) = (0, 0);
     assert_eq!(report, other);
@@ -237,7 +237,7 @@ fn read(mut source: Box<dyn Source>, threads: usize) -> (Vec<u8>, Vec<LayerRepor
     if is_own_message {
         secrets.passphrases.push(Secret::new(PASSPHRASE.to_vec()));
     }
-    match open(layer, Depth::default(), &limits(), &trust, &mut secrets, threads).expect("memory can be read") {
+    match open_openpgp(layer, Depth::default(), &limits(), &trust, &mut secrets, threads).expect("memory can be read") {
         OpenedLayer::Readable(layer) => drain(layer),
         OpenedLayer::Unreadable(reports) => (Vec::new(), reports),
     }

@@ -1,7 +1,7 @@
 //! Sources that return the same bytes whole, byte by byte, or in pieces of random sizes.
 
 use bytes::Bytes;
-use veritar::source::{MemorySource, Source, SplitSource};
+use veritar_io::{MemorySource, Source, SplitSource};
 
 /// Largest input that is read byte by byte; larger ones take too long.
 const MAX_SINGLE_BYTES: usize = 64 << 10;

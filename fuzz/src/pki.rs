@@ -4,10 +4,12 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 
 use base64::Engine as _;
-use veritar::code::Severity;
-use veritar::limits::Limits;
-use veritar::probe::pki::{Certificate, PublicHalf, check_issuer, check_key};
-use veritar::probe::{Evidence, ProbeInput, ProbeResult, ProbeSettings, find};
+use veritar_core::Limits;
+use veritar_core::code::Severity;
+use veritar_probe::{
+    Certificate, ContentFault, Evidence, ProbeInput, ProbeResult, ProbeSettings, PublicHalf, check_issuer, check_key,
+    find_probe,
+};
 
 use crate::pieces::Random;
 
@@ -50,7 +52,7 @@ pub fn probe_pki(data: &[u8]) {
     }
 }
 
-fn codes<'a>(faults: impl Iterator<Item = &'a veritar::probe::ContentFault>) -> Vec<&'static str> {
+fn codes<'a>(faults: impl Iterator<Item = &'a ContentFault>) -> Vec<&'static str> {
     faults.map(|fault| fault.code.id).collect()
 }
 
@@ -87,7 +89,7 @@ fn run_probe(name: &str, data: &[u8], size: usize) -> ProbeResult {
         limits: &limits,
         restore_time: Some(RESTORE_TIME),
     };
-    let mut probe = (find(name).expect("the probe exists").start)(&input);
+    let mut probe = (find_probe(name).expect("the probe exists").start)(&input);
     data.chunks(size).for_each(|piece| probe.update(piece));
     probe.finish()
 }

@@ -1,9 +1,7 @@
 //! Probes of Raft logs, snapshots and key files, and the comparison of their results.
 
-use veritar::limits::Limits;
-use veritar::probe::raft::{NodeFiles, check_node};
-use veritar::probe::{Evidence, ProbeInput, ProbeResult, ProbeSettings, find};
-use veritar::secret::Secret;
+use veritar_core::{Limits, Secret};
+use veritar_probe::{Evidence, NodeFiles, ProbeInput, ProbeResult, ProbeSettings, check_node, find_probe};
 
 use crate::pieces::Random;
 
@@ -47,7 +45,7 @@ fn run_probe(name: &str, path: &str, content: &[u8]) -> ProbeResult {
     let mut limits = Limits::default();
     limits.probe_bytes = 1 << 16;
     limits.raft_held_bytes = 1 << 12;
-    let kind = find(name).expect("the probe exists");
+    let kind = find_probe(name).expect("the probe exists");
     let run = |size: usize| {
         let settings = ProbeSettings::new();
         let input = ProbeInput {

@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use veritar::entry::{Entry, EntryKind};
-use veritar::limits::Limits;
-use veritar::location::Depth;
-use veritar::rule::{ArchiveFacts, EndMarker, RuleEvaluator, RuleSelection, parse};
+use veritar_core::{Depth, Entry, EntryKind, Limits};
+use veritar_rule::{ArchiveFacts, EndMarker, RuleEvaluator, RuleSelection, parse_rules};
 
 /// Parses the input as a rule file. Errors must have a message, and evaluating accepted rules must not panic.
 pub fn rule_file(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else { return };
     let limits = Limits::default();
-    let set = match parse("fuzz.toml", text, &limits) {
+    let set = match parse_rules("fuzz.toml", text, &limits) {
         Ok(set) => Arc::new(set),
         Err(errors) => {
             assert!(!errors.to_string().is_empty());

@@ -4,12 +4,11 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
-use veritar::entry::{Entry, EntryKind, normalized};
-use veritar::finding::{Finding, Severity};
-use veritar::location::Depth;
-use veritar::source::{Chunk, Source};
-use veritar::tar::{ByteCounts, Frame, Parser, Step};
-use veritar::walk::{MemberAction, Sink, WalkOptions, WalkSummary, walk_tar};
+use veritar_archive::tar::{ByteCounts, Frame, Parser, Step};
+use veritar_archive::{MemberAction, Sink, WalkOptions, WalkSummary, walk_tar};
+use veritar_core::code::Severity;
+use veritar_core::{Depth, Entry, EntryKind, Finding, normalized};
+use veritar_io::{Chunk, Source};
 
 use crate::limits;
 use crate::pieces::{pieces, whole};

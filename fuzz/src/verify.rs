@@ -1,12 +1,11 @@
 //! Complete verification, from the bytes to the verdict and the reports.
 
 use bytes::Bytes;
-use veritar::envelope::TrustPolicy;
-use veritar::error::Error;
-use veritar::finding::Severity;
-use veritar::report;
-use veritar::source::Source;
-use veritar::verify::{Archive, Outcome, ReadOptions, Verdict, VerifyOptions, verify};
+use veritar_core::code::Severity;
+use veritar_envelope::TrustPolicy;
+use veritar_io::Source;
+use veritar_report::{ArchiveReport, report_document, write_text};
+use veritar_verify::{Archive, Error, Outcome, ReadOptions, Verdict, VerifyOptions, verify};
 
 use crate::pieces::{pieces, whole};
 use crate::{limits, secrets};
@@ -50,15 +49,15 @@ fn outcome(source: Box<dyn Source>, threads: usize) -> Outcome {
 
 /// Writes all reports. Text from the archive must be escaped in them.
 fn check_reports(outcome: Outcome) {
-    let results = [report::ArchiveReport::Outcome(Box::new(outcome))];
+    let results = [ArchiveReport::Outcome(Box::new(outcome))];
     let mut text = Vec::new();
-    report::text(&mut text, &results, true).expect("memory can be written");
+    write_text(&mut text, &results, true).expect("memory can be written");
     let text = String::from_utf8(text).expect("reports are text");
     // Removes the colours of the report itself.
     let text = ["0", "1", "2", "31", "32", "33", "34", "36"]
         .iter()
         .fold(text, |text, style| text.replace(&format!("\u{1b}[{style}m"), ""));
     assert!(!text.chars().any(|letter| letter.is_control() && letter != '\n'), "{text:?}");
-    let document = serde_json::to_vec(&report::json::document(&results)).expect("a document can be written");
+    let document = serde_json::to_vec(&report_document(&results)).expect("a document can be written");
     serde_json::from_slice::<serde_json::Value>(&document).expect("a document can be read");
 }

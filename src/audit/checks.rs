@@ -3,23 +3,17 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use veritar_backup::CLOCK_TOLERANCE;
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Finding, Location, escaped_short, human_duration};
+use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
 
-use super::clusters::Cluster;
-use super::history::History;
-use super::images;
-use super::record::StatedTime;
-use super::selection::Candidates;
-use super::{
-    ArchiveRecord, AuditOptions, BackupSet, Part, PartKind, PartStatus, Readiness, Unverified, registries, restore,
-    selection,
-};
-use crate::audit::AuditedArchive as _;
-use crate::backup::order::CLOCK_TOLERANCE;
-use crate::code::{self, Code};
-use crate::document::Overall;
-use crate::finding::{Finding, Severity};
-use crate::location::Location;
-use crate::text::{duration, escaped_short};
+use crate::assessment::{AuditOptions, BackupSet, Part, PartKind, PartStatus, Readiness};
+use crate::clusters::Cluster;
+use crate::history::History;
+use crate::record::{AuditedArchive as _, StatedTime};
+use crate::selection::{self, Candidates};
+use crate::{images, registries, restore};
 
 /// With these errors, parts that passed alone do not fit together.
 const MISFITS: [&Code; 4] = [
@@ -30,9 +24,9 @@ const MISFITS: [&Code; 4] = [
 ];
 
 /// Findings of each severity that are repeated for an archive. Its own report has all of them.
-pub(super) const MAX_REPEATED: usize = 5;
+pub(crate) const MAX_REPEATED: usize = 5;
 
-pub(super) fn judge(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditOptions) -> BackupSet {
+pub(crate) fn judge(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditOptions) -> BackupSet {
     let candidates = Candidates::new(records, &cluster.archives, options);
     let kinds = expected_parts(records, cluster, options);
     let parts = candidates.newest_set(&kinds);
@@ -186,8 +180,9 @@ impl<'a> SetChecks<'a> {
             PartStatus::Stale => {
                 let newest =
                     self.parts.iter().filter_map(|part| Some(self.record(part)?.stated_time()?.earliest)).max();
-                let older =
-                    newest.zip(record.taken()).map(|(newest, taken)| duration(newest.duration_since(taken).as_secs()));
+                let older = newest
+                    .zip(record.taken())
+                    .map(|(newest, taken)| human_duration(newest.duration_since(taken).as_secs()));
                 let older = older.unwrap_or_else(|| "an unknown time".to_owned());
                 self.add(&code::AUDIT_PART_STALE, format!("{title}: {name} is {older} older than the newest part"));
             }
@@ -259,7 +254,7 @@ impl<'a> SetChecks<'a> {
         let latest = record.stated_time().map_or(taken, |time| time.latest);
         let age = self.options.restore_time.duration_since(latest);
         if self.options.max_age.is_some_and(|max_age| age > max_age) {
-            let message = format!("{}: {} is {} old", part.kind.title(), name(record), duration(age.as_secs()));
+            let message = format!("{}: {} is {} old", part.kind.title(), name(record), human_duration(age.as_secs()));
             self.add(&code::AUDIT_TOO_OLD, message);
         }
     }
@@ -313,7 +308,7 @@ impl<'a> SetChecks<'a> {
             }
             self.findings.push(finding);
         } else if self.options.max_rehearsal_age.is_some_and(|max_age| age > max_age) {
-            let message = format!("{title}: the last rehearsal was {} ago", duration(age.as_secs()));
+            let message = format!("{title}: the last rehearsal was {} ago", human_duration(age.as_secs()));
             self.add(&code::AUDIT_REHEARSAL_OLD, message);
         }
     }
@@ -327,7 +322,7 @@ impl<'a> SetChecks<'a> {
                 let message = format!(
                     "{} was backed up {} after {}",
                     before.kind.title(),
-                    duration(earlier.earliest.duration_since(later.earliest).as_secs()),
+                    human_duration(earlier.earliest.duration_since(later.earliest).as_secs()),
                     after.kind.title()
                 );
                 self.add(&code::AUDIT_WRONG_ORDER, message);

@@ -3,19 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::names::{folder_words, words};
-use super::{ArchiveRecord, AuditOptions, PartKind, registries};
-use crate::audit::AuditedArchive as _;
+use veritar_verify::document::ArchiveRecord;
+
+use crate::assessment::{AuditOptions, PartKind};
+use crate::names::{folder_words, words};
+use crate::record::AuditedArchive as _;
+use crate::registries;
 
 /// The archives of one cluster.
 #[derive(Debug, Default)]
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     /// Its identifier, if an archive states it.
-    pub(super) id: Option<String>,
+    pub(crate) id: Option<String>,
     /// Indexes of the records.
-    pub(super) archives: Vec<usize>,
+    pub(crate) archives: Vec<usize>,
     /// Whether it is only a registry, beside the backups of others.
-    pub(super) is_registry: bool,
+    pub(crate) is_registry: bool,
 }
 
 /// Archives by cluster, and those that are no backup of any part.
@@ -27,7 +30,7 @@ pub(super) struct Cluster {
 /// Parts that the options do not name only help to find the cluster of the others.
 ///
 /// A folder with the Swarm of one cluster and the UCP of another is taken for one set, so that the mistake is reported as such.
-pub(super) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Vec<Cluster>, Vec<usize>) {
+pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Vec<Cluster>, Vec<usize>) {
     let (parts, mut unassigned): (Vec<usize>, Vec<usize>) =
         (0..records.len()).partition(|index| records.get(*index).is_some_and(|record| record.part().is_some()));
     unassigned

@@ -4,15 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use veritar_core::{Finding, Location, code, human_duration};
+use veritar_io::ArchivePath;
+use veritar_verify::{Outcome, VerifyOptions};
 
-use super::receipts;
-use crate::audit::time_in_name;
-use crate::code;
-use crate::finding::Finding;
-use crate::location::Location;
-use crate::path::ArchivePath;
-use crate::text::duration;
-use crate::verify::{Outcome, VerifyOptions};
+use crate::receipts;
+use crate::record::time_in_name;
 
 /// The maximum age of backups, and the archives that it does not apply to.
 #[derive(Debug)]
@@ -55,7 +52,9 @@ impl Freshness {
         let age = time.map(|time| now.saturating_sub(time));
         let message = match age {
             Some(age) if age <= self.max_age => return,
-            Some(age) => format!("the backup is {} old, expected at most {}", duration(age), duration(self.max_age)),
+            Some(age) => {
+                format!("the backup is {} old, expected at most {}", human_duration(age), human_duration(self.max_age))
+            }
             None => "the backup has no date, so its age is unknown".to_owned(),
         };
         outcome.add_finding(Finding::new(&code::RULE_TOO_OLD, Location::whole(), message), options);

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use veritar_core::human_bytes;
+use veritar_verify::document::{ArchiveRecord, Overall};
 
-use super::{ArchiveRecord, Part, PartKind};
-use crate::audit::AuditedArchive as _;
-use crate::document::Overall;
-use crate::text::human_bytes;
+use crate::assessment::{Part, PartKind};
+use crate::record::AuditedArchive as _;
 
 /// Earlier archives to compare with.
 const MAX_COMPARED: usize = 9;
@@ -15,7 +15,7 @@ const MAX_COMPARED: usize = 9;
 const SHRUNK_PERCENT: u64 = 50;
 
 /// The archives of one cluster that passed, also those that were deleted, oldest first.
-pub(super) struct History<'a> {
+pub(crate) struct History<'a> {
     records: &'a [ArchiveRecord],
     passed: Vec<&'a ArchiveRecord>,
 }
@@ -30,7 +30,7 @@ const MEASURES: [Measure; 3] = [
 ];
 
 impl<'a> History<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         records: &'a [ArchiveRecord],
         archives: &[usize],
         times: &BTreeMap<usize, Option<Timestamp>>,
@@ -42,12 +42,12 @@ impl<'a> History<'a> {
     }
 
     /// The newest archive of a part, even if it was deleted.
-    pub(super) fn last(&self, kind: PartKind) -> Option<&'a ArchiveRecord> {
+    pub(crate) fn last(&self, kind: PartKind) -> Option<&'a ArchiveRecord> {
         self.passed.iter().rev().find(|record| record.part() == Some(kind)).copied()
     }
 
     /// What the archive of `part` has much less of than the earlier ones.
-    pub(super) fn shrinkage(&self, part: &Part) -> Option<String> {
+    pub(crate) fn shrinkage(&self, part: &Part) -> Option<String> {
         let record = self.records.get(part.archive?)?;
         let position = self.passed.iter().position(|passed| std::ptr::eq(*passed, record));
         let before = self.passed.get(..position.unwrap_or(self.passed.len())).unwrap_or_default();

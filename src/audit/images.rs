@@ -4,20 +4,18 @@
 //! such a reason are only a warning.
 
 use jiff::Timestamp;
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Finding, Location, escaped_message, escaped_short, hex, human_bytes};
+use veritar_verify::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage};
 
-use super::{ArchiveRecord, AuditOptions, Part, PartKind, PartStatus};
-use crate::audit::AuditedArchive as _;
-use crate::code::{self, Code};
-use crate::document::{Blob, RegistryBlobs, TaggedImage};
-use crate::finding::{Finding, Severity};
-use crate::location::Location;
-use crate::text::{escaped_message, escaped_short, hex, human_bytes};
+use crate::assessment::{AuditOptions, Part, PartKind, PartStatus};
+use crate::record::AuditedArchive as _;
 
 /// Images that a message names.
 const MAX_NAMED: usize = 3;
 
 /// Compares the images of a set with its metadata, if both passed.
-pub(super) fn check(parts: &[Part], records: &[ArchiveRecord], options: &AuditOptions) -> Vec<Finding> {
+pub(crate) fn check(parts: &[Part], records: &[ArchiveRecord], options: &AuditOptions) -> Vec<Finding> {
     let passed = |kind| {
         let part = parts.iter().find(|part| part.kind == kind && part.status == PartStatus::Present)?;
         records.get(part.archive?)

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use regex::{Captures, Regex, Replacer};
 
-use super::PartKind;
+use crate::assessment::PartKind;
 
 /// Words that say what a file is, or when it was written.
 const COMMON: &[&str] = &[
@@ -75,13 +75,13 @@ const COMMON: &[&str] = &[
 ];
 
 /// The words of a file or folder name, without those for parts of a cluster.
-pub(super) fn words(name: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn words(name: &str) -> impl Iterator<Item = &str> {
     all_words(name).filter(|word| PartKind::of_file_name(word).is_none())
 }
 
 /// What a path has in common with those of the other backups in its series: all but dates and times and, beside a date, versions. Other numbers
 /// may be those of machines or customers.
-pub(super) fn series_of(path: &str) -> String {
+pub(crate) fn series_of(path: &str) -> String {
     static EXTENSION: LazyLock<Option<Regex>> = LazyLock::new(|| {
         // A number after it counts rotated files.
         let pattern = r"(?i)\.(?:tar|tgz|tzst|txz)\b[^/]*$|(\.(?:sql|dump|gz|xz|zst|bz2))\.[0-9]+$";
@@ -128,7 +128,7 @@ fn is_number(text: &str) -> bool {
 }
 
 /// The words of a folder name. A number that is no date, such as that of a site, is one, too.
-pub(super) fn folder_words(name: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn folder_words(name: &str) -> impl Iterator<Item = &str> {
     let is_year = |word: &str| word.starts_with("19") || word.starts_with("20");
     let is_date = is_year(name) && matches!(name.len(), 4 | 6) || DATE.as_ref().is_some_and(|date| date.is_match(name));
     words_or_site(name, name.len() > 2 && is_number(name) && !is_date)

@@ -8,11 +8,11 @@ use std::io;
 use std::ops::Range;
 
 use lz4_flex::block::{compress_prepend_size_with_dict, decompress_size_prepended_with_dict};
+use veritar_core::code::Severity;
+use veritar_verify::document::{ArchiveRecord, Finding, RegistryBlobs, Rule};
 
-use super::checks::MAX_REPEATED;
-use super::{ArchiveRecord, Audit};
-use crate::document::{Finding, RegistryBlobs, Rule};
-use crate::finding::Severity;
+use crate::assessment::Audit;
+use crate::checks::MAX_REPEATED;
 
 /// Longer lists of blobs stay as they are: they do not compress, and the summary needs them anyway.
 const MAX_PACKED_BLOBS: usize = 100;

@@ -5,14 +5,14 @@ use std::panic::resume_unwind;
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
+use veritar_backup::{SeriesPosition, in_order};
+use veritar_core::decode_text;
+use veritar_io::ArchivePath;
+use veritar_verify::RECORD_BYTES;
+use veritar_verify::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions};
 
-use crate::audit::series::series;
-use crate::audit::time_in_name;
-use crate::backup::order::{Position, in_order};
-use crate::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions};
-use crate::path::ArchivePath;
-use crate::records::RECORD_BYTES;
-use crate::text::decode;
+use crate::record::time_in_name;
+use crate::series::series;
 
 /// Receipts that are read at the same time: an object store takes its time for each.
 const PARALLEL_REQUESTS: usize = 16;
@@ -74,7 +74,7 @@ fn decisions_beside(archive: &ArchivePath) -> SeriesDecisions {
 fn parse_sidecar<T: DeserializeOwned>(archive: &ArchivePath, name: &str) -> Option<T> {
     let file = archive.with_file_name(name).filter(|file| !file.is_missing())?;
     let (_, json) = file.read_if_there(RECORD_BYTES).ok()??;
-    serde_json::from_slice(&decode(&json)).ok()
+    serde_json::from_slice(&decode_text(&json)).ok()
 }
 
 /// An archive in its series.
@@ -94,16 +94,16 @@ pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String
     let known =
         names.iter().zip(&receipts).map(|(name, receipt)| (&**name, receipt.as_ref().map(|receipt| &*receipt.series)));
     let known: Vec<(&str, Option<&str>)> = known.collect();
-    let mut by_series = BTreeMap::<String, Vec<(SeriesMember<'_>, Position<'_>)>>::new();
+    let mut by_series = BTreeMap::<String, Vec<(SeriesMember<'_>, SeriesPosition<'_>)>>::new();
     for (((series, archive), name), receipt) in series(&known).into_iter().zip(archives).zip(&names).zip(&receipts) {
         let of_file = || archive.modified().and_then(|time| Timestamp::try_from(time).ok());
         let of_name = || time_in_name(archive.file_name()?);
         let position = match receipt {
             Some(receipt) => {
                 let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
-                Position { numbered: Some((folder, receipt.sequence)), taken: Some(receipt.created) }
+                SeriesPosition { numbered: Some((folder, receipt.sequence)), taken: Some(receipt.created) }
             }
-            None => Position { numbered: None, taken: of_name().or_else(of_file) },
+            None => SeriesPosition { numbered: None, taken: of_name().or_else(of_file) },
         };
         let expected = receipt.as_ref().map(|receipt| receipt.bytes);
         let is_damaged =
@@ -112,7 +112,7 @@ pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String
         by_series.entry(series).or_default().push((SeriesMember { archive, is_damaged, is_undated }, position));
     }
     let sorted = by_series.into_values().map(|series| {
-        let (members, positions): (Vec<SeriesMember<'_>>, Vec<Position<'_>>) = series.into_iter().unzip();
+        let (members, positions): (Vec<SeriesMember<'_>>, Vec<SeriesPosition<'_>>) = series.into_iter().unzip();
         let mut members: Vec<Option<SeriesMember<'_>>> = members.into_iter().map(Some).collect();
         let order = in_order(&positions, Timestamp::now()).into_iter();
         order.filter_map(|index| members.get_mut(index)?.take()).collect()

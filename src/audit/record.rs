@@ -5,10 +5,10 @@ use std::sync::LazyLock;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use regex::Regex;
+use veritar_core::code::{self, Severity};
+use veritar_verify::document::{ArchiveRecord, Finding, Overall};
 
-use super::PartKind;
-use crate::code::{self, Severity};
-use crate::document::{ArchiveRecord, Finding, Overall};
+use crate::assessment::PartKind;
 
 /// A time that is known to the second, the minute or the day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,18 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use super::clusters::Cluster;
-use super::{ArchiveRecord, PartKind, series};
-use crate::audit::AuditedArchive as _;
+use veritar_verify::document::ArchiveRecord;
+
+use crate::assessment::PartKind;
+use crate::clusters::Cluster;
+use crate::record::AuditedArchive as _;
+use crate::series;
 
 /// Whether an archive has the images of DTR, which also needs its metadata and UCP.
-pub(super) fn is_of_dtr(record: &ArchiveRecord) -> bool {
+pub(crate) fn is_of_dtr(record: &ArchiveRecord) -> bool {
     let of_replica = record.captured("replica").or_else(|| record.recorded("replica"));
     of_replica.is_some() || record.captured("storage").is_some_and(|folder| folder.contains("dtr-"))
 }
 
 /// Takes the images of all registries but one out of `archives`, and returns each of the others as a cluster of its own. The images of DTR stay.
-pub(super) fn split(archives: &mut Vec<usize>, records: &[ArchiveRecord]) -> Vec<Cluster> {
+pub(crate) fn split(archives: &mut Vec<usize>, records: &[ArchiveRecord]) -> Vec<Cluster> {
     let is_plain =
         |record: &ArchiveRecord| record.part() == Some(PartKind::Images) && !record.is_deleted && !is_of_dtr(record);
     let plain: Vec<(usize, &ArchiveRecord)> = archives

@@ -5,9 +5,10 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use crate::audit::AuditError;
-use crate::document::{ArchiveRecord, LastRehearsal, Overall, RehearsalReport, RehearsedArchive};
-use crate::text::{decode, escaped_message, escaped_path};
+use veritar_core::{decode_text, escaped_message, escaped_path};
+use veritar_verify::document::{ArchiveRecord, LastRehearsal, Overall, RehearsalReport, RehearsedArchive};
+
+use crate::error::AuditError;
 
 /// Longer histories are read from their end.
 const MAX_BYTES: u64 = 16 << 20;
@@ -21,7 +22,7 @@ pub fn read_rehearsals(path: &Path) -> io::Result<Vec<RehearsalReport>> {
     }
     let mut text = Vec::new();
     file.take(MAX_BYTES).read_to_end(&mut text)?;
-    let text = decode(&text);
+    let text = decode_text(&text);
     if let Ok(report) = serde_json::from_slice(&text) {
         return Ok(vec![report]);
     }

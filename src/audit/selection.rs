@@ -4,15 +4,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use veritar_backup::{SeriesPosition, plausible_times};
+use veritar_core::code::Severity;
+use veritar_verify::document::{ArchiveRecord, Overall};
 
-use super::{ArchiveRecord, AuditOptions, Part, PartKind, PartStatus, images};
-use crate::audit::AuditedArchive as _;
-use crate::backup::order::{Position, plausible_times};
-use crate::document::Overall;
-use crate::finding::Severity;
+use crate::assessment::{AuditOptions, Part, PartKind, PartStatus};
+use crate::images;
+use crate::record::AuditedArchive as _;
 
 /// Archives of one cluster, with the time they were taken.
-pub(super) struct Candidates<'a> {
+pub(crate) struct Candidates<'a> {
     records: &'a [ArchiveRecord],
     archives: Vec<Candidate>,
     options: &'a AuditOptions,
@@ -43,7 +44,7 @@ impl Candidate {
 }
 
 impl<'a> Candidates<'a> {
-    pub(super) fn new(records: &'a [ArchiveRecord], archives: &[usize], options: &'a AuditOptions) -> Self {
+    pub(crate) fn new(records: &'a [ArchiveRecord], archives: &[usize], options: &'a AuditOptions) -> Self {
         let times = times(records, archives, options.restore_time);
         let candidate = |index: &usize| {
             let record = records.get(*index).filter(|record| !record.is_deleted)?;
@@ -62,12 +63,12 @@ impl<'a> Candidates<'a> {
     }
 
     /// The archives to restore from, one for each of `kinds`.
-    pub(super) fn newest_set(&self, kinds: &[PartKind]) -> Vec<Part> {
+    pub(crate) fn newest_set(&self, kinds: &[PartKind]) -> Vec<Part> {
         self.set_until(Timestamp::MAX, kinds)
     }
 
     /// For each of `kinds`, the newest archive that passed, whatever its age is. Parts without any are left out.
-    pub(super) fn whatever_passed(&self, kinds: &[PartKind]) -> Vec<Part> {
+    pub(crate) fn whatever_passed(&self, kinds: &[PartKind]) -> Vec<Part> {
         let newest = |kind: &PartKind| {
             let of_kind = self.archives.iter().filter(|archive| archive.kind == *kind);
             let passed = of_kind.filter(|archive| archive.status == PartStatus::Present);
@@ -78,7 +79,7 @@ impl<'a> Candidates<'a> {
     }
 
     /// The newest earlier set in which each of `kinds` passed.
-    pub(super) fn earlier_set(&self, kinds: &[PartKind]) -> Option<Vec<Part>> {
+    pub(crate) fn earlier_set(&self, kinds: &[PartKind]) -> Option<Vec<Part>> {
         let mut times: Vec<Timestamp> = self.archives.iter().map(|archive| archive.taken).collect();
         times.sort_unstable_by(|one, other| other.cmp(one));
         times.dedup();
@@ -137,7 +138,7 @@ impl<'a> Candidates<'a> {
     }
 
     /// Archives of a part that are newer than the selected one and did not pass.
-    pub(super) fn newer_failures(&self, part: &Part) -> Vec<&'a ArchiveRecord> {
+    pub(crate) fn newer_failures(&self, part: &Part) -> Vec<&'a ArchiveRecord> {
         let selected = self.archives.iter().find(|archive| Some(archive.index) == part.archive);
         let is_newer = |archive: &&Candidate| {
             selected.is_some_and(|selected| archive.kind == part.kind && archive.order() > selected.order())
@@ -148,20 +149,20 @@ impl<'a> Candidates<'a> {
 }
 
 /// When each archive was taken. Where receipts number the backups, they correct the clocks.
-pub(super) fn times(
+pub(crate) fn times(
     records: &[ArchiveRecord],
     archives: &[usize],
     now: Timestamp,
 ) -> BTreeMap<usize, Option<Timestamp>> {
-    let mut by_series = BTreeMap::<Option<&str>, Vec<(usize, Position<'_>)>>::new();
+    let mut by_series = BTreeMap::<Option<&str>, Vec<(usize, SeriesPosition<'_>)>>::new();
     for (index, record) in archives.iter().filter_map(|index| Some((*index, records.get(*index)?))) {
         let receipt = record.receipt.as_ref();
         let numbered = receipt.map(|receipt| (record.folder(), receipt.sequence));
-        let position = Position { numbered, taken: record.taken() };
+        let position = SeriesPosition { numbered, taken: record.taken() };
         by_series.entry(receipt.map(|receipt| &*receipt.series)).or_default().push((index, position));
     }
     let in_series = by_series.into_values().flat_map(|series| {
-        let (indexes, positions): (Vec<usize>, Vec<Position<'_>>) = series.into_iter().unzip();
+        let (indexes, positions): (Vec<usize>, Vec<SeriesPosition<'_>>) = series.into_iter().unzip();
         indexes.into_iter().zip(plausible_times(&positions, now))
     });
     in_series.collect()

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::names::series_of;
+use crate::names::series_of;
 
 /// Sorts backups into series. Each has a path and, with a receipt, the series that this names. Backups without receipts belong to the series
 /// whose paths differ only in dates, or form one of their own.
-pub fn series(backups: &[(&str, Option<&str>)]) -> Vec<String> {
+pub(crate) fn series(backups: &[(&str, Option<&str>)]) -> Vec<String> {
     let mut known = BTreeMap::<String, BTreeSet<&str>>::new();
     for (path, series) in backups {
         known.entry(series_of(path)).or_default().extend(*series);

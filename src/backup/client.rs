@@ -1,24 +1,24 @@
 //! Interprets the output and errors of client programs: `docker` and `kubectl`.
 
-use super::BackupError;
-use super::run::{Command, CommandError, CommandFailure, CommandRun};
+use crate::error::BackupError;
+use crate::run::{Command, CommandError, CommandFailure, CommandRun};
 
 /// Splits output into trimmed lines, including empty ones.
-pub(super) fn lines(output: &[u8]) -> Vec<String> {
+pub(crate) fn lines(output: &[u8]) -> Vec<String> {
     String::from_utf8_lossy(output).split('\n').map(|line| line.trim().to_owned()).collect()
 }
 
-pub(super) fn unexpected_output(command: &Command) -> BackupError {
+pub(crate) fn unexpected_output(command: &Command) -> BackupError {
     BackupError::Refused(format!("unexpected output from `{}`; run it by hand to see the reason", command.describe()))
 }
 
 /// Whether the program ran and exited with an error code, as opposed to being missing or stopped.
-pub(super) fn exited_with_error(error: &BackupError) -> bool {
+pub(crate) fn exited_with_error(error: &BackupError) -> bool {
     matches!(error, BackupError::Command(CommandError { cause: CommandFailure::Exit(_), .. }))
 }
 
 /// Replaces the general next step of an error that the program itself reported.
-pub(super) fn with_hint(error: BackupError, hint: &str) -> BackupError {
+pub(crate) fn with_hint(error: BackupError, hint: &str) -> BackupError {
     match error {
         BackupError::Command(CommandError { cause: CommandFailure::Exit(code), command, run }) => {
             let stderr = run.map(|run| run.stderr_lines().join(" | ")).filter(|stderr| !stderr.is_empty());
@@ -30,7 +30,7 @@ pub(super) fn with_hint(error: BackupError, hint: &str) -> BackupError {
 }
 
 /// A warning if a successful program logged errors.
-pub(super) fn logged_errors(run: &CommandRun) -> Option<String> {
+pub(crate) fn logged_errors(run: &CommandRun) -> Option<String> {
     let marks = ["level=error", "level=fatal", r#""level":"error""#, r#""level":"fatal""#, "erro[", "fata["];
     let mut errors = run.stderr_lines();
     errors.retain(|line| {

@@ -16,20 +16,23 @@ mod mounts;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use super::naming::{archive_name, hostname, sanitize};
-use super::product_file::{self, Written};
-use super::publish::Target;
-use super::run::Command;
-use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport};
-use crate::pack::{self, pack};
-use crate::text::escaped_path;
+use veritar_archive::{DatabaseLimits, PackOptions, estimate_size, is_sqlite_file, pack};
+use veritar_core::escaped_path;
+
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::naming::{archive_name, hostname, sanitize};
+use crate::product::{Inspection, PlannedStep, Product, ProductReport};
+use crate::product_file::{self, Written};
+use crate::publish::Target;
+use crate::run::Command;
 use cleanup::Cleanup;
 
 const BACKUP_ACTION: &str = "run the backup command";
 
 /// Options for a backup by any command.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct CommandOptions {
     /// What is backed up, such as `shop`: the archives and their series are named after it.
     pub name: String,
     /// Writes the backup to standard output, or to `path`. Without it, `path` is backed up as it is.
@@ -46,13 +49,13 @@ pub struct Options {
 /// Backs up what a command writes.
 #[derive(Debug)]
 pub struct CommandBackup {
-    options: Options,
+    options: CommandOptions,
     cleanup: Cleanup,
 }
 
 impl CommandBackup {
     /// Creates the backup with these options.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: CommandOptions) -> Self {
         Self { options, cleanup: Cleanup::default() }
     }
 
@@ -76,11 +79,11 @@ impl Product for CommandBackup {
     }
 
     fn family(&self) -> String {
-        family(&self.options.name)
+        command_family(&self.options.name)
     }
 
-    fn inspect(&mut self, context: &Context) -> Result<Inspection, BackupError> {
-        let Options { name, command, path, target, .. } = &self.options;
+    fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
+        let CommandOptions { name, command, path, target, .. } = &self.options;
         if let Some(command) = command.as_ref().filter(|command| !command.is_installed()) {
             return Err(BackupError::Refused(format!(
                 "`{}` does not start: there is no such program; check its name, and PATH",
@@ -89,7 +92,7 @@ impl Product for CommandBackup {
         }
         let mut inspection = Inspection {
             name: archive_name(&[name, &hostname()], context),
-            family: family(name),
+            family: command_family(name),
             suffix: Some(self.suffix()),
             ..Inspection::default()
         };
@@ -103,7 +106,7 @@ impl Product for CommandBackup {
         }
         if let (Some(path), None) = (path, command) {
             let size = if path.is_dir() {
-                pack::estimate(path, &pack_options(context))
+                estimate_size(path, &pack_options(context))
             } else {
                 path.metadata().map(|metadata| metadata.len())
             };
@@ -115,13 +118,13 @@ impl Product for CommandBackup {
     }
 
     fn plan(&self) -> Vec<PlannedStep> {
-        let Options { command, path, .. } = &self.options;
+        let CommandOptions { command, path, .. } = &self.options;
         let command = command.iter().map(|command| PlannedStep::command(BACKUP_ACTION, command));
         command.chain(path.iter().map(|path| PlannedStep::internal(Self::read_action(path)))).collect()
     }
 
-    fn write_archive(&mut self, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
-        let Options { command, path, .. } = &self.options;
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+        let CommandOptions { command, path, .. } = &self.options;
         let output = path.as_deref().filter(|_| command.is_some());
         let pending_removal = self.cleanup.begin(output, context)?;
 
@@ -138,23 +141,23 @@ impl Product for CommandBackup {
         written
     }
 
-    fn clean_up(&mut self, context: &Context, is_published: bool) -> ProductReport {
+    fn clean_up(&mut self, context: &BackupContext, is_published: bool) -> ProductReport {
         let warning = self.cleanup.finish_postponed(is_published, context);
         ProductReport { warnings: warning.into_iter().collect(), ..ProductReport::default() }
     }
 }
 
 /// The series of the backups with this name.
-pub fn family(name: &str) -> String {
+pub fn command_family(name: &str) -> String {
     format!("command/{}/{name}", hostname())
 }
 
-fn pack_options(context: &Context) -> pack::Options<'_> {
-    pack::Options {
+fn pack_options(context: &BackupContext) -> PackOptions<'_> {
+    PackOptions {
         wait_for_writers: true,
-        databases: Some(pack::DatabaseLimits::default()),
+        databases: Some(DatabaseLimits::default()),
         stop: Some(&context.stop),
-        ..pack::Options::default()
+        ..PackOptions::default()
     }
 }
 
@@ -162,7 +165,7 @@ fn pack_options(context: &Context) -> pack::Options<'_> {
 fn run_and_copy(
     command: &Command,
     path: &Path,
-    context: &Context,
+    context: &BackupContext,
     out: &mut dyn Write,
 ) -> Result<ProductReport, BackupError> {
     let before = Written::at(path);
@@ -180,7 +183,7 @@ fn run_and_copy(
 }
 
 /// Writes a file as it is, or packs a folder.
-fn copy(path: &Path, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
     context.notify(&CommandBackup::read_action(path));
     let mut report = ProductReport::default();
     if path.is_dir() {
@@ -189,7 +192,7 @@ fn copy(path: &Path, context: &Context, out: &mut dyn Write) -> Result<ProductRe
         let file = product_file::open(path)?;
         let file = file.ok_or_else(|| BackupError::Refused(format!("{} does not exist", escaped_path(path))))?;
         // A read error is reported when the file is copied.
-        if pack::is_database(&file).unwrap_or(false) {
+        if is_sqlite_file(&file).unwrap_or(false) {
             return database_file::copy(path, context, out);
         }
         product_file::copy(path, &file, context, out)?;

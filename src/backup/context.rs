@@ -8,21 +8,23 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
+use veritar_verify::document::Machine;
 
-use super::BackupError;
-use super::run::{Command, CommandError, CommandFailure, CommandRun, ExitStatus, Progress, ProgressHandler, run};
-use super::series::this_machine;
-use crate::document::Machine;
+use crate::error::BackupError;
+use crate::run::{
+    Command, CommandError, CommandFailure, CommandProgress, CommandRun, ExitStatus, ProgressHandler, run_command,
+};
+use crate::series::this_machine;
 
 /// Limit for captured output; the description of an engine has a few KiB.
 const MAX_CAPTURED_BYTES: usize = 16 << 20;
 
-/// Time between two attempts of [`Context::poll`].
+/// Time between two attempts of [`BackupContext::poll`].
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The context of one backup run.
 #[derive(Clone)]
-pub struct Context {
+pub struct BackupContext {
     /// When set, the run ends as soon as it is safe.
     pub stop: Arc<AtomicBool>,
     /// Start time of the run.
@@ -50,7 +52,7 @@ pub struct CommandRecord {
     pub error: Option<String>,
 }
 
-impl Context {
+impl BackupContext {
     /// A context for a run that starts `now` and reports to `progress`.
     pub fn new(stop: Arc<AtomicBool>, now: jiff::ZonedDateTime, progress: ProgressHandler) -> Self {
         let commands: Arc<Mutex<Vec<CommandRecord>>> = Arc::default();
@@ -76,7 +78,7 @@ impl Context {
     }
 
     /// Adds commands that another process ran.
-    pub(super) fn add_commands(&self, commands: Vec<CommandRecord>) {
+    pub(crate) fn add_commands(&self, commands: Vec<CommandRecord>) {
         self.commands.lock().unwrap_or_else(PoisonError::into_inner).extend(commands);
     }
 
@@ -86,7 +88,7 @@ impl Context {
     }
 
     /// The failures reported so far.
-    pub(super) fn take_errors(&self) -> Vec<BackupError> {
+    pub(crate) fn take_errors(&self) -> Vec<BackupError> {
         std::mem::take(&mut *self.errors.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -96,7 +98,7 @@ impl Context {
     }
 
     /// The warnings added so far.
-    pub(super) fn take_warnings(&self) -> Vec<String> {
+    pub(crate) fn take_warnings(&self) -> Vec<String> {
         std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -110,12 +112,12 @@ impl Context {
 
     /// Sends a progress message.
     pub fn notify(&self, message: &str) {
-        (self.progress)(&Progress::Message(message));
+        (self.progress)(&CommandProgress::Message(message));
     }
 
     /// Sends a message that is shown even if no progress is wanted.
     pub fn alarm(&self, message: &str) {
-        (self.progress)(&Progress::Alarm(message));
+        (self.progress)(&CommandProgress::Alarm(message));
     }
 
     /// Runs a read-only command and returns its standard output.
@@ -133,10 +135,10 @@ impl Context {
     /// # Errors
     /// It failed, or `out` did.
     pub fn stream(&self, action: &str, command: &Command, out: &mut dyn Write) -> Result<CommandRun, BackupError> {
-        (self.progress)(&Progress::Started { action, command: &command.describe() });
-        match run(command, out, &self.stop, &mut |line| (self.progress)(&Progress::Message(line))) {
+        (self.progress)(&CommandProgress::Started { action, command: &command.describe() });
+        match run_command(command, out, &self.stop, &mut |line| (self.progress)(&CommandProgress::Message(line))) {
             Ok(run) => {
-                (self.progress)(&Progress::Finished { action, run: &run });
+                (self.progress)(&CommandProgress::Finished { action, run: &run });
                 Ok(run)
             }
             Err(error) => Err(self.record_failure(error)),
@@ -154,17 +156,17 @@ impl Context {
         timeout: Duration,
         mut accept: impl FnMut(&[u8]) -> Option<T>,
     ) -> Result<T, BackupError> {
-        (self.progress)(&Progress::Started { action, command: &command.describe() });
+        (self.progress)(&CommandProgress::Started { action, command: &command.describe() });
         let start = Instant::now();
         loop {
             let mut output = CapturedOutput(Vec::new());
             let command = command.clone().stall_timeout(timeout.saturating_sub(start.elapsed()).max(POLL_INTERVAL));
-            let result = run(&command, &mut output, &self.stop, &mut |_| {});
+            let result = run_command(&command, &mut output, &self.stop, &mut |_| {});
             let is_timed_out = start.elapsed() >= timeout;
             match result {
                 Ok(run) => {
                     if let Some(value) = accept(&output.0) {
-                        (self.progress)(&Progress::Finished { action, run: &run });
+                        (self.progress)(&CommandProgress::Finished { action, run: &run });
                         return Ok(value);
                     }
                     if is_timed_out {
@@ -201,7 +203,7 @@ impl Context {
     }
 }
 
-impl std::fmt::Debug for Context {
+impl std::fmt::Debug for BackupContext {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Context").field("now", &self.now).finish_non_exhaustive()
     }
@@ -218,20 +220,20 @@ impl CommandRecord {
     }
 }
 
-fn record(commands: &Mutex<Vec<CommandRecord>>, event: &Progress<'_>) {
+fn record(commands: &Mutex<Vec<CommandRecord>>, event: &CommandProgress<'_>) {
     let mut commands = commands.lock().unwrap_or_else(PoisonError::into_inner);
     match *event {
-        Progress::Started { action, command } => {
+        CommandProgress::Started { action, command } => {
             let (action, command) = (action.to_owned(), command.to_owned());
             commands.push(CommandRecord { action, command, started: SystemTime::now(), run: None, error: None });
         }
-        Progress::Finished { action, run } => {
+        CommandProgress::Finished { action, run } => {
             let is_same = |record: &&mut CommandRecord| record.is_unfinished() && record.action == action;
             if let Some(record) = commands.iter_mut().rfind(is_same) {
                 record.run = Some(run.clone());
             }
         }
-        Progress::Message(_) | Progress::Alarm(_) => {}
+        CommandProgress::Message(_) | CommandProgress::Alarm(_) => {}
     }
 }
 

@@ -7,35 +7,35 @@ use std::fmt;
 use std::path::PathBuf;
 
 use serde::Deserialize;
+use veritar_core::{Secret, escaped_short};
 
-use super::run::Command;
-use super::{BackupError, Context};
-use crate::secret::Secret;
-use crate::text::escaped_short;
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::run::Command;
 
 /// Output of `docker info`.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct EngineInfo {
+pub(crate) struct EngineInfo {
     /// Host name.
-    pub(super) name: String,
-    pub(super) server_version: String,
-    pub(super) docker_root_dir: PathBuf,
-    pub(super) swarm: SwarmInfo,
+    pub(crate) name: String,
+    pub(crate) server_version: String,
+    pub(crate) docker_root_dir: PathBuf,
+    pub(crate) swarm: SwarmInfo,
     security_options: Option<Vec<String>>,
     server_errors: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct SwarmInfo {
+pub(crate) struct SwarmInfo {
     #[serde(rename = "NodeID")]
-    pub(super) node_id: String,
-    pub(super) node_addr: String,
-    pub(super) local_node_state: NodeState,
+    pub(crate) node_id: String,
+    pub(crate) node_addr: String,
+    pub(crate) local_node_state: NodeState,
     /// Whether the node is a manager.
-    pub(super) control_available: Option<bool>,
-    pub(super) managers: u64,
+    pub(crate) control_available: Option<bool>,
+    pub(crate) managers: u64,
     cluster: Option<ClusterInfo>,
 }
 
@@ -48,7 +48,7 @@ struct ClusterInfo {
 /// State of an engine in its swarm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum NodeState {
+pub(crate) enum NodeState {
     Inactive,
     Pending,
     Active,
@@ -61,7 +61,7 @@ pub(super) enum NodeState {
 
 impl NodeState {
     /// Whether the state can still change by itself: a node is in error after its start until it reaches its peers.
-    pub(super) fn is_transient(self) -> bool {
+    pub(crate) fn is_transient(self) -> bool {
         matches!(self, Self::Pending | Self::Error | Self::Unknown)
     }
 }
@@ -81,11 +81,11 @@ impl fmt::Display for NodeState {
 
 impl EngineInfo {
     /// The command whose output is parsed here.
-    pub(super) fn command(docker: &Command) -> Command {
+    pub(crate) fn command(docker: &Command) -> Command {
         docker.clone().args(["info", "--format", "{{json .}}"])
     }
 
-    pub(super) fn query(docker: &Command, context: &Context) -> Result<Self, BackupError> {
+    pub(crate) fn query(docker: &Command, context: &BackupContext) -> Result<Self, BackupError> {
         let command = Self::command(docker);
         let info: Self = parse_json(&context.capture("query the engine", &command)?, &command)?;
         if info.is_from_engine() {
@@ -102,7 +102,7 @@ impl EngineInfo {
     }
 
     /// `None` if the engine did not answer.
-    pub(super) fn parse(output: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(output: &[u8]) -> Option<Self> {
         serde_json::from_slice(output).ok().filter(Self::is_from_engine)
     }
 
@@ -112,12 +112,12 @@ impl EngineInfo {
         !has_errors && !self.name.is_empty() && !self.server_version.is_empty()
     }
 
-    pub(super) fn has_selinux(&self) -> bool {
+    pub(crate) fn has_selinux(&self) -> bool {
         let mut options = self.security_options.iter().flatten();
         options.any(|option| option.split(',').any(|part| part == "name=selinux" || part == "selinux"))
     }
 
-    pub(super) fn cluster_id(&self) -> Option<&str> {
+    pub(crate) fn cluster_id(&self) -> Option<&str> {
         self.swarm.cluster.as_ref().map(|cluster| cluster.id.as_str()).filter(|id| !id.is_empty())
     }
 }
@@ -125,11 +125,11 @@ impl EngineInfo {
 /// Lists containers whose names contain `part`; `all` includes stopped ones.
 ///
 /// A client that is connected to UCP instead of an engine prefixes names with `NODE/`.
-pub(super) fn container_names(
+pub(crate) fn container_names(
     docker: &Command,
     part: &str,
     all: bool,
-    context: &Context,
+    context: &BackupContext,
 ) -> Result<Vec<String>, BackupError> {
     let filter = format!("name={part}");
     let command = docker.clone().args(["container", "ls"]).args(all.then_some("--all"));
@@ -144,7 +144,7 @@ pub(super) fn container_names(
 /// Output of `docker container inspect`.
 #[derive(Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(super) struct Container {
+pub(crate) struct Container {
     config: ContainerConfig,
     state: Option<ContainerState>,
     mounts: Option<Vec<Mount>>,
@@ -173,7 +173,7 @@ struct Mount {
 }
 
 impl Container {
-    pub(super) fn inspect(docker: &Command, name: &str, context: &Context) -> Result<Self, BackupError> {
+    pub(crate) fn inspect(docker: &Command, name: &str, context: &BackupContext) -> Result<Self, BackupError> {
         let command = docker.clone().args(["container", "inspect", name]);
         let output = context.capture(&format!("inspect the container {name}"), &command)?;
         let mut containers: Vec<Self> = parse_json(&output, &command)?;
@@ -186,23 +186,23 @@ impl Container {
         }
     }
 
-    pub(super) fn label(&self, name: &str) -> Option<&str> {
+    pub(crate) fn label(&self, name: &str) -> Option<&str> {
         self.config.labels.as_ref()?.get(name).map(String::as_str)
     }
 
-    pub(super) fn env(&self, name: &str) -> Option<&str> {
+    pub(crate) fn env(&self, name: &str) -> Option<&str> {
         self.config.env.iter().flatten().find_map(|line| line.strip_prefix(name)?.strip_prefix('='))
     }
 
-    pub(super) fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.state.as_ref().and_then(|state| state.running).unwrap_or(true)
     }
 
-    pub(super) fn volumes(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn volumes(&self) -> impl Iterator<Item = &str> {
         self.mounts.iter().flatten().map(|mount| mount.name.as_str()).filter(|name| !name.is_empty())
     }
 
-    pub(super) fn image_tag(&self) -> Option<&str> {
+    pub(crate) fn image_tag(&self) -> Option<&str> {
         split_image(self.config.image.as_deref()?).1
     }
 
@@ -215,7 +215,7 @@ impl Container {
 }
 
 /// Splits an image reference into its repository and its tag; a digest is dropped.
-pub(super) fn split_image(image: &str) -> (&str, Option<&str>) {
+pub(crate) fn split_image(image: &str) -> (&str, Option<&str>) {
     let image = image.split_once('@').map_or(image, |(image, _)| image);
     match image.rsplit_once(':') {
         // Before a slash, the colon separates a port.
@@ -225,7 +225,7 @@ pub(super) fn split_image(image: &str) -> (&str, Option<&str>) {
 }
 
 /// Checks that `image` is an image name without tag and digest.
-pub(super) fn validate_image(image: &str) -> Result<(), BackupError> {
+pub(crate) fn validate_image(image: &str) -> Result<(), BackupError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-/:".contains(&byte);
     let is_name = image.bytes().all(is_allowed) && image.as_bytes().first().is_some_and(u8::is_ascii_alphanumeric);
     if is_name && split_image(image).1.is_none() {
@@ -239,7 +239,7 @@ pub(super) fn validate_image(image: &str) -> Result<(), BackupError> {
 }
 
 /// Checks that a secret can be passed to a container in an environment variable.
-pub(super) fn validate_env_secret(what: &str, secret: &Secret) -> Result<(), BackupError> {
+pub(crate) fn validate_env_secret(what: &str, secret: &Secret) -> Result<(), BackupError> {
     let bytes = secret.reveal();
     if !bytes.is_empty() && !bytes.iter().any(|byte| matches!(byte, 0 | b'\n' | b'\r')) {
         return Ok(());
@@ -252,14 +252,14 @@ pub(super) fn validate_env_secret(what: &str, secret: &Secret) -> Result<(), Bac
 
 /// Version of UCP or DTR: three numbers and an optional suffix.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Version {
+pub(crate) struct Version {
     text: String,
     numbers: (u32, u32, u32),
 }
 
 impl Version {
     /// Accepts only text that is safe in an image tag and in a file name.
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         let text = text.strip_prefix('v').unwrap_or(text);
         let end = text.find(|letter: char| !letter.is_ascii_digit() && letter != '.').unwrap_or(text.len());
@@ -273,7 +273,7 @@ impl Version {
     }
 
     /// Parses a version given as an option.
-    pub(super) fn from_option(text: Option<&str>) -> Result<Option<Self>, BackupError> {
+    pub(crate) fn from_option(text: Option<&str>) -> Result<Option<Self>, BackupError> {
         let parse = |text: &str| {
             Self::parse(text).ok_or_else(|| {
                 let text = escaped_short(text.as_bytes());
@@ -284,7 +284,7 @@ impl Version {
     }
 
     /// Chooses the version to run: the one given, otherwise that of the running product.
-    pub(super) fn choose(
+    pub(crate) fn choose(
         product: &str,
         given: Option<Self>,
         running: Option<Self>,
@@ -301,11 +301,11 @@ impl Version {
         given.or(running)
     }
 
-    pub(super) fn as_str(&self) -> &str {
+    pub(crate) fn as_str(&self) -> &str {
         &self.text
     }
 
-    pub(super) fn is_at_least(&self, minimum: (u32, u32, u32)) -> bool {
+    pub(crate) fn is_at_least(&self, minimum: (u32, u32, u32)) -> bool {
         self.numbers >= minimum
     }
 }
@@ -318,7 +318,7 @@ impl fmt::Display for Version {
 
 /// Chooses the image to run: the one given, otherwise the image `name` beside that of the running product, otherwise
 /// the public one, which moved from `docker/` to `mirantis/` with version `moved`.
-pub(super) fn choose_image(
+pub(crate) fn choose_image(
     name: &str,
     given: Option<&str>,
     running: Option<&Container>,
@@ -337,7 +337,7 @@ pub(super) fn choose_image(
 }
 
 /// Parses the client's JSON output. Errors give only the position, because the text can contain secrets.
-pub(super) fn parse_json<T: for<'de> Deserialize<'de>>(output: &[u8], command: &Command) -> Result<T, BackupError> {
+pub(crate) fn parse_json<T: for<'de> Deserialize<'de>>(output: &[u8], command: &Command) -> Result<T, BackupError> {
     serde_json::from_slice(output).map_err(|error| {
         BackupError::Refused(format!(
             "unexpected output from `{}` at line {}, column {}; check that this program is the Docker client",

@@ -1,11 +1,11 @@
 //! Why a backup failed.
 
 use thiserror::Error;
+use veritar_archive::PackError;
 
-use super::encrypt::EncryptError;
-use super::publish::PublishError;
-use super::run::{CommandError, CommandFailure};
-use crate::pack::PackError;
+use crate::encrypt::EncryptError;
+use crate::publish::PublishError;
+use crate::run::{CommandError, CommandFailure};
 
 /// Why a backup failed, or what failed besides the archive. Messages name the file or command and end with the next step.
 #[derive(Debug, Error)]
@@ -28,7 +28,7 @@ pub enum BackupError {
     Parity(#[source] PublishError),
     /// The archive could not be verified.
     #[error(transparent)]
-    Verify(crate::error::Error),
+    Verify(veritar_verify::Error),
     /// An option is invalid or does not fit the product.
     #[error("{0}")]
     Usage(String),
@@ -42,12 +42,12 @@ pub enum BackupError {
 
 impl BackupError {
     /// A method of [`Product`](super::Product) was called in the wrong order.
-    pub(super) fn not_inspected() -> Self {
+    pub(crate) fn not_inspected() -> Self {
         Self::Refused("the product was not inspected before its backup; please report this".to_owned())
     }
 
     /// Whether the target directory is full or its quota is exceeded. A product reports that as a failed write.
-    pub(super) fn is_target_full(&self) -> bool {
+    pub(crate) fn is_target_full(&self) -> bool {
         let write_error = match self {
             Self::Publish(error) => return error.is_out_of_space(),
             Self::Command(CommandError { cause: CommandFailure::Output(error), .. })

@@ -1,9 +1,9 @@
 //! Recognises known error messages in the stderr of failed commands, and adds what to do about them.
 
-use super::run::{CommandError, CommandFailure, CommandRun};
+use crate::run::{CommandError, CommandFailure, CommandRun};
 
 /// Lower-case words that all occur in one line, and the explanation with the next step.
-pub(super) type KnownError = (&'static [&'static str], &'static str);
+pub(crate) type KnownError = (&'static [&'static str], &'static str);
 
 /// Errors of the Docker client.
 const DOCKER: &[KnownError] = &[
@@ -23,7 +23,7 @@ const DOCKER: &[KnownError] = &[
 ];
 
 /// The last line of stderr that matches a known error, and its explanation.
-pub(super) fn find(error: &CommandError, product: &[KnownError]) -> Option<(String, &'static str)> {
+pub(crate) fn find(error: &CommandError, product: &[KnownError]) -> Option<(String, &'static str)> {
     relevant_lines(error).into_iter().rev().find_map(|line| {
         let (_, explanation) = product.iter().chain(DOCKER).find(|(words, _)| contains_all(&line, words))?;
         Some((line, *explanation))
@@ -31,7 +31,7 @@ pub(super) fn find(error: &CommandError, product: &[KnownError]) -> Option<(Stri
 }
 
 /// The last line of stderr that contains all words.
-pub(super) fn find_line(error: &CommandError, words: &[&str]) -> Option<String> {
+pub(crate) fn find_line(error: &CommandError, words: &[&str]) -> Option<String> {
     relevant_lines(error).into_iter().rev().find(|line| contains_all(line, words))
 }
 

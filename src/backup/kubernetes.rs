@@ -4,15 +4,17 @@
 
 use std::path::{Path, PathBuf};
 
-use super::client::{exited_with_error, lines, unexpected_output, with_hint};
-use super::naming::hostname;
-use super::run::Command;
-use super::{BackupError, Context};
-use crate::text::{escaped, escaped_path, escaped_short};
+use veritar_core::{escaped, escaped_path, escaped_short};
+
+use crate::client::{exited_with_error, lines, unexpected_output, with_hint};
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::naming::hostname;
+use crate::run::Command;
 
 /// How to connect to a cluster.
 #[derive(Debug, Clone)]
-pub struct Cluster {
+pub struct KubernetesCluster {
     /// The `kubectl` program with options that every call needs.
     pub kubectl: Command,
     /// Context of the kubeconfig; `None` is the current one.
@@ -21,7 +23,7 @@ pub struct Cluster {
     pub namespace: Option<String>,
 }
 
-impl Default for Cluster {
+impl Default for KubernetesCluster {
     fn default() -> Self {
         Self { kubectl: Command::new("kubectl"), context: None, namespace: None }
     }
@@ -59,14 +61,14 @@ pub enum VolumeSource {
 /// Template with one field per line; `kubectl` prints an empty line for a field that the volume does not have.
 const VOLUME_FIELDS: &str = r#"{.spec.hostPath.path}{"\n"}{.spec.local.path}{"\n"}{.spec.nfs.server}{"\n"}{.spec.nfs.path}{"\n"}{.spec.csi.driver}{"\n"}{.spec.nodeAffinity.required.nodeSelectorTerms[*].matchExpressions[*].values[*]}{"\n"}"#;
 
-impl Cluster {
+impl KubernetesCluster {
     /// `kubectl` with the options for this cluster.
-    pub(super) fn command(&self) -> Command {
+    pub(crate) fn command(&self) -> Command {
         self.add_options(self.kubectl.clone())
     }
 
     /// Adds the options for this cluster; `kubectl` and `veritar` use the same names.
-    pub(super) fn add_options(&self, mut command: Command) -> Command {
+    pub(crate) fn add_options(&self, mut command: Command) -> Command {
         for (option, value) in [("--context", &self.context), ("--namespace", &self.namespace)] {
             if let Some(value) = value {
                 command = command.arg(option).arg(value);
@@ -76,7 +78,7 @@ impl Cluster {
     }
 
     /// `kubectl get` with a template for its output.
-    pub(super) fn get(&self, kind: &str, name: &str, template: &str) -> Command {
+    pub(crate) fn get(&self, kind: &str, name: &str, template: &str) -> Command {
         self.command().args(["get", kind, name, "-o"]).arg(format!("jsonpath={template}"))
     }
 
@@ -84,7 +86,7 @@ impl Cluster {
     ///
     /// # Errors
     /// `kubectl` is missing, or veritar was asked to stop.
-    pub(super) fn current_context(&self, context: &Context) -> Result<Option<String>, BackupError> {
+    pub(crate) fn current_context(&self, context: &BackupContext) -> Result<Option<String>, BackupError> {
         if let Some(name) = &self.context {
             return Ok(Some(escaped_short(name.as_bytes())));
         }
@@ -100,7 +102,7 @@ impl Cluster {
     ///
     /// # Errors
     /// A query failed, or the claim has no volume.
-    pub fn volume(&self, claim: &str, context: &Context) -> Result<Volume, BackupError> {
+    pub fn volume(&self, claim: &str, context: &BackupContext) -> Result<Volume, BackupError> {
         validate_name(claim, "PersistentVolumeClaim")?;
         let command = self.get("persistentvolumeclaim", claim, r#"{.spec.volumeName}{"\n"}{.status.phase}{"\n"}"#);
         let output = context.capture("look up the volume of the claim", &command).map_err(|error| {
@@ -226,7 +228,7 @@ fn unescape_octal(field: &str) -> String {
 }
 
 /// Checks the name of an object: lower-case letters, digits, dashes and dots, beginning with a letter or digit.
-pub(super) fn validate_name(name: &str, kind: &str) -> Result<(), BackupError> {
+pub(crate) fn validate_name(name: &str, kind: &str) -> Result<(), BackupError> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'-' | b'.');
     if name.bytes().all(is_allowed)
         && name.starts_with(|first: char| first.is_ascii_alphanumeric())

@@ -8,19 +8,22 @@
 
 use std::io::Write;
 
-use super::client::{lines, unexpected_output, with_hint};
-use super::docker::split_image;
-use super::kubernetes::{Cluster, validate_name};
-use super::naming::archive_name;
-use super::run::Command;
-use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport};
-use crate::text::{escaped_path, escaped_short};
+use veritar_core::{escaped_path, escaped_short};
+
+use crate::client::{lines, unexpected_output, with_hint};
+use crate::context::BackupContext;
+use crate::docker::split_image;
+use crate::error::BackupError;
+use crate::kubernetes::{KubernetesCluster, validate_name};
+use crate::naming::archive_name;
+use crate::product::{Inspection, PlannedStep, Product, ProductReport};
+use crate::run::Command;
 
 /// Options for a backup of MSR 3.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct MsrOptions {
     /// The cluster that MSR runs in.
-    pub cluster: Cluster,
+    pub cluster: KubernetesCluster,
     /// Name of the installation; its API is the deployment `NAME-api`.
     pub name: String,
     /// Leave out the results of vulnerability scans.
@@ -30,16 +33,16 @@ pub struct Options {
     pub claim: Option<String>,
 }
 
-impl Default for Options {
+impl Default for MsrOptions {
     fn default() -> Self {
-        Self { cluster: Cluster::default(), name: "msr".to_owned(), ignore_scan_data: false, claim: None }
+        Self { cluster: KubernetesCluster::default(), name: "msr".to_owned(), ignore_scan_data: false, claim: None }
     }
 }
 
 /// Backs up the metadata of MSR 3.
 #[derive(Debug)]
 pub struct Msr {
-    options: Options,
+    options: MsrOptions,
 }
 
 /// Template for the namespace, followed by the image of each container, one per line.
@@ -50,7 +53,7 @@ const BACKUP_ACTION: &str = "back up the metadata of MSR";
 
 impl Msr {
     /// Creates the backup with these options.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: MsrOptions) -> Self {
         Self { options }
     }
 
@@ -65,7 +68,7 @@ impl Msr {
     }
 
     /// Describes where the images are stored and how to back them up.
-    fn describe_images(&self, context: &Context) -> Result<String, BackupError> {
+    fn describe_images(&self, context: &BackupContext) -> Result<String, BackupError> {
         let claim = self.options.claim.as_ref().unwrap_or(&self.options.name);
         let directory = match self.options.cluster.volume(claim, context) {
             Ok(volume) => volume.local_directory(),
@@ -92,8 +95,8 @@ impl Product for Msr {
         "msr"
     }
 
-    fn inspect(&mut self, context: &Context) -> Result<Inspection, BackupError> {
-        let Options { cluster, name: installation, .. } = &self.options;
+    fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
+        let MsrOptions { cluster, name: installation, .. } = &self.options;
         validate_name(installation, "MSR installation")?;
         let kube_context = cluster.current_context(context)?;
         let command = cluster.get("deployment", &self.deployment(), DEPLOYMENT_FIELDS);
@@ -142,7 +145,7 @@ impl Product for Msr {
         vec![PlannedStep::command(BACKUP_ACTION, &self.backup_command())]
     }
 
-    fn write_archive(&mut self, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         context.stream(BACKUP_ACTION, &self.backup_command(), out)?;
         Ok(ProductReport::default())
     }

@@ -1,13 +1,14 @@
 //! Archive names: product, version, host and time, such as `swarm-20.10.24-manager1-1631549510+0200`.
 
-use super::Context;
-use crate::text::escaped_short;
+use veritar_core::escaped_short;
+
+use crate::context::BackupContext;
 
 /// Limit for one part: three parts leave room for the time and the extensions.
 const MAX_PART_BYTES: usize = 50;
 
 /// Joins the non-empty `parts` and the start time of the run with dashes. The result is one shell word.
-pub(super) fn archive_name(parts: &[&str], context: &Context) -> String {
+pub(crate) fn archive_name(parts: &[&str], context: &BackupContext) -> String {
     let mut name = String::new();
     for part in parts.iter().filter(|part| !part.is_empty()) {
         name.push_str(&sanitize(part));
@@ -18,7 +19,7 @@ pub(super) fn archive_name(parts: &[&str], context: &Context) -> String {
 }
 
 /// The name that the same backup would have got `seconds` later. `None` if the name does not end with the time of the run.
-pub(super) fn later_name(name: &str, context: &Context, seconds: i64) -> Option<String> {
+pub(crate) fn later_name(name: &str, context: &BackupContext, seconds: i64) -> Option<String> {
     let later = context.now.checked_add(jiff::SignedDuration::from_secs(seconds)).ok()?;
     Some(format!("{}{}", name.strip_suffix(&time_suffix(&context.now))?, time_suffix(&later)))
 }
@@ -28,7 +29,7 @@ fn time_suffix(time: &jiff::ZonedDateTime) -> String {
 }
 
 /// Whether a file name contains the time as [`archive_name`] writes it, such as `-1631549510+0200`.
-pub(super) fn has_time_suffix(name: &str) -> bool {
+pub(crate) fn has_time_suffix(name: &str) -> bool {
     const SHAPE: &[u8] = b"-9999999999+9999";
     name.as_bytes().windows(SHAPE.len()).any(|window| {
         window.iter().zip(SHAPE).all(|(byte, shape)| match shape {
@@ -40,12 +41,12 @@ pub(super) fn has_time_suffix(name: &str) -> bool {
 }
 
 /// Replaces every character that needs quoting by `_`, and truncates the result.
-pub(super) fn sanitize(part: &str) -> String {
+pub(crate) fn sanitize(part: &str) -> String {
     let is_allowed = |letter: &char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-' | '+' | '~');
     part.chars().map(|letter| if is_allowed(&letter) { letter } else { '_' }).take(MAX_PART_BYTES).collect()
 }
 
-pub(super) fn hostname() -> String {
+pub(crate) fn hostname() -> String {
     escaped_short(rustix::system::uname().nodename().to_bytes())
 }
 
@@ -58,7 +59,7 @@ mod tests {
     #[test]
     fn archive_names_are_one_shell_word() {
         let now = jiff::Timestamp::new(1_631_549_510, 0).unwrap().in_tz("Europe/Berlin").unwrap();
-        let context = Context::new(Arc::default(), now, Arc::new(|_| {}));
+        let context = BackupContext::new(Arc::default(), now, Arc::new(|_| {}));
         assert_eq!(archive_name(&["images", "", "1a2b3c4d5e6f"], &context), "images-1a2b3c4d5e6f-1631549510+0200");
         assert_eq!(archive_name(&["msr", "3.1+x/y z", "Öl\n"], &context), "msr-3.1+x_y_z-_l_-1631549510+0200");
         assert_eq!(later_name("images-a-1631549510+0200", &context, 2).unwrap(), "images-a-1631549512+0200");

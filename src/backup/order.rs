@@ -11,7 +11,7 @@ pub const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_hours(24);
 
 /// What is known about the place of a backup in its series.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Position<'a> {
+pub struct SeriesPosition<'a> {
     /// The folder, and the number that the receipt states. It counts the backups in this folder.
     pub numbered: Option<(&'a str, u64)>,
     /// When it was taken.
@@ -19,7 +19,7 @@ pub struct Position<'a> {
 }
 
 /// The order of the backups at `positions`, as their indexes: the newest comes last.
-pub fn in_order(positions: &[Position<'_>], now: Timestamp) -> Vec<usize> {
+pub fn in_order(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<usize> {
     let times = plausible_times(positions, now);
     let mut order: Vec<usize> = (0..positions.len()).collect();
     order.sort_by_key(|index| (times.get(*index), positions.get(*index).map(|position| position.numbered)));
@@ -27,7 +27,7 @@ pub fn in_order(positions: &[Position<'_>], now: Timestamp) -> Vec<usize> {
 }
 
 /// When each backup was taken. Where a time contradicts the numbers of the series, it is that of the backup before or, without any, after it.
-pub fn plausible_times(positions: &[Position<'_>], now: Timestamp) -> Vec<Option<Timestamp>> {
+pub fn plausible_times(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<Option<Timestamp>> {
     let mut times: Vec<Option<Timestamp>> = positions.iter().map(|position| position.taken).collect();
     let mut by_folder = BTreeMap::<&str, Vec<Numbered>>::new();
     for (index, position) in positions.iter().enumerate() {
@@ -86,7 +86,7 @@ mod tests {
     /// The order of backups with these numbers and days; 0 is unknown.
     fn order(backups: &[(u64, i64)], today: i64) -> Vec<usize> {
         let day = |day: i64| Timestamp::from_second(day * 86_400).unwrap();
-        let position = |(sequence, taken): &(u64, i64)| Position {
+        let position = |(sequence, taken): &(u64, i64)| SeriesPosition {
             numbered: (*sequence > 0).then_some(("", *sequence)),
             taken: (*taken > 0).then(|| day(*taken)),
         };
@@ -110,8 +110,8 @@ mod tests {
     fn another_folder_numbers_anew() {
         let day = |day: i64| Timestamp::from_second(day * 86_400).ok();
         let positions = [("old", 9, 10), ("new", 1, 11), ("new", 2, 12)];
-        let positions =
-            positions.map(|(folder, number, taken)| Position { numbered: Some((folder, number)), taken: day(taken) });
+        let positions = positions
+            .map(|(folder, number, taken)| SeriesPosition { numbered: Some((folder, number)), taken: day(taken) });
         assert_eq!(in_order(&positions, day(13).unwrap()), [0, 1, 2]);
     }
 

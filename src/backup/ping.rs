@@ -15,8 +15,8 @@ use std::time::Duration;
 use rustls::pki_types::ServerName;
 use zeroize::Zeroizing;
 
-use super::BackupError;
-use super::http::{Client, Origin, Timeouts, TrustedCas};
+use crate::error::BackupError;
+use crate::http::{Client, Origin, Timeouts, TrustedCas};
 
 /// Short limits, because a backup waits for its first ping.
 const TIMEOUTS: Timeouts =
@@ -41,7 +41,7 @@ const HEALTHCHECKS_HOST: &str = "hc-ping.com";
 
 /// What happened.
 #[derive(Debug, Clone, Copy)]
-pub enum Event<'a> {
+pub enum PingEvent<'a> {
     /// The run starts.
     Start,
     /// It succeeded.
@@ -84,7 +84,7 @@ impl PingUrl {
     ///
     /// # Errors
     /// The service did not accept it. The message has only the origin of the URL.
-    pub fn send(&self, event: Event<'_>, stop: &Arc<AtomicBool>) -> Result<(), String> {
+    pub fn send(&self, event: PingEvent<'_>, stop: &Arc<AtomicBool>) -> Result<(), String> {
         let Some(request) = self.request(event) else { return Ok(()) };
         let describe = |reason: &str| format!("ping to {} failed: {reason}", self.origin);
         let tls = if self.origin.is_https {
@@ -94,7 +94,7 @@ impl PingUrl {
             None
         };
         let client = Client { origin: self.origin.clone(), tls, timeouts: TIMEOUTS, stop: Arc::clone(stop) };
-        let attempts = if matches!(event, Event::Start) { 1 } else { ATTEMPTS };
+        let attempts = if matches!(event, PingEvent::Start) { 1 } else { ATTEMPTS };
         let mut attempt = 1;
         loop {
             let (reason, is_temporary) = match client.send_for_status(&request) {
@@ -148,20 +148,20 @@ impl PingUrl {
     }
 
     /// The request for an event; `None` if the service has none for it.
-    fn request(&self, event: Event<'_>) -> Option<Zeroizing<Vec<u8>>> {
+    fn request(&self, event: PingEvent<'_>) -> Option<Zeroizing<Vec<u8>>> {
         let Self { path, query, .. } = self;
         let (method, target, body) = if self.is_uptime_kuma() {
             let (status, message) = match event {
-                Event::Start => return None,
-                Event::Success => ("up", "OK"),
-                Event::Failure(reason) => ("down", reason),
+                PingEvent::Start => return None,
+                PingEvent::Success => ("up", "OK"),
+                PingEvent::Failure(reason) => ("down", reason),
             };
             ("GET", format!("{path}?status={status}&msg={}", percent_encoded(message)), "")
         } else {
             match event {
-                Event::Start => ("GET", format!("{path}/start{query}"), ""),
-                Event::Success => ("GET", format!("{}{query}", if path.is_empty() { "/" } else { path }), ""),
-                Event::Failure(reason) => ("POST", format!("{path}/fail{query}"), shortened(reason)),
+                PingEvent::Start => ("GET", format!("{path}/start{query}"), ""),
+                PingEvent::Success => ("GET", format!("{}{query}", if path.is_empty() { "/" } else { path }), ""),
+                PingEvent::Failure(reason) => ("POST", format!("{path}/fail{query}"), shortened(reason)),
             }
         };
         let mut request = format!(
@@ -207,7 +207,7 @@ fn percent_encoded(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn request(url: &str, event: Event<'_>) -> String {
+    fn request(url: &str, event: PingEvent<'_>) -> String {
         let request = PingUrl::parse(url).unwrap().request(event).unwrap();
         String::from_utf8(request.to_vec()).unwrap()
     }
@@ -216,7 +216,7 @@ mod tests {
     #[test]
     fn healthchecks_gets_a_path_for_each_event() {
         let lines = |url: &str| {
-            [Event::Start, Event::Success, Event::Failure("disk full")]
+            [PingEvent::Start, PingEvent::Success, PingEvent::Failure("disk full")]
                 .map(|event| request(url, event).lines().next().unwrap().to_owned())
         };
         assert_eq!(
@@ -231,10 +231,10 @@ mod tests {
                 "POST /ping/key/nightly/fail?create=1 HTTP/1.1"
             ]
         );
-        let failure = request("https://hc-ping.com/5f1c-uuid", Event::Failure("disk full"));
+        let failure = request("https://hc-ping.com/5f1c-uuid", PingEvent::Failure("disk full"));
         assert!(failure.contains("Content-Length: 9\r\n") && failure.ends_with("\r\n\r\ndisk full"), "{failure}");
         let long = "ö".repeat(MAX_BODY_BYTES);
-        assert!(request("http://a/b", Event::Failure(&long)).contains("Content-Length: 10000\r\n"));
+        assert!(request("http://a/b", PingEvent::Failure(&long)).contains("Content-Length: 10000\r\n"));
     }
 
     /// Uptime Kuma shows push URLs with a complete query, which must not be sent twice.
@@ -242,10 +242,10 @@ mod tests {
     fn uptime_kuma_gets_a_query() {
         let url = "https://kuma.example/api/push/abc123?status=up&msg=OK&ping=";
         let first_line = |event| request(url, event).lines().next().unwrap().to_owned();
-        assert!(PingUrl::parse(url).unwrap().request(Event::Start).is_none());
-        assert_eq!(first_line(Event::Success), "GET /api/push/abc123?status=up&msg=OK HTTP/1.1");
+        assert!(PingUrl::parse(url).unwrap().request(PingEvent::Start).is_none());
+        assert_eq!(first_line(PingEvent::Success), "GET /api/push/abc123?status=up&msg=OK HTTP/1.1");
         assert_eq!(
-            first_line(Event::Failure("disk full: 100 %\nmore")),
+            first_line(PingEvent::Failure("disk full: 100 %\nmore")),
             "GET /api/push/abc123?status=down&msg=disk%20full%3A%20100%20%25 HTTP/1.1"
         );
     }

@@ -7,19 +7,22 @@ use std::io::{self, Read as _, Write};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
-use super::{BackupError, Context, publish};
-use crate::pack;
-use crate::text::escaped_path;
+use veritar_archive::PackError;
+use veritar_core::escaped_path;
+
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::publish;
 
 const BUFFER_BYTES: usize = 256 << 10;
 
 /// Whether anything has this name, including a broken symbolic link.
-pub(super) fn exists(path: &Path) -> bool {
+pub(crate) fn exists(path: &Path) -> bool {
     std::fs::symlink_metadata(path).is_ok()
 }
 
 /// Checks that a directory exists and can be read.
-pub(super) fn check_directory(path: &Path) -> Result<(), BackupError> {
+pub(crate) fn check_directory(path: &Path) -> Result<(), BackupError> {
     std::fs::read_dir(path).map(drop).map_err(|error| {
         BackupError::Usage(format!(
             "failed to read directory {}: {error}; give the directory that UCP writes to, as mounted here",
@@ -29,7 +32,7 @@ pub(super) fn check_directory(path: &Path) -> Result<(), BackupError> {
 }
 
 /// Opens a regular file; `None` if it does not exist.
-pub(super) fn open(path: &Path) -> Result<Option<File>, BackupError> {
+pub(crate) fn open(path: &Path) -> Result<Option<File>, BackupError> {
     let failed = |reason: &str| Err(BackupError::Refused(format!("failed to open {}: {reason}", escaped_path(path))));
     // O_NONBLOCK: opening a named pipe must not wait for a writer.
     let opened = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path);
@@ -52,7 +55,7 @@ pub(super) fn open(path: &Path) -> Result<Option<File>, BackupError> {
 }
 
 /// Checks that the archive will not be written into the directory that is packed.
-pub(super) fn check_target(target: Option<&Path>, directory: &Path) -> Result<(), BackupError> {
+pub(crate) fn check_target(target: Option<&Path>, directory: &Path) -> Result<(), BackupError> {
     let Some(target) = target else { return Ok(()) };
     let (Ok(real_target), Ok(real_directory)) = (target.canonicalize(), directory.canonicalize()) else {
         return Ok(());
@@ -69,7 +72,7 @@ pub(super) fn check_target(target: Option<&Path>, directory: &Path) -> Result<()
 
 /// The size of everything at a path, and when it last changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) struct Written {
+pub(crate) struct Written {
     entries: u64,
     bytes: u64,
     changed: (i64, i64),
@@ -77,7 +80,7 @@ pub(super) struct Written {
 
 impl Written {
     /// `None` if nothing is there. What cannot be read does not count.
-    pub(super) fn at(path: &Path) -> Option<Self> {
+    pub(crate) fn at(path: &Path) -> Option<Self> {
         std::fs::symlink_metadata(path).ok()?;
         let mut written = Self::default();
         let mut paths = vec![path.to_owned()];
@@ -96,14 +99,14 @@ impl Written {
 }
 
 /// Device and inode number.
-pub(super) type FileId = (u64, u64);
+pub(crate) type FileId = (u64, u64);
 
-pub(super) fn id(file: &File) -> io::Result<FileId> {
+pub(crate) fn id(file: &File) -> io::Result<FileId> {
     file.metadata().map(|metadata| (metadata.dev(), metadata.ino()))
 }
 
 /// Removes the file, unless another one has its name by now.
-pub(super) fn remove(path: &Path, id: FileId) -> io::Result<()> {
+pub(crate) fn remove(path: &Path, id: FileId) -> io::Result<()> {
     let removed = std::fs::symlink_metadata(path).and_then(|found| {
         if (found.dev(), found.ino()) == id {
             std::fs::remove_file(path)
@@ -119,19 +122,24 @@ pub(super) fn remove(path: &Path, id: FileId) -> io::Result<()> {
 
 /// Whether the first byte cannot begin an OpenPGP message, binary or armored. An empty or unreadable file gives
 /// `false`; the error follows when the file is copied.
-pub(super) fn is_unencrypted(file: &File) -> bool {
+pub(crate) fn is_unencrypted(file: &File) -> bool {
     let mut first = [0];
     let read = file.read_at(&mut first, 0);
     read.is_ok_and(|count| count == 1) && begins_unencrypted(first[0])
 }
 
 /// Whether an archive with this first byte is no OpenPGP message, binary or armored.
-pub(super) fn begins_unencrypted(first: u8) -> bool {
+pub(crate) fn begins_unencrypted(first: u8) -> bool {
     first < 0x80 && first != b'-'
 }
 
 /// Copies the complete file and returns its size.
-pub(super) fn copy(path: &Path, mut file: &File, context: &Context, out: &mut dyn Write) -> Result<u64, BackupError> {
+pub(crate) fn copy(
+    path: &Path,
+    mut file: &File,
+    context: &BackupContext,
+    out: &mut dyn Write,
+) -> Result<u64, BackupError> {
     let read_error = |error: io::Error| {
         BackupError::Refused(format!("failed to read {}: {error}; check the disk or network share", escaped_path(path)))
     };
@@ -167,10 +175,10 @@ pub(super) fn copy(path: &Path, mut file: &File, context: &Context, out: &mut dy
     if bytes == before.0 && state()? == before { Ok(bytes) } else { Err(changed()) }
 }
 
-pub(super) fn write_error(error: io::Error, context: &Context) -> BackupError {
+pub(crate) fn write_error(error: io::Error, context: &BackupContext) -> BackupError {
     match error.downcast::<publish::PublishError>() {
         Ok(error) => error.into(),
         Err(_) if context.check_stop().is_err() => BackupError::Stopped,
-        Err(error) => pack::PackError::Write(error).into(),
+        Err(error) => PackError::Write(error).into(),
     }
 }

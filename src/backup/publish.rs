@@ -32,17 +32,18 @@ mod path_record;
 mod error;
 mod writer;
 
-pub use deletion_plan::{ArchiveCondition, Deletion, DeletionPlan, Inventory, StoredArchive, Witness, plan_deletions};
+pub use deletion_plan::{ArchiveCondition, Inventory, StoredArchive, plan_deletions};
 pub use error::PublishError;
 pub use failed::expired_failed;
-pub(crate) use files::Files;
+pub use files::Files;
 pub use holds::held_archives;
 pub use keep::{KeepReason, Retention};
 pub use mount::check_mounted;
-pub(in crate::backup) use mount::decode_mount_path;
-pub use partial::Leftover;
-pub(in crate::backup) use path_record::{PathRecord, RecordedPath};
-pub use receipts::{FoundReceipt, History, survey};
+pub(crate) use mount::decode_mount_path;
+pub(crate) use partial::Leftover;
+pub(crate) use path_record::{PathRecord, RecordedPath};
+pub use receipts::History;
+pub(crate) use receipts::survey;
 pub use retention::{Expired, Pruner};
 pub use writer::{ArchiveWriter, WrittenArchive};
 
@@ -54,12 +55,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use veritar_core::hex;
+use veritar_io::{ChunkStream as _, ObjectLock, ObjectUrl, ReaderStream};
+use veritar_verify::document::{Receipt, SeriesDecisions, SeriesId};
+use veritar_verify::{Archive, DigestHasher, Digests, HashAlgorithms};
 
-use crate::digest::{Digests, HashAlgorithms, Hasher};
-use crate::document::{Receipt, SeriesDecisions, SeriesId};
-use crate::source::{ChunkStream as _, ObjectLock, ObjectUrl, ReaderStream};
-use crate::text::hex;
-use crate::verify::Archive;
 use dir::Dir;
 use objects::ObjectFolder;
 
@@ -129,7 +129,7 @@ impl Target {
     }
 
     /// Opens it for the results of audits. Other users may judge by them, and none may change them. What a crash destroys is found again.
-    pub(crate) fn shared_files(&self) -> Result<Box<dyn Files>, PublishError> {
+    pub fn shared_files(&self) -> Result<Box<dyn Files>, PublishError> {
         Ok(match self {
             Self::Folder(path) => Box::new(Dir { is_shared: true, ..Dir::open(path)? }),
             Self::Objects(url) => Box::new(ObjectFolder::new(url)),
@@ -201,12 +201,12 @@ impl TargetFolder {
     }
 
     /// The complete receipt of an archive, including the details that [`History`] leaves out.
-    pub(super) fn full_receipt(&self, archive: &str) -> Option<Receipt> {
+    pub(crate) fn full_receipt(&self, archive: &str) -> Option<Receipt> {
         receipts::read(&*self.files, &names::receipt(archive), archive).ok()
     }
 
     /// Whether the disk is known to have too little space for an archive of this size and [`RESERVE_BYTES`].
-    pub(super) fn lacks_space_for(&self, bytes: u64) -> bool {
+    pub(crate) fn lacks_space_for(&self, bytes: u64) -> bool {
         let free = self.files.free_bytes().ok().flatten();
         free.is_some_and(|free| free < bytes.saturating_add(RESERVE_BYTES))
     }
@@ -227,7 +227,7 @@ impl TargetFolder {
     }
 
     /// Removes the report on a run of this machine that was [refused](leave_trace).
-    pub(super) fn remove_trace(&self, receipt: &Receipt) {
+    pub(crate) fn remove_trace(&self, receipt: &Receipt) {
         let report = names::refused(receipt);
         if self.files.exists(&report).unwrap_or(false) {
             let _ = self.files.remove(&report);
@@ -390,7 +390,7 @@ fn compare(
     if !hashes.any() {
         return Ok(Err("no digest is known to compare the data on the disk with"));
     }
-    let (mut content, mut hasher, mut bytes) = (ReaderStream::new(content), Hasher::new(hashes), 0);
+    let (mut content, mut hasher, mut bytes) = (ReaderStream::new(content), DigestHasher::new(hashes), 0);
     while let Some(chunk) = content.next()? {
         hasher.update(&chunk);
         bytes += chunk.len() as u64;

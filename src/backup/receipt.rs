@@ -11,21 +11,22 @@ use std::time::SystemTime;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
+use veritar_core::code::Severity;
+use veritar_core::{escaped_message, escaped_short, hex};
+use veritar_report::{ArchiveReport, report_document};
+use veritar_verify::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy};
+use veritar_verify::{Outcome, ParityLayout, Percent, Verdict};
 
-use super::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
-use super::publish::WrittenArchive;
-use super::run::{CommandRun, ExitStatus};
-use super::series::this_machine;
-use super::{BackupError, CommandRecord, Inspection, ProductFormat, ProductReport};
-use crate::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy};
-use crate::finding::Severity;
-use crate::parity::{Layout, Percent};
-use crate::report;
-use crate::text::{escaped_message, escaped_short, hex};
-use crate::verify::{Outcome, Verdict};
-
-pub(super) use earlier::EarlierWarnings;
+use crate::context::CommandRecord;
+use crate::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
+use crate::error::BackupError;
+use crate::product::{Inspection, ProductFormat, ProductReport};
+use crate::publish::WrittenArchive;
+use crate::run::{CommandRun, ExitStatus};
+use crate::series::this_machine;
 use encryption_header::encryption_header;
+
+pub(crate) use earlier::EarlierWarnings;
 
 /// Lines of stderr kept for a successful command. Of a failed one, all are kept.
 const MAX_STDERR_LINES: usize = 20;
@@ -41,7 +42,7 @@ pub fn receipt_of_refusal(product: &str, error: &BackupError) -> Receipt {
 }
 
 /// Records the steps of a backup in its receipt.
-pub(super) trait RecordRun {
+pub(crate) trait RecordRun {
     /// Records what the product found out before the backup.
     fn add_inspection(&mut self, inspection: &Inspection);
 
@@ -77,8 +78,8 @@ impl RecordRun for Receipt {
     }
 
     fn set_redundancy(&mut self, percent: Percent) {
-        let layout = Layout::new(&self.archive, self.bytes, percent);
-        let Layout { block_bytes, blocks, recovery_blocks, .. } = layout;
+        let layout = ParityLayout::new(&self.archive, self.bytes, percent);
+        let ParityLayout { block_bytes, blocks, recovery_blocks, .. } = layout;
         let files = vec![layout.index_name(), layout.volume_name()];
         self.redundancy = Some(Redundancy { percent: percent.get(), block_bytes, blocks, recovery_blocks, files });
     }
@@ -121,12 +122,11 @@ impl RecordRun for Receipt {
         let warnings = self.warnings.iter().filter(|warning| !earlier.had(warning)).cloned();
         let findings = findings.map(|finding| format!("{}: {}", finding.code.id, escaped_message(&finding.message)));
         self.new_warnings = warnings.chain(findings).collect();
-        self.report =
-            outcome.map(|outcome| report::json::document(&[report::ArchiveReport::Outcome(Box::new(outcome.clone()))]));
+        self.report = outcome.map(|outcome| report_document(&[ArchiveReport::Outcome(Box::new(outcome.clone()))]));
     }
 }
 
-pub(super) fn encoding_info(encoding: &ArchiveEncoding, format: ProductFormat) -> EncodingInfo {
+pub(crate) fn encoding_info(encoding: &ArchiveEncoding, format: ProductFormat) -> EncodingInfo {
     let encryption = encoding.encryption.as_ref();
     EncodingInfo {
         compression: match encoding.compression {

@@ -19,11 +19,11 @@ mod stderr;
 mod progress;
 mod error;
 
-pub use command::{Command, EnvValue, REDACTED};
+pub use command::{Command, REDACTED};
 pub use error::{CommandError, CommandFailure, ExitStatus};
-pub(crate) use process::isolated;
-pub use progress::{Progress, ProgressHandler};
-pub(in crate::backup) use redact::Redactor;
+pub use process::isolated;
+pub use progress::{CommandProgress, ProgressHandler};
+pub(crate) use redact::Redactor;
 pub use stderr::MAX_STDERR_BYTES;
 
 use std::io::{self, Write};
@@ -32,7 +32,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
-use super::product_file::Written;
+use crate::product_file::Written;
 use process::ChildProcess;
 use stderr::StderrReader;
 
@@ -68,7 +68,7 @@ pub struct CommandRun {
 ///
 /// # Errors
 /// The exit code is not 0, or the output is incomplete.
-pub fn run(
+pub fn run_command(
     command: &Command,
     out: &mut dyn Write,
     stop: &AtomicBool,

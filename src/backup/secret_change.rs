@@ -9,13 +9,12 @@ use std::hash::BuildHasher as _;
 use std::io;
 
 use jiff::Timestamp;
+use veritar_core::{KnownSecrets, Secret};
+use veritar_verify::document::{Receipt, SecretId};
+use veritar_verify::{Archive, Error, ReadOptions, read_members};
 
-use super::encrypt::{EncryptError, Encryption};
-use super::series::digest;
-use crate::document::{Receipt, SecretId};
-use crate::error::Error;
-use crate::secret::{KnownSecrets, Secret};
-use crate::verify::{Archive, ReadOptions, read_members};
+use crate::encrypt::{EncryptError, Encryption};
+use crate::series::digest;
 
 /// The number of archives that one backup tries to open. Each attempt costs a key derivation.
 const MAX_ATTEMPTS: usize = 8;
@@ -114,17 +113,17 @@ fn is_encrypted_alike(one: &Receipt, other: &Receipt) -> bool {
 }
 
 /// The secrets without which a backup is of no use.
-pub(super) struct BackupSecrets {
+pub(crate) struct BackupSecrets {
     passphrases: Vec<Secret>,
     /// Digests of the keys of `--recipient`.
-    pub(super) recipients: Vec<String>,
+    pub(crate) recipients: Vec<String>,
     /// Digest of the key that the content needs.
-    pub(super) unlock_key: Option<String>,
+    pub(crate) unlock_key: Option<String>,
 }
 
 impl BackupSecrets {
     /// Collects the secrets that the archive is encrypted with, by veritar or by the product, and the unlock key.
-    pub(super) fn new(encryption: Option<&Encryption>, unlock_key: Option<&Secret>) -> Result<Self, EncryptError> {
+    pub(crate) fn new(encryption: Option<&Encryption>, unlock_key: Option<&Secret>) -> Result<Self, EncryptError> {
         let fingerprints = encryption.map_or(Ok(Vec::new()), Encryption::fingerprints)?;
         Ok(Self {
             passphrases: encryption.map(|encryption| encryption.passphrases.clone()).unwrap_or_default(),
@@ -134,7 +133,7 @@ impl BackupSecrets {
     }
 
     /// Whether these secrets open an archive, if its receipt is enough to tell.
-    pub(super) fn compare_with(&self, receipt: &Receipt) -> Option<Opening> {
+    pub(crate) fn compare_with(&self, receipt: &Receipt) -> Option<Opening> {
         let earlier_key = receipt.secret.as_ref().and_then(|secret| secret.unlock_key.as_ref());
         if earlier_key.zip(self.unlock_key.as_ref()).is_some_and(|(before, now)| before != now) {
             return Some(Opening::NeedsOtherSecret);
@@ -156,7 +155,7 @@ impl BackupSecrets {
     }
 
     /// Tries the passphrases on an archive. Reading ends at its first member.
-    pub(super) fn try_on(&self, archive: Archive, options: &ReadOptions) -> Opening {
+    pub(crate) fn try_on(&self, archive: Archive, options: &ReadOptions) -> Opening {
         let mut secrets = KnownSecrets { passphrases: self.passphrases.clone(), ..KnownSecrets::default() };
         match read_members(archive, options, &mut secrets, |_| Err(io::ErrorKind::Interrupted.into())) {
             Ok(()) | Err(Error::Receiver(_)) => Opening::Opens,

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use jiff::{SignedDuration, Timestamp};
+use veritar_core::{escaped_path, escaped_short, hex};
+use veritar_verify::document::{Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, SeriesId, Succession};
 
-use super::naming::hostname;
-use super::publish::History;
-use crate::document::{Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, SeriesId, Succession};
-use crate::text::{escaped_path, escaped_short, hex};
+use crate::naming::hostname;
+use crate::publish::History;
 
 /// The number of former host names in a receipt. A clone is recognised by its name after its receipts are pruned, so
 /// this is also the size of the largest group of clones that can be told apart in that way.
@@ -17,8 +17,8 @@ const MAX_FORMER_HOSTS: usize = 100;
 /// The clocks of two machines can differ by this much.
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
 
-/// See [`Context::machine`](super::Context).
-pub(super) fn this_machine() -> Option<Machine> {
+/// See [`Context::machine`](crate::BackupContext).
+pub(crate) fn this_machine() -> Option<Machine> {
     let identifier = std::fs::read("/etc/machine-id").unwrap_or_default();
     let identifier = identifier.trim_ascii();
     // Its manual page asks not to publish the identifier itself.
@@ -48,7 +48,12 @@ pub struct JoinedSeries {
 
 /// Finds the series that the backup of `receipt` continues. Sets the family, sequence number and machine of the
 /// receipt, and adds warnings about other series that may hold the same data.
-pub fn join(receipt: &mut Receipt, machine: Option<Machine>, history: &History, directory: &Path) -> JoinedSeries {
+pub fn join_series(
+    receipt: &mut Receipt,
+    machine: Option<Machine>,
+    history: &History,
+    directory: &Path,
+) -> JoinedSeries {
     receipt.machine = None;
     match machine {
         Some(machine) => place_host(receipt, machine, history, directory),
@@ -249,7 +254,7 @@ fn is_of_same_host(receipt: &Receipt, other: &Receipt) -> bool {
 }
 
 /// A short digest that identifies `parts` in a receipt without revealing them.
-pub(super) fn digest(purpose: &str, parts: &[&[u8]]) -> String {
+pub(crate) fn digest(purpose: &str, parts: &[&[u8]]) -> String {
     let mut hasher = blake3::Hasher::new_derive_key(&format!("veritar 2026-12-22 series {purpose}"));
     for part in parts {
         hasher.update(&(part.len() as u64).to_le_bytes()).update(part);

@@ -25,6 +25,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::CommandFactory as _;
+use veritar_io::STORE_WARNINGS;
 
 use args::config::{Config, TypedArgs};
 use args::typing_errors;
@@ -35,8 +36,6 @@ use commands::{
 };
 use terminal::exit::{CliError, Exit};
 use terminal::{core_dumps, output};
-
-use crate::source::STORE_WARNINGS;
 
 /// Runs the program with `arguments`, the first of which is its own name. Disables core dumps for the process.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {

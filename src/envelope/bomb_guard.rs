@@ -4,8 +4,7 @@
 //! so that incompressible data at the beginning does not hide a bomb after it. Zeros use up little of it: they
 //! need no memory and little time, and healthy archives contain disk images and databases full of them.
 
-use crate::integer::to_u64;
-use crate::limits::Limits;
+use veritar_core::{Limits, to_u64};
 
 /// Zeros count this many times less than other output. They take a second per gigabyte; keys and certificates, which
 /// must be checked, take up to half a minute.
@@ -86,7 +85,10 @@ mod tests {
     const MIB: usize = 1 << 20;
 
     fn limits() -> Limits {
-        Limits { ratio: 1_000, ratio_after_bytes: 64 << 20, ..Limits::default() }
+        Limits::default().adjusted(|limits| {
+            limits.ratio = 1_000;
+            limits.ratio_after_bytes = 64 << 20;
+        })
     }
 
     /// The number of steps until the limit stops a decompressor that writes `output` for every `input` bytes.
@@ -106,7 +108,9 @@ mod tests {
         // Every step uses up 1,000 bytes of the allowance.
         let stopped = steps_until_stopped(&mut BombGuard::new(&limits()), 255, &output, 100_000);
         assert_eq!(stopped, Some((64 << 20) / 1_000 + 1));
-        let error = BombGuard::new(&Limits { ratio_after_bytes: 1, ..limits() }).check(0, &output).expect_err("a bomb");
+        let error = BombGuard::new(&limits().adjusted(|limits| limits.ratio_after_bytes = 1))
+            .check(0, &output)
+            .expect_err("a bomb");
         assert!(error.contains("--limit ratio=1000") && error.contains("--limit ratio-after-bytes=1)"), "{error}");
     }
 
@@ -118,7 +122,7 @@ mod tests {
         assert_eq!(steps(&limits(), &vec![0xFF; MIB]), Some(64 * 32 + 1));
         // The ratio of zeros in zstd: input does not make up for the smaller cost of zeros.
         assert!(steps_until_stopped(&mut BombGuard::new(&limits()), 32, &vec![0; MIB], 4_000).is_some());
-        assert_eq!(steps(&Limits { ratio: 0, ..limits() }, &text(MIB)), None);
+        assert_eq!(steps(&limits().adjusted(|limits| limits.ratio = 0), &text(MIB)), None);
     }
 
     #[test]
@@ -130,7 +134,7 @@ mod tests {
 
     #[test]
     fn output_limit_is_exact() {
-        let mut guard = BombGuard::new(&Limits { output_bytes: 1_000, ..Limits::default() });
+        let mut guard = BombGuard::new(&Limits::default().adjusted(|limits| limits.output_bytes = 1_000));
         assert_eq!(guard.check(1, &[0; 1_000]), Ok(()));
         assert!(guard.check(1, &[0]).is_err_and(|text| text.contains("--limit output-bytes=1000")));
     }

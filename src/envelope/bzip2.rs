@@ -6,14 +6,14 @@
 use std::io;
 
 use bzip2::{Decompress, Status};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Limits};
+use veritar_io::PooledBuffer;
 
-use super::codec::{self, Codec, DecoderContext, MemberFormat};
-use super::{Format, Integrity, Layer, sniff};
-use crate::code;
-use crate::finding::Severity;
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::source::PooledBuffer;
+use crate::codec::{self, Codec, DecoderContext, MemberFormat};
+use crate::layer::Layer;
+use crate::layer_report::{Format, Integrity};
+use crate::sniff::sniff;
 
 /// Padding is only a note, because the bzip2 program warns of it and exits with success.
 const STREAM: MemberFormat = MemberFormat {
@@ -31,7 +31,7 @@ const HEAD_BYTES: usize = 10;
 const EMPTY_STREAM_END: [u8; 10] = [0x17, 0x72, 0x45, 0x38, 0x50, 0x90, 0, 0, 0, 0];
 
 /// Opens a bzip2 layer on `inner`; `depth` is the new layer's.
-pub fn open(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
+pub fn open_bzip2(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     codec::open(Bzip2 { decoder: None, block_size: 0 }, Format::Bzip2, inner, depth, limits)
 }
 

@@ -7,21 +7,18 @@
 use std::io;
 
 use bytes::Bytes;
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{CappedFindings, Depth, Finding, Limits, Location, escaped, to_u64};
+use veritar_io::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer, Source, leading_zeros};
 
-use super::bomb_guard::BombGuard;
-use super::mangled;
-use super::{Decoder, Format, Integrity, Layer, LayerReport};
-use crate::code::{self, Code};
-use crate::finding::{CappedFindings, Finding, Severity};
-use crate::integer::to_u64;
-use crate::limits::Limits;
-use crate::location::{Depth, Location};
-use crate::source::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer, Source, leading_zeros};
-use crate::text::escaped;
+use crate::bomb_guard::BombGuard;
+use crate::layer::{Decoder, Layer};
+use crate::layer_report::{Format, Integrity, LayerReport};
+use crate::mangled;
 
 /// Input windows end at multiples of this offset, however the input was cut into chunks. A decoder that holds back some
 /// bytes then holds back the same ones every time, and its output does not depend on the chunks.
-pub(super) const WINDOW_BYTES: usize = 64 << 10;
+pub(crate) const WINDOW_BYTES: usize = 64 << 10;
 
 /// Trailing data is searched for a log line within this many bytes.
 const LOG_LINE_BYTES: usize = 256;
@@ -30,7 +27,7 @@ const LOG_LINE_BYTES: usize = 256;
 const QUOTED_BYTES: usize = 16;
 
 /// One compressed format.
-pub(super) trait Codec: Send {
+pub(crate) trait Codec: Send {
     /// Decodes the next piece of the format and writes its content to `output`. Each call must consume input, write
     /// output, change the codec's state or end the stream, or it would be repeated forever.
     fn step(&mut self, context: &mut DecoderContext, output: &mut PooledBuffer) -> io::Result<()>;
@@ -40,20 +37,20 @@ pub(super) trait Codec: Send {
 }
 
 /// The independent parts of a compressed file (members, streams or frames), and what may follow the last one.
-pub(super) struct MemberFormat {
+pub(crate) struct MemberFormat {
     /// "gzip member", "xz stream".
-    pub(super) name: &'static str,
+    pub(crate) name: &'static str,
     /// The code for more than one member.
-    pub(super) several: &'static Code,
+    pub(crate) several: &'static Code,
     /// The code for zeros after the last member.
-    pub(super) padding: &'static Code,
-    pub(super) padding_severity: Severity,
+    pub(crate) padding: &'static Code,
+    pub(crate) padding_severity: Severity,
     /// The code for any other data after the last member.
-    pub(super) trailing: &'static Code,
+    pub(crate) trailing: &'static Code,
 }
 
 /// Opens a layer of `format` on `inner`; `depth` is the new layer's.
-pub(super) fn open<C: Codec + 'static>(
+pub(crate) fn open<C: Codec + 'static>(
     codec: C,
     format: Format,
     inner: Box<dyn Layer>,
@@ -120,7 +117,7 @@ impl<C: Codec> Decoder for Decompressor<C> {
 }
 
 /// A decompressor's input, and what it has found so far.
-pub(super) struct DecoderContext {
+pub(crate) struct DecoderContext {
     inner: Box<dyn Layer>,
     depth: Depth,
     bomb_guard: BombGuard,
@@ -132,34 +129,34 @@ pub(super) struct DecoderContext {
 
 impl DecoderContext {
     /// The offset of the next input byte.
-    pub(super) fn position(&self) -> u64 {
+    pub(crate) fn position(&self) -> u64 {
         self.inner.position()
     }
 
     /// The next `length` bytes exactly; fewer only at the end of the input.
-    pub(super) fn peek(&mut self, length: usize) -> io::Result<&[u8]> {
+    pub(crate) fn peek(&mut self, length: usize) -> io::Result<&[u8]> {
         let bytes = self.inner.peek(length)?;
         Ok(bytes.get(..length).unwrap_or(bytes))
     }
 
     /// Whether the whole input is in memory or mapped, so that looking far ahead needs no buffer.
-    pub(super) fn is_in_memory(&self) -> bool {
+    pub(crate) fn is_in_memory(&self) -> bool {
         self.inner.is_in_memory()
     }
 
     /// See [`BombGuard::is_far_from_limits`].
-    pub(super) fn is_far_from_limits(&self, output_bytes: u64) -> bool {
+    pub(crate) fn is_far_from_limits(&self, output_bytes: u64) -> bool {
         self.bomb_guard.is_far_from_limits(output_bytes)
     }
 
     /// The next bytes, as many as are buffered. Only for decoders that never read past their own data.
-    pub(super) fn buffered(&mut self) -> io::Result<&[u8]> {
+    pub(crate) fn buffered(&mut self) -> io::Result<&[u8]> {
         self.inner.peek(1)
     }
 
     /// The bytes after the next `lookahead`, which the decoder has seen already, up to the end of the window (see
     /// [`WINDOW_BYTES`]). Empty only at the end of the input.
-    pub(super) fn window(&mut self, lookahead: usize) -> io::Result<&[u8]> {
+    pub(crate) fn window(&mut self, lookahead: usize) -> io::Result<&[u8]> {
         let window_bytes = to_u64(WINDOW_BYTES);
         let start = self.position().saturating_add(to_u64(lookahead)).checked_rem(window_bytes).unwrap_or(0);
         let length = usize::try_from(window_bytes.saturating_sub(start)).unwrap_or(WINDOW_BYTES);
@@ -167,17 +164,17 @@ impl DecoderContext {
     }
 
     /// Skips `length` bytes; false if the input ends before.
-    pub(super) fn skip(&mut self, length: usize) -> io::Result<bool> {
+    pub(crate) fn skip(&mut self, length: usize) -> io::Result<bool> {
         self.skip_u64(to_u64(length))
     }
 
     /// Skips `length` bytes; false if the input ends before.
-    pub(super) fn skip_u64(&mut self, length: u64) -> io::Result<bool> {
+    pub(crate) fn skip_u64(&mut self, length: u64) -> io::Result<bool> {
         Ok(self.inner.skip(length)? == length)
     }
 
     /// Skips zeros and returns their number.
-    pub(super) fn skip_zeros(&mut self) -> io::Result<u64> {
+    pub(crate) fn skip_zeros(&mut self) -> io::Result<u64> {
         let start = self.position();
         loop {
             let zeros = leading_zeros(self.inner.peek(1)?);
@@ -189,42 +186,42 @@ impl DecoderContext {
     }
 
     /// Counts a member that begins at the current position, and reports the second.
-    pub(super) fn begin_member(&mut self, format: &MemberFormat) {
+    pub(crate) fn begin_member(&mut self, format: &MemberFormat) {
         self.member_count = self.member_count.saturating_add(1);
         if self.member_count == 2 {
             self.add_finding(format.several, self.position(), format!("a second {} begins here", format.name));
         }
     }
 
-    pub(super) fn member_count(&self) -> u64 {
+    pub(crate) fn member_count(&self) -> u64 {
         self.member_count
     }
 
-    pub(super) fn add_finding(&mut self, code: &'static Code, offset: u64, message: String) {
+    pub(crate) fn add_finding(&mut self, code: &'static Code, offset: u64, message: String) {
         self.findings.add(Finding::new(code, Location::at(self.depth, offset), message));
     }
 
     /// Reports a failed check and goes on: the content after it is still worth reading.
-    pub(super) fn check_failed(&mut self, code: &'static Code, offset: u64, message: String) {
+    pub(crate) fn check_failed(&mut self, code: &'static Code, offset: u64, message: String) {
         self.add_finding(code, offset, message);
         self.integrity = Integrity::Failed;
     }
 
     /// Reports damage after which nothing can be decoded, and ends the stream.
-    pub(super) fn fail(&mut self, code: &'static Code, offset: u64, message: String) {
+    pub(crate) fn fail(&mut self, code: &'static Code, offset: u64, message: String) {
         self.check_failed(code, offset, message);
         self.ended = true;
     }
 
     /// Reports that the input ends inside `part`, and ends the stream.
-    pub(super) fn fail_truncated(&mut self, part: &str) -> io::Result<()> {
+    pub(crate) fn fail_truncated(&mut self, part: &str) -> io::Result<()> {
         self.inner.skip(u64::MAX)?;
         self.fail(&code::COMPRESSED_TRUNCATED, self.position(), format!("truncated in {part}"));
         Ok(())
     }
 
     /// Ends the stream at a limit or an unsupported feature. The rest may be good, but is not checked.
-    pub(super) fn stop(&mut self, code: &'static Code, offset: u64, message: String) {
+    pub(crate) fn stop(&mut self, code: &'static Code, offset: u64, message: String) {
         self.add_finding(code, offset, message);
         if self.integrity != Integrity::Failed {
             self.integrity = Integrity::Unchecked;
@@ -233,7 +230,7 @@ impl DecoderContext {
     }
 
     /// Ends the stream and returns true if the decoder needs a window of more than `max_bytes`.
-    pub(super) fn stop_at_window_limit(&mut self, window_bytes: u64, max_bytes: u64) -> bool {
+    pub(crate) fn stop_at_window_limit(&mut self, window_bytes: u64, max_bytes: u64) -> bool {
         let is_exceeded = window_bytes > max_bytes;
         if is_exceeded {
             let message = format!(
@@ -245,7 +242,7 @@ impl DecoderContext {
     }
 
     /// Ends the stream after its last byte. `integrity` applies unless a check has failed.
-    pub(super) fn end(&mut self, integrity: Integrity) {
+    pub(crate) fn end(&mut self, integrity: Integrity) {
         if self.integrity == Integrity::Unchecked {
             self.integrity = integrity;
         }
@@ -253,7 +250,7 @@ impl DecoderContext {
     }
 
     /// Reads everything after the last member, reports it as padding or trailing data, and ends the stream.
-    pub(super) fn end_with_trailing_data(&mut self, format: &MemberFormat, integrity: Integrity) -> io::Result<()> {
+    pub(crate) fn end_with_trailing_data(&mut self, format: &MemberFormat, integrity: Integrity) -> io::Result<()> {
         let padding_offset = self.position();
         let zeros = self.skip_zeros()?;
         let offset = self.position();

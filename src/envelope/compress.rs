@@ -6,12 +6,12 @@
 
 use std::io;
 
-use super::codec::{self, Codec, DecoderContext};
-use super::{Format, Integrity, Layer};
-use crate::code;
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::source::PooledBuffer;
+use veritar_core::{Depth, Limits, code};
+use veritar_io::PooledBuffer;
+
+use crate::codec::{self, Codec, DecoderContext};
+use crate::layer::Layer;
+use crate::layer_report::{Format, Integrity};
 
 /// Width of the first codes.
 const MIN_CODE_BITS: u32 = 9;
@@ -23,7 +23,7 @@ const MAX_CODE_BITS: std::ops::RangeInclusive<u32> = 10..=16;
 const CLEAR: u16 = 256;
 
 /// Opens a compress layer on `inner`; `depth` is the new layer's.
-pub fn open(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
+pub fn open_compress(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     codec::open(Compress { lzw: None }, Format::Compress, inner, depth, limits)
 }
 

@@ -2,13 +2,14 @@
 
 use std::io;
 
-use super::Integrity;
-use super::codec::DecoderContext;
-use crate::code;
+use veritar_core::code;
+
+use crate::codec::DecoderContext;
+use crate::layer_report::Integrity;
 
 /// Frames by kind.
 #[derive(Default)]
-pub(super) struct FrameCounts {
+pub(crate) struct FrameCounts {
     skippable: u64,
     checked: u64,
     unchecked: u64,
@@ -16,7 +17,7 @@ pub(super) struct FrameCounts {
 
 impl FrameCounts {
     /// Skips the frame that begins here with the magic of a skippable one.
-    pub(super) fn skip_frame(&mut self, context: &mut DecoderContext) -> io::Result<()> {
+    pub(crate) fn skip_frame(&mut self, context: &mut DecoderContext) -> io::Result<()> {
         let offset = context.position();
         let Some([_, _, _, _, size @ ..]) = context.peek(8)?.first_chunk::<8>().copied() else {
             return context.fail_truncated("a skippable frame header");
@@ -30,12 +31,12 @@ impl FrameCounts {
         Ok(())
     }
 
-    pub(super) fn add_checked(&mut self) {
+    pub(crate) fn add_checked(&mut self) {
         self.checked = self.checked.saturating_add(1);
     }
 
     /// Counts a frame with content but no checksum, which ends at `offset`. The first is reported by `message`.
-    pub(super) fn add_unchecked(
+    pub(crate) fn add_unchecked(
         &mut self,
         context: &mut DecoderContext,
         offset: u64,
@@ -47,12 +48,12 @@ impl FrameCounts {
         self.unchecked = self.unchecked.saturating_add(1);
     }
 
-    pub(super) fn integrity(&self) -> Integrity {
+    pub(crate) fn integrity(&self) -> Integrity {
         if self.unchecked > 0 { Integrity::Absent } else { Integrity::Verified }
     }
 
     /// The parameters of the layer: these counts, with those of the format between them.
-    pub(super) fn details(
+    pub(crate) fn details(
         &self,
         context: &DecoderContext,
         of_format: impl IntoIterator<Item = (&'static str, String)>,

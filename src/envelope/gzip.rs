@@ -3,17 +3,15 @@
 use std::io;
 
 use flate2::Crc;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Limits, bytes_at, to_u64, to_usize};
+use veritar_io::PooledBuffer;
 
-use super::codec::{self, Codec, DecoderContext, MemberFormat};
-use super::inflater::{DeflateDecoder, Inflated, Inflater};
-use super::parallel_inflate::ParallelInflater;
-use super::{Format, Integrity, Layer};
-use crate::code;
-use crate::finding::Severity;
-use crate::integer::{bytes_at, to_u64, to_usize};
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::source::PooledBuffer;
+use crate::codec::{self, Codec, DecoderContext, MemberFormat};
+use crate::inflater::{DeflateDecoder, Inflated, Inflater};
+use crate::layer::Layer;
+use crate::layer_report::{Format, Integrity};
+use crate::parallel_inflate::ParallelInflater;
 
 /// Bytes shown of the file name in a header: NAME_MAX on Linux.
 const MAX_NAME_BYTES: usize = 255;
@@ -28,12 +26,12 @@ const MEMBER: MemberFormat = MemberFormat {
 };
 
 /// Opens a gzip layer on `inner`; `depth` is the new layer's.
-pub fn open(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
+pub fn open_gzip(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     open_with(Inflater::new(), inner, depth, limits)
 }
 
-/// The same as [`open`], with `threads` threads that decode ahead. `trace` puts a layer between them and the decoder.
-pub(super) fn open_in_parallel(
+/// The same as [`open_gzip`], with `threads` threads that decode ahead. `trace` puts a layer between them and the decoder.
+pub(crate) fn open_in_parallel(
     inner: Box<dyn Layer>,
     trace: impl FnOnce(Box<dyn Layer>) -> Box<dyn Layer>,
     depth: Depth,
@@ -61,7 +59,7 @@ fn open_with(
 
 /// The length of the header at the start of `input`, if there is one.
 #[must_use]
-pub fn header_bytes(input: &[u8]) -> Option<usize> {
+pub fn gzip_header_bytes(input: &[u8]) -> Option<usize> {
     match Header::parse(input) {
         ParsedHeader::Complete(header) => Some(header.bytes),
         ParsedHeader::Incomplete | ParsedHeader::Invalid(_) => None,

@@ -2,9 +2,10 @@
 
 use std::io::Write as _;
 
+use veritar_io::{CHUNK_BYTES, MemorySource, Source, SplitSource};
+
 use super::*;
-use crate::envelope::LayerReport;
-use crate::source::{CHUNK_BYTES, MemorySource, Source, SplitSource};
+use crate::layer_report::LayerReport;
 
 /// An empty member with `crc` as its checksum.
 fn empty_member(crc: u32) -> Vec<u8> {
@@ -15,7 +16,7 @@ fn empty_member(crc: u32) -> Vec<u8> {
 /// Decompresses `bytes`; returns the length of the content, and the report.
 fn read(bytes: &[u8], limits: &Limits) -> (usize, LayerReport) {
     let read = |source: Box<dyn Source>| {
-        let mut layer = open(Box::new(source), Depth::default(), limits);
+        let mut layer = open_gzip(Box::new(source), Depth::default(), limits);
         let mut length: usize = 0;
         while let Some(chunk) = layer.take(usize::MAX).unwrap() {
             length = length.saturating_add(chunk.bytes.len());
@@ -54,7 +55,7 @@ fn output_limit_stops_after_a_full_buffer() {
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
     encoder.write_all(&vec![7; 1 << 20]).unwrap();
     let bytes = encoder.finish().unwrap();
-    let (length, report) = read(&bytes, &Limits { output_bytes: 1000, ..Limits::default() });
+    let (length, report) = read(&bytes, &Limits::default().adjusted(|limits| limits.output_bytes = 1000));
     assert_eq!((length, report.integrity), (CHUNK_BYTES, Integrity::Unchecked));
 }
 
@@ -63,7 +64,7 @@ fn header_length_is_limited() {
     let name = vec![b'n'; 300];
     let bytes =
         flate2::GzBuilder::new().filename(name).write(Vec::new(), flate2::Compression::fast()).finish().unwrap();
-    let (_, report) = read(&bytes, &Limits { extension_bytes: 128, ..Limits::default() });
+    let (_, report) = read(&bytes, &Limits::default().adjusted(|limits| limits.extension_bytes = 128));
     assert_eq!(report.findings[0].code.id, "limit/reached");
     let (_, report) = read(&bytes, &Limits::default());
     assert_eq!(report.details, [("name", "n".repeat(MAX_NAME_BYTES))]);

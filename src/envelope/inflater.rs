@@ -3,18 +3,18 @@
 use std::io;
 
 use flate2::{Crc, Decompress, FlushDecompress, Status};
+use veritar_io::PooledBuffer;
 
-use super::codec::DecoderContext;
-use crate::source::PooledBuffer;
+use crate::codec::DecoderContext;
 
-pub(super) struct Inflater {
+pub(crate) struct Inflater {
     inflate: Decompress,
     crc: Crc,
 }
 
 /// What a step of decoding found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Inflated {
+pub(crate) enum Inflated {
     More,
     /// The last bytes of the data.
     End,
@@ -24,7 +24,7 @@ pub(super) enum Inflated {
 }
 
 /// Decodes the deflate data of one member after another.
-pub(super) trait DeflateDecoder: Send {
+pub(crate) trait DeflateDecoder: Send {
     /// Prepares for new data.
     fn reset(&mut self);
 
@@ -39,7 +39,7 @@ pub(super) trait DeflateDecoder: Send {
 }
 
 impl Inflater {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { inflate: Decompress::new(false), crc: Crc::new() }
     }
 }

@@ -2,8 +2,7 @@
 
 use std::fmt;
 
-use crate::finding::Finding;
-use crate::location::Depth;
+use veritar_core::{Depth, Finding};
 
 /// The format of a layer, or of the archive itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

@@ -10,16 +10,14 @@ use std::io;
 
 use lz4_flex::block::decompress_into_with_dict;
 use twox_hash::XxHash32;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Limits, bytes_at, to_u64, to_usize};
+use veritar_io::PooledBuffer;
 
-use super::codec::{self, Codec, DecoderContext, MemberFormat};
-use super::frames::FrameCounts;
-use super::{Format, Layer};
-use crate::code;
-use crate::finding::Severity;
-use crate::integer::{bytes_at, to_u64, to_usize};
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::source::PooledBuffer;
+use crate::codec::{self, Codec, DecoderContext, MemberFormat};
+use crate::frames::FrameCounts;
+use crate::layer::Layer;
+use crate::layer_report::Format;
 
 /// Padding is a warning, because the lz4 program writes the content and then fails on it.
 const FRAME: MemberFormat = MemberFormat {
@@ -43,7 +41,7 @@ const OLD_BLOCK_BYTES: usize = 8 << 20;
 const MAX_OLD_STORED_BYTES: usize = OLD_BLOCK_BYTES + OLD_BLOCK_BYTES / 255 + 16;
 
 /// Opens an lz4 layer on `inner`; `depth` is the new layer's.
-pub fn open(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
+pub fn open_lz4(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     let lz4 = Lz4 {
         max_window_bytes: limits.decoder_memory,
         state: State::BetweenFrames,

@@ -6,15 +6,13 @@ use std::io;
 
 use flate2::Crc;
 use lzma_rust2::{Action, LzmaStream, Status};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Limits, le_u64, to_u64, to_usize};
+use veritar_io::PooledBuffer;
 
-use super::codec::{self, Codec, DecoderContext, MemberFormat};
-use super::{Format, Integrity, Layer};
-use crate::code;
-use crate::finding::Severity;
-use crate::integer::{le_u64, to_u64, to_usize};
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::source::PooledBuffer;
+use crate::codec::{self, Codec, DecoderContext, MemberFormat};
+use crate::layer::Layer;
+use crate::layer_report::{Format, Integrity};
 
 /// Padding is only a note, because the lzip program ignores it.
 const MEMBER: MemberFormat = MemberFormat {
@@ -25,17 +23,17 @@ const MEMBER: MemberFormat = MemberFormat {
     trailing: &code::COMPRESSED_TRAILING,
 };
 
-pub(super) const HEADER_BYTES: usize = 6;
+pub(crate) const HEADER_BYTES: usize = 6;
 
 /// The LZMA properties of every lzip member: lc 3, lp 0, pb 2.
-pub(super) const PROPERTIES: u8 = 93;
+pub(crate) const PROPERTIES: u8 = 93;
 
 /// The decoder may read up to 40 bytes past the end of its data and reports the number only then. So many bytes stay
 /// unconsumed in the input.
 const LOOKAHEAD_BYTES: usize = 64;
 
 /// Opens an lzip layer on `inner`; `depth` is the new layer's.
-pub fn open(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
+pub fn open_lzip(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     let lzip = Lzip { max_window_bytes: limits.decoder_memory, state: State::BetweenMembers, window_bytes: 0 };
     codec::open(lzip, Format::Lzip, inner, depth, limits)
 }
@@ -114,7 +112,7 @@ impl Lzip {
 }
 
 /// Decodes the dictionary size of a header: a power of two, less up to seven sixteenths of it.
-pub(super) fn dictionary_size(code: u8) -> Option<u32> {
+pub(crate) fn dictionary_size(code: u8) -> Option<u32> {
     let base = 1_u32.checked_shl((code & 0x1F).into())?;
     let size = base.checked_sub((base >> 4).checked_mul((code >> 5).into())?)?;
     (4 << 10..=512 << 20).contains(&size).then_some(size)

@@ -5,12 +5,11 @@ use std::io::{self, Write as _};
 use std::ops::Range;
 
 use bytes::Bytes;
+use veritar_core::{Condition, Limits, to_u64};
+use veritar_io::{CHUNK_BYTES, Scratch, zeros};
 
-use super::{Layer, LayerReport};
-use crate::condition::Condition;
-use crate::integer::to_u64;
-use crate::limits::Limits;
-use crate::source::{CHUNK_BYTES, Scratch, zeros};
+use crate::layer::Layer;
+use crate::layer_report::LayerReport;
 
 /// Lost ranges that are kept apart. Further ones are joined to the last.
 const MAX_LOST_RANGES: usize = 1 << 20;
@@ -70,7 +69,7 @@ impl Proof {
     }
 
     /// How many bytes are proved at the start.
-    pub(super) fn proved_start(&self) -> u64 {
+    pub(crate) fn proved_start(&self) -> u64 {
         let first = self.proved.0.first().filter(|first| first.start == 0).map_or(0, |first| first.end);
         self.lost.0.first().map_or(first, |lost| lost.start.min(first))
     }
@@ -93,7 +92,7 @@ impl From<Bytes> for Salvaged {
 
 impl Salvaged {
     /// A part of it; `range` may reach past the end.
-    pub(super) fn slice(&self, range: Range<usize>) -> Self {
+    pub(crate) fn slice(&self, range: Range<usize>) -> Self {
         let end = range.end.min(self.bytes.len());
         let start = range.start.min(end);
         let offset = to_u64(start);
@@ -106,7 +105,7 @@ impl Salvaged {
     }
 
     /// Whether a checksum confirms all of `range`.
-    pub(super) fn is_proved(&self, range: Range<usize>) -> bool {
+    pub(crate) fn is_proved(&self, range: Range<usize>) -> bool {
         self.proof.condition(&(to_u64(range.start)..to_u64(range.end))) == Condition::Proved
     }
 
@@ -118,7 +117,7 @@ impl Salvaged {
     }
 
     /// States that the first `bytes` are proved.
-    pub(super) fn prove_start(&mut self, bytes: u64) {
+    pub(crate) fn prove_start(&mut self, bytes: u64) {
         let mut proved = Ranges::default();
         let ranges = std::iter::once(0..bytes).chain(self.proof.proved.within(&(bytes..u64::MAX)));
         ranges.for_each(|range| proved.push(range, usize::MAX));
@@ -129,10 +128,10 @@ impl Salvaged {
 /// More content than the limits allow for its input.
 #[derive(Debug, thiserror::Error)]
 #[error("salvaged data exceeds {0} bytes (--limit ratio-after-bytes=N, --limit output-bytes=N)")]
-pub(super) struct TooMuchContent(u64);
+pub(crate) struct TooMuchContent(u64);
 
 /// Collects the content of a layer, from its first byte to its last.
-pub(super) struct Collector {
+pub(crate) struct Collector {
     scratch: Scratch,
     proof: Proof,
     max_bytes: u64,
@@ -140,7 +139,7 @@ pub(super) struct Collector {
 
 impl Collector {
     /// For the content of `input`.
-    pub(super) fn new(input: &[u8], limits: &Limits) -> Self {
+    pub(crate) fn new(input: &[u8], limits: &Limits) -> Self {
         let by_ratio = to_u64(input.len()).saturating_mul(limits.ratio).saturating_add(limits.ratio_after_bytes);
         let by_ratio = if limits.ratio == 0 { u64::MAX } else { by_ratio };
         let max_bytes = if limits.output_bytes == 0 { by_ratio } else { by_ratio.min(limits.output_bytes) };
@@ -148,15 +147,15 @@ impl Collector {
     }
 
     /// For content that is limited otherwise.
-    pub(super) fn unlimited() -> Self {
+    pub(crate) fn unlimited() -> Self {
         Self { scratch: Scratch::default(), proof: Proof::default(), max_bytes: u64::MAX }
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.scratch.bytes()
     }
 
-    pub(super) fn add(&mut self, bytes: &[u8], condition: Condition) -> io::Result<()> {
+    pub(crate) fn add(&mut self, bytes: &[u8], condition: Condition) -> io::Result<()> {
         let start = self.bytes();
         if start.saturating_add(to_u64(bytes.len())) > self.max_bytes {
             return Err(io::Error::other(TooMuchContent(self.max_bytes)));
@@ -167,7 +166,7 @@ impl Collector {
     }
 
     /// Adds a part of other content, with what is known about it.
-    pub(super) fn copy(&mut self, from: &Salvaged, range: Range<usize>) -> io::Result<()> {
+    pub(crate) fn copy(&mut self, from: &Salvaged, range: Range<usize>) -> io::Result<()> {
         let end = range.end.min(from.bytes.len());
         let range = range.start.min(end)..end;
         let shift = self.bytes().wrapping_sub(to_u64(range.start));
@@ -182,7 +181,7 @@ impl Collector {
     }
 
     /// Adds the content of an open layer, unproved, and returns the reports.
-    pub(super) fn add_layer(&mut self, mut layer: Box<dyn Layer>) -> io::Result<Vec<LayerReport>> {
+    pub(crate) fn add_layer(&mut self, mut layer: Box<dyn Layer>) -> io::Result<Vec<LayerReport>> {
         while let Some(chunk) = layer.take(CHUNK_BYTES)? {
             self.add(&chunk.bytes, Condition::Unproved)?;
         }
@@ -190,17 +189,17 @@ impl Collector {
     }
 
     /// Adds zeros in place of lost bytes.
-    pub(super) fn add_lost(&mut self, bytes: usize) -> io::Result<()> {
+    pub(crate) fn add_lost(&mut self, bytes: usize) -> io::Result<()> {
         zeros(to_u64(bytes)).try_for_each(|zeros| self.add(&zeros, Condition::Damaged))
     }
 
     /// An unknown number of bytes is lost here. The next byte stands for them.
-    pub(super) fn add_gap(&mut self) {
+    pub(crate) fn add_gap(&mut self) {
         self.mark(self.bytes()..self.bytes().saturating_add(1), Condition::Damaged);
     }
 
     /// Sets the condition of a range, which must not begin before one that was set earlier.
-    pub(super) fn mark(&mut self, range: Range<u64>, condition: Condition) {
+    pub(crate) fn mark(&mut self, range: Range<u64>, condition: Condition) {
         match condition {
             Condition::Proved => self.proof.proved.push(range, usize::MAX),
             Condition::Unproved => {}
@@ -209,14 +208,14 @@ impl Collector {
     }
 
     /// Ends a block or frame that began at `start`. One that `is_cut` did not reach its end.
-    pub(super) fn end_block(&mut self, start: u64, is_proved: bool, is_cut: bool) {
+    pub(crate) fn end_block(&mut self, start: u64, is_proved: bool, is_cut: bool) {
         self.mark(start..self.bytes(), Condition::proved_if(is_proved));
         if is_cut {
             self.add_gap();
         }
     }
 
-    pub(super) fn finish(self) -> io::Result<Salvaged> {
+    pub(crate) fn finish(self) -> io::Result<Salvaged> {
         Ok(Salvaged { bytes: self.scratch.into_bytes()?, proof: self.proof })
     }
 }

@@ -1,6 +1,7 @@
 //! Detects the format of a layer by its magic bytes, never by a file name.
 
-use super::{Format, openpgp, zip};
+use crate::layer_report::Format;
+use crate::{openpgp, zip};
 
 /// The layer format that begins with `head`, the first bytes of a stream.
 pub fn sniff(head: &[u8]) -> Option<Format> {
@@ -41,6 +42,6 @@ fn after_skippable_frame(head: &[u8]) -> &[u8] {
 ///
 /// Other kinds of databases are detected by the reader of archives. This one is needed here, because a zip file counts as a
 /// layer only if it holds such a database.
-pub fn is_database(head: &[u8]) -> bool {
+pub fn is_bbolt(head: &[u8]) -> bool {
     head.get(16..24) == Some(b"\xED\xDA\x0C\xED\x02\0\0\0")
 }

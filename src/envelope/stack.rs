@@ -2,18 +2,17 @@
 
 use std::io;
 
-use super::mangled::{DiagnosedLayer, InputTrace, TracedInput};
-use super::salvage::SalvagedArchive;
-use super::{
-    Format, Layer, LayerReport, OpenedLayer, TrustPolicy, bzip2, compress, gzip, lz4, lzip, on_own_thread, openpgp,
-    parallel_inflate, sniff, xz, zip, zstd,
-};
-use crate::code;
-use crate::finding::Finding;
-use crate::limits::Limits;
-use crate::location::{Depth, Location};
-use crate::secret::SecretProvider;
-use crate::source::Source;
+use veritar_core::{Depth, Finding, Limits, Location, SecretProvider, code};
+use veritar_io::Source;
+
+use crate::layer::{Layer, OpenedLayer};
+use crate::layer_report::{Format, LayerReport};
+use crate::mangled::{DiagnosedLayer, InputTrace, TracedInput};
+use crate::salvage::SalvagedArchive;
+use crate::sniff::sniff;
+use crate::threaded::on_own_thread;
+use crate::trust::TrustPolicy;
+use crate::{bzip2, compress, gzip, lz4, lzip, openpgp, parallel_inflate, xz, zip, zstd};
 
 /// Bytes used to detect a format: text may precede an armored message.
 const HEAD_BYTES: usize = 4096;
@@ -42,29 +41,29 @@ pub enum Unwrapped {
 ///
 /// # Errors
 /// The input could not be read, or a secret could not be fetched.
-pub fn open(
+pub fn open_layers(
     source: Box<dyn Source>,
     limits: &Limits,
     trust: &TrustPolicy,
     unlock: &mut dyn SecretProvider,
     threads: usize,
 ) -> io::Result<Unwrapped> {
-    open_layers(source, limits, trust, unlock, threads, false)
+    open_all(source, limits, trust, unlock, threads, false)
 }
 
-/// The same as [`open`], with the same result. If there are enough `threads`, the first gzip layer uses several, which takes more
+/// The same as [`open_layers`], with the same result. If there are enough `threads`, the first gzip layer uses several, which takes more
 /// memory and processor time.
-pub(crate) fn open_in_parallel(
+pub fn open_in_parallel(
     source: Box<dyn Source>,
     limits: &Limits,
     trust: &TrustPolicy,
     unlock: &mut dyn SecretProvider,
     threads: usize,
 ) -> io::Result<Unwrapped> {
-    open_layers(source, limits, trust, unlock, threads, threads >= parallel_inflate::MIN_THREADS)
+    open_all(source, limits, trust, unlock, threads, threads >= parallel_inflate::MIN_THREADS)
 }
 
-fn open_layers(
+fn open_all(
     source: Box<dyn Source>,
     limits: &Limits,
     trust: &TrustPolicy,
@@ -128,15 +127,15 @@ pub fn open_layer(
     threads: usize,
 ) -> io::Result<OpenedLayer> {
     Ok(match format {
-        Format::Gzip => OpenedLayer::Readable(gzip::open(layer, depth, limits)),
-        Format::Zstd => OpenedLayer::Readable(zstd::open(layer, depth, limits)),
-        Format::Xz => OpenedLayer::Readable(xz::open(layer, depth, limits, threads)),
-        Format::Bzip2 => OpenedLayer::Readable(bzip2::open(layer, depth, limits)),
-        Format::Lzip => OpenedLayer::Readable(lzip::open(layer, depth, limits)),
-        Format::Lz4 => OpenedLayer::Readable(lz4::open(layer, depth, limits)),
-        Format::Compress => OpenedLayer::Readable(compress::open(layer, depth, limits)),
-        Format::OpenPgp => openpgp::open(layer, depth, limits, trust, unlock, threads)?,
-        Format::Zip => OpenedLayer::Readable(zip::open(layer, depth, limits)),
+        Format::Gzip => OpenedLayer::Readable(gzip::open_gzip(layer, depth, limits)),
+        Format::Zstd => OpenedLayer::Readable(zstd::open_zstd(layer, depth, limits)),
+        Format::Xz => OpenedLayer::Readable(xz::open_xz(layer, depth, limits, threads)),
+        Format::Bzip2 => OpenedLayer::Readable(bzip2::open_bzip2(layer, depth, limits)),
+        Format::Lzip => OpenedLayer::Readable(lzip::open_lzip(layer, depth, limits)),
+        Format::Lz4 => OpenedLayer::Readable(lz4::open_lz4(layer, depth, limits)),
+        Format::Compress => OpenedLayer::Readable(compress::open_compress(layer, depth, limits)),
+        Format::OpenPgp => openpgp::open_openpgp(layer, depth, limits, trust, unlock, threads)?,
+        Format::Zip => OpenedLayer::Readable(zip::open_zip(layer, depth, limits)),
         Format::Tar | Format::Cpio | Format::File | Format::Folder => {
             let message = format!("{format} layer is not supported by this version");
             let finding = Finding::new(&code::WRAPPER_UNSUPPORTED, Location::at(depth, 0), message);

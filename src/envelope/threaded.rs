@@ -5,9 +5,10 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream};
 
-use super::{Decoder, Layer, LayerReport};
-use crate::source::{BufferedSource, CHUNK_BYTES, ChunkStream};
+use crate::layer::{Decoder, Layer};
+use crate::layer_report::LayerReport;
 
 /// Eight chunks of 256 KiB even out the speeds of both threads and still fit into the second-level cache.
 const QUEUE_CHUNKS: usize = 8;
@@ -17,7 +18,7 @@ const QUEUE_CHUNKS: usize = 8;
 ///
 /// # Errors
 /// No thread could be started.
-pub fn on_own_thread(mut layer: Box<dyn Layer>, name: &str) -> io::Result<Box<dyn Layer>> {
+pub(crate) fn on_own_thread(mut layer: Box<dyn Layer>, name: &str) -> io::Result<Box<dyn Layer>> {
     let (sender, receiver) = sync_channel::<io::Result<Bytes>>(QUEUE_CHUNKS);
     let worker = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
         loop {

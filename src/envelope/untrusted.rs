@@ -4,9 +4,9 @@
 //! found inside it is reported: neither its text, nor which of several decryption errors occurred, which would be an
 //! oracle.
 
-use super::{Integrity, LayerReport};
-use crate::code;
-use crate::finding::Finding;
+use veritar_core::{Finding, code};
+
+use crate::layer_report::{Integrity, LayerReport};
 
 /// Removes from `layers`, and from the `findings` made inside them, what is not trustworthy, and findings that only
 /// repeat the consequences of an outer failure. Returns false if a layer failed an authenticated check, so that its

@@ -5,16 +5,15 @@
 use std::io;
 
 use flate2::{Decompress, FlushDecompress};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Limits, bytes_at, to_usize};
+use veritar_io::PooledBuffer;
 
-use super::codec::{self, Codec, DecoderContext, MemberFormat};
-use super::inflater::{DeflateDecoder as _, Inflated, Inflater};
-use super::{Format, Integrity, Layer, is_database};
-use crate::code;
-use crate::finding::Severity;
-use crate::integer::{bytes_at, to_usize};
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::source::PooledBuffer;
+use crate::codec::{self, Codec, DecoderContext, MemberFormat};
+use crate::inflater::{DeflateDecoder as _, Inflated, Inflater};
+use crate::layer::Layer;
+use crate::layer_report::{Format, Integrity};
+use crate::sniff::is_bbolt;
 
 const MEMBER: MemberFormat = MemberFormat {
     name: "zip member",
@@ -38,20 +37,20 @@ const LOCATOR_64: &[u8] = b"PK\x06\x07";
 const DIRECTORY_END: &[u8] = b"PK\x05\x06";
 
 /// Opens a zip layer on `inner`; `depth` is the new layer's.
-pub(super) fn open(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
+pub(crate) fn open_zip(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     let zip = Zip { state: State::AwaitingHeader, inflater: Inflater::new(), name: Vec::new() };
     codec::open(zip, Format::Zip, inner, depth, limits)
 }
 
 /// Whether the first member of the zip archive that starts with `head` is a bbolt database, which a snapshot of etcd is.
-pub(super) fn holds_database(head: &[u8]) -> bool {
+pub(crate) fn holds_database(head: &[u8]) -> bool {
     let Some(header) = Header::parse(head).filter(|header| header.method == METHOD && !header.is_encrypted) else {
         return false;
     };
     let mut start = [0; 64];
     let data = head.get(header.bytes..).unwrap_or_default();
     let _ = Decompress::new(false).decompress(data, &mut start, FlushDecompress::None);
-    is_database(&start)
+    is_bbolt(&start)
 }
 
 /// The header before a member.

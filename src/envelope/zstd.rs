@@ -7,17 +7,15 @@
 
 use std::io;
 
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Limits, to_u64, to_usize};
+use veritar_io::PooledBuffer;
 use zstd_safe::{DCtx, DParameter, InBuffer, OutBuffer, ResetDirective};
 
-use super::codec::{self, Codec, DecoderContext, MemberFormat};
-use super::frames::FrameCounts;
-use super::{Format, Layer};
-use crate::code;
-use crate::finding::Severity;
-use crate::integer::{to_u64, to_usize};
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::source::PooledBuffer;
+use crate::codec::{self, Codec, DecoderContext, MemberFormat};
+use crate::frames::FrameCounts;
+use crate::layer::Layer;
+use crate::layer_report::Format;
 
 /// Padding is a warning, because the zstd program writes the content and then fails on it.
 const FRAME: MemberFormat = MemberFormat {
@@ -35,7 +33,7 @@ const MAX_HEADER_BYTES: usize = 18;
 const MAX_BLOCK_BYTES: usize = 128 << 10;
 
 /// Opens a zstd layer on `inner`; `depth` is the new layer's.
-pub fn open(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
+pub fn open_zstd(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     let zstd = Zstd {
         max_window_bytes: limits.decoder_memory,
         decoder: None,

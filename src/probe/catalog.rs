@@ -1,12 +1,13 @@
 //! The catalog of probes. Its texts are printed as `docs/probes.md`.
 
-use super::{
-    ProbeKind, archive, bbolt, checksums, digest, docker_inspect, etcd_snapshot, git_bundle, image, json, pki,
-    postgres, raft, registry, secrets, sql_dump, sqlite, swarm_state, text,
+use crate::kind::ProbeKind;
+use crate::{
+    archive, bbolt, checksums, digest, docker_inspect, etcd_snapshot, git_bundle, image, json, pki, postgres, raft,
+    registry, secrets, sql_dump, sqlite, swarm_state, text,
 };
 
 /// Every kind of probe, in alphabetical order.
-pub const ALL: &[&ProbeKind] = &[
+pub const PROBES: &[&ProbeKind] = &[
     &archive::KIND,
     &bbolt::KIND,
     &pki::CERTIFICATE,
@@ -44,8 +45,8 @@ pub const ALL: &[&ProbeKind] = &[
 ];
 
 /// Finds a kind of probe by its name.
-pub fn find(name: &str) -> Option<&'static ProbeKind> {
-    ALL.iter().copied().find(|kind| kind.name == name)
+pub fn find_probe(name: &str) -> Option<&'static ProbeKind> {
+    PROBES.iter().copied().find(|kind| kind.name == name)
 }
 
 #[cfg(test)]
@@ -54,7 +55,7 @@ mod tests {
 
     #[test]
     fn catalog_is_sorted_by_name() {
-        let names: Vec<&str> = ALL.iter().map(|kind| kind.name).collect();
+        let names: Vec<&str> = PROBES.iter().map(|kind| kind.name).collect();
         assert!(names.is_sorted_by(|a, b| a < b), "{names:?}");
     }
 }

@@ -1,9 +1,10 @@
 //! A buffer for content that a probe can only parse as a whole, such as PEM or JSON.
 
+use veritar_core::code;
 use zeroize::Zeroizing;
 
-use super::{ContentFault, Probe, ProbeInput, ProbeResult};
-use crate::code;
+use crate::kind::{Probe, ProbeInput};
+use crate::result::{ContentFault, ProbeResult};
 
 /// The content of one member, up to a limit. It may hold a secret, so its memory is zeroed.
 #[derive(Debug)]
@@ -60,7 +61,7 @@ impl ContentBuffer {
 }
 
 /// Starts a probe that collects the whole content for `check`. Content beyond `--limit probe-bytes` is a fault instead.
-pub(super) fn check_whole(
+pub(crate) fn check_whole(
     input: &ProbeInput<'_>,
     check: impl FnOnce(&[u8], &mut ProbeResult) + Send + 'static,
 ) -> Box<dyn Probe> {

@@ -1,15 +1,14 @@
 //! Probe `digest`: a file that other members refer to by its path or its SHA-256, such as the layer of an image.
 
 use sha2::{Digest as _, Sha256};
+use veritar_core::code;
 
-use super::registry::{digest_bytes, parse_digest};
-use super::{
-    ContentFault, Definition, DigestScope, Evidence, ExpectedDigest, Probe, ProbeInput, ProbeKind, ProbeResult,
-    Reference,
-};
-use crate::code;
+use crate::evidence::{Definition, Evidence, Reference};
+use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind};
+use crate::registry::{digest_bytes, parse_digest};
+use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 
-pub(super) const KIND: ProbeKind = ProbeKind {
+pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "digest",
     about: "a file that others refer to by its path or its SHA-256, as `sha256:…`; if its name is a SHA-256, that must match",
     digest: Some(DigestScope::WholeContent),
@@ -70,7 +69,7 @@ impl Probe for DigestProbe {
 
 /// Content that is only known once it is decompressed, so that nobody else has computed its SHA-256.
 #[derive(Default)]
-pub(super) struct ContentDigest(Sha256);
+pub(crate) struct ContentDigest(Sha256);
 
 impl Probe for ContentDigest {
     fn update(&mut self, bytes: &[u8]) {

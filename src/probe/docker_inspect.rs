@@ -1,12 +1,14 @@
 //! The probe `docker-inspect`: the output of `docker inspect` for a container. Of its environment and arguments, only
 //! addresses are reported.
 
-use super::json::{JsonPointer, JsonValue, read_values};
-use super::{ContentFault, ProbeInput, ProbeKind, ProbeResult, check_whole};
-use crate::code;
-use crate::text::escaped_short;
+use veritar_core::{code, escaped_short};
 
-pub(super) static KIND: ProbeKind = ProbeKind {
+use crate::content_buffer::check_whole;
+use crate::json::{JsonPointer, JsonValue, read_values};
+use crate::kind::{ProbeInput, ProbeKind};
+use crate::result::{ContentFault, ProbeResult};
+
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "docker-inspect",
     about: "the output of `docker inspect` for one container: valid JSON about the container named in the file name",
     facts: &[

@@ -3,11 +3,15 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::checksums::{ChecksumList, FileTable};
-use super::pki::{Certificate, PublicHalf};
-use super::postgres::{DataFile, WalSegment};
-use super::{ContentFault, DatabasePart, ImagePart, ProbeResult, raft};
-use crate::code::{self, Code, Severity};
+use veritar_core::code::{self, Code, Severity};
+
+use crate::checksums::{ChecksumList, FileTable};
+use crate::image::ImagePart;
+use crate::pki::{Certificate, PublicHalf};
+use crate::postgres::{DataFile, WalSegment};
+use crate::raft;
+use crate::result::{ContentFault, ProbeResult};
+use crate::sqlite::DatabasePart;
 
 /// A member and what a probe found in it, to compare it with others.
 pub struct MemberEvidence {
@@ -21,7 +25,7 @@ pub struct MemberEvidence {
 
 impl MemberEvidence {
     /// A fault of this member.
-    pub(crate) fn fault(&self, code: &'static Code, message: String) -> ComparedFault {
+    pub fn fault(&self, code: &'static Code, message: String) -> ComparedFault {
         ComparedFault { member: Some((self.path.clone(), Some(self.offset))), ..ComparedFault::new(code, message) }
     }
 }
@@ -44,7 +48,7 @@ impl ComparedFault {
     }
 
     /// Says that not everything was compared.
-    pub(crate) fn limit_reached(message: impl Into<String>) -> Self {
+    pub fn limit_reached(message: impl Into<String>) -> Self {
         Self::new(&code::LIMIT_REACHED, message.into())
     }
 }
@@ -65,9 +69,9 @@ pub enum Evidence {
     /// The last entry of a Raft log that a database of etcd has.
     RaftApplied(u64),
     /// A snapshot of a Raft log.
-    RaftSnapshot(Box<raft::Snapshot>),
+    RaftSnapshot(Box<raft::RaftSnapshot>),
     /// The encryption keys of a Raft log, from a Swarm node's key file.
-    SwarmKey(Box<raft::KeyFile>),
+    SwarmKey(Box<raft::SwarmKeyFile>),
     /// The public half of the first private key in a file.
     PrivateKey(PublicHalf),
     /// The certificates of a file, in its order.

@@ -1,7 +1,7 @@
 //! Reads the parts of Protocol Buffers that etcd and SwarmKit use: numbers and byte strings.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FieldValue<'a> {
+pub(crate) enum FieldValue<'a> {
     Number(u64),
     Bytes(&'a [u8]),
     /// A fixed-size number, which etcd and SwarmKit do not use.
@@ -9,15 +9,15 @@ pub(super) enum FieldValue<'a> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Malformed;
+pub(crate) struct Malformed;
 
 /// The fields of a message that are still to be read.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Fields<'a>(pub(super) &'a [u8]);
+pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Fields<'a> {
     /// Number and value of the next field, or `None` after the last.
-    pub(super) fn next(&mut self) -> Result<Option<(u64, FieldValue<'a>)>, Malformed> {
+    pub(crate) fn next(&mut self) -> Result<Option<(u64, FieldValue<'a>)>, Malformed> {
         if self.0.is_empty() {
             return Ok(None);
         }
@@ -38,7 +38,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    pub(super) fn varint(&mut self) -> Result<u64, Malformed> {
+    pub(crate) fn varint(&mut self) -> Result<u64, Malformed> {
         let mut number = 0;
         for shift in (0..64).step_by(7) {
             let (byte, rest) = self.0.split_first().ok_or(Malformed)?;
@@ -63,7 +63,7 @@ impl<'a> Fields<'a> {
 }
 
 /// Appends a number as [`Fields::varint`] reads it.
-pub(super) fn push_varint(bytes: &mut Vec<u8>, mut number: u64) {
+pub(crate) fn push_varint(bytes: &mut Vec<u8>, mut number: u64) {
     while number > 0x7F {
         bytes.extend(number.to_le_bytes().first().map(|low| low | 0x80));
         number >>= 7;

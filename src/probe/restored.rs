@@ -2,19 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use super::ProbeResult;
-use crate::code;
-use crate::text::escaped_short;
+use veritar_core::{code, escaped_short};
+
+use crate::result::ProbeResult;
 
 /// Schemas that are remembered. In a dump with more, none is known to be missing.
 const MAX_SCHEMAS: usize = 1 << 16;
 
 #[derive(Default)]
-pub(super) struct Restored {
-    pub(super) tables: u64,
-    pub(super) has_rows: bool,
+pub(crate) struct Restored {
+    pub(crate) tables: u64,
+    pub(crate) has_rows: bool,
     /// Whether there are views, functions or anything else that a database may consist of.
-    pub(super) has_others: bool,
+    pub(crate) has_others: bool,
     /// The schemas that the dump creates.
     schemas: BTreeSet<Vec<u8>>,
     /// Extensions create schemas, too.
@@ -25,7 +25,7 @@ pub(super) struct Restored {
 
 impl Restored {
     /// Adds a table. `schema` is empty if it is not known.
-    pub(super) fn add_table(&mut self, schema: &[u8]) {
+    pub(crate) fn add_table(&mut self, schema: &[u8]) {
         self.tables = self.tables.saturating_add(1);
         let is_known = schema.is_empty() || schema == b"public" || self.schemas.contains(schema);
         if !is_known && self.missing_schema.is_none() && self.schemas.len() < MAX_SCHEMAS {
@@ -33,18 +33,18 @@ impl Restored {
         }
     }
 
-    pub(super) fn add_schema(&mut self, name: &[u8]) {
+    pub(crate) fn add_schema(&mut self, name: &[u8]) {
         if self.schemas.len() < MAX_SCHEMAS {
             self.schemas.insert(name.to_vec());
         }
     }
 
-    pub(super) fn add_extension(&mut self) {
+    pub(crate) fn add_extension(&mut self) {
         self.has_extension = true;
     }
 
     /// Warns of a dump that restores less than people expect. Damage explains that, too.
-    pub(super) fn report(&self, result: &mut ProbeResult) {
+    pub(crate) fn report(&self, result: &mut ProbeResult) {
         if !result.faults().is_empty() {
             return;
         }
@@ -66,6 +66,6 @@ impl Restored {
 }
 
 /// The message about a dump whose tables are all empty.
-pub(super) fn no_rows(tables: u64) -> String {
+pub(crate) fn no_rows(tables: u64) -> String {
     format!("the dump creates {tables} table{}, and has no row", if tables == 1 { "" } else { "s" })
 }

@@ -1,12 +1,13 @@
 //! Runs the requested probes on one member after another.
 
-use super::checksums::{ChecksumAlgorithms, resolve};
-use super::{Evidence, Probe, ProbeInput, ProbeKind, ProbeResult, ProbeSettings};
-use crate::code::{self, Severity};
-use crate::entry::{Entry, EntryKind, normalized};
-use crate::limits::Limits;
-use crate::source::zeros;
-use crate::text::escaped_short;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Entry, EntryKind, Limits, escaped_short, normalized};
+use veritar_io::zeros;
+
+use crate::checksums::{ChecksumAlgorithms, resolve};
+use crate::evidence::Evidence;
+use crate::kind::{Probe, ProbeInput, ProbeKind, ProbeSettings};
+use crate::result::ProbeResult;
 
 /// A probe with its settings, as a rule requests it.
 #[derive(Debug, Clone, PartialEq)]

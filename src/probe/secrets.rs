@@ -6,9 +6,10 @@
 use memchr::memmem::Finder;
 use zeroize::Zeroize as _;
 
-use super::{Probe, ProbeKind, ProbeResult};
+use crate::kind::{Probe, ProbeKind};
+use crate::result::ProbeResult;
 
-pub(super) static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "secrets",
     about: "private keys and tokens in the first 64 KiB of a member, reported by kind and never by value",
     facts: &[("secret", "each kind of secret found, and whether it is encrypted")],

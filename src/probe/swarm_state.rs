@@ -1,12 +1,13 @@
 //! Probe `swarm-state`: reads the two small JSON files in which Docker keeps a Swarm node's addresses and its managers.
 
 use serde_json::{Map, Value};
+use veritar_core::code::{self, Severity};
 
-use super::{ContentFault, ProbeKind, ProbeResult, check_whole};
-use crate::code;
-use crate::finding::Severity;
+use crate::content_buffer::check_whole;
+use crate::kind::ProbeKind;
+use crate::result::{ContentFault, ProbeResult};
 
-pub(super) static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "swarm-state",
     about: "reads `docker-state.json` (addresses of a Swarm node) or `state.json` (the managers it knows)",
     facts: &[

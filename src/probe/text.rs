@@ -1,10 +1,11 @@
 //! The probe `text`: a member that people read. Messages give the first byte that does not belong there, and no text.
 
-use super::{Probe, ProbeKind, ProbeResult, ProbeSettings};
-use crate::code;
-use crate::integer::to_u64;
+use veritar_core::{code, to_u64};
 
-pub(super) static KIND: ProbeKind = ProbeKind {
+use crate::kind::{Probe, ProbeKind, ProbeSettings};
+use crate::result::ProbeResult;
+
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "text",
     about: "a text file: valid UTF-8 or ASCII, without control characters other than tab, CR and LF",
     settings: &[

@@ -2,10 +2,10 @@
 
 use std::io::{self, Write};
 
-use super::listing::{permissions, rfc3339};
-use crate::compare::ContentSummary;
-use crate::compare::members::{Counts, Difference, Differences, Member, Owner, Property};
-use crate::text::escaped;
+use veritar_core::escaped;
+use veritar_verify::{ComparedMember, ContentSummary, Difference, DifferenceCounts, Differences, Owner, Property};
+
+use crate::listing::{permissions, rfc3339};
 
 /// Two archives, listings or receipts that were compared.
 #[derive(Debug)]
@@ -73,14 +73,14 @@ impl ComparedSides<'_> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn diff(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<()> {
+pub fn write_diff(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<()> {
     if let Compared::Members(differences) = &sides.compared {
         differences.iter().try_for_each(|difference| write_difference(out, &difference))?;
     }
     write!(out, "{}: ", sides.result().as_str())?;
     match &sides.compared {
         Compared::Members(differences) => {
-            let Counts { added, removed, moved, changed, same, undecided } = *differences.counts();
+            let DifferenceCounts { added, removed, moved, changed, same, undecided } = *differences.counts();
             let numbers = [
                 (added, "added"),
                 (removed, "removed"),
@@ -111,7 +111,7 @@ pub fn diff(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<()> {
 }
 
 fn write_difference(out: &mut dyn Write, difference: &Difference<'_>) -> io::Result<()> {
-    let path = |member: &Member<'_>| match &*member.path {
+    let path = |member: &ComparedMember<'_>| match &*member.path {
         b"" => ".".to_owned(),
         path => escaped(path).to_string(),
     };
@@ -131,13 +131,13 @@ fn write_difference(out: &mut dyn Write, difference: &Difference<'_>) -> io::Res
 
 fn write_properties(
     out: &mut dyn Write,
-    old: &Member<'_>,
-    new: &Member<'_>,
+    old: &ComparedMember<'_>,
+    new: &ComparedMember<'_>,
     properties: &[Property],
 ) -> io::Result<()> {
     for (index, property) in properties.iter().enumerate() {
         write!(out, "{}{}", if index == 0 { ": " } else { ", " }, property.as_str())?;
-        let value = |member: &Member<'_>| match property {
+        let value = |member: &ComparedMember<'_>| match property {
             Property::Content | Property::Attributes => None,
             Property::Kind => Some(member.kind.as_str().to_owned()),
             Property::Size => Some(member.size.to_string()),

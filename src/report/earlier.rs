@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, Read as _, Seek};
 
-use super::{evidence, github, html, json, junit, lines, prometheus, sarif, text};
+use crate::{evidence, github, html, json, junit, lines, prometheus, sarif, text};
 
 type Check = fn(&mut dyn BufRead) -> io::Result<bool>;
 
@@ -43,7 +43,7 @@ fn is_evidence(input: &mut dyn BufRead) -> io::Result<bool> {
 }
 
 /// The part of a file that is read to recognise its format.
-pub(super) fn starts_with(input: &mut dyn BufRead, start: &str) -> io::Result<bool> {
+pub(crate) fn starts_with(input: &mut dyn BufRead, start: &str) -> io::Result<bool> {
     let mut read = Vec::with_capacity(start.len());
     input.take(start.len() as u64).read_to_end(&mut read)?;
     Ok(read == start.as_bytes())

@@ -13,11 +13,9 @@ use p256::ecdsa::signature::Signer as _;
 use p256::pkcs8::{DecodePrivateKey as _, EncodePublicKey as _};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-
-use crate::code::Severity;
-use crate::document::{ArchiveRecord, TOOL_NAME};
-use crate::secret::Secret;
-use crate::text::hex;
+use veritar_core::code::Severity;
+use veritar_core::{Secret, hex};
+use veritar_verify::document::{ArchiveRecord, TOOL_NAME};
 
 const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
 
@@ -91,7 +89,7 @@ impl Claim {
 }
 
 /// The signed envelope with the statement of `claim` and the verdict; `None` if no archive has a digest.
-pub fn evidence(claim: Claim, has_passed: bool, key: &SigningKey) -> Option<Value> {
+pub fn write_intoto(claim: Claim, has_passed: bool, key: &SigningKey) -> Option<Value> {
     let payload = claim.into_statement(has_passed)?.to_string();
     // DSSE signs the lengths and texts of the type and the payload.
     let message = format!("DSSEv1 {} {PAYLOAD_TYPE} {} {payload}", PAYLOAD_TYPE.len(), payload.len());
@@ -152,7 +150,7 @@ fn subject(archive: &ArchiveRecord, finished: Timestamp) -> Option<Value> {
 }
 
 /// Whether `envelope` has a statement by veritar.
-pub(super) fn is_evidence(envelope: &Value) -> bool {
+pub(crate) fn is_evidence(envelope: &Value) -> bool {
     let payload = BASE64_STANDARD.decode(text(envelope, "payload")).unwrap_or_default();
     let statement: Value = serde_json::from_slice(&payload).unwrap_or_default();
     text(envelope, "payloadType") == PAYLOAD_TYPE

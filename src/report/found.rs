@@ -2,11 +2,11 @@
 
 use std::io::{self, Write};
 
-use super::json;
-use super::listing::{DecodedNames, format_minute};
-use crate::compare::members::Member;
-use crate::entry::EntryKind;
-use crate::text::{escaped, hex};
+use veritar_core::{EntryKind, escaped, hex};
+use veritar_verify::ComparedMember;
+
+use crate::json;
+use crate::listing::{DecodedNames, format_minute};
 
 /// Hexadecimal digits of a digest that tell contents apart at a glance.
 const SHOWN_DIGITS: usize = 12;
@@ -17,7 +17,7 @@ pub struct FoundMember {
     /// The name of the archive.
     pub archive: String,
     /// The member.
-    pub member: Member<'static>,
+    pub member: ComparedMember<'static>,
     /// Its names in the character set that was asked for.
     pub decoded: Option<Box<DecodedNames>>,
 }
@@ -45,7 +45,7 @@ impl Change {
 
     fn between(before: Option<&FoundMember>, now: &FoundMember) -> Self {
         let content = |found: &FoundMember| {
-            let Member { kind, size, sha256, .. } = found.member;
+            let ComparedMember { kind, size, sha256, .. } = found.member;
             (kind, size, sha256)
         };
         let is_comparable = now.member.is_comparable();
@@ -71,7 +71,7 @@ fn changes(found: &[FoundMember]) -> impl Iterator<Item = (&FoundMember, Change)
 ///
 /// # Errors
 /// The output could not be written.
-pub fn found(out: &mut dyn Write, found: &[FoundMember], archives: usize) -> io::Result<()> {
+pub fn write_found(out: &mut dyn Write, found: &[FoundMember], archives: usize) -> io::Result<()> {
     for (FoundMember { archive, member, decoded }, change) in changes(found) {
         let decoded = decoded.as_deref();
         if change == Change::First {
@@ -111,6 +111,6 @@ pub fn found(out: &mut dyn Write, found: &[FoundMember], archives: usize) -> io:
 ///
 /// # Errors
 /// The output could not be written.
-pub fn found_lines(out: &mut dyn Write, found: &[FoundMember]) -> io::Result<()> {
-    changes(found).try_for_each(|(found, change)| json::found_line(out, found, change.as_str()))
+pub fn write_found_lines(out: &mut dyn Write, found: &[FoundMember]) -> io::Result<()> {
+    changes(found).try_for_each(|(found, change)| json::write_found_line(out, found, change.as_str()))
 }

@@ -2,11 +2,11 @@
 
 use std::io::{self, Write};
 
-use crate::text::escaped;
+use veritar_core::escaped;
 
 /// A contiguous part of an archive: a header, payload, padding, the end marker…
 #[derive(Debug, Clone, Copy)]
-pub struct Frame<'a> {
+pub struct ListedFrame<'a> {
     /// The offset in the archive.
     pub offset: u64,
     /// The length in bytes.
@@ -21,8 +21,8 @@ pub struct Frame<'a> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn frame(out: &mut dyn Write, frame: &Frame<'_>) -> io::Result<()> {
-    let Frame { offset, bytes, what, path } = frame;
+pub fn write_frame(out: &mut dyn Write, frame: &ListedFrame<'_>) -> io::Result<()> {
+    let ListedFrame { offset, bytes, what, path } = frame;
     match path {
         [] => writeln!(out, "{offset:>12} {bytes:>12}  {what}"),
         path => writeln!(out, "{offset:>12} {bytes:>12}  {what:<17} {}", escaped(path)),

@@ -2,13 +2,13 @@
 
 use std::io::{self, BufRead, Write};
 
-use super::pipeline::{ReportedArchives, Run};
-use super::text::count_archives;
-use super::{Overall, Summary};
-use crate::code::Severity;
-use crate::report::pipeline::PrintableFinding as _;
-use crate::report::pipeline::PrintableRecord as _;
-use crate::text::{escaped, human_bytes};
+use veritar_core::code::Severity;
+use veritar_core::{escaped, human_bytes};
+use veritar_verify::document::Overall;
+
+use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};
+use crate::summary::Summary;
+use crate::text::count_archives;
 
 /// GitHub shows this many errors and as many warnings of a step.
 const MAX_ANNOTATIONS: usize = 10;
@@ -23,7 +23,7 @@ const TOTAL: &str = "::notice title=veritar::";
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
-pub fn github(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Run<'_>) -> io::Result<()> {
+pub fn write_github(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
     let (mut errors, mut warnings) = (Annotations::new("error"), Annotations::new("warning"));
     for archive in archives {
         let archive = archive?;
@@ -97,7 +97,11 @@ fn total(summary: &Summary) -> String {
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
-pub fn github_summary(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Run<'_>) -> io::Result<()> {
+pub fn write_github_summary(
+    out: &mut dyn Write,
+    archives: ReportedArchives<'_>,
+    run: &VerificationRun<'_>,
+) -> io::Result<()> {
     let (mut failed, mut passed) = (String::new(), String::new());
     let mut omitted = 0_usize;
     for archive in archives {
@@ -132,8 +136,8 @@ fn markup(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-/// Whether `input` is complete output of [`github`].
-pub(super) fn is_github(input: &mut dyn BufRead) -> io::Result<bool> {
+/// Whether `input` is complete output of [`write_github`].
+pub(crate) fn is_github(input: &mut dyn BufRead) -> io::Result<bool> {
     let (mut line, mut is_total) = (Vec::new(), false);
     while input.read_until(b'\n', &mut line)? > 0 {
         if !(line.starts_with(b"::") && line.ends_with(b"\n")) {

@@ -6,11 +6,10 @@
 use std::fmt::Write as _;
 use std::io::{self, BufRead, Write};
 
-use super::Overall;
-use super::earlier::starts_with;
-use super::pipeline::{ReportedArchives, Run};
-use crate::report::pipeline::PrintableFinding as _;
-use crate::report::pipeline::PrintableRecord as _;
+use veritar_verify::document::Overall;
+
+use crate::earlier::starts_with;
+use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};
 
 const START: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n<testsuite name=\"veritar\"";
 const END: &str = "</testsuites>";
@@ -22,7 +21,7 @@ const MAX_FINDINGS: usize = 100;
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
-pub fn junit(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Run<'_>) -> io::Result<()> {
+pub fn write_junit(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
     let summary = run.summary;
     let failures = summary.count(Overall::Fail);
     let errors = summary.archives() - summary.count(Overall::Pass) - failures;
@@ -76,8 +75,8 @@ fn escaped(text: &str) -> String {
     escaped
 }
 
-/// Whether `input` is a complete document by [`junit`].
-pub(super) fn is_junit(input: &mut dyn BufRead) -> io::Result<bool> {
+/// Whether `input` is a complete document by [`write_junit`].
+pub(crate) fn is_junit(input: &mut dyn BufRead) -> io::Result<bool> {
     let mut rest = Vec::new();
     if starts_with(input, START)? {
         input.read_to_end(&mut rest)?;

@@ -2,16 +2,18 @@
 
 use std::io::{self, Write};
 
-use super::listing::ArchiveFile;
-use crate::digest::Digests;
-use crate::text::{escaped, escaped_message};
-use crate::verify::{LayerReport, ReadOutcome, WalkSummary};
+use veritar_core::{escaped, escaped_message};
+use veritar_verify::LayerReport;
+use veritar_verify::WalkSummary;
+use veritar_verify::{Digests, ReadOutcome};
+
+use crate::listing::ArchiveFile;
 
 /// Writes the layers of an archive that was read, and further digests of its `files`.
 ///
 /// # Errors
 /// The output could not be written.
-pub fn layers(out: &mut dyn Write, outcome: &ReadOutcome, files: &[ArchiveFile]) -> io::Result<()> {
+pub fn write_layers(out: &mut dyn Write, outcome: &ReadOutcome, files: &[ArchiveFile]) -> io::Result<()> {
     writeln!(out, "{}: {} bytes", escaped(outcome.archive.as_bytes()), outcome.bytes)?;
     for (name, digest) in Digests::named(&outcome.digests) {
         write_row(out, name, &digest)?;

@@ -2,22 +2,26 @@
 
 use std::io::{self, BufRead};
 
-use super::text::{
-    count_problems, deciding_finding, explain_finding, is_only_unjudged, location, subject, verdict_reason,
+use veritar_core::Finding;
+use veritar_core::code::{self, Severity};
+use veritar_verify::document::Overall;
+
+use crate::archive_report::ArchiveReport;
+use crate::prose::TextWriter;
+use crate::summary::Summary;
+use crate::text::{
+    self, count_problems, deciding_finding, explain_finding, is_only_unjudged, location, subject, verdict_reason,
     write_finding_at, write_report,
 };
-use super::{ArchiveReport, Overall, Summary, TextWriter, text};
-use crate::code;
-use crate::finding::{Finding, Severity};
 
 /// Findings that are explained for each archive, besides the one that decided the verdict.
 const MAX_FINDINGS: usize = 9;
 
-/// Writes the line on an archive and, if it does not pass, why. With `verbose`, writes the same as [`text`](super::text()).
+/// Writes the line on an archive and, if it does not pass, why. With `verbose`, writes the same as [`write_text`](crate::write_text).
 ///
 /// # Errors
 /// The output could not be written.
-pub fn archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
+pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
     let ArchiveReport::Outcome(outcome) = report else { return write_report(out, report, verbose) };
     if verbose {
         return write_report(out, report, verbose);
@@ -57,7 +61,7 @@ pub fn archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: 
 ///
 /// # Errors
 /// The output could not be written.
-pub fn summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Result<()> {
+pub fn write_summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Result<()> {
     if !summary.warnings.is_empty() {
         let warnings = summary.warnings.iter().map(|(title, archives)| format!("{title}: {archives}"));
         out.prose("warnings: ", &warnings.collect::<Vec<_>>().join(", "))?;
@@ -67,7 +71,7 @@ pub fn summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Result<(
 
 /// Whether `input` is one complete report on several archives, without styles: its first line is a verdict, and its last line, as no
 /// other, the one that counts.
-pub(super) fn is_lines(input: impl BufRead) -> io::Result<bool> {
+pub(crate) fn is_lines(input: impl BufRead) -> io::Result<bool> {
     let (mut totals, mut last) = (0, String::new());
     for (number, line) in input.lines().enumerate() {
         last = match line {

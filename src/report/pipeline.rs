@@ -4,15 +4,15 @@ use std::io;
 use std::path::{Component, Path};
 
 use jiff::Timestamp;
+use veritar_core::code::Severity;
+use veritar_core::{escaped, escaped_message, escaped_short};
+use veritar_verify::document::{ArchiveRecord, Finding};
 
-use super::Summary;
-use crate::code::Severity;
-use crate::document::{ArchiveRecord, Finding};
-use crate::text::{escaped, escaped_message, escaped_short};
+use crate::summary::Summary;
 
 /// What these formats show besides the archives.
 #[derive(Clone, Copy)]
-pub struct Run<'a> {
+pub struct VerificationRun<'a> {
     /// The verdict on all archives.
     pub summary: &'a Summary,
     /// When the verification started.
@@ -27,7 +27,7 @@ pub struct Run<'a> {
 pub type ReportedArchives<'a> = &'a mut dyn Iterator<Item = io::Result<ArchiveRecord>>;
 
 /// The parts of an archive record that the formats for pipelines print.
-pub(super) trait PrintableRecord {
+pub(crate) trait PrintableRecord {
     /// Its errors and warnings, errors first.
     fn problems(&self) -> impl Iterator<Item = &Finding>;
 
@@ -57,7 +57,7 @@ impl PrintableRecord for ArchiveRecord {
 }
 
 /// The parts of a finding, escaped for printing.
-pub(super) trait PrintableFinding {
+pub(crate) trait PrintableFinding {
     /// What happened, in printable characters.
     fn message(&self) -> String;
 
@@ -92,9 +92,9 @@ impl PrintableFinding for Finding {
     }
 }
 
-impl Run<'_> {
+impl VerificationRun<'_> {
     /// The path of an archive below the current folder. `None` if it is elsewhere, or no file.
-    pub(super) fn path_in_folder(&self, source: &str) -> Option<String> {
+    pub(crate) fn path_in_folder(&self, source: &str) -> Option<String> {
         let path = Path::new(source);
         let below = if path.is_absolute() { path.strip_prefix(self.folder).ok()? } else { path };
         let mut names = Vec::new();

@@ -8,11 +8,10 @@ use std::collections::btree_map::Entry;
 use std::fmt::{Display, Write as _};
 use std::io::{self, BufRead, Write};
 
-use super::Overall;
-use super::earlier::starts_with;
-use super::pipeline::{ReportedArchives, Run};
-use crate::document::ArchiveRecord;
-use crate::report::pipeline::PrintableRecord as _;
+use veritar_verify::document::{ArchiveRecord, Overall};
+
+use crate::earlier::starts_with;
+use crate::pipeline::{PrintableRecord as _, ReportedArchives, VerificationRun};
 
 const PREFIX: &str = "veritar_";
 
@@ -21,30 +20,31 @@ const MAX_ARCHIVES: usize = 1000;
 
 /// Text that contains metrics. Writing to it cannot fail.
 #[derive(Debug, Default)]
-pub(crate) struct Metrics(String);
+pub struct Metrics(String);
 
 /// A metric to which samples are added.
-pub(crate) struct Metric<'m> {
+pub struct Metric<'m> {
     text: &'m mut String,
     name: String,
 }
 
 impl Metrics {
     /// Begins a gauge. `name` ends with its unit.
-    pub(crate) fn gauge(&mut self, name: &str, help: &str) -> Metric<'_> {
+    pub fn gauge(&mut self, name: &str, help: &str) -> Metric<'_> {
         let name = format!("{PREFIX}{name}");
         let _ = writeln!(self.0, "# HELP {name} {help}\n# TYPE {name} gauge");
         Metric { text: &mut self.0, name }
     }
 
-    pub(crate) fn into_text(self) -> String {
+    /// Returns all metrics in the text format of Prometheus.
+    pub fn into_text(self) -> String {
         self.0
     }
 }
 
 impl Metric<'_> {
     /// Adds a sample.
-    pub(crate) fn sample(&mut self, labels: &[(&str, &str)], value: impl Display) {
+    pub fn sample(&mut self, labels: &[(&str, &str)], value: impl Display) {
         let labels: Vec<String> =
             labels.iter().map(|(name, value)| format!("{name}=\"{}\"", escaped_label(value))).collect();
         let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
@@ -101,7 +101,11 @@ const ARCHIVE_METRICS: &[ArchiveMetric] = &[
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
-pub fn prometheus(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Run<'_>) -> io::Result<()> {
+pub fn write_prometheus(
+    out: &mut dyn Write,
+    archives: ReportedArchives<'_>,
+    run: &VerificationRun<'_>,
+) -> io::Result<()> {
     let summary = run.summary;
     // An archive that is given twice must not have the same metric twice.
     let mut shown = BTreeMap::new();
@@ -143,7 +147,7 @@ pub fn prometheus(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Run
     out.write_all(metrics.into_text().as_bytes())
 }
 
-/// Adds the label `run` to each sample of metrics by [`prometheus`].
+/// Adds the label `run` to each sample of metrics by [`write_prometheus`].
 pub fn with_run_label(metrics: &str, run: &str) -> String {
     let run = format!("run=\"{}\"", escaped_label(run));
     let labelled = |line: &str| match (line.rsplit_once('}'), line.rsplit_once(' ')) {
@@ -166,6 +170,6 @@ fn seconds(number: i64) -> f64 {
 }
 
 /// Whether `input` begins like metrics by veritar.
-pub(super) fn is_metrics(input: &mut dyn BufRead) -> io::Result<bool> {
+pub(crate) fn is_metrics(input: &mut dyn BufRead) -> io::Result<bool> {
     starts_with(input, "# HELP veritar_")
 }

@@ -4,14 +4,12 @@ use std::io::{self, Read, Write};
 
 use serde::Deserialize;
 use serde_json::{Value, json};
+use veritar_core::code::{self, Severity};
+use veritar_core::{escaped_message, hex};
+use veritar_verify::document::{ArchiveRecord, TOOL_NAME};
 
-use super::json as document;
-use super::pipeline::{ReportedArchives, Run};
-use crate::code::{self, Severity};
-use crate::document::{ArchiveRecord, TOOL_NAME};
-use crate::report::pipeline::PrintableFinding as _;
-use crate::report::pipeline::PrintableRecord as _;
-use crate::text::{escaped_message, hex};
+use crate::json as document;
+use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};
 
 const SCHEMA: &str = "https://json.schemastore.org/sarif-2.1.0.json";
 
@@ -26,10 +24,10 @@ const MAX_RESULTS: usize = 25_000;
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
-pub fn sarif(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Run<'_>) -> io::Result<()> {
+pub fn write_sarif(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
     let driver = json!({ "name": TOOL_NAME, "version": env!("CARGO_PKG_VERSION"), "rules": rules() });
     write!(out, "{{\"$schema\":\"{SCHEMA}\",\"version\":\"2.1.0\",\"runs\":[{{\"tool\":{{\"driver\":")?;
-    document::write(out, &driver)?;
+    document::write_json(out, &driver)?;
     write!(out, "}},\n\"results\":[")?;
     let mut separator = "\n";
     let mut put = |out: &mut dyn Write, result: &[u8]| {
@@ -47,7 +45,7 @@ pub fn sarif(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Run<'_>)
                 continue;
             }
             let mut text = Vec::new();
-            document::write(&mut text, &result)?;
+            document::write_json(&mut text, &result)?;
             if is_error {
                 errors += 1;
                 put(out, &text)?;
@@ -72,7 +70,7 @@ pub fn sarif(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Run<'_>)
         invocation["toolExecutionNotifications"] = Value::from(vec![notification]);
     }
     write!(out, "\n],\n\"invocations\":[")?;
-    document::write(out, &invocation)?;
+    document::write_json(out, &invocation)?;
     writeln!(out, "]}}]}}")
 }
 
@@ -105,7 +103,7 @@ fn level(severity: Severity) -> &'static str {
     }
 }
 
-fn results(archive: &ArchiveRecord, run: &Run<'_>) -> Vec<Value> {
+fn results(archive: &ArchiveRecord, run: &VerificationRun<'_>) -> Vec<Value> {
     let path = run.path_in_folder(&archive.source);
     let scheme = if path.is_none() && archive.source.starts_with('/') { "file://" } else { "" };
     let uri = format!("{scheme}{}", encoded(path.as_deref().unwrap_or(&archive.source)));
@@ -147,8 +145,8 @@ fn encoded(path: &str) -> String {
     uri
 }
 
-/// Whether `input` is a complete document by [`sarif`].
-pub(super) fn is_sarif(input: impl Read) -> bool {
+/// Whether `input` is a complete document by [`write_sarif`].
+pub(crate) fn is_sarif(input: impl Read) -> bool {
     #[derive(Deserialize)]
     struct Log {
         runs: Vec<LogRun>,
@@ -172,7 +170,8 @@ pub(super) fn is_sarif(input: impl Read) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{Overall, Summary};
+    use crate::summary::Summary;
+    use veritar_verify::document::Overall;
 
     #[test]
     fn errors_have_precedence_where_code_scanning_takes_no_more() {
@@ -186,9 +185,9 @@ mod tests {
         let mut summary = Summary::default();
         summary.add("a", Overall::Fail);
         let now = jiff::Timestamp::UNIX_EPOCH;
-        let run = Run { summary: &summary, started: now, finished: now, folder: std::path::Path::new("/") };
+        let run = VerificationRun { summary: &summary, started: now, finished: now, folder: std::path::Path::new("/") };
         let mut text = Vec::new();
-        sarif(&mut text, &mut archives, &run).unwrap();
+        write_sarif(&mut text, &mut archives, &run).unwrap();
         assert!(is_sarif(&text[..]));
         let log: Value = serde_json::from_slice(&text).unwrap();
         let results = log["runs"][0]["results"].as_array().unwrap();

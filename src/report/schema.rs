@@ -1,27 +1,26 @@
 //! JSON Schemas (draft 2020-12) of rule files and of the report.
 
-use schemars::JsonSchema;
-use schemars::Schema;
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
+use schemars::{JsonSchema, Schema};
 use serde_json::{Value, json};
+use veritar_core::EntryKind;
+use veritar_core::code::{self, Severity};
+use veritar_probe::PROBES;
+use veritar_verify::document::{ArchiveRecord, Receipt, Report};
 
-use super::json::DiffDocument;
-use crate::code::{self, Severity};
-use crate::document::{ArchiveRecord, Receipt, Report};
-use crate::entry::EntryKind;
-use crate::probe;
+use crate::json::DiffDocument;
 
 /// The schema of rule files, whose TOML is validated as JSON. The names of kinds, probes and codes come from the
 /// program.
 ///
 /// # Errors
 /// `rules/schema.json` is not valid JSON: a bug.
-pub fn rules() -> serde_json::Result<Value> {
-    let mut schema: Value = serde_json::from_str(include_str!("../../rules/schema.json"))?;
+pub fn rules_schema() -> serde_json::Result<Value> {
+    let mut schema: Value = serde_json::from_str(veritar_rule::RULE_SCHEMA)?;
     let enums = [
         ("kind", EntryKind::ALL.iter().map(|kind| kind.as_str()).collect::<Vec<_>>()),
-        ("probe-name", probe::ALL.iter().map(|kind| kind.name).collect()),
+        ("probe-name", PROBES.iter().map(|kind| kind.name).collect()),
         ("code", code::ALL.iter().map(|code| code.id).collect()),
         ("severity", Severity::ALL.iter().map(|severity| severity.as_str()).collect()),
     ];
@@ -34,22 +33,22 @@ pub fn rules() -> serde_json::Result<Value> {
 }
 
 /// The schema of the JSON report, version 1. It allows unknown fields, because fields are added within a version.
-pub fn report() -> Value {
-    of::<Report<Vec<ArchiveRecord>>>()
+pub fn report_schema() -> Value {
+    schema_of::<Report<Vec<ArchiveRecord>>>()
 }
 
 /// The schema of the receipts of backups.
-pub fn receipt() -> Value {
-    of::<Receipt>()
+pub fn receipt_schema() -> Value {
+    schema_of::<Receipt>()
 }
 
 /// The schema of the JSON document on differences.
-pub fn diff() -> Value {
-    of::<DiffDocument<'static>>()
+pub fn diff_schema() -> Value {
+    schema_of::<DiffDocument<'static>>()
 }
 
 /// The schema of a `T` as it is serialized.
-pub fn of<T: JsonSchema>() -> Value {
+pub fn schema_of<T: JsonSchema>() -> Value {
     // Defaults are for readers of older documents, and would say nothing about what a field means.
     let without_default = RecursiveTransform(|schema: &mut Schema| drop(schema.remove("default")));
     let settings = SchemaSettings::draft2020_12().for_serialize().with_transform(without_default);

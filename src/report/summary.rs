@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ArchiveReport, Overall};
-use crate::finding::Severity;
+use veritar_core::code::Severity;
+use veritar_verify::document::Overall;
+
+use crate::archive_report::ArchiveReport;
 
 /// Names that the last line lists for each verdict.
 const MAX_NAMES: usize = 5;

@@ -6,13 +6,15 @@ use std::fmt::Write as _;
 use std::io::{self, BufRead};
 
 use anstyle::{AnsiColor, Style};
+use veritar_core::code::{self, Code, OnError, Severity};
+use veritar_core::{Finding, escaped, escaped_message, escaped_short, human_bytes};
+use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
+use veritar_verify::document::Overall;
+use veritar_verify::{Outcome, Verdict};
 
-use super::{ArchiveReport, Overall, Summary, TextWriter};
-use crate::code::{self, Code, OnError};
-use crate::finding::{Finding, Severity};
-use crate::rule::{CoverageStatus, catalog};
-use crate::text::{escaped, escaped_message, escaped_short, human_bytes};
-use crate::verify::{Outcome, Verdict};
+use crate::archive_report::ArchiveReport;
+use crate::prose::TextWriter;
+use crate::summary::Summary;
 
 /// The style of errors and failures.
 pub const RED: Style = AnsiColor::Red.on_default().bold();
@@ -34,7 +36,7 @@ const MAX_ALIKE: usize = 5;
 ///
 /// # Errors
 /// The output could not be written.
-pub fn text(out: &mut dyn TextWriter, reports: &[ArchiveReport], verbose: bool) -> io::Result<()> {
+pub fn write_text(out: &mut dyn TextWriter, reports: &[ArchiveReport], verbose: bool) -> io::Result<()> {
     let total = (reports.len() > 1).then(|| summary_line(&Summary::of(reports)));
     if let Some(total) = &total {
         writeln!(out, "{total}\n")?;
@@ -51,9 +53,9 @@ pub fn text(out: &mut dyn TextWriter, reports: &[ArchiveReport], verbose: bool) 
     Ok(())
 }
 
-/// Whether `input` is one complete report as [`text`] writes it without styles: its first and last line, and no others, begin
+/// Whether `input` is one complete report as [`write_text`] writes it without styles: its first and last line, and no others, begin
 /// with the same verdict on the same archive, and facts follow the first. Reports appended to each other are a log to keep.
-pub(super) fn is_text(input: impl BufRead) -> io::Result<bool> {
+pub(crate) fn is_text(input: impl BufRead) -> io::Result<bool> {
     let mut lines = input.lines();
     let is_report = || -> io::Result<bool> {
         let Some(first) = lines.next().transpose()? else { return Ok(false) };
@@ -84,12 +86,12 @@ pub(super) fn is_text(input: impl BufRead) -> io::Result<bool> {
 }
 
 /// The verdict on all archives, with counts and the names of the first that did not pass.
-pub(super) fn summary_line(summary: &Summary) -> String {
-    format!("{} {}", verdict(summary.overall()), count_archives(summary))
+pub(crate) fn summary_line(summary: &Summary) -> String {
+    format!("{} {}", styled_verdict(summary.overall()), count_archives(summary))
 }
 
 /// The same without the verdict.
-pub(super) fn count_archives(summary: &Summary) -> String {
+pub(crate) fn count_archives(summary: &Summary) -> String {
     let name = |name: &String| escaped_short(name.as_bytes());
     let counts = summary.verdicts().map(|(verdict, count, names)| {
         let listed: Vec<String> = names.iter().map(name).collect();
@@ -114,7 +116,7 @@ pub(super) fn count_archives(summary: &Summary) -> String {
     format!("{archives}{of} {noun}: {}{interrupted}", counts.join(", "))
 }
 
-pub(super) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
+pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
     let subject = subject(report);
     let ArchiveReport::Outcome(outcome) = report else {
         return out.headline(&subject, &escaped_message(report.error().unwrap_or_default()));
@@ -146,12 +148,12 @@ pub(super) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
 }
 
 /// The beginning of a line about an archive: its verdict and its name.
-pub(super) fn subject(report: &ArchiveReport) -> String {
-    format!("{} {}: ", verdict(report.verdict()), escaped(report.source().as_bytes()))
+pub(crate) fn subject(report: &ArchiveReport) -> String {
+    format!("{} {}: ", styled_verdict(report.verdict()), escaped(report.source().as_bytes()))
 }
 
 /// The verdict in capitals and in colour.
-pub fn verdict(overall: Overall) -> String {
+pub fn styled_verdict(overall: Overall) -> String {
     let (style, word) = match overall {
         Overall::Pass => (GREEN, "PASS"),
         Overall::Fail => (RED, "FAIL"),
@@ -161,7 +163,7 @@ pub fn verdict(overall: Overall) -> String {
     format!("{style}{word}{style:#}")
 }
 
-pub(super) fn count_problems(outcome: &Outcome) -> String {
+pub(crate) fn count_problems(outcome: &Outcome) -> String {
     let counts = [(Severity::Error, "error"), (Severity::Warning, "warning")];
     let count = |severity| outcome.findings.iter().filter(|finding| finding.severity == severity).count();
     let counts = counts.map(|(severity, word)| (count(severity), word));
@@ -180,7 +182,7 @@ pub(super) fn count_problems(outcome: &Outcome) -> String {
 }
 
 /// Whether all is well with the archive, except that no rule set says what it must contain.
-pub(super) fn is_only_unjudged(outcome: &Outcome) -> bool {
+pub(crate) fn is_only_unjudged(outcome: &Outcome) -> bool {
     let mut problems = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
     let is_unjudged = outcome.findings.iter().any(|finding| *finding.code == code::RULES_NONE);
     // Fixed codes are about damaged and unread data, also where they only warn.
@@ -191,7 +193,7 @@ pub(super) fn is_only_unjudged(outcome: &Outcome) -> bool {
 }
 
 /// The finding that decided the verdict, unless the archive passes.
-pub(super) fn deciding_finding(outcome: &Outcome) -> Option<&Finding> {
+pub(crate) fn deciding_finding(outcome: &Outcome) -> Option<&Finding> {
     // Among equals, damage comes before rules, and the first finding before later ones.
     let rank = |finding: &Finding| (finding.severity, finding.code.on_error == OnError::Fail, finding.rule.is_none());
     let worst = outcome.findings.iter().rev().max_by_key(|finding| rank(finding));
@@ -199,14 +201,14 @@ pub(super) fn deciding_finding(outcome: &Outcome) -> Option<&Finding> {
 }
 
 /// The most severe finding, or what was checked if the archive passes.
-pub(super) fn verdict_reason(outcome: &Outcome) -> String {
+pub(crate) fn verdict_reason(outcome: &Outcome) -> String {
     if let Some(finding) = deciding_finding(outcome) {
         return format!("{}: {}", finding.code.id, escaped_message(&finding.message));
     }
     let rule_sets: Vec<&str> = outcome.rules.iter().map(|applied| applied.id.as_str()).collect();
     let rules = match rule_sets.as_slice() {
         [] => "no rule set applied".to_owned(),
-        [catalog::ARCHIVE_ONLY] => match judged_content(outcome) {
+        [ARCHIVE_ONLY] => match judged_content(outcome) {
             Some(judged) => format!("archive intact; {judged}"),
             None => "archive intact, content not judged".to_owned(),
         },
@@ -285,7 +287,7 @@ fn fact_label(name: &str) -> String {
 /// Whether nothing would show that a file was changed: neither a layer around the tar, a record beside it, nor rules for its content.
 fn has_no_checksums(outcome: &Outcome) -> bool {
     let is_tar = outcome.layers.last().is_some_and(|layer| layer.format == "tar");
-    let is_judged = outcome.rules.iter().any(|applied| applied.id != catalog::ARCHIVE_ONLY);
+    let is_judged = outcome.rules.iter().any(|applied| applied.id != ARCHIVE_ONLY);
     is_tar && !is_judged && outcome.compared.is_empty() && outcome.layers.iter().all(|layer| layer.integrity.is_none())
 }
 
@@ -352,7 +354,7 @@ fn write_findings(out: &mut dyn TextWriter, findings: &[&Finding], outcome: &Out
 }
 
 /// The member and the offset of a finding.
-pub(super) fn location(finding: &Finding, outcome: &Outcome) -> String {
+pub(crate) fn location(finding: &Finding, outcome: &Outcome) -> String {
     let mut location = Vec::new();
     if let Some(entry) = &finding.location.entry {
         let is_folder = outcome.layers.last().is_some_and(|layer| layer.format == "folder");
@@ -371,7 +373,7 @@ pub(super) fn location(finding: &Finding, outcome: &Outcome) -> String {
 }
 
 /// Writes a finding with its explanation. `location` may be empty.
-pub(super) fn write_finding_at(out: &mut dyn TextWriter, finding: &Finding, location: &str) -> io::Result<()> {
+pub(crate) fn write_finding_at(out: &mut dyn TextWriter, finding: &Finding, location: &str) -> io::Result<()> {
     write_message(out, finding)?;
     explain_finding(out, finding, location)
 }
@@ -397,7 +399,7 @@ fn write_location(out: &mut dyn TextWriter, location: &str) -> io::Result<()> {
     if location.is_empty() { Ok(()) } else { writeln!(out, "{}{location}", label("at")) }
 }
 
-fn write_explanation(out: &mut dyn TextWriter, finding: &Finding) -> io::Result<()> {
+pub(crate) fn write_explanation(out: &mut dyn TextWriter, finding: &Finding) -> io::Result<()> {
     if let Some(rule) = &finding.rule {
         writeln!(out, "{}{}", label("rule"), escaped_message(rule))?;
     }
@@ -440,7 +442,7 @@ fn write_coverage(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) ->
 ///
 /// # Errors
 /// The output could not be written.
-pub fn explain(out: &mut dyn TextWriter, code: &Code) -> io::Result<()> {
+pub fn write_code(out: &mut dyn TextWriter, code: &Code) -> io::Result<()> {
     let effect = match code.on_error {
         OnError::Fail => "fails the archive (exit 1)",
         OnError::Inconclusive => "leaves the verdict inconclusive (exit 3)",

@@ -2,22 +2,27 @@
 
 use std::sync::{Arc, LazyLock};
 
-use super::outline::Outline;
-use super::set::RuleSetContent;
-use super::{Problems, RuleSet, RuleSetResolver, check};
+use crate::check;
+use crate::outline::Outline;
+use crate::parse::RuleSetResolver;
+use crate::problem::Problems;
+use crate::set::{RuleSet, RuleSetContent};
 
 /// A rule file that shows and explains every key.
-pub const TEMPLATE: &str = include_str!("../../rules/template.toml");
+pub const RULE_TEMPLATE: &str = include_str!("rules/template.toml");
+
+/// The JSON Schema of rule files, without the lists of kinds, probes and finding codes.
+pub const RULE_SCHEMA: &str = include_str!("rules/schema.json");
 
 /// The rule set that checks the archive, but not its content.
 pub const ARCHIVE_ONLY: &str = "none";
 
 macro_rules! files {
-    ($($id:literal,)*) => { &[$((concat!($id, ".toml"), include_str!(concat!("../../rules/", $id, ".toml")))),*] };
+    ($($id:literal,)*) => { &[$((concat!($id, ".toml"), include_str!(concat!("rules/", $id, ".toml")))),*] };
 }
 
 /// Name and text of every built-in rule file, in alphabetical order.
-pub const FILES: &[(&str, &str)] = files! {
+pub const BUILT_IN_FILES: &[(&str, &str)] = files! {
     "barman", "docker-archive", "docker-save", "dtr-2.0", "dtr-2.1", "dtr-2.10", "dtr-2.2", "dtr-2.9", "dtr-images-id",
     "dtr-images", "dtr", "etcd-backup-restore", "etcd-data", "etcd-snapshot", "gitlab", "harbor-settings", "hashicorp", "home-assistant-partial",
     "home-assistant-protected", "home-assistant", "k0s", "k3s-snapshots", "k3s", "mke-4", "msr-3", "msr-4-velero", "msr-4", "mydumper", "none",
@@ -27,43 +32,43 @@ pub const FILES: &[(&str, &str)] = files! {
 };
 
 /// Every built-in rule set, in alphabetical order.
-pub fn all() -> &'static [Arc<RuleSet>] {
+pub fn built_in_rules() -> &'static [Arc<RuleSet>] {
     static SETS: LazyLock<Vec<Arc<RuleSet>>> =
         LazyLock::new(|| Outline::all().map(RuleSet::built_in).map(Arc::new).collect());
     &SETS
 }
 
 /// The rule sets for files that are read like an archive with one member.
-pub fn of_single_files() -> impl Iterator<Item = &'static Arc<RuleSet>> {
-    ["etcd-snapshot", "postgres-custom", "sql-dump", "sqlite"].into_iter().filter_map(find)
+pub fn single_file_rules() -> impl Iterator<Item = &'static Arc<RuleSet>> {
+    ["etcd-snapshot", "postgres-custom", "sql-dump", "sqlite"].into_iter().filter_map(find_built_in)
 }
 
 /// Whether a built-in rule set is for this product. Parses none of them.
-pub fn has_product(product: &str) -> bool {
+pub fn is_known_product(product: &str) -> bool {
     let line = format!("\nproduct = \"{product}\"\n");
-    FILES.iter().any(|(_, text)| text.contains(&line))
+    BUILT_IN_FILES.iter().any(|(_, text)| text.contains(&line))
 }
 
 /// The built-in rule set with this identifier.
-pub fn find(id: &str) -> Option<&'static Arc<RuleSet>> {
-    all().iter().find(|set| set.id() == id)
+pub fn find_built_in(id: &str) -> Option<&'static Arc<RuleSet>> {
+    built_in_rules().iter().find(|set| set.id() == id)
 }
 
 /// The built-in rule set for `extends`.
 ///
 /// # Errors
 /// A lower-case fragment for an unknown identifier.
-pub fn base(id: &str) -> Result<Arc<RuleSet>, String> {
+pub fn base_rules(id: &str) -> Result<Arc<RuleSet>, String> {
     let unknown = || format!("unknown built-in rule set `{id}`; use one of {}", ids().collect::<Vec<_>>().join(", "));
-    find(id).cloned().ok_or_else(unknown)
+    find_built_in(id).cloned().ok_or_else(unknown)
 }
 
-pub(super) fn ids() -> impl Iterator<Item = &'static str> {
-    FILES.iter().filter_map(|(name, _)| name.strip_suffix(".toml"))
+pub(crate) fn ids() -> impl Iterator<Item = &'static str> {
+    BUILT_IN_FILES.iter().filter_map(|(name, _)| name.strip_suffix(".toml"))
 }
 
 /// The content of a built-in rule file. The tests parse each of them.
-pub(super) fn parse(id: &str, bases: RuleSetResolver<'_>) -> Option<Arc<RuleSetContent>> {
-    let (name, text) = FILES.iter().find(|(name, _)| name.strip_suffix(".toml") == Some(id))?;
+pub(crate) fn parse(id: &str, bases: RuleSetResolver<'_>) -> Option<Arc<RuleSetContent>> {
+    let (name, text) = BUILT_IN_FILES.iter().find(|(name, _)| name.strip_suffix(".toml") == Some(id))?;
     check::read(name, text, bases, &Problems::default()).map(Arc::new)
 }

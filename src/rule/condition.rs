@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 
 /// All of these must hold.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Conditions(pub(super) Vec<Condition>);
+pub(crate) struct Conditions(pub(crate) Vec<Condition>);
 
 /// How a captured value is compared.
 #[derive(Debug, Clone, Copy)]
@@ -19,7 +19,7 @@ enum Operator {
 
 /// What the value of one captured group must be.
 #[derive(Debug, Clone)]
-pub(super) struct Condition {
+pub(crate) struct Condition {
     group: String,
     /// All of these must hold.
     comparisons: Vec<(Operator, String)>,
@@ -27,7 +27,7 @@ pub(super) struct Condition {
 
 /// Whether all conditions of a rule hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ConditionResult<'c> {
+pub(crate) enum ConditionResult<'c> {
     Holds,
     Fails,
     /// This group has no value, or several.
@@ -36,17 +36,17 @@ pub(super) enum ConditionResult<'c> {
 
 impl Conditions {
     /// Whether there are none, so that the rule always applies.
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// The captured groups that they are about.
-    pub(super) fn groups(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(|condition| condition.group.as_str())
     }
 
     /// Whether all conditions hold for these captured values.
-    pub(super) fn check(&self, captures: &[(String, String)]) -> ConditionResult<'_> {
+    pub(crate) fn check(&self, captures: &[(String, String)]) -> ConditionResult<'_> {
         let mut unknown = None;
         for condition in &self.0 {
             match captures.iter().find(|(group, _)| *group == condition.group) {
@@ -66,7 +66,7 @@ impl Condition {
     ///
     /// # Errors
     /// A lower-case fragment that describes the problem.
-    pub(super) fn parse(group: &str, text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(group: &str, text: &str) -> Result<Self, String> {
         let comparisons = text.split(',').map(|part| comparison(part.trim())).collect::<Result<Vec<_>, _>>()?;
         Ok(Self { group: group.to_owned(), comparisons })
     }

@@ -2,13 +2,13 @@
 
 use regex::bytes::{RegexSet, RegexSetBuilder};
 
-use super::outline::PathRules;
+use crate::outline::PathRules;
 
 /// Bytes that the combined expressions may take.
 const MAX_BYTES: usize = 16 << 20;
 
 /// The expressions of several rule sets.
-pub(super) struct ExpressionSet {
+pub(crate) struct ExpressionSet {
     /// `None` where the expressions are too large to be combined.
     combined: Option<RegexSet>,
     /// For each distinct expression, the rules that use it: the index of the rule set, and that of the rule.
@@ -16,7 +16,7 @@ pub(super) struct ExpressionSet {
 }
 
 impl ExpressionSet {
-    pub(super) fn new(sets: &[PathRules]) -> Self {
+    pub(crate) fn new(sets: &[PathRules]) -> Self {
         let mut texts: Vec<&str> = Vec::new();
         let mut uses: Vec<Vec<(usize, usize)>> = Vec::new();
         for (set_index, set) in sets.iter().enumerate() {
@@ -38,7 +38,7 @@ impl ExpressionSet {
     }
 
     /// The uses of the expressions that match `path`, or of all expressions where they could not be combined.
-    pub(super) fn matches<'s>(&'s self, path: &[u8]) -> impl Iterator<Item = (usize, usize)> + use<'s> {
+    pub(crate) fn matches<'s>(&'s self, path: &[u8]) -> impl Iterator<Item = (usize, usize)> + use<'s> {
         let matched = match &self.combined {
             Some(combined) if !combined.is_match(path) => Some(Vec::new()),
             Some(combined) => Some(combined.matches(path).into_iter().collect()),
@@ -56,11 +56,11 @@ mod tests {
     use std::collections::HashMap;
 
     use super::*;
-    use crate::rule::catalog;
+    use crate::catalog;
 
     #[test]
     fn combined_expressions_match_like_single_ones() {
-        let sets = catalog::all();
+        let sets = catalog::built_in_rules();
         let rules: Vec<PathRules> = sets.iter().map(|set| set.path_rules(&mut HashMap::new())).collect();
         let expression_set = ExpressionSet::new(&rules);
         assert!(expression_set.combined.is_some(), "the built-in expressions fit the size limit");

@@ -2,22 +2,23 @@
 
 use std::sync::Arc;
 
-use super::pattern::{Component, Pattern, Target};
-use super::set::{Detection, RuleSet};
-use crate::path::Child;
+use veritar_io::Child;
+
+use crate::pattern::{Component, Pattern, Target};
+use crate::set::{Detection, RuleSet};
 
 /// `[[folder]]`.
 #[derive(Debug, Clone)]
-pub(super) struct FolderRule {
-    pub(super) names: Detection,
+pub(crate) struct FolderRule {
+    pub(crate) names: Detection,
     /// Where the folder is in archives, which the other patterns are about. Empty for their top.
-    pub(super) path: Vec<Box<[u8]>>,
+    pub(crate) path: Vec<Box<[u8]>>,
     /// The file in it that is the backup. The others belong to it.
-    pub(super) archive: Option<Pattern>,
+    pub(crate) archive: Option<Pattern>,
 }
 
 /// What belongs to an archive and may lie beside it.
-pub struct MembersBeside(pub(super) Vec<Pattern>);
+pub struct MembersBeside(pub(crate) Vec<Pattern>);
 
 impl MembersBeside {
     /// Whether a file with this name is one of them.

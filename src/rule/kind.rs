@@ -3,30 +3,30 @@
 use std::sync::Arc;
 
 use regex::bytes::CaptureLocations;
+use veritar_core::EntryKind;
+use veritar_core::code::Severity;
+use veritar_probe::ProbeSpec;
 
-use super::condition::Conditions;
-use super::pattern::Pattern;
-use super::set::{Bounds, FindingOverrides};
-use crate::entry::EntryKind;
-use crate::finding::Severity;
-use crate::probe::ProbeSpec;
+use crate::condition::Conditions;
+use crate::pattern::Pattern;
+use crate::set::{Bounds, FindingOverrides};
 
 /// A table such as `[[entry]]`.
 #[derive(Debug, Clone)]
-pub(super) struct Rule {
+pub(crate) struct Rule {
     /// The key of the table.
-    pub(super) table: &'static str,
-    pub(super) id: String,
-    pub(super) kind: RuleKind,
-    pub(super) when: Conditions,
-    pub(super) advice: FindingOverrides,
+    pub(crate) table: &'static str,
+    pub(crate) id: String,
+    pub(crate) kind: RuleKind,
+    pub(crate) when: Conditions,
+    pub(crate) advice: FindingOverrides,
     /// How many `extends` are between the file with the rule and this one.
-    pub(super) distance: usize,
+    pub(crate) distance: usize,
 }
 
 /// What a rule checks.
 #[derive(Debug, Clone)]
-pub(super) enum RuleKind {
+pub(crate) enum RuleKind {
     Entry(EntryRule),
     /// `[[forbidden]]`.
     Forbidden(Vec<Pattern>),
@@ -37,21 +37,21 @@ pub(super) enum RuleKind {
 }
 
 impl RuleKind {
-    pub(super) fn entry(&self) -> Option<&EntryRule> {
+    pub(crate) fn entry(&self) -> Option<&EntryRule> {
         if let Self::Entry(entry) = self { Some(entry) } else { None }
     }
 
-    pub(super) fn relation(&self) -> Option<&Relation> {
+    pub(crate) fn relation(&self) -> Option<&Relation> {
         if let Self::Relation(relation) = self { Some(relation) } else { None }
     }
 
     /// The probes that it asks for.
-    pub(super) fn probes(&self) -> &[Arc<ProbeSpec>] {
+    pub(crate) fn probes(&self) -> &[Arc<ProbeSpec>] {
         self.entry().map_or(&[], |entry| &entry.probes)
     }
 
     /// The patterns of `path`.
-    pub(super) fn paths(&self) -> &[Pattern] {
+    pub(crate) fn paths(&self) -> &[Pattern] {
         match self {
             Self::Entry(EntryRule { paths, .. }) | Self::Forbidden(paths) => paths,
             _ => &[],
@@ -59,7 +59,7 @@ impl RuleKind {
     }
 
     /// The same, to change them.
-    pub(super) fn paths_mut(&mut self) -> &mut [Pattern] {
+    pub(crate) fn paths_mut(&mut self) -> &mut [Pattern] {
         match self {
             Self::Entry(EntryRule { paths, .. }) | Self::Forbidden(paths) => paths,
             _ => &mut [],
@@ -67,7 +67,7 @@ impl RuleKind {
     }
 
     /// The expression for the path of every entry.
-    pub(super) fn expression(&self) -> Option<&Expression> {
+    pub(crate) fn expression(&self) -> Option<&Expression> {
         match self {
             Self::Capture(Capture { source: CaptureSource::Path(expression), .. })
             | Self::Sequence(SequenceRule { expression, .. }) => Some(expression),
@@ -76,12 +76,12 @@ impl RuleKind {
     }
 
     /// Whether it leaves the content of its members to others.
-    pub(super) fn is_alone(&self) -> bool {
+    pub(crate) fn is_alone(&self) -> bool {
         matches!(self, Self::Forbidden(_) | Self::Entry(EntryRule { is_alone: true, .. }))
     }
 
     /// All `[[entry]]` rules that it names.
-    pub(super) fn named_entries(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn named_entries(&self) -> impl Iterator<Item = &str> {
         let facts = match self {
             Self::Capture(Capture { source: CaptureSource::Fact { entries, .. }, .. }) => entries.as_slice(),
             _ => &[],
@@ -92,23 +92,23 @@ impl RuleKind {
 
 /// `[[entry]]`.
 #[derive(Debug, Clone)]
-pub(super) struct EntryRule {
-    pub(super) paths: Vec<Pattern>,
-    pub(super) count: Bounds,
+pub(crate) struct EntryRule {
+    pub(crate) paths: Vec<Pattern>,
+    pub(crate) count: Bounds,
     /// Empty: any kind.
-    pub(super) kinds: Vec<EntryKind>,
-    pub(super) size: Bounds,
-    pub(super) mode_max: Option<u32>,
-    pub(super) probes: Vec<Arc<ProbeSpec>>,
+    pub(crate) kinds: Vec<EntryKind>,
+    pub(crate) size: Bounds,
+    pub(crate) mode_max: Option<u32>,
+    pub(crate) probes: Vec<Arc<ProbeSpec>>,
     /// Whether the members may also lie beside the archive.
-    pub(super) is_beside: bool,
+    pub(crate) is_beside: bool,
     /// Whether the members are backups of their own, which other rule sets judge.
-    pub(super) is_alone: bool,
+    pub(crate) is_alone: bool,
 }
 
 impl EntryRule {
     /// The number of components after the directory that `**/` matches at the start of all patterns. `None` if it varies.
-    pub(super) fn directory_levels(&self) -> Option<usize> {
+    pub(crate) fn directory_levels(&self) -> Option<usize> {
         let mut levels = self.paths.iter().map(|path| {
             let rest = path.text.strip_prefix("**/").filter(|rest| !rest.contains("**") && !rest.contains('{'))?;
             Some(rest.split('/').count())
@@ -120,15 +120,15 @@ impl EntryRule {
 
 /// `[[capture]]`.
 #[derive(Debug, Clone)]
-pub(super) struct Capture {
-    pub(super) source: CaptureSource,
+pub(crate) struct Capture {
+    pub(crate) source: CaptureSource,
     /// Names of the captured values; a fact has one.
-    pub(super) groups: Vec<String>,
+    pub(crate) groups: Vec<String>,
 }
 
 /// Where a capture takes its values from.
 #[derive(Debug, Clone)]
-pub(super) enum CaptureSource {
+pub(crate) enum CaptureSource {
     /// The path of every entry.
     Path(Expression),
     /// The name of the archive file.
@@ -139,36 +139,36 @@ pub(super) enum CaptureSource {
 
 /// A regular expression with named groups.
 #[derive(Debug, Clone)]
-pub(super) struct Expression {
-    pub(super) regex: regex::bytes::Regex,
+pub(crate) struct Expression {
+    pub(crate) regex: regex::bytes::Regex,
     /// Indexes of the named groups, in their order.
-    pub(super) groups: Vec<usize>,
+    pub(crate) groups: Vec<usize>,
 }
 
 impl Expression {
     /// Whether `text` matches; the positions of the groups are written to `locations`.
-    pub(super) fn matches(&self, text: &[u8], locations: &mut CaptureLocations) -> bool {
+    pub(crate) fn matches(&self, text: &[u8], locations: &mut CaptureLocations) -> bool {
         self.regex.captures_read(locations, text).is_some()
     }
 }
 
 /// `[[group]]`: members that are numbered without gaps.
 #[derive(Debug, Clone)]
-pub(super) struct SequenceRule {
-    pub(super) expression: Expression,
+pub(crate) struct SequenceRule {
+    pub(crate) expression: Expression,
     /// Index of the group that holds the number.
-    pub(super) number: usize,
+    pub(crate) number: usize,
     /// Index of the group that separates sequences.
-    pub(super) by: Option<usize>,
-    pub(super) first: u64,
+    pub(crate) by: Option<usize>,
+    pub(crate) first: u64,
     /// Values of `by` that must exist.
-    pub(super) required: Vec<String>,
+    pub(crate) required: Vec<String>,
 }
 
 /// `[[pair]]`, `[[issued]]`, `[[reference]]`, `[[raft]]`, `[[together]]` or `[[checksums]]`: members that must match each other, by the
 /// identifiers of the `[[entry]]` rules that they match.
 #[derive(Debug, Clone)]
-pub(super) enum Relation {
+pub(crate) enum Relation {
     /// A private key, its certificate, and the certificate of the issuer, in one folder.
     Pair { key: Option<String>, certificate: String, issuer: Option<String> },
     /// Each certificate whose issuer has a name that contains one of `named` must be issued by one of the issuers, in any folder.
@@ -187,7 +187,7 @@ pub(super) enum Relation {
 
 impl Relation {
     /// All `[[entry]]` rules that it names.
-    pub(super) fn entries(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = &str> {
         use std::slice::from_ref as one;
         let lists: [&[String]; 4] = match self {
             Self::Pair { key, certificate, issuer } => [one(certificate), key.as_slice(), issuer.as_slice(), &[]],
@@ -200,7 +200,7 @@ impl Relation {
         lists.into_iter().flatten().map(String::as_str)
     }
 
-    pub(super) fn names(&self, entry: &str) -> bool {
+    pub(crate) fn names(&self, entry: &str) -> bool {
         self.entries().any(|name| name == entry)
     }
 }

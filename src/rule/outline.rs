@@ -3,35 +3,35 @@
 
 use std::collections::HashMap;
 
-use super::pattern::{Pattern, Target};
-use super::set::RuleSetContent;
+use crate::pattern::{Pattern, Target};
+use crate::set::RuleSetContent;
 
 /// Made from the rule files by the test below. Each rule set has a paragraph: its identifier and properties, then a line for each pattern.
 const TEXT: &str = include_str!("outline.txt");
 
 /// A built-in rule set whose file need not be parsed yet.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Outline {
-    pub(super) id: &'static str,
-    pub(super) is_detectable: bool,
-    pub(super) compares_checksums: bool,
+pub(crate) struct Outline {
+    pub(crate) id: &'static str,
+    pub(crate) is_detectable: bool,
+    pub(crate) compares_checksums: bool,
     has_root: bool,
     lines: &'static str,
 }
 
 /// What the paths of members are compared with.
 #[derive(Debug)]
-pub(super) struct PathRules {
+pub(crate) struct PathRules {
     /// Whether the patterns are relative to a root.
-    pub(super) has_root: bool,
-    pub(super) patterns: Vec<(Target, Pattern)>,
+    pub(crate) has_root: bool,
+    pub(crate) patterns: Vec<(Target, Pattern)>,
     /// Regular expressions, each with the index of its rule.
-    pub(super) expressions: Vec<(usize, String)>,
+    pub(crate) expressions: Vec<(usize, String)>,
 }
 
 impl PathRules {
-    pub(super) fn of(set: &RuleSetContent) -> Self {
-        let expression = |(index, rule): (usize, &super::kind::Rule)| {
+    pub(crate) fn of(set: &RuleSetContent) -> Self {
+        let expression = |(index, rule): (usize, &crate::kind::Rule)| {
             Some((index, rule.kind.expression()?.regex.as_str().to_owned()))
         };
         Self {
@@ -44,7 +44,7 @@ impl PathRules {
 
 impl Outline {
     /// Those of all built-in rule sets, in the order of their files.
-    pub(super) fn all() -> impl Iterator<Item = Self> {
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
         TEXT.split_terminator("\n\n").map(|paragraph| {
             let (first, lines) = paragraph.split_once('\n').unwrap_or((paragraph, ""));
             let (id, properties) = first.split_once(' ').unwrap_or((first, ""));
@@ -55,7 +55,7 @@ impl Outline {
     }
 
     /// `parsed` has the patterns of the sets before: those that extend the same file share them.
-    pub(super) fn path_rules(self, parsed: &mut HashMap<&'static str, Pattern>) -> PathRules {
+    pub(crate) fn path_rules(self, parsed: &mut HashMap<&'static str, Pattern>) -> PathRules {
         let mut rules = PathRules { has_root: self.has_root, patterns: Vec::new(), expressions: Vec::new() };
         for line in self.lines.lines() {
             let mut words = line.splitn(3, ' ');
@@ -84,7 +84,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::rule::catalog;
+    use crate::catalog;
 
     fn paragraph(set: &RuleSetContent) -> String {
         let PathRules { has_root, patterns, expressions } = PathRules::of(set);
@@ -115,7 +115,7 @@ mod tests {
         let sets: Vec<_> = catalog::ids().map(parse).collect();
         let text: String = sets.iter().map(|set| format!("{}\n\n", paragraph(set).trim_end())).collect();
         if std::env::var_os("VERITAR_WRITE_DOCS").is_some() {
-            return std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/src/rule/outline.txt"), text).unwrap();
+            return std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/outline.txt"), text).unwrap();
         }
         let help =
             "a rule file has changed: run `VERITAR_WRITE_DOCS=1 cargo test --lib outline`, and then the tests again";

@@ -4,24 +4,24 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::expression_set::ExpressionSet;
-use super::matcher::Matcher;
-use super::outline::PathRules;
-use super::set::RuleSet;
+use crate::expression_set::ExpressionSet;
+use crate::matcher::Matcher;
+use crate::outline::PathRules;
+use crate::set::RuleSet;
 
 /// Those that are not in use.
 static SPARE: Mutex<Vec<PathMatchers>> = Mutex::new(Vec::new());
 /// More archives are seldom read at the same time.
 const MAX_SPARE: usize = 4;
 
-pub(super) struct PathMatchers {
+pub(crate) struct PathMatchers {
     sets: Vec<Arc<RuleSet>>,
-    pub(super) patterns: Matcher,
-    pub(super) expressions: ExpressionSet,
+    pub(crate) patterns: Matcher,
+    pub(crate) expressions: ExpressionSet,
 }
 
 impl PathMatchers {
-    pub(super) fn new(sets: &[Arc<RuleSet>]) -> Self {
+    pub(crate) fn new(sets: &[Arc<RuleSet>]) -> Self {
         let is_same = |known: &Self| {
             known.sets.len() == sets.len() && known.sets.iter().zip(sets).all(|(one, other)| Arc::ptr_eq(one, other))
         };
@@ -36,7 +36,7 @@ impl PathMatchers {
     }
 
     /// Keeps it for the next archive.
-    pub(super) fn keep(self) {
+    pub(crate) fn keep(self) {
         let mut spare = SPARE.lock().unwrap_or_else(PoisonError::into_inner);
         if spare.len() >= MAX_SPARE {
             spare.remove(0);

@@ -8,8 +8,7 @@ use std::ops::Range;
 
 use annotate_snippets::renderer::DecorStyle;
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
-
-use crate::text::escaped_message;
+use veritar_core::escaped_message;
 
 /// Problems that are listed; a binary file given by mistake has one on every line.
 const MAX_PROBLEMS: usize = 100;
@@ -94,7 +93,7 @@ impl RuleProblem {
 
 /// Collects the problems of a file while it is read.
 #[derive(Debug, Default)]
-pub(crate) struct Problems {
+pub struct Problems {
     collected: RefCell<Vec<Problem>>,
     has_syntax_error: Cell<bool>,
 }
@@ -118,12 +117,14 @@ enum ProblemKind {
 }
 
 impl Problems {
-    pub(crate) fn syntax(&self, span: Range<usize>, message: impl Into<String>) {
+    /// Reports that the file cannot be parsed.
+    pub fn syntax(&self, span: Range<usize>, message: impl Into<String>) {
         self.has_syntax_error.set(true);
         self.add(span, message.into(), None, ProblemKind::Syntax);
     }
 
-    pub(crate) fn missing(&self, span: Range<usize>, message: impl Into<String>) {
+    /// Reports a missing key or table.
+    pub fn missing(&self, span: Range<usize>, message: impl Into<String>) {
         self.add(span, message.into(), None, ProblemKind::Missing);
     }
 
@@ -131,20 +132,23 @@ impl Problems {
         self.add(span, message.into(), Some(help.into()), ProblemKind::Missing);
     }
 
-    pub(crate) fn invalid(&self, span: &Range<usize>, message: impl Into<String>) {
+    /// Reports an invalid key or value.
+    pub fn invalid(&self, span: &Range<usize>, message: impl Into<String>) {
         self.add(span.clone(), message.into(), None, ProblemKind::Invalid);
     }
 
-    pub(crate) fn invalid_with_help(&self, span: &Range<usize>, message: impl Into<String>, help: impl Into<String>) {
+    /// Reports an invalid key or value, with advice on how to correct it.
+    pub fn invalid_with_help(&self, span: &Range<usize>, message: impl Into<String>, help: impl Into<String>) {
         self.add(span.clone(), message.into(), Some(help.into()), ProblemKind::Invalid);
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    /// Whether no problem has been reported.
+    pub fn is_empty(&self) -> bool {
         self.collected.borrow().is_empty()
     }
 
     /// The problems as an error of the file called `name`, which holds `text`.
-    pub(crate) fn into_errors(self, name: &str, text: &str) -> RuleErrors {
+    pub fn into_errors(self, name: &str, text: &str) -> RuleErrors {
         if self.is_empty() {
             self.syntax(0..0, "failed to read the rule file");
         }
@@ -199,7 +203,7 @@ impl Problem {
 }
 
 /// The number, from 1, of the line with the byte at `offset`.
-pub(super) fn line_number(text: &str, offset: usize) -> usize {
+pub(crate) fn line_number(text: &str, offset: usize) -> usize {
     text.bytes().take(offset).filter(|byte| *byte == b'\n').count().saturating_add(1)
 }
 

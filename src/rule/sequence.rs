@@ -13,11 +13,11 @@ const MAX_LISTED_GAPS: usize = 4;
 
 /// The numbers seen in each sequence of a group.
 #[derive(Debug)]
-pub(super) struct Sequences {
+pub(crate) struct Sequences {
     by_name: BTreeMap<Vec<u8>, Sequence>,
     free_bits: u64,
     /// Whether a number was left out because no bits were free.
-    pub(super) is_truncated: bool,
+    pub(crate) is_truncated: bool,
 }
 
 #[derive(Debug, Default)]
@@ -28,12 +28,12 @@ struct Sequence {
 }
 
 impl Sequences {
-    pub(super) fn new(max_bits: u64) -> Self {
+    pub(crate) fn new(max_bits: u64) -> Self {
         Self { by_name: BTreeMap::new(), free_bits: max_bits, is_truncated: false }
     }
 
     /// Adds `number`, counted from the first that is expected.
-    pub(super) fn add(&mut self, name: &[u8], number: u64) {
+    pub(crate) fn add(&mut self, name: &[u8], number: u64) {
         let word = usize::try_from(number / WORD_BITS).unwrap_or(usize::MAX);
         let (words, new_bits) = match self.by_name.get(name) {
             Some(sequence) => (sequence.words.len(), 0),
@@ -56,17 +56,17 @@ impl Sequences {
         sequence.highest = sequence.highest.max(Some(number));
     }
 
-    pub(super) fn contains(&self, name: &[u8]) -> bool {
+    pub(crate) fn contains(&self, name: &[u8]) -> bool {
         self.by_name.contains_key(name)
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.by_name.is_empty()
     }
 
     /// The names of the sequences with gaps, each with a description of the missing numbers. `first` is the number that
     /// was added as 0.
-    pub(super) fn gaps(&self, first: u64) -> impl Iterator<Item = (&[u8], String)> {
+    pub(crate) fn gaps(&self, first: u64) -> impl Iterator<Item = (&[u8], String)> {
         self.by_name.iter().filter_map(move |(name, sequence)| Some((name.as_slice(), sequence.gaps(first)?)))
     }
 }

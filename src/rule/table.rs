@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use toml::de::{DeTable, DeValue};
 
-use super::problem::Problems;
+use crate::problem::Problems;
 
 /// Parses a TOML file and reports its syntax errors. The result has everything that could be read.
-pub(crate) fn parse_toml<'t>(text: &'t str, problems: &Problems) -> toml::Spanned<DeTable<'t>> {
+pub fn parse_toml<'t>(text: &'t str, problems: &Problems) -> toml::Spanned<DeTable<'t>> {
     let (table, errors) = DeTable::parse_recoverable(text);
     for error in errors {
         // An error without a span is about the end of the file.
@@ -20,24 +20,27 @@ type Value<'t> = toml::Spanned<DeValue<'t>>;
 
 /// A value and its bytes in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Spanned<T> {
-    pub(crate) value: T,
-    pub(crate) span: Range<usize>,
+pub struct Spanned<T> {
+    /// The parsed value.
+    pub value: T,
+    /// Its position in the file, in bytes.
+    pub span: Range<usize>,
 }
 
 impl<T> Spanned<T> {
-    pub(crate) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Spanned<U> {
+    /// Converts the value and keeps its position.
+    pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> Spanned<U> {
         Spanned { value: convert(self.value), span: self.span }
     }
 }
 
 /// The texts alone.
-pub(super) fn values(texts: Vec<Spanned<String>>) -> Vec<String> {
+pub(crate) fn values(texts: Vec<Spanned<String>>) -> Vec<String> {
     texts.into_iter().map(|text| text.value).collect()
 }
 
 /// Reads one table.
-pub(crate) struct TableReader<'t> {
+pub struct TableReader<'t> {
     entries: &'t DeTable<'t>,
     span: Range<usize>,
     name: &'static str,
@@ -48,12 +51,7 @@ pub(crate) struct TableReader<'t> {
 
 impl<'t> TableReader<'t> {
     /// Reads the table `entries` at `span`, which messages call `name`.
-    pub(crate) fn new(
-        entries: &'t DeTable<'t>,
-        span: Range<usize>,
-        name: &'static str,
-        problems: &'t Problems,
-    ) -> Self {
+    pub fn new(entries: &'t DeTable<'t>, span: Range<usize>, name: &'static str, problems: &'t Problems) -> Self {
         Self { entries, span, name, known: Vec::new(), reserved: &[], problems }
     }
 
@@ -77,17 +75,19 @@ impl<'t> TableReader<'t> {
     }
 
     /// Reports a missing `key`.
-    pub(crate) fn require(&self, key: &'static str) {
+    pub fn require(&self, key: &'static str) {
         if !self.has(key) {
             self.problems.missing(self.span(), format!("{} has no `{key}`", self.name));
         }
     }
 
-    pub(crate) fn string(&mut self, key: &'static str) -> Option<Spanned<String>> {
+    /// Reads an optional string.
+    pub fn string(&mut self, key: &'static str) -> Option<Spanned<String>> {
         self.read(key, "a string", |value| value.as_str().map(str::to_owned))
     }
 
-    pub(crate) fn number(&mut self, key: &'static str) -> Option<Spanned<u64>> {
+    /// Reads an optional integer that is not negative.
+    pub fn number(&mut self, key: &'static str) -> Option<Spanned<u64>> {
         self.read(key, "a whole number that is not negative", |value| {
             let number = value.as_integer()?;
             u64::from_str_radix(number.as_str(), number.radix()).ok()
@@ -106,7 +106,7 @@ impl<'t> TableReader<'t> {
     }
 
     /// A string or a list of strings.
-    pub(crate) fn strings(&mut self, key: &'static str) -> Option<Vec<Spanned<String>>> {
+    pub fn strings(&mut self, key: &'static str) -> Option<Vec<Spanned<String>>> {
         let value = self.take(key)?;
         let text =
             |item: &'t Value<'t>| Some(Spanned { value: item.get_ref().as_str()?.to_owned(), span: item.span() });
@@ -150,7 +150,7 @@ impl<'t> TableReader<'t> {
     }
 
     /// All keys, each with a string. For tables that may have any key.
-    pub(crate) fn into_strings(self) -> Vec<(Spanned<String>, Spanned<String>)> {
+    pub fn into_strings(self) -> Vec<(Spanned<String>, Spanned<String>)> {
         let mut out = Vec::new();
         for (key, value) in self.entries.iter() {
             let name = key.get_ref().as_ref();
@@ -166,7 +166,7 @@ impl<'t> TableReader<'t> {
     }
 
     /// All keys that were not read yet, each with one or more strings, integers or booleans as text.
-    pub(crate) fn into_settings(self) -> Vec<(Spanned<String>, Vec<Spanned<String>>)> {
+    pub fn into_settings(self) -> Vec<(Spanned<String>, Vec<Spanned<String>>)> {
         let mut out = Vec::new();
         for (key, value) in self.entries.iter() {
             let name = key.get_ref().as_ref();
@@ -193,7 +193,8 @@ impl<'t> TableReader<'t> {
         self.read(key, "a word", word)
     }
 
-    pub(crate) fn table(&mut self, key: &'static str) -> Option<TableReader<'t>> {
+    /// Reads an optional table.
+    pub fn table(&mut self, key: &'static str) -> Option<TableReader<'t>> {
         let value = self.take(key)?;
         self.expect(self.nested(value, key), key, "a table", value)
     }
@@ -205,7 +206,7 @@ impl<'t> TableReader<'t> {
     }
 
     /// The tables of `[[key]]`, which messages call `name`.
-    pub(crate) fn tables(&mut self, key: &'static str, name: &'static str) -> Vec<TableReader<'t>> {
+    pub fn tables(&mut self, key: &'static str, name: &'static str) -> Vec<TableReader<'t>> {
         let Some(value) = self.take(key) else { return Vec::new() };
         let DeValue::Array(items) = value.get_ref() else {
             self.mismatch(key, "a list of tables", value);
@@ -215,7 +216,7 @@ impl<'t> TableReader<'t> {
     }
 
     /// Reports every key that was not read.
-    pub(crate) fn finish(self) {
+    pub fn finish(self) {
         for key in self.entries.keys() {
             let written = key.get_ref().as_ref();
             if self.known.contains(&written) {
@@ -277,7 +278,7 @@ pub(crate) enum WordOrTable<'t> {
 }
 
 /// A help text: the known name that `written` probably stands for, or all of them after `introduction`.
-pub(super) fn suggestion(written: &str, known: &[&str], introduction: &str) -> String {
+pub(crate) fn suggestion(written: &str, known: &[&str], introduction: &str) -> String {
     match closest(written, known) {
         Some(known) => format!("did you mean `{known}`?"),
         None => format!("{introduction} {}", known.join(", ")),
@@ -285,7 +286,7 @@ pub(super) fn suggestion(written: &str, known: &[&str], introduction: &str) -> S
 }
 
 /// The name that `written` is probably a typing error of.
-pub(crate) fn closest<'n>(written: &str, names: &[&'n str]) -> Option<&'n str> {
+pub fn closest<'n>(written: &str, names: &[&'n str]) -> Option<&'n str> {
     if written.len() > 64 {
         return None;
     }

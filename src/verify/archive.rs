@@ -4,19 +4,19 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::backup_manifest::BackupManifest;
-use crate::code;
+use veritar_archive::{Volume, VolumeLog, join_volumes};
+use veritar_core::{Finding, Limits, Location, code};
+use veritar_envelope::{Format, LayerReport};
+use veritar_io::{
+    ArchivePath, BufferedSource, Object, ObjectUrl, ReaderStream, Source, modified_time, open_file, touch_pages,
+    whole_content,
+};
+
+use crate::backup_manifest::BackupManifest;
 use crate::compare::Record;
 use crate::digest::{ArchiveDigests, ArchiveHasher, hash_source_into};
-use crate::envelope::{Format, LayerReport};
 use crate::error::Error;
-use crate::finding::Finding;
-use crate::limits::Limits;
-use crate::location::Location;
-use crate::path::ArchivePath;
 use crate::records::FolderChecksums;
-use crate::source::{self, BufferedSource, Object, ObjectUrl, ReaderStream, Source};
-use crate::walk::{Volume, VolumeLog, join_volumes};
 
 /// An archive to read, with the name it is reported by.
 pub struct Archive {
@@ -24,16 +24,16 @@ pub struct Archive {
     path: Option<PathBuf>,
     input: Input,
     /// Where to look for what belongs to it. `None` for a stream.
-    pub(super) place: Option<ArchivePath>,
-    pub(super) lists: Arc<FolderChecksums>,
-    pub(super) records: Vec<Record>,
+    pub(crate) place: Option<ArchivePath>,
+    pub(crate) lists: Arc<FolderChecksums>,
+    pub(crate) records: Vec<Record>,
     is_folder: bool,
     is_encrypted_later: bool,
-    pub(super) is_member: bool,
-    pub(super) manifest: Option<BackupManifest>,
-    pub(super) has_write_ahead_log: bool,
+    pub(crate) is_member: bool,
+    pub(crate) manifest: Option<BackupManifest>,
+    pub(crate) has_write_ahead_log: bool,
     /// When the backup that is writing this archive started, in seconds since 1970.
-    pub(super) backup_time: Option<i64>,
+    pub(crate) backup_time: Option<i64>,
 }
 
 enum Input {
@@ -56,7 +56,7 @@ impl Input {
                 let (input, hasher, digests, threads) = *hashed;
                 return input.open().map(|(source, bytes)| (hash_source_into(source, hasher, threads, digests), bytes));
             }
-            Self::Path(path) => source::open(&path),
+            Self::Path(path) => open_file(&path),
             Self::Object(object) => (*object).map(Object::open),
         };
         opened.map(|opened| (opened.source, opened.bytes))
@@ -100,7 +100,8 @@ impl Archive {
     }
 
     /// The archive at `path`. If it is an object, the store is asked for it.
-    pub(crate) fn of(path: &ArchivePath) -> Self {
+    #[doc(hidden)]
+    pub fn of(path: &ArchivePath) -> Self {
         match path {
             ArchivePath::StandardInput => Self::from_reader(&path.name(), io::stdin()),
             ArchivePath::File(file) => Self::at(file),
@@ -147,7 +148,8 @@ impl Archive {
     }
 
     /// What is known about its volumes, if it has several.
-    pub(crate) fn volumes(&self) -> Option<&VolumeLog> {
+    #[doc(hidden)]
+    pub fn volumes(&self) -> Option<&VolumeLog> {
         if let Input::Volumes(_, log) = &self.input { Some(log) } else { None }
     }
 
@@ -186,7 +188,7 @@ impl Archive {
     }
 
     /// The content of `member` in the archive `outer`.
-    pub(super) fn inside(outer: &str, member: &[u8], source: Box<dyn Source>) -> Self {
+    pub(crate) fn inside(outer: &str, member: &[u8], source: Box<dyn Source>) -> Self {
         let member = String::from_utf8_lossy(member).into_owned();
         let name = format!("{outer}!{member}");
         let path = Some(member.into());
@@ -194,7 +196,7 @@ impl Archive {
     }
 
     /// A member that no rule describes.
-    pub(super) fn of_member(source: Box<dyn Source>) -> Self {
+    pub(crate) fn of_member(source: Box<dyn Source>) -> Self {
         Self { is_member: true, is_encrypted_later: true, ..Self::from_source("", source) }
     }
 
@@ -207,17 +209,17 @@ impl Archive {
 
     /// Sets the start time of the backup that is writing this archive, in seconds since 1970. The archive has no receipt yet, so
     /// rules compute its age from this time.
-    #[cfg(feature = "backup")]
-    pub(crate) fn with_backup_time(self, time: i64) -> Self {
+    #[doc(hidden)]
+    pub fn with_backup_time(self, time: i64) -> Self {
         Self { backup_time: Some(time), ..self }
     }
 
     /// Whether nothing in the archive shows how its content is protected.
-    pub(super) fn is_protected_elsewhere(&self) -> bool {
+    pub(crate) fn is_protected_elsewhere(&self) -> bool {
         self.is_folder || self.is_encrypted_later
     }
 
-    pub(super) fn is_folder(&self) -> bool {
+    pub(crate) fn is_folder(&self) -> bool {
         self.is_folder
     }
 
@@ -228,32 +230,31 @@ impl Archive {
     }
 
     /// The last part of its path, if it has one.
-    pub(super) fn file_name(&self) -> Option<&str> {
+    pub(crate) fn file_name(&self) -> Option<&str> {
         self.path.as_deref().and_then(Path::file_name).and_then(|name| name.to_str())
     }
 
     /// When the file was last modified, in seconds since 1970.
-    pub(super) fn modified(&self) -> Option<i64> {
+    pub(crate) fn modified(&self) -> Option<i64> {
         match &self.input {
-            Input::Path(path) => source::modified(path),
+            Input::Path(path) => modified_time(path),
             Input::Object(object) => (**object).as_ref().ok()?.info().modified,
             Input::Source(_) | Input::Volumes(..) | Input::Hashed(_) => None,
         }
     }
 
     /// All its bytes: mapped, or in a temporary file.
-    #[cfg(feature = "backup")]
     pub(crate) fn read_whole(self) -> Result<bytes::Bytes, Error> {
         let archive = self.name.clone();
         let (mut source, _) = self.open()?;
-        let bytes = source::whole(&mut *source).inspect(|bytes| source::touch_pages(bytes));
+        let bytes = whole_content(&mut *source).inspect(|bytes| touch_pages(bytes));
         bytes
             .and_then(|bytes| source.check_unchanged().map(|()| bytes))
             .map_err(|error| Error::Input { archive, error })
     }
 
     /// Opens it, and returns its size if that is known in advance.
-    pub(super) fn open(self) -> Result<(Box<dyn Source>, Option<u64>), Error> {
+    pub(crate) fn open(self) -> Result<(Box<dyn Source>, Option<u64>), Error> {
         self.input.open().map_err(|error| Error::Input { archive: self.name, error })
     }
 }
@@ -266,7 +267,7 @@ impl<P: AsRef<Path>> From<P> for Archive {
 }
 
 /// The finding for a file name whose suffix does not fit the outermost layer.
-pub(super) fn wrong_suffix(file_name: &str, layers: &[LayerReport]) -> Option<Finding> {
+pub(crate) fn wrong_suffix(file_name: &str, layers: &[LayerReport]) -> Option<Finding> {
     let suffix = file_name.rsplit_once('.')?.1.to_ascii_lowercase();
     let expected = match suffix.as_str() {
         "gz" | "tgz" => Some(Format::Gzip),

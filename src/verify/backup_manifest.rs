@@ -1,11 +1,10 @@
 //! The manifest that `pg_basebackup --format tar` writes beside its archives.
 
-use crate::code::{self, OnError, Severity};
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Finding, Limits};
+use veritar_probe::{BackupPart, Evidence, ProbeInput, ProbeResult, ProbeSettings, find_probe};
+
 use crate::compare::Comparison;
-use crate::finding::Finding;
-use crate::limits::Limits;
-use crate::probe::checksums::BackupPart;
-use crate::probe::{self, Evidence, ProbeInput, ProbeResult, ProbeSettings};
 use crate::records::POSTGRES_MANIFEST;
 
 /// How the names of archives end, compressed and encrypted or not. Others are checksums and signatures.
@@ -44,7 +43,7 @@ impl BackupManifest {
     }
 
     /// The parts of the backup that are beside the archive.
-    pub(super) fn beside(&self) -> &[BackupPart] {
+    pub(crate) fn beside(&self) -> &[BackupPart] {
         &self.beside
     }
 
@@ -53,19 +52,19 @@ impl BackupManifest {
         self.beside.iter().chain([&self.part]).any(|known| known.stem() == part.stem())
     }
 
-    pub(super) fn into_name(self) -> Option<String> {
+    pub(crate) fn into_name(self) -> Option<String> {
         self.file.map(|(name, _)| name)
     }
 
     /// Its path as a member, and what the probe `checksums` finds in it.
-    pub(super) fn read(&self, limits: &Limits) -> Option<(&'static [u8], ProbeResult)> {
+    pub(crate) fn read(&self, limits: &Limits) -> Option<(&'static [u8], ProbeResult)> {
         let (_, json) = self.file.as_ref()?;
         let settings = ProbeSettings::new();
         let size = u64::try_from(json.len()).unwrap_or(u64::MAX);
         let input =
             ProbeInput { path: POSTGRES_MANIFEST.as_bytes(), size, settings: &settings, limits, restore_time: None };
         let mut result = ProbeResult::default();
-        if let Some(kind) = probe::find("checksums") {
+        if let Some(kind) = find_probe("checksums") {
             let mut probe = (kind.start)(&input);
             probe.update(json);
             result = probe.finish();
@@ -96,7 +95,7 @@ fn parts(names: &[String], start: &str) -> Vec<BackupPart> {
 }
 
 /// The result of comparing the members with the manifest `name`, if a rule set did that.
-pub(super) fn comparison(name: String, is_compared: bool, findings: &[Finding]) -> Comparison {
+pub(crate) fn comparison(name: String, is_compared: bool, findings: &[Finding]) -> Comparison {
     let is_about_members = |finding: &Finding| ["checksum", "postgres", "limit"].contains(&finding.code.area());
     let about_members = || findings.iter().filter(|finding| is_about_members(finding));
     let has_error =

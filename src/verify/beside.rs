@@ -3,19 +3,17 @@
 use std::io::{self, Read as _};
 use std::sync::Arc;
 
-use super::Archive;
-use super::backup_manifest::BackupManifest;
-use super::options::ReadOptions;
-use crate::code::{self, Code};
-use crate::entry::{Entry, EntryKind};
+use veritar_core::code::{self, Code};
+use veritar_core::{Entry, EntryKind, Finding, Location};
+use veritar_io::{ArchivePath, CHUNK_BYTES};
+use veritar_probe::{Evidence, ProbeInput};
+use veritar_rule::RuleEvaluator;
+
+use crate::archive::Archive;
+use crate::backup_manifest::BackupManifest;
 use crate::error::Error;
-use crate::finding::Finding;
-use crate::location::Location;
-use crate::path::ArchivePath;
-use crate::probe::{Evidence, ProbeInput};
+use crate::options::ReadOptions;
 use crate::records;
-use crate::rule::RuleEvaluator;
-use crate::source::CHUNK_BYTES;
 
 /// Maximum size of a `backup_manifest`. A database cluster with a million files has 200 MiB.
 const MANIFEST_BYTES: u64 = 1 << 30;
@@ -36,9 +34,9 @@ const LOGS: [(&str, &Code, &str); 2] = [
 
 impl Archive {
     /// Adds the records and the manifest that lie beside the archive.
-    pub(super) fn with_neighbours(self, options: &ReadOptions) -> Result<Self, Error> {
+    pub(crate) fn with_neighbours(self, options: &ReadOptions) -> Result<Self, Error> {
         let Some(path) = &self.place else { return Ok(self) };
-        let found = records::beside(path, &options.trust.certificates, &self.lists);
+        let found = records::sidecar_records(path, &options.trust.certificates, &self.lists);
         let input_error = |error| Error::Input { archive: path.name(), error };
         let manifest = if self.manifest.is_some() { None } else { manifest(path).map_err(input_error)? };
         let archive = self.compared_with(found);
@@ -60,7 +58,7 @@ fn manifest(archive: &ArchivePath) -> io::Result<Option<BackupManifest>> {
 
 /// Passes the files beside `archive` that belong to it to the rules, as if they were members. Returns what is to be said about them, and whether
 /// there is a log of which nothing was checked.
-pub(super) fn add_members(
+pub(crate) fn add_members(
     evaluator: &mut RuleEvaluator,
     archive: &ArchivePath,
     options: &ReadOptions,

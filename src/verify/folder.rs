@@ -11,24 +11,24 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::members::MemberDigest;
-use super::objects::pack_objects;
-use super::settle::ComparedRecords;
-use super::{Archive, Outcome, ReadArchive, Verdict};
-use crate::code;
-use crate::entry::normalized;
+use veritar_archive::{ChangedFile, PackError, PackOptions, PackSummary, pack_all};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, Location, escaped, normalized};
+use veritar_io::{ArchivePath, Child};
+use veritar_rule::{BackupFolder, RuleSet, built_in_rules};
+
+use crate::archive::Archive;
 use crate::error::Error;
-use crate::finding::{Finding, Severity};
-use crate::location::Location;
-use crate::pack::{self, ChangedFile, PackError, PackSummary, pack_all};
-use crate::path::{ArchivePath, Child};
+use crate::members::MemberDigest;
+use crate::objects::pack_objects;
+use crate::outcome::{Outcome, Verdict};
 use crate::records::{self, FolderChecksums};
-use crate::rule::{BackupFolder, RuleSet, catalog};
 use crate::search::{FileKind, kind_of};
-use crate::text::escaped;
+use crate::settle::ComparedRecords;
+use crate::verification::ReadArchive;
 
 /// A folder that is judged by the rules for backups of it.
-pub(super) struct PackedFolder {
+pub(crate) struct PackedFolder {
     path: ArchivePath,
     /// Path of the folder in the layout that the rules expect.
     prefix: Vec<u8>,
@@ -43,12 +43,12 @@ const MAX_RECORD_DEPTH: usize = 2;
 
 impl PackedFolder {
     /// Recognises the folder by the names in it, also with `own_rules`. Folders below it are not searched, unless there is nothing else in it.
-    pub(super) fn at(path: &ArchivePath, own_rules: &[Arc<RuleSet>]) -> io::Result<Option<Self>> {
+    pub(crate) fn at(path: &ArchivePath, own_rules: &[Arc<RuleSet>]) -> io::Result<Option<Self>> {
         if !path.is_folder() {
             return Ok(None);
         }
         let children = path.children()?;
-        let found = BackupFolder::find(catalog::all().iter().chain(own_rules), &children);
+        let found = BackupFolder::find(built_in_rules().iter().chain(own_rules), &children);
         if let Some(folder) = found
             && let Some(prefix) = folder.path_in_archives()
         {
@@ -71,7 +71,7 @@ impl PackedFolder {
     }
 
     /// Packs it, and passes it to `read`, with whether the digests of its members are needed.
-    pub(super) fn read(
+    pub(crate) fn read(
         self,
         lists: &FolderChecksums,
         read: impl FnOnce(Archive, bool) -> Result<ReadArchive, Error>,
@@ -116,7 +116,7 @@ impl PackedFolder {
         let Some((file, digests)) = file.and_then(|path| self.path.join(path)).zip(member.digests) else {
             return Vec::new();
         };
-        let records = records::beside(&file, &[], lists);
+        let records = records::sidecar_records(&file, &[], lists);
         let compared = ComparedRecords::of(&records, |record| record.compare(&digests, member.size, &[]));
         let mismatches = compared.findings.into_iter().filter(|finding| finding.code == &code::SOURCE_DIGEST);
         mismatches.map(|finding| Finding { location: Location::whole().of_entry(&path), ..finding }).collect()
@@ -128,7 +128,7 @@ impl PackedFolder {
             path => {
                 let others = self.others.iter().filter_map(|path| path.file()?.symlink_metadata().ok());
                 let exclude = others.map(|file| (file.dev(), file.ino())).collect();
-                let options = pack::Options { exclude, ..pack::Options::default() };
+                let options = PackOptions { exclude, ..PackOptions::default() };
                 let folder = path.file().unwrap_or(Path::new("."));
                 let mut folders = vec![(folder.to_owned(), self.prefix.clone())];
                 folders.extend(linked_parts(folder));
@@ -164,7 +164,7 @@ fn describe(file: &ChangedFile) -> String {
 }
 
 /// Makes the verdict inconclusive. Problems remain as notes, because they may come from files that were being written.
-pub(super) fn set_in_use(outcome: &mut Outcome, message: String) {
+pub(crate) fn set_in_use(outcome: &mut Outcome, message: String) {
     outcome.findings.iter_mut().for_each(|finding| finding.severity = Severity::Info);
     outcome.findings.insert(0, Finding::new(&code::SOURCE_CHANGED, Location::whole(), message));
     outcome.verdict = Verdict::Inconclusive;

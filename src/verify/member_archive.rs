@@ -5,22 +5,21 @@ use std::sync::{Arc, LazyLock};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Finding, KnownSecrets, escaped_short};
+use veritar_envelope::TrustPolicy;
+use veritar_io::BufferedSource;
+use veritar_probe::{ArchiveOpener, ContentFault, Probe, ProbeResult};
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection};
 
-use super::nested::{MemberFeed, QUEUED_CHUNKS};
-use super::options::{Progress, ReadOptions};
-use super::{Archive, VerifyOptions, read_alone};
-use crate::code::{self, OnError};
+use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
-use crate::envelope::TrustPolicy;
-use crate::finding::{Finding, Severity};
-use crate::probe::{ArchiveOpener, ContentFault, Probe, ProbeResult};
-use crate::rule::{RuleSelection, catalog};
-use crate::secret::KnownSecrets;
-use crate::source::BufferedSource;
-use crate::text::escaped_short;
+use crate::nested::{MemberFeed, QUEUED_CHUNKS};
+use crate::options::{Progress, ReadOptions};
+use crate::verification::{VerifyOptions, read_alone};
 
 /// Opens the archives in an archive that is verified with `options`. They have no secrets.
-pub(super) fn opener(options: &VerifyOptions) -> ArchiveOpener {
+pub(crate) fn opener(options: &VerifyOptions) -> ArchiveOpener {
     let mut limits = options.read.limits.clone();
     let is_allowed = limits.nested_archives > 0;
     limits.nested_archives = limits.nested_archives.saturating_sub(1);
@@ -36,7 +35,7 @@ pub(super) fn opener(options: &VerifyOptions) -> ArchiveOpener {
         ..options.read.clone()
     };
     // Rule sets that were selected by name are about the outer archive.
-    let is_unruled = matches!(options.rules.as_slice(), [only] if only.id() == catalog::ARCHIVE_ONLY);
+    let is_unruled = matches!(options.rules.as_slice(), [only] if only.id() == ARCHIVE_ONLY);
     let unruled =
         is_unruled.then(|| VerifyOptions { read: read.clone(), selection: RuleSelection::Named, ..options.clone() });
     // Most archives have none inside, and then no rule sets need to be read.

@@ -7,22 +7,21 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 
 use bytes::{Buf as _, Bytes};
+use veritar_archive::{MemberAction, Sink};
+use veritar_core::{Entry, EntryKind, SecretProvider, Timestamp};
+use veritar_io::Chunk;
 
-use super::archive::Archive;
-use super::options::ReadOptions;
-use super::reader::ArchiveReader;
-use crate::entry::{Entry, EntryKind, Timestamp};
+use crate::archive::Archive;
 use crate::error::Error;
-use crate::secret::SecretProvider;
-use crate::source::Chunk;
-use crate::walk::{MemberAction, Sink};
+use crate::options::ReadOptions;
+use crate::reader::ArchiveReader;
 
 /// Events that wait for the caller: enough that neither side waits for each one.
 const QUEUED_EVENTS: usize = 64;
 
 /// A member, and a reader of its content. What the caller does not read is skipped.
 pub struct Member<'a> {
-    /// Its path as stored in the archive; [`normalized`](crate::normalized) gives one spelling for all.
+    /// Its path as stored in the archive; [`normalized`](veritar_core::normalized) gives one spelling for all.
     pub path: Vec<u8>,
     /// Its type.
     pub kind: EntryKind,
@@ -52,6 +51,7 @@ impl Read for Member<'_> {
 /// ```
 /// use std::io::Read;
 /// use veritar::{KnownSecrets, ReadOptions};
+/// # std::env::set_current_dir("../..").unwrap();
 ///
 /// let mut settings = String::new();
 /// veritar::read_members("corpus/good/ucp-mke-3.4.5.tar", &ReadOptions::default(), &mut KnownSecrets::default(), |member| {

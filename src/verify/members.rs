@@ -3,16 +3,15 @@
 use std::fmt;
 use std::ops::ControlFlow;
 
-use super::archive::Archive;
-use super::options::ReadOptions;
-use super::reader::walk;
+use veritar_archive::{MemberAction, Sink, WorkerPool};
+use veritar_core::{Entry, SecretProvider, escaped};
+use veritar_io::Chunk;
+
+use crate::archive::Archive;
 use crate::digest::{Digests, HashedContent, HashingPanicked, MemberHasher};
-use crate::entry::Entry;
 use crate::error::Error;
-use crate::secret::SecretProvider;
-use crate::source::Chunk;
-use crate::text::escaped;
-use crate::walk::{MemberAction, Sink, WorkerPool};
+use crate::options::ReadOptions;
+use crate::reader::walk;
 
 /// A member and the digests of its content.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,6 +40,7 @@ impl fmt::Display for MemberDigest {
 ///
 /// ```
 /// use veritar::{KnownSecrets, ReadOptions};
+/// # std::env::set_current_dir("../..").unwrap();
 ///
 /// let archive = "corpus/good/ucp-mke-3.4.5.tar";
 /// for member in veritar::member_digests(archive, &ReadOptions::default(), &mut KnownSecrets::default())? {

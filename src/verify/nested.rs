@@ -14,26 +14,22 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use veritar_archive::{MemberAction, Sink};
+use veritar_core::{
+    Entry, Finding, Limits, Location, SecretProvider, code, composed, escaped, escaped_short, normalized,
+};
+use veritar_io::{BufferedSource, Chunk, ChunkStream, touch_pages, zeros};
+use veritar_rule::PathWatch;
 
-use super::archive::Archive;
-use super::options::{Progress, ReadOptions};
-use super::outcome::MemberCounts;
-use super::reader::ArchiveReader;
-use super::settle::{ReadOutcome, Settled, Unsettled};
-use crate::code;
-use crate::entry::{Entry, normalized};
+use crate::archive::Archive;
 use crate::error::Error;
-use crate::extraction::PathWatch;
-use crate::finding::Finding;
-use crate::limits::Limits;
-use crate::location::Location;
-use crate::secret::SecretProvider;
-use crate::source::{BufferedSource, Chunk, ChunkStream, touch_pages, zeros};
-use crate::text::{composed, escaped, escaped_short};
-use crate::walk::{MemberAction, Sink};
+use crate::options::{Progress, ReadOptions};
+use crate::outcome::MemberCounts;
+use crate::reader::ArchiveReader;
+use crate::settle::{ReadOutcome, Settled, Unsettled};
 
 /// Chunks queued between an archive and the one inside it.
-pub(super) const QUEUED_CHUNKS: usize = 8;
+pub(crate) const QUEUED_CHUNKS: usize = 8;
 
 /// The archives around the innermost one, outermost first, each being read by a thread of its own.
 #[must_use = "call `finish` to learn what is wrong with them"]
@@ -70,7 +66,7 @@ pub struct OuterContent {
     /// Whether the member to read was there and is a regular file.
     pub is_member_read: bool,
     /// Whether a log of SQLite is beside the member.
-    pub(super) has_write_ahead_log: bool,
+    pub(crate) has_write_ahead_log: bool,
 }
 
 impl OuterArchives {
@@ -295,7 +291,7 @@ impl Sink for MemberExtractor {
 }
 
 /// The content of the member, on the side of the inner archive.
-pub(super) struct MemberFeed(pub(super) Receiver<Bytes>);
+pub(crate) struct MemberFeed(pub(crate) Receiver<Bytes>);
 
 impl ChunkStream for MemberFeed {
     fn next(&mut self) -> io::Result<Option<Bytes>> {

@@ -2,18 +2,17 @@
 
 use std::io::{self, BufWriter, Read as _, Write};
 
-use crate::entry::{Entry, EntryKind, Timestamp};
-use crate::pack::{PackError, PackSummary};
-use crate::path::{ArchivePath, StoredObject};
-use crate::source::SourceReader;
-use crate::tar::write::{end_marker_bytes, padding_bytes, write_header};
+use veritar_archive::tar::write::{end_marker_bytes, padding_bytes, write_header};
+use veritar_archive::{PackError, PackSummary};
+use veritar_core::{Entry, EntryKind, Timestamp};
+use veritar_io::{ArchivePath, SourceReader, StoredObject};
 
 /// Objects up to this size are read several at a time: most of the time, they wait for an answer.
 const SMALL_BYTES: u64 = 1 << 20;
 const SMALL_AT_A_TIME: usize = 32;
 
 /// Writes everything in `folder` but `others` to `out`, below the path `prefix`.
-pub(super) fn pack_objects(
+pub(crate) fn pack_objects(
     folder: &StoredObject,
     prefix: &[u8],
     others: &[ArchivePath],

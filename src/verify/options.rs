@@ -4,9 +4,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use veritar_core::Limits;
+use veritar_envelope::TrustPolicy;
+
 use crate::digest::{ArchiveDigests, HashAlgorithms};
-use crate::envelope::TrustPolicy;
-use crate::limits::Limits;
 
 /// How to read an archive. The default computes SHA-256 digests, uses all processors and the system's clock.
 #[derive(Debug, Clone)]
@@ -108,7 +109,7 @@ impl Progress {
         self.member.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn open(&self, archive: &ArchiveDigests, total_bytes: Option<u64>) {
+    pub(crate) fn open(&self, archive: &ArchiveDigests, total_bytes: Option<u64>) {
         // If one `ReadOptions` is used for several archives, only the first is shown.
         let _ = self.archive.set(archive.clone());
         if let Some(bytes) = total_bytes {
@@ -116,11 +117,11 @@ impl Progress {
         }
     }
 
-    pub(super) fn start_walking(&self) {
+    pub(crate) fn start_walking(&self) {
         self.is_walking.store(true, Ordering::Relaxed);
     }
 
-    pub(super) fn add_member(&self, path: &[u8]) {
+    pub(crate) fn add_member(&self, path: &[u8]) {
         self.members.fetch_add(1, Ordering::Relaxed);
         // Copying every path takes time, and is only needed for a progress bar.
         if self.is_watched.load(Ordering::Relaxed) {

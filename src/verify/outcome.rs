@@ -2,18 +2,14 @@
 
 use std::fmt;
 
-use crate::code;
+use veritar_archive::tar::ByteCounts;
+use veritar_core::{Entry, EntryKind, Finding, Location, code, hex};
+use veritar_envelope::{Format, Integrity, LayerReport};
+use veritar_rule::{AppliedRuleSet, Coverage};
+
 use crate::compare::Comparison;
 use crate::digest::Digests;
-use crate::document::Overall;
-use crate::document::RegistryBlobs;
-use crate::entry::{Entry, EntryKind};
-use crate::envelope::{Format, Integrity, LayerReport};
-use crate::finding::Finding;
-use crate::location::Location;
-use crate::rule::{AppliedRuleSet, Coverage};
-use crate::tar::ByteCounts;
-use crate::text::hex;
+use crate::document::{Overall, RegistryBlobs};
 
 /// The verdict on an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -123,7 +119,7 @@ pub struct Layer {
 }
 
 /// The layers around the members, and the format that holds these, if there was one.
-pub(super) fn layers(reports: Vec<LayerReport>, innermost: Option<Format>) -> Vec<Layer> {
+pub(crate) fn layers(reports: Vec<LayerReport>, innermost: Option<Format>) -> Vec<Layer> {
     let wrappers = reports.into_iter().map(|report| Layer {
         format: report.format.as_str(),
         integrity: Some(report.integrity),
@@ -155,7 +151,7 @@ pub struct MemberCounts {
 impl MemberCounts {
     /// The finding for an archive that restores nothing. If no rules describe it, empty files count as nothing: a program that packs the
     /// folder in which its archive begins finds that there.
-    pub(super) fn nothing_to_restore(&self, is_unknown: bool) -> Option<Finding> {
+    pub(crate) fn nothing_to_restore(&self, is_unknown: bool) -> Option<Finding> {
         let has_only_directories = self.entries > 0 && self.directories == self.entries;
         let has_content = self.content_bytes > 0 || self.links > 0 || self.others > 0;
         let message = match self.files {
@@ -166,7 +162,7 @@ impl MemberCounts {
             .then(|| Finding::new(&code::TAR_NO_FILES, Location::whole(), message))
     }
 
-    pub(super) fn count(&mut self, entry: &Entry<'_>) {
+    pub(crate) fn count(&mut self, entry: &Entry<'_>) {
         self.entries += 1;
         self.content_bytes = self.content_bytes.saturating_add(entry.size);
         let kind = match entry.kind {

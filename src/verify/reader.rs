@@ -4,34 +4,32 @@ use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use super::archive::Archive;
-use super::options::{Progress, ReadOptions};
-use super::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
-use crate::compare::Record;
-use crate::cpio::Variant;
-use crate::detect::SQL_HEAD_BYTES;
-use crate::detect::SingleFile;
-use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
-use crate::entry::Entry;
-use crate::envelope::salvage::{self, SalvagedArchive};
-use crate::envelope::{self, Format, Layer, LayerStack, Unwrapped};
-use crate::error::Error;
-use crate::finding::{CappedFindings, Finding, Severity, sort_by_location};
-use crate::limits::Limits;
-use crate::location::{Depth, Location};
-use crate::secret::{Secret, SecretProvider};
-use crate::source::Chunk;
-use crate::tar::RawHeader;
-use crate::walk::{
-    MemberAction, Segment, Sink, VolumeLog, WalkOptions, detect_non_tar, is_cpio, no_members_finding, walk_cpio,
-    walk_file, walk_salvaged_tar, walk_tar,
+use veritar_archive::tar::RawHeader;
+use veritar_archive::{
+    CpioVariant, MemberAction, SQL_HEAD_BYTES, Segment, SingleFile, Sink, VolumeLog, WalkOptions, detect_non_tar,
+    is_cpio, no_members_finding, walk_cpio, walk_file, walk_salvaged_tar, walk_tar,
 };
+use veritar_core::code::Severity;
+use veritar_core::{CappedFindings, Depth, Entry, Finding, Limits, Location, Secret, SecretProvider, sort_by_location};
+use veritar_envelope::{
+    Format, Layer, LayerStack, SalvageContext, SalvagedArchive, Unwrapped, find_headers, open_in_parallel, open_layers,
+    open_salvaged,
+};
+use veritar_io::Chunk;
+
+use crate::archive::Archive;
+use crate::compare::Record;
+use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
+use crate::error::Error;
+use crate::options::{Progress, ReadOptions};
+use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
 
 /// Reads `archive` and passes its members to `sink`, which comes back once the result is [settled](Unsettled::settle).
 ///
 /// ```
 /// use std::collections::BTreeMap;
 /// use veritar::{Entry, KnownSecrets, MemberAction, ReadOptions, Sink};
+/// # std::env::set_current_dir("../..")?;
 ///
 /// /// Counts members by the ending of their name.
 /// #[derive(Default)]
@@ -91,7 +89,7 @@ impl ArchiveReader {
     }
 
     /// The same as [`open`](Self::open). For a verdict on a mapped file, gzip may use all threads.
-    pub(super) fn open_for(
+    pub(crate) fn open_for(
         mut archive: Archive,
         options: &ReadOptions,
         secrets: &mut dyn SecretProvider,
@@ -120,11 +118,11 @@ impl ArchiveReader {
         options.progress.open(&digests, total_bytes);
         let mut secrets = CheckedSecrets { secrets, archive: &name, error: None };
         let unwrapped = match options.salvage {
-            true => salvage::open(source, &mut salvage_context(options, &mut secrets)),
+            true => open_salvaged(source, &mut salvage_context(options, &mut secrets)),
             false if is_verdict && source.is_in_memory() => {
-                envelope::open_in_parallel(source, &options.limits, &options.trust, &mut secrets, options.threads)
+                open_in_parallel(source, &options.limits, &options.trust, &mut secrets, options.threads)
             }
-            false => envelope::open(source, &options.limits, &options.trust, &mut secrets, options.threads),
+            false => open_layers(source, &options.limits, &options.trust, &mut secrets, options.threads),
         };
         if let Some(error) = secrets.error {
             return Err(Error::Secret(error));
@@ -206,7 +204,7 @@ impl ArchiveReader {
     }
 
     /// Whether it is a file such as a database or a dump, which is read like an archive with one member.
-    pub(super) fn is_single_file(&self) -> bool {
+    pub(crate) fn is_single_file(&self) -> bool {
         self.is_single_file
     }
 
@@ -292,20 +290,20 @@ impl ArchiveReader {
 }
 
 /// What damaged layers are read with.
-pub fn salvage_context<'a>(options: &'a ReadOptions, secrets: &'a mut dyn SecretProvider) -> salvage::Context<'a> {
+pub(crate) fn salvage_context<'a>(options: &'a ReadOptions, secrets: &'a mut dyn SecretProvider) -> SalvageContext<'a> {
     fn is_header(bytes: &[u8]) -> bool {
-        RawHeader::is_header(bytes) || Variant::detect(bytes).is_some()
+        RawHeader::is_header(bytes) || CpioVariant::detect(bytes).is_some()
     }
     fn is_content(bytes: &[u8]) -> bool {
         is_header(bytes) || SingleFile::of_head(bytes.get(..SQL_HEAD_BYTES).unwrap_or(bytes)).is_some()
     }
     let (limits, trust) = (&options.limits, &options.trust);
-    salvage::Context { limits, trust, secrets, is_header: &is_header, is_content: &is_content }
+    SalvageContext { limits, trust, secrets, is_header: &is_header, is_content: &is_content }
 }
 
 /// Whether a member begins anywhere in a layer that is in memory.
 fn has_member(layer: &mut dyn Layer) -> io::Result<bool> {
-    Ok(envelope::mangled::find_headers(layer.peek(1)?, &RawHeader::is_header).next().is_some())
+    Ok(find_headers(layer.peek(1)?, &RawHeader::is_header).next().is_some())
 }
 
 /// Passes everything on to a sink, and keeps the findings and the progress.

@@ -1,19 +1,19 @@
 //! Reports whether the PAR2 files beside a damaged archive can mend it.
 
-use super::{Outcome, VerifyOptions};
-use crate::code::{self, OnError};
-use crate::finding::{Finding, Severity};
-use crate::location::Location;
-use crate::parity::{Assessment, Parity, ParityError};
-use crate::path::ArchivePath;
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Finding, Location, shell_quoted};
+use veritar_io::ArchivePath;
+
+use crate::outcome::Outcome;
+use crate::parity::{Parity, ParityAssessment, ParityError};
 use crate::records::POSTGRES_MANIFEST;
-use crate::text::shell_quoted;
+use crate::verification::VerifyOptions;
 
 /// Areas of findings that healthy files have, too: they are about what was backed up.
 const CONTENT_AREAS: [&str; 4] = ["certificate", "entry", "rule", "rules"];
 
 /// Adds a finding if `archive` may be damaged and has PAR2 files. Otherwise, they are not read.
-pub(super) fn add_finding(outcome: &mut Outcome, archive: &ArchivePath, options: &VerifyOptions) {
+pub(crate) fn add_finding(outcome: &mut Outcome, archive: &ArchivePath, options: &VerifyOptions) {
     let is_damage = |finding: &Finding| {
         let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
         // Without its first bytes, an archive has no known format.
@@ -46,7 +46,7 @@ pub(super) fn add_finding(outcome: &mut Outcome, archive: &ArchivePath, options:
     outcome.add_finding(Finding::new(code, Location::whole(), message), options);
 }
 
-fn assess(archive: &ArchivePath, threads: usize) -> Result<Option<Assessment>, ParityError> {
+fn assess(archive: &ArchivePath, threads: usize) -> Result<Option<ParityAssessment>, ParityError> {
     let Some(parity) = Parity::beside(archive)? else { return Ok(None) };
     let content = archive.read_at().map_err(|error| ParityError::Read { file: archive.name(), error })?;
     parity.with_threads(threads).assess_file(&*content).map(Some)

@@ -1,24 +1,24 @@
 //! Lists the settings that make checks weaker than the defaults. Every verdict shows them.
 
-use super::VerifyOptions;
-use crate::code::{Code, Severity};
-use crate::finding::Finding;
-use crate::rule::{AppliedRuleSet, RuleSelection, catalog};
-use crate::text::escaped;
+use veritar_core::code::{Code, Severity};
+use veritar_core::{Finding, escaped};
+use veritar_rule::{AppliedRuleSet, RuleSelection, find_built_in, is_known_product};
+
+use crate::verification::VerifyOptions;
 
 /// Collects the severities that the user's settings lower.
-pub(super) struct RelaxedChecks<'a> {
+pub(crate) struct RelaxedChecks<'a> {
     options: &'a VerifyOptions,
     lowered: Vec<(&'static Code, Severity)>,
 }
 
 impl<'a> RelaxedChecks<'a> {
-    pub(super) fn new(options: &'a VerifyOptions) -> Self {
+    pub(crate) fn new(options: &'a VerifyOptions) -> Self {
         Self { options, lowered: Vec::new() }
     }
 
     /// Gives a finding the severity that the user set for its code.
-    pub(super) fn apply_severity(&mut self, finding: Finding) -> Finding {
+    pub(crate) fn apply_severity(&mut self, finding: Finding) -> Finding {
         let (code, before) = (finding.code, finding.severity);
         let finding = self.options.severities.apply(finding);
         let lowered = (code, finding.severity);
@@ -29,24 +29,23 @@ impl<'a> RelaxedChecks<'a> {
     }
 
     /// The severities that were lowered, as lower-case fragments.
-    pub(super) fn lowered(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn lowered(&self) -> impl Iterator<Item = String> {
         self.lowered.iter().copied().map(lowering)
     }
 
     /// Each setting as a lower-case fragment. `applied` are the rule sets that the archive was judged by.
-    pub(super) fn finish(self, applied: &[AppliedRuleSet]) -> Vec<String> {
+    pub(crate) fn finish(self, applied: &[AppliedRuleSet]) -> Vec<String> {
         let mut relaxed: Vec<String> = self.lowered().collect();
         let options = self.options;
         for set in &options.rules {
             let Some(applied) = applied.iter().find(|applied| applied.id == set.id()) else { continue };
-            let built_in = catalog::find(set.id());
+            let built_in = find_built_in(set.id());
             if built_in.is_some_and(|built_in| built_in.text() == set.text()) {
                 continue;
             }
             let file = escaped(set.file_name().as_bytes());
             // Rules for a product of your own replace nothing. Named ones were not compared with the built-in ones.
-            let is_of_known_product =
-                || options.selection != RuleSelection::Named || catalog::has_product(set.product());
+            let is_of_known_product = || options.selection != RuleSelection::Named || is_known_product(set.product());
             if built_in.is_some() || !applied.is_only_match && is_of_known_product() {
                 relaxed.push(format!("rules of {file} replace the built-in ones"));
             }

@@ -1,13 +1,14 @@
 //! Collects which members contain private keys or tokens, from their first bytes.
 
-use super::outcome::{SecretMember, Secrets};
-use crate::location::clipped_path;
-use crate::probe::SecretScanner;
-use crate::source::zeros;
+use veritar_core::clipped_path;
+use veritar_io::zeros;
+use veritar_probe::SecretScanner;
+
+use crate::outcome::{SecretMember, Secrets};
 
 /// Scans the members of an archive for secrets.
 #[derive(Debug, Default)]
-pub(super) struct SecretMembers {
+pub(crate) struct SecretMembers {
     scanner: SecretScanner,
     path: Vec<u8>,
     secrets: Secrets,
@@ -16,21 +17,21 @@ pub(super) struct SecretMembers {
 
 impl SecretMembers {
     /// Lists at most `max_listed` members, and always the first; the others are counted.
-    pub(super) fn new(max_listed: u64) -> Self {
+    pub(crate) fn new(max_listed: u64) -> Self {
         Self { max_listed: max_listed.max(1), ..Self::default() }
     }
 
-    pub(super) fn begin(&mut self, path: &[u8], bytes: u64) {
+    pub(crate) fn begin(&mut self, path: &[u8], bytes: u64) {
         self.path.clear();
         self.path.extend_from_slice(clipped_path(path));
         self.scanner.begin(bytes);
     }
 
-    pub(super) fn data(&mut self, bytes: &[u8]) {
+    pub(crate) fn data(&mut self, bytes: &[u8]) {
         self.scanner.update(bytes);
     }
 
-    pub(super) fn hole(&mut self, bytes: u64) {
+    pub(crate) fn hole(&mut self, bytes: u64) {
         for piece in zeros(bytes) {
             if !self.scanner.needs_data() {
                 return;
@@ -40,7 +41,7 @@ impl SecretMembers {
     }
 
     /// Ends a member, complete or not: a part of a secret counts as well.
-    pub(super) fn end(&mut self) {
+    pub(crate) fn end(&mut self) {
         let what = self.scanner.finish();
         if what.is_empty() {
             return;
@@ -51,7 +52,7 @@ impl SecretMembers {
         self.secrets.members = self.secrets.members.saturating_add(1);
     }
 
-    pub(super) fn finish(self) -> Secrets {
+    pub(crate) fn finish(self) -> Secrets {
         self.secrets
     }
 }

@@ -3,17 +3,15 @@
 //! Layers prove their content only when they are closed, and an attacker chooses what a forged message says. So a reading gives
 //! an [`Unsettled`] value, and only [`settle`](Unsettled::settle) makes findings and facts of it that may be reported.
 
-use crate::code;
+use veritar_archive::{WalkSummary, tar};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, ExpectedEncryption, Finding, Location};
+use veritar_envelope::{Format, LayerReport, discard_untrusted, is_complete};
+use veritar_rule::{ArchiveFacts, EndMarker};
+
 use crate::compare::{Comparison, Record};
 use crate::digest::{ArchiveDigests, Digests};
-use crate::envelope::{Format, LayerReport, discard_untrusted, is_complete};
 use crate::error::Damaged;
-use crate::finding::{Finding, Severity};
-use crate::location::{Depth, Location};
-use crate::rule::{ArchiveFacts, EndMarker};
-use crate::secret::ExpectedEncryption;
-use crate::tar;
-use crate::walk::WalkSummary;
 
 /// How far the time in a receipt may lie in the future. A day covers a clock that was set to the wrong time zone.
 const CLOCK_TOLERANCE_SECONDS: i64 = 24 * 60 * 60;
@@ -26,7 +24,7 @@ pub struct Unsettled<T> {
 }
 
 impl<T> Unsettled<T> {
-    pub(super) fn new(outcome: ReadOutcome, value: T) -> Self {
+    pub(crate) fn new(outcome: ReadOutcome, value: T) -> Self {
         Self { outcome, value }
     }
 
@@ -62,16 +60,16 @@ impl<T> Unsettled<T> {
         self.value
     }
 
-    pub(super) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Unsettled<U> {
+    pub(crate) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Unsettled<U> {
         Unsettled { value: convert(self.value), outcome: self.outcome }
     }
 
-    pub(super) fn value_mut(&mut self) -> &mut T {
+    pub(crate) fn value_mut(&mut self) -> &mut T {
         &mut self.value
     }
 
     /// Adds a finding that depends on what was read; it is discarded together with that.
-    pub(super) fn add_finding(&mut self, finding: impl FnOnce(&T, &ReadOutcome) -> Option<Finding>) {
+    pub(crate) fn add_finding(&mut self, finding: impl FnOnce(&T, &ReadOutcome) -> Option<Finding>) {
         let finding = finding(&self.value, &self.outcome);
         self.outcome.findings.extend(finding);
     }
@@ -125,18 +123,18 @@ pub struct ReadOutcome {
     pub bytes: u64,
     /// Digests of the archive file.
     pub digests: Digests,
-    pub(super) is_forged: bool,
+    pub(crate) is_forged: bool,
     /// Whether these are the files of a folder, and not of an archive.
-    pub(super) is_folder: bool,
+    pub(crate) is_folder: bool,
     /// Whether a signature by a given certificate is required.
-    pub(super) needs_signature: bool,
-    pub(super) encryption: RequiredEncryption,
-    pub(super) records: ComparedRecords,
+    pub(crate) needs_signature: bool,
+    pub(crate) encryption: RequiredEncryption,
+    pub(crate) records: ComparedRecords,
 }
 
 /// Whether an archive that is not encrypted is suspicious.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) enum RequiredEncryption {
+pub(crate) enum RequiredEncryption {
     #[default]
     No,
     /// Its protection is not a matter of the archive: it is a folder in use, or encrypted after it is read.
@@ -148,7 +146,7 @@ pub(super) enum RequiredEncryption {
 }
 
 impl RequiredEncryption {
-    pub(super) fn new(expected: ExpectedEncryption, file_name: Option<&str>) -> Self {
+    pub(crate) fn new(expected: ExpectedEncryption, file_name: Option<&str>) -> Self {
         let suffix = file_name.and_then(|name| name.rsplit_once('.')).map(|(_, suffix)| suffix.to_ascii_lowercase());
         match (expected, suffix.as_deref()) {
             (ExpectedEncryption::Unknown, _) => Self::No,
@@ -161,14 +159,14 @@ impl RequiredEncryption {
 
 /// The results of comparing the archive file with recorded digests and signatures.
 #[derive(Debug, Default)]
-pub(super) struct ComparedRecords {
-    pub(super) comparisons: Vec<Comparison>,
-    pub(super) findings: Vec<Finding>,
+pub(crate) struct ComparedRecords {
+    pub(crate) comparisons: Vec<Comparison>,
+    pub(crate) findings: Vec<Finding>,
 }
 
 impl ComparedRecords {
     /// Nothing is compared if the file was not read to its end.
-    pub(super) fn new(records: &[Record], file: &ArchiveDigests) -> Self {
+    pub(crate) fn new(records: &[Record], file: &ArchiveDigests) -> Self {
         let Some(digests) = file.digests() else { return Self::default() };
         let mut signatures = file.signatures().iter();
         Self::of(records, |record| {
@@ -179,7 +177,7 @@ impl ComparedRecords {
 
     /// Discards backup times that lie in the future. They come from a wrong clock, and would make the backup look new for as long
     /// as the clock was ahead.
-    pub(super) fn discard_future_times(&mut self, now: i64) {
+    pub(crate) fn discard_future_times(&mut self, now: i64) {
         let latest = now.saturating_add(CLOCK_TOLERANCE_SECONDS);
         for comparison in &mut self.comparisons {
             comparison.backup_time.take_if(|time| *time > latest);
@@ -187,12 +185,12 @@ impl ComparedRecords {
     }
 
     /// The time in a receipt that matches the archive, in seconds since 1970.
-    pub(super) fn backup_time(&self) -> Option<i64> {
+    pub(crate) fn backup_time(&self) -> Option<i64> {
         self.comparisons.iter().find_map(|comparison| comparison.backup_time)
     }
 
     /// The results of `compare` for each record. A match excuses the mismatch of an outdated list.
-    pub(super) fn of(records: &[Record], compare: impl FnMut(&Record) -> (Comparison, Vec<Finding>)) -> Self {
+    pub(crate) fn of(records: &[Record], compare: impl FnMut(&Record) -> (Comparison, Vec<Finding>)) -> Self {
         let mut compared = Self::default();
         let results: Vec<(Comparison, Vec<Finding>)> = records.iter().map(compare).collect();
         let matches =
@@ -264,20 +262,20 @@ impl ReadOutcome {
     }
 
     /// Removes the error for missing encryption, because another archive around or inside this one is encrypted.
-    pub(super) fn waive_encryption(&mut self) {
+    pub(crate) fn waive_encryption(&mut self) {
         self.encryption = RequiredEncryption::No;
         self.findings.retain(|finding| finding.code != &code::OPENPGP_NOT_ENCRYPTED);
     }
 
     /// The warning that secrets were given for an archive that is not encrypted.
-    pub(super) fn unused_secret(&self) -> Option<Finding> {
+    pub(crate) fn unused_secret(&self) -> Option<Finding> {
         let message = "the archive is not encrypted, although a passphrase or secret key was given";
         let is_unused = self.encryption == RequiredEncryption::Recommended && !self.is_encrypted();
         is_unused.then(|| Finding::new(&code::RULE_NOT_ENCRYPTED, Location::whole(), message))
     }
 
     /// Removes the error for a missing signature, because another archive around or inside this one is signed.
-    pub(super) fn waive_signature(&mut self) {
+    pub(crate) fn waive_signature(&mut self) {
         self.findings.retain(|finding| finding.code != &code::OPENPGP_UNSIGNED);
     }
 

@@ -1,7 +1,7 @@
 //! Severities that the user sets for finding codes, instead of those of the code or rule.
 
-use crate::code::{Code, Severity};
-use crate::finding::Finding;
+use veritar_core::Finding;
+use veritar_core::code::{Code, Severity};
 
 /// Severities set for codes; if one is set twice, the last counts.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -3,10 +3,12 @@
 use schemars::JsonSchema;
 use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Deserialize, Serialize, Serializer};
+use veritar_verify::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
 
-use crate::audit::AuditedArchive as _;
-use crate::audit::{self, PackedRecords, Readiness};
-use crate::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
+use crate::assessment::{Audit, PartKind, Readiness};
+use crate::packed::PackedRecords;
+use crate::record::AuditedArchive as _;
+use crate::restore::PlannedRestoreStep;
 
 /// The readiness of one or several clusters for a restore.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -70,7 +72,7 @@ impl Serialize for Archives<'_> {
 }
 
 /// The document on `audit`, which judged `records`. The lists of blobs take megabytes, and only another audit needs them.
-pub fn audit_document<'a>(audit: &'a audit::Audit, records: &'a [ArchiveRecord], has_blobs: bool) -> AuditDocument<'a> {
+pub fn audit_document<'a>(audit: &'a Audit, records: &'a [ArchiveRecord], has_blobs: bool) -> AuditDocument<'a> {
     let unverified = |state| {
         let records = records.iter().filter(move |record| record.unverified == Some(state));
         records.map(|record| record.source.as_str()).collect()
@@ -195,10 +197,10 @@ struct Part<'a> {
 }
 
 impl<'a> BackupSet<'a> {
-    fn of(set: &'a audit::BackupSet, records: &'a [ArchiveRecord]) -> Self {
+    fn of(set: &'a crate::assessment::BackupSet, records: &'a [ArchiveRecord]) -> Self {
         let (from, to) = set.period(records);
-        let part = |part: &audit::Part| Part::of(part, records);
-        let steps = |steps: Vec<audit::RestoreStep>| steps.into_iter().map(RestoreStep::from).collect();
+        let part = |part: &crate::assessment::Part| Part::of(part, records);
+        let steps = |steps: Vec<PlannedRestoreStep>| steps.into_iter().map(RestoreStep::from).collect();
         Self {
             verdict: set.verdict.as_str(),
             cluster: set.cluster.as_deref(),
@@ -234,7 +236,7 @@ impl<'a> Rehearsal<'a> {
 impl<'a> Backup<'a> {
     fn of(record: &'a ArchiveRecord) -> Self {
         Self {
-            part: record.part().map(audit::PartKind::as_str),
+            part: record.part().map(PartKind::as_str),
             archive: &record.source,
             verdict: record.verdict,
             bytes: record.bytes,
@@ -245,16 +247,16 @@ impl<'a> Backup<'a> {
     }
 }
 
-impl From<audit::RestoreStep> for RestoreStep {
-    fn from(step: audit::RestoreStep) -> Self {
+impl From<PlannedRestoreStep> for RestoreStep {
+    fn from(step: PlannedRestoreStep) -> Self {
         let command = step.script();
-        let audit::RestoreStep { action, warning, needs, check, .. } = step;
+        let PlannedRestoreStep { action, warning, needs, check, .. } = step;
         Self { action, warning: warning.map(str::to_owned), needs, command, check }
     }
 }
 
 impl<'a> Part<'a> {
-    fn of(part: &audit::Part, records: &'a [ArchiveRecord]) -> Self {
+    fn of(part: &crate::assessment::Part, records: &'a [ArchiveRecord]) -> Self {
         let record = part.archive.and_then(|index| records.get(index));
         Self {
             part: part.kind.as_str(),

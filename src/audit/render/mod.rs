@@ -4,17 +4,18 @@ mod json;
 mod text;
 
 use serde_json::Value;
+use veritar_report::{Headline, schema_of};
+use veritar_verify::document::Overall;
 
-use crate::audit::Readiness;
-use crate::document::Overall;
-use crate::report::{Headline, schema};
+use crate::assessment::Readiness;
 
-pub use json::{AuditDocument, RestoreStep, audit_document};
+pub(crate) use json::AuditDocument;
+pub use json::{RestoreStep, audit_document};
 pub use text::{write_audit, write_audited_archives, write_restore_losses, write_restore_step};
 
 /// The JSON Schema of the report of an audit.
 pub fn audit_schema() -> Value {
-    schema::of::<AuditDocument<'static>>()
+    schema_of::<AuditDocument<'static>>()
 }
 
 impl From<Readiness> for Overall {

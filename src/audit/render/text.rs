@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use crate::audit::AuditedArchive as _;
-use crate::audit::render::RestoreStep;
-use crate::audit::{Audit, BackupSet, Part, PartStatus, Readiness};
-use crate::document::{ArchiveRecord, Unverified};
-use crate::finding::{Finding, Severity};
-use crate::report::TextWriter;
-use crate::report::{DIMMED, GREEN, RED, YELLOW, explain_finding, write_message};
-use crate::text::{escaped, escaped_message, human_bytes};
+use veritar_core::code::Severity;
+use veritar_core::{Finding, escaped, escaped_message, human_bytes};
+use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
+use veritar_verify::document::{ArchiveRecord, Unverified};
+
+use crate::assessment::{Audit, BackupSet, Part, PartStatus, Readiness};
+use crate::record::AuditedArchive as _;
+use crate::render::RestoreStep;
 
 /// Archives without a verdict that are named.
 const MAX_UNVERIFIED: usize = 20;

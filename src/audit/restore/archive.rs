@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use super::super::ArchiveRecord;
+use veritar_core::shell_quoted;
+use veritar_verify::document::{ArchiveRecord, Layer};
+
 use super::download;
-use crate::document::Layer;
-use crate::text::shell_quoted;
 
 pub(super) fn needs_passphrase(archive: &ArchiveRecord) -> bool {
     archive.layers.iter().any(|layer| layer.details.contains_key("s2k"))

@@ -1,10 +1,11 @@
 //! Copies archives from object stores and web servers to the machine that restores them.
 
-use super::super::ArchiveRecord;
-use super::{RestoreSet, RestoreStep};
-use crate::audit::AuditedArchive as _;
-use crate::source::ObjectUrl;
-use crate::text::{human_bytes, shell_quoted};
+use veritar_core::{human_bytes, shell_quoted};
+use veritar_io::ObjectUrl;
+use veritar_verify::document::ArchiveRecord;
+
+use super::{PlannedRestoreStep, RestoreSet};
+use crate::record::AuditedArchive as _;
 
 /// Whether the archive is not in the file system.
 pub(super) fn is_remote(archive: &ArchiveRecord) -> bool {
@@ -28,7 +29,7 @@ pub(super) fn local_path(archive: &ArchiveRecord) -> String {
 }
 
 /// Downloads the archives of a set; `None` if all of them are in the file system.
-pub(super) fn step(set: RestoreSet<'_>) -> Option<RestoreStep> {
+pub(super) fn step(set: RestoreSet<'_>) -> Option<PlannedRestoreStep> {
     let remote: Vec<&ArchiveRecord> = set.archives().filter(|archive| is_remote(archive)).collect();
     let bytes = remote.iter().map(|archive| archive.bytes).sum();
     let mut needs = vec![format!("{} of free space in the current folder", human_bytes(bytes))];
@@ -38,11 +39,11 @@ pub(super) fn step(set: RestoreSet<'_>) -> Option<RestoreStep> {
     if remote.iter().any(|archive| is_web(&archive.source)) {
         needs.push("the complete URLs: a password or signature in them is not shown here".to_owned());
     }
-    (!remote.is_empty()).then(|| RestoreStep {
+    (!remote.is_empty()).then(|| PlannedRestoreStep {
         action: "Download the archives".to_owned(),
         needs,
         commands: remote.into_iter().flat_map(download).collect(),
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     })
 }
 

@@ -1,9 +1,10 @@
 //! Restores DTR or MSR 2: its images first, then its metadata.
 
-use super::super::ArchiveRecord;
+use veritar_core::{human_bytes, human_duration, shell_quoted};
+use veritar_verify::document::ArchiveRecord;
+
 use super::archive::{self, Place};
-use super::{RestoreSet, RestoreStep, release};
-use crate::text::{duration, human_bytes, shell_quoted};
+use super::{PlannedRestoreStep, RestoreSet, release};
 
 /// Where the images are stored.
 enum Storage<'a> {
@@ -24,7 +25,7 @@ impl<'a> Storage<'a> {
     }
 }
 
-pub(super) fn steps(set: RestoreSet<'_>) -> Vec<RestoreStep> {
+pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
     let storage = Storage::of(set);
     let removal = set.dtr.map(|dtr| remove(dtr, set));
     let images = set.images.map(|images| match &storage {
@@ -58,8 +59,8 @@ fn image(dtr: &ArchiveRecord) -> String {
     shell_quoted(&format!("{repository}:{}", version.unwrap_or("DTR_VERSION")))
 }
 
-fn remove(dtr: &ArchiveRecord, set: RestoreSet<'_>) -> RestoreStep {
-    RestoreStep {
+fn remove(dtr: &ArchiveRecord, set: RestoreSet<'_>) -> PlannedRestoreStep {
+    PlannedRestoreStep {
         action: "If a node still has containers of DTR, remove them there".to_owned(),
         warning: Some("deletes the volumes of the replica, and with them all images that are stored on this node"),
         needs: vec!["an administrator of UCP".to_owned()],
@@ -68,7 +69,7 @@ fn remove(dtr: &ArchiveRecord, set: RestoreSet<'_>) -> RestoreStep {
             image(dtr),
             set.ucp_url()
         )],
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     }
 }
 
@@ -78,7 +79,7 @@ pub(super) fn member(images: &ArchiveRecord) -> &str {
 }
 
 /// Puts the folder `member` of the archive at `target`. The manual restores the images first: DTR finds them in its volume when it starts.
-pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &Place) -> RestoreStep {
+pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &Place) -> PlannedRestoreStep {
     let bytes = images.inventory.map_or(0, |inventory| inventory.content_bytes);
     let mut needs = Vec::new();
     // Below this, neither the space nor the time matters.
@@ -87,18 +88,18 @@ pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &Place
         needs.push(format!(
             "{} of free disk space; at 200 MB/s, unpacking takes {}",
             human_bytes(bytes),
-            duration(seconds)
+            human_duration(seconds)
         ));
     }
-    RestoreStep {
+    PlannedRestoreStep {
         action: "Unpack the images, on the node that will run the registry".to_owned(),
         needs,
         commands: archive::unpack(images, member, target),
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     }
 }
 
-fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> RestoreStep {
+fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> PlannedRestoreStep {
     let (release, image) = (release(dtr.version()), image(dtr));
     let mut volume = None;
     let storage = match storage {
@@ -132,7 +133,7 @@ fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> R
         .map(str::to_owned),
     );
     commands.push(archive::pipe(dtr, &run));
-    RestoreStep {
+    PlannedRestoreStep {
         action: "Restore the metadata of DTR, on the same node".to_owned(),
         needs: vec![
             format!("the image {image}"),
@@ -140,6 +141,6 @@ fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> R
         ],
         commands,
         check: Some("an image can be pulled; then add the other replicas with the command `join`".to_owned()),
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     }
 }

@@ -12,16 +12,18 @@ mod successors;
 mod swarm;
 mod ucp;
 
-pub(super) use successors::is_successor;
+pub(crate) use successors::is_successor;
 
-use super::registries::is_of_dtr;
-use super::{ArchiveRecord, Part, PartKind};
-use crate::audit::AuditedArchive as _;
-use crate::text::shell_quoted;
+use veritar_core::shell_quoted;
+use veritar_verify::document::ArchiveRecord;
+
+use crate::assessment::{Part, PartKind};
+use crate::record::AuditedArchive as _;
+use crate::registries::is_of_dtr;
 
 /// A step of a restore.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RestoreStep {
+pub struct PlannedRestoreStep {
     /// What to do.
     pub action: String,
     /// What the commands delete, stop or start.
@@ -36,7 +38,7 @@ pub struct RestoreStep {
     pub is_read_only: bool,
 }
 
-impl RestoreStep {
+impl PlannedRestoreStep {
     /// Words in the commands that stand for values that no archive states, each with its meaning.
     pub fn placeholders(&self) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
         let commands = self.commands.concat();
@@ -80,14 +82,14 @@ struct RestoreSet<'a> {
 }
 
 /// The address that the first manager must have: the Swarm keeps it.
-pub(super) fn manager_address<'a>(parts: &[Part], records: &'a [ArchiveRecord]) -> Option<&'a str> {
+pub(crate) fn manager_address<'a>(parts: &[Part], records: &'a [ArchiveRecord]) -> Option<&'a str> {
     RestoreSet::new(parts, records).address()
 }
 
 /// How to restore `parts`.
-pub(super) fn steps(parts: &[Part], records: &[ArchiveRecord]) -> Vec<RestoreStep> {
+pub(crate) fn steps(parts: &[Part], records: &[ArchiveRecord]) -> Vec<PlannedRestoreStep> {
     let set = RestoreSet::new(parts, records);
-    let mut steps: Vec<RestoreStep> = download::step(set).into_iter().chain([set.verification()]).collect();
+    let mut steps: Vec<PlannedRestoreStep> = download::step(set).into_iter().chain([set.verification()]).collect();
     if set.archives().any(is_successor) {
         steps.extend(set.archives().flat_map(successors::steps));
         steps.extend(set.not_archived());
@@ -119,8 +121,8 @@ pub(super) fn steps(parts: &[Part], records: &[ArchiveRecord]) -> Vec<RestoreSte
 }
 
 /// Other managers and workers can join only while UCP is installed.
-fn join_nodes() -> RestoreStep {
-    RestoreStep {
+fn join_nodes() -> PlannedRestoreStep {
+    PlannedRestoreStep {
         action: "Let the other nodes join".to_owned(),
         commands: vec![
             "docker node ls".to_owned(),
@@ -132,7 +134,7 @@ fn join_nodes() -> RestoreStep {
              those that no longer exist with `docker node rm --force NODE`"
                 .to_owned(),
         ),
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     }
 }
 
@@ -166,7 +168,7 @@ impl<'a> RestoreSet<'a> {
     }
 
     /// Verifies the archives again where they are restored: with damaged ones, a restore deletes more than it brings back.
-    fn verification(self) -> RestoreStep {
+    fn verification(self) -> PlannedRestoreStep {
         let mut command = "veritar verify".to_owned();
         let mut needs = Vec::new();
         if !self.archives().all(download::is_remote) {
@@ -205,18 +207,18 @@ impl<'a> RestoreSet<'a> {
             command += " ";
             command += &shell_quoted(&download::local_path(archive));
         }
-        RestoreStep {
+        PlannedRestoreStep {
             action: "Verify the archives where they will be restored".to_owned(),
             needs,
             commands: vec![command],
             check: Some("the last line begins with PASS".to_owned()),
             is_read_only: true,
-            ..RestoreStep::default()
+            ..PlannedRestoreStep::default()
         }
     }
 
     /// Data that none of the archives contains.
-    fn not_archived(self) -> Option<RestoreStep> {
+    fn not_archived(self) -> Option<PlannedRestoreStep> {
         let mut needs = Vec::new();
         // The steps of Swarm ask for the unlock key, the only thing that its backup lacks.
         let has_more =
@@ -232,10 +234,10 @@ impl<'a> RestoreSet<'a> {
             };
             needs.push(format!("{}: {source}", line.data));
         }
-        (!needs.is_empty()).then(|| RestoreStep {
+        (!needs.is_empty()).then(|| PlannedRestoreStep {
             action: "Bring back what these archives do not contain".to_owned(),
             needs,
-            ..RestoreStep::default()
+            ..PlannedRestoreStep::default()
         })
     }
 }

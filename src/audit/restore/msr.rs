@@ -1,37 +1,38 @@
 //! Restores MSR 3 in a Kubernetes cluster.
 
-use super::super::ArchiveRecord;
+use veritar_verify::document::ArchiveRecord;
+
 use super::archive::{self, Place};
-use super::{RestoreSet, RestoreStep, dtr, release};
+use super::{PlannedRestoreStep, RestoreSet, dtr, release};
 
 pub(super) fn is_on_kubernetes(archive: &ArchiveRecord) -> bool {
     archive.version().is_some() && release(archive.version()).0 == 3
 }
 
-pub(super) fn steps(set: RestoreSet<'_>) -> Vec<RestoreStep> {
+pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
     let Some(metadata) = set.dtr else { return Vec::new() };
     let version = metadata.version().unwrap_or_default();
-    let mut steps = vec![RestoreStep {
+    let mut steps = vec![PlannedRestoreStep {
         action: format!("Install MSR {version} in the Kubernetes cluster, with the name `msr`"),
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     }];
     steps.extend(
         set.images.map(|images| dtr::unpack_images(images, dtr::member(images), &Place::at("IMAGE_VOLUME/docker"))),
     );
-    steps.push(RestoreStep {
+    steps.push(PlannedRestoreStep {
         action: "Restore the metadata of MSR".to_owned(),
         warning: Some("replaces all repositories, users and settings of this MSR"),
         commands: vec![archive::pipe(metadata, "kubectl exec -i deployment/msr-api -- msr restore -")],
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     });
-    steps.push(RestoreStep {
+    steps.push(PlannedRestoreStep {
         action: "Register MSR with its user service again, and restart it".to_owned(),
         commands: vec![
             "kubectl exec -it deployment/msr-api -- msr auth register https://msr-enzi:4443/enzi".to_owned(),
             "kubectl rollout restart deployment -l app.kubernetes.io/instance=msr".to_owned(),
         ],
         check: Some("an image can be pulled".to_owned()),
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     });
     steps
 }

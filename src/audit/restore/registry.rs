@@ -1,10 +1,12 @@
 //! Restores a registry without the metadata of DTR, such as Docker's own.
 
-use super::super::registries::is_of_dtr;
-use super::super::{ArchiveRecord, PartKind};
+use veritar_verify::document::ArchiveRecord;
+
 use super::archive::Place;
-use super::{RestoreStep, dtr};
-use crate::audit::AuditedArchive as _;
+use super::{PlannedRestoreStep, dtr};
+use crate::assessment::PartKind;
+use crate::record::AuditedArchive as _;
+use crate::registries::is_of_dtr;
 
 /// Whether these are the images of a registry that is not DTR, which names its blobs by ID.
 pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {
@@ -12,7 +14,7 @@ pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {
     archive.part() == Some(PartKind::Images) && !is_of_dtr(archive) && !has_ids
 }
 
-pub(super) fn steps(images: &ArchiveRecord) -> Vec<RestoreStep> {
+pub(super) fn steps(images: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
     let storage = storage(images);
     let mut steps = vec![dtr::unpack_images(images, dtr::member(images), &storage.with("/docker"))];
     steps.extend(is_plain(images).then(|| check(&storage)));
@@ -33,7 +35,7 @@ fn storage(images: &ArchiveRecord) -> Place {
 }
 
 /// Asks the registry for each repository in its folder: it may use another one.
-fn check(storage: &Place) -> RestoreStep {
+fn check(storage: &Place) -> PlannedRestoreStep {
     let mut commands = storage.find();
     commands.push(format!("cd {}", storage.with("/docker/registry/v2/repositories")));
     commands.push(
@@ -44,7 +46,7 @@ fn check(storage: &Place) -> RestoreStep {
 done"#
             .to_owned(),
     );
-    RestoreStep {
+    PlannedRestoreStep {
         action: "Start the registry, and check that it has all repositories".to_owned(),
         needs: vec![
             "its configuration, certificates and passwords, which are in no backup of images".to_owned(),
@@ -52,6 +54,6 @@ done"#
         ],
         commands,
         check: Some("each repository is printed with its tags".to_owned()),
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     }
 }

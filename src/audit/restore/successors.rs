@@ -1,8 +1,9 @@
 //! Restores MKE 4 and MSR 4. Each needs only its own backup.
 
-use super::super::ArchiveRecord;
-use super::{RestoreStep, archive, download};
-use crate::text::shell_quoted;
+use veritar_core::shell_quoted;
+use veritar_verify::document::ArchiveRecord;
+
+use super::{PlannedRestoreStep, archive, download};
 
 /// The rule sets for their backups.
 const MKE: &str = "mke-4";
@@ -13,18 +14,18 @@ fn has_rules(record: &ArchiveRecord, id: &str) -> bool {
     record.rules.iter().any(|rules| rules.id == id)
 }
 
-pub(in crate::audit) fn is_successor(record: &ArchiveRecord) -> bool {
+pub(crate) fn is_successor(record: &ArchiveRecord) -> bool {
     [MKE, MSR, MSR_ON_KUBERNETES].iter().any(|id| has_rules(record, id))
 }
 
-pub(super) fn steps(record: &ArchiveRecord) -> Vec<RestoreStep> {
+pub(super) fn steps(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
     let decoded = "mke-4-backup.tar";
     let (decode, file) = match record.layers.is_empty() {
         true => (None, shell_quoted(&download::local_path(record))),
         false => (Some(archive::pipe(record, &format!("cat > {decoded}"))), decoded.to_owned()),
     };
     match record {
-        _ if has_rules(record, MKE) => vec![RestoreStep {
+        _ if has_rules(record, MKE) => vec![PlannedRestoreStep {
             action: "Restore MKE 4 on one machine, and let the others join".to_owned(),
             warning: Some("replaces the cluster on the machines in hosts.yaml"),
             needs: vec![
@@ -33,14 +34,14 @@ pub(super) fn steps(record: &ArchiveRecord) -> Vec<RestoreStep> {
             ],
             commands: decode.into_iter().chain([format!("mkectl restore --name {file} --hosts-path hosts.yaml")]).collect(),
             check: Some("`kubectl get nodes` shows the machine as Ready; then add the others to the configuration, and run `mkectl apply`".to_owned()),
-            ..RestoreStep::default()
+            ..PlannedRestoreStep::default()
         }],
-        _ if has_rules(record, MSR_ON_KUBERNETES) => vec![RestoreStep {
+        _ if has_rules(record, MSR_ON_KUBERNETES) => vec![PlannedRestoreStep {
             action: "Restore MSR 4 with Velero".to_owned(),
             needs: vec!["a cluster with Velero, which uses the same bucket, and without the namespace of MSR".to_owned()],
             commands: vec![format!("velero restore create --from-backup {}", shell_quoted(velero_name(record)))],
             check: Some("an image can be pulled; if MSR is still read-only, as it was for the backup, turn that off".to_owned()),
-            ..RestoreStep::default()
+            ..PlannedRestoreStep::default()
         }],
         _ if has_rules(record, MSR) => harbor(record),
         _ => Vec::new(),
@@ -53,26 +54,26 @@ fn velero_name(record: &ArchiveRecord) -> &str {
 }
 
 /// Harbor with Docker Compose. The folder of a database that was running is no backup of it: a dump into it would mix both.
-fn harbor(record: &ArchiveRecord) -> Vec<RestoreStep> {
+fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
     let mut unpack = archive::extract(record, &archive::Place::at("/data.new")).to_vec();
     unpack.push("data=$(find /data.new -path '*/secret/keys/secretkey' -printf '%h\\n')".to_owned());
     unpack.push(r#"mv -T "${data%/secret/keys}" /data"#.to_owned());
     let mut steps = vec![
-        RestoreStep {
+        PlannedRestoreStep {
             action: "Install the same version of MSR, with the harbor.yml of the backup, and stop it".to_owned(),
             needs: vec!["harbor-config-backup.tar.gz, or another copy of harbor.yml and its certificates".to_owned()],
             commands: vec!["docker compose down".to_owned()],
-            ..RestoreStep::default()
+            ..PlannedRestoreStep::default()
         },
-        RestoreStep {
+        PlannedRestoreStep {
             action: "Put the data where harbor.yml has `data_volume`, here /data".to_owned(),
             needs: vec!["no folder /data: move that of the new MSR away".to_owned()],
             commands: unpack,
-            ..RestoreStep::default()
+            ..PlannedRestoreStep::default()
         },
     ];
     if record.captured("state") != Some("shut-down") {
-        steps.push(RestoreStep {
+        steps.push(PlannedRestoreStep {
             action: "Restore the database from its dump".to_owned(),
             needs: vec![
                 "harbor-db-backup.sql of the same backup, decrypted, in the current folder; it may also be in /data"
@@ -85,16 +86,16 @@ fn harbor(record: &ArchiveRecord) -> Vec<RestoreStep> {
                 "docker exec -i harbor-db psql -U postgres < harbor-db-backup.sql".to_owned(),
             ],
             check: Some("no error but that the role postgres exists already".to_owned()),
-            ..RestoreStep::default()
+            ..PlannedRestoreStep::default()
         });
     }
-    steps.push(RestoreStep {
+    steps.push(PlannedRestoreStep {
         action: "Start MSR".to_owned(),
         commands: vec!["docker compose up -d".to_owned()],
         check: Some(
             "an image can be pulled; if MSR is still read-only, as it was for the backup, turn that off".to_owned(),
         ),
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     });
     steps
 }

@@ -1,9 +1,10 @@
 //! Restores a Swarm as `docs/restore.md` describes.
 
-use super::super::ArchiveRecord;
-use super::RestoreStep;
+use veritar_core::shell_quoted;
+use veritar_verify::document::ArchiveRecord;
+
+use super::PlannedRestoreStep;
 use super::archive::{self, FIND_ROOT, Place};
-use crate::text::shell_quoted;
 
 /// The directory of a node.
 fn directory() -> Place {
@@ -26,11 +27,11 @@ pub(super) fn address(archive: &ArchiveRecord) -> Option<&str> {
     Some(archive.captured("address")?.rsplit_once(':')?.0)
 }
 
-pub(super) fn steps(archive: &ArchiveRecord) -> [RestoreStep; 2] {
+pub(super) fn steps(archive: &ArchiveRecord) -> [PlannedRestoreStep; 2] {
     [unpack(archive), start(archive)]
 }
 
-fn unpack(archive: &ArchiveRecord) -> RestoreStep {
+fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
     let certificates = archive.captured("certificates").unwrap_or("var/lib/docker/swarm/certificates");
     let member = certificates.strip_suffix("certificates").unwrap_or_default().trim_end_matches('/');
     let (directory, old, new) = (directory(), directory().with(".old"), directory().with(".new"));
@@ -53,16 +54,16 @@ fn unpack(archive: &ArchiveRecord) -> RestoreStep {
         format!("rm -rf {new}"),
     ]);
     let version = archive.captured("engine").unwrap_or("of the same version");
-    RestoreStep {
+    PlannedRestoreStep {
         action: "Unpack the Swarm backup".to_owned(),
         warning: Some("stops Docker, and with it every container on this machine"),
         needs: vec![format!("Docker Engine {version}, as on the old manager, in no Swarm")],
         commands,
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     }
 }
 
-fn start(archive: &ArchiveRecord) -> RestoreStep {
+fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
     let mut init = "docker swarm init --force-new-cluster".to_owned();
     for (option, name, default) in [("--advertise-addr", "address", ""), ("--listen-addr", "listen", "0.0.0.0:2377")] {
         if let Some(value) = archive.captured(name).filter(|value| *value != default) {
@@ -90,7 +91,7 @@ fn start(archive: &ArchiveRecord) -> RestoreStep {
         }
         None => commands.push(init),
     }
-    RestoreStep {
+    PlannedRestoreStep {
         action: "Start Docker as the first manager of the new cluster".to_owned(),
         warning: Some(
             "the services of the backup start at once if their images are here or can be pulled; make sure that no manager of the old \
@@ -101,12 +102,12 @@ fn start(archive: &ArchiveRecord) -> RestoreStep {
             "`docker info --format '{{{{.Swarm.NodeID}}}}'` prints {}; any other ID means a new, empty Swarm",
             node.unwrap_or("the ID of the old manager")
         )),
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     }
 }
 
 /// The last step of the whole restore.
-pub(super) fn clean_up(archive: &ArchiveRecord) -> RestoreStep {
+pub(super) fn clean_up(archive: &ArchiveRecord) -> PlannedRestoreStep {
     let (old, locked_key) = (directory().with(".old"), directory().with("/certificates/swarm-node.key.locked"));
     let mut commands = directory().find();
     commands.push(format!("rm -rf {old} {old}.~* {locked_key}"));
@@ -115,13 +116,13 @@ pub(super) fn clean_up(archive: &ArchiveRecord) -> RestoreStep {
         commands.push("docker swarm update --autolock=true > /dev/null".to_owned());
         commands.push(keep_private("docker swarm unlock-key --quiet", "swarm-unlock-key"));
     }
-    RestoreStep {
+    PlannedRestoreStep {
         action: "When everything runs, clean up, and back up the new cluster".to_owned(),
         warning: Some("deletes the Swarm directory that this machine had before"),
         commands,
         check: is_locked(archive).then(|| {
             "store the new unlock key, which is in ~/swarm-unlock-key, outside this cluster, and use it for the next backups".to_owned()
         }),
-        ..RestoreStep::default()
+        ..PlannedRestoreStep::default()
     }
 }

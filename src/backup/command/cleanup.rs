@@ -6,10 +6,12 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use veritar_core::escaped_path;
+
 use super::created::{AbsentPath, CreatedPath, Doubt};
-use crate::backup::publish::{PathRecord, RecordedPath, Target};
-use crate::backup::{BackupError, Context};
-use crate::text::escaped_path;
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::publish::{PathRecord, RecordedPath, Target};
 
 /// Tracks the paths that this run and earlier runs were to delete.
 #[derive(Debug, Default)]
@@ -60,7 +62,7 @@ impl Cleanup {
     pub(super) fn begin(
         &mut self,
         output: Option<&Path>,
-        context: &Context,
+        context: &BackupContext,
     ) -> Result<Option<PendingRemoval>, BackupError> {
         let Some(output) = output.filter(|output| is_absent(output)) else {
             self.record_only_leftovers(context);
@@ -77,7 +79,7 @@ impl Cleanup {
     }
 
     /// Deletes the path if the command created it, and warns if that cannot be proved.
-    pub(super) fn finish(&mut self, pending: PendingRemoval, context: &Context) {
+    pub(super) fn finish(&mut self, pending: PendingRemoval, context: &BackupContext) {
         let PendingRemoval { path, observed } = pending;
         if is_absent(&path) {
             return self.record_only_leftovers(context);
@@ -98,7 +100,7 @@ impl Cleanup {
     }
 
     /// Deletes a path whose removal was postponed. Without an archive, keeps it and returns a warning.
-    pub(super) fn finish_postponed(&mut self, is_published: bool, context: &Context) -> Option<String> {
+    pub(super) fn finish_postponed(&mut self, is_published: bool, context: &BackupContext) -> Option<String> {
         let (path, created) = self.postponed.take()?;
         if is_published {
             self.remove(&path, created, context);
@@ -112,7 +114,7 @@ impl Cleanup {
         ))
     }
 
-    fn remove(&mut self, path: &Path, created: CreatedPath, context: &Context) {
+    fn remove(&mut self, path: &Path, created: CreatedPath, context: &BackupContext) {
         match created.remove() {
             Ok(()) => self.record_only_leftovers(context),
             // The path stays in the record, so that later runs report it.
@@ -124,7 +126,7 @@ impl Cleanup {
     }
 
     /// A failure is only a warning, because an outdated record causes nothing worse than another warning.
-    fn record_only_leftovers(&mut self, context: &Context) {
+    fn record_only_leftovers(&mut self, context: &BackupContext) {
         if let Err(error) = self.write_record(None) {
             context.add_warning(error.to_string());
         }

@@ -17,10 +17,10 @@ use std::time::SystemTime;
 
 use rustix::fs::{AtFlags, CWD, Mode, OFlags};
 use thiserror::Error;
+use veritar_core::escaped_path;
 
 use super::file_clock;
 use super::mounts::{self, Mount};
-use crate::text::escaped_path;
 
 /// Opens an entry of any type without reading it and without following a symbolic link.
 const OPEN_ENTRY: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);

@@ -10,17 +10,19 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use crate::backup::product_file::write_error;
-use crate::backup::{BackupError, Context, ProductReport};
-use crate::limits::Limits;
-use crate::pack::{DatabaseFile, DatabaseLimits, DatabaseSnapshot, PackError};
-use crate::probe::{DatabaseLog, LogKind, LogReader};
-use crate::text::escaped_path;
+use veritar_archive::{DatabaseFile, DatabaseLimits, DatabaseSnapshot, PackError};
+use veritar_core::{Limits, escaped_path};
+use veritar_probe::{DatabaseLog, LogKind, LogReader};
+
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::product::ProductReport;
+use crate::product_file::write_error;
 
 const BUFFER_BYTES: usize = 256 << 10;
 
 /// Writes the database at `path` with its log applied.
-pub(super) fn copy(path: &Path, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+pub(super) fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
     let shown = path.as_os_str().as_bytes();
     let (parent, name) = open_parent(path).map_err(|error| read_error(path, &error))?;
     let snapshot = DatabaseSnapshot::take(&parent, &name, shown, DatabaseLimits::default(), Some(&context.stop))?;
@@ -73,7 +75,7 @@ fn read_log(path: &Path, kind: LogKind, file: &DatabaseFile) -> Result<Option<Da
 fn copy_unchanged(
     path: &Path,
     database: &DatabaseFile,
-    context: &Context,
+    context: &BackupContext,
     out: &mut dyn Write,
 ) -> Result<(), BackupError> {
     let mut content = database.reader();
@@ -92,7 +94,7 @@ fn copy_with_log(
     path: &Path,
     database: &DatabaseFile,
     log: &DatabaseLog,
-    context: &Context,
+    context: &BackupContext,
     out: &mut dyn Write,
 ) -> Result<(), BackupError> {
     let mut header = Vec::new();

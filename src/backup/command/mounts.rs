@@ -6,7 +6,7 @@ use std::io;
 use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 
-use crate::backup::publish::decode_mount_path;
+use crate::publish::decode_mount_path;
 
 /// One line of `/proc/self/mountinfo`, without the options, which a remount can change.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]

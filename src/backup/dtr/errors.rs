@@ -1,7 +1,8 @@
 //! Explains known errors of DTR's backup command.
 
-use crate::backup::known_errors::{self, KnownError};
-use crate::backup::{BackupError, run::CommandError};
+use crate::error::BackupError;
+use crate::known_errors::{self, KnownError};
+use crate::run::CommandError;
 
 const KNOWN_ERRORS: &[KnownError] = &[
     (

@@ -13,15 +13,17 @@ mod ucp_ca;
 use std::ffi::OsString;
 use std::io::Write;
 
-use super::client::logged_errors;
-use super::docker::{self, Container, Version, container_names};
-use super::naming::archive_name;
-use super::publish::{History, Target};
-use super::run::{Command, CommandFailure};
-use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport};
-use crate::document::Receipt;
-use crate::secret::Secret;
-use crate::text::{escaped_path, escaped_short};
+use veritar_core::{Secret, escaped_path, escaped_short};
+use veritar_verify::document::Receipt;
+
+use crate::client::logged_errors;
+use crate::context::BackupContext;
+use crate::docker::{self, Container, Version, container_names};
+use crate::error::BackupError;
+use crate::naming::archive_name;
+use crate::product::{Inspection, PlannedStep, Product, ProductReport};
+use crate::publish::{History, Target};
+use crate::run::{Command, CommandFailure};
 use ucp_ca::UcpCa;
 
 pub use ucp_ca::UcpTrust;
@@ -36,7 +38,7 @@ const REPLICA_ID_DIGITS: usize = 12;
 
 /// Options for a backup of DTR's metadata.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct DtrOptions {
     /// The `docker` client with options that every call needs, and the limit for how long DTR can be silent.
     pub docker: Command,
     /// Image without tag, `docker/dtr` or `mirantis/dtr`; `None` is that of the running replica.
@@ -66,7 +68,7 @@ pub struct Options {
 /// Backs up the metadata of DTR.
 #[derive(Debug)]
 pub struct Dtr {
-    options: Options,
+    options: DtrOptions,
     /// Set by [`inspect`](Product::inspect).
     source: Option<Source>,
 }
@@ -83,13 +85,13 @@ struct Source {
 
 impl Dtr {
     /// Creates the backup with these options.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: DtrOptions) -> Self {
         Self { options, source: None }
     }
 
     /// Checks the options that become arguments or environment variables.
     fn check_options(&self) -> Result<(), BackupError> {
-        let Options { image, replica, ucp_url, ucp_username, ucp_password, .. } = &self.options;
+        let DtrOptions { image, replica, ucp_url, ucp_username, ucp_password, .. } = &self.options;
         image.as_deref().map_or(Ok(()), docker::validate_image)?;
         replica.as_deref().map_or(Ok(()), validate_replica_id)?;
         let is_word = !ucp_url.is_empty() && ucp_url.chars().all(|letter| letter.is_ascii_graphic());
@@ -134,7 +136,7 @@ impl Dtr {
         &self,
         containers: &[String],
         replica: &str,
-        context: &Context,
+        context: &BackupContext,
         warnings: &mut Vec<String>,
     ) -> Result<(String, Version), BackupError> {
         let given_version = Version::from_option(self.options.version.as_deref())?;
@@ -231,9 +233,9 @@ impl Product for Dtr {
         "dtr"
     }
 
-    fn inspect(&mut self, context: &Context) -> Result<Inspection, BackupError> {
+    fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
         self.check_options()?;
-        let Options { docker, trust, curl, .. } = &self.options;
+        let DtrOptions { docker, trust, curl, .. } = &self.options;
         let ca = UcpCa::load(trust, self.ucp_host(), curl, context)?;
         let last_backup = self.last_backup()?;
         let containers = container_names(docker, "dtr-", false, context)?;
@@ -278,7 +280,7 @@ impl Product for Dtr {
         save.into_iter().chain([PlannedStep::command(BACKUP_ACTION, &self.backup_command(source))]).collect()
     }
 
-    fn write_archive(&mut self, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let source = self.source.as_ref().ok_or_else(BackupError::not_inspected)?;
         source.ca.as_ref().map_or(Ok(()), UcpCa::save)?;
         match context.stream(BACKUP_ACTION, &self.backup_command(source), out) {
@@ -300,7 +302,7 @@ impl Product for Dtr {
 }
 
 /// The version in a registry container's environment, otherwise in the tag of its image.
-pub(super) fn registry_version(registry: &Container) -> Option<Version> {
+pub(crate) fn registry_version(registry: &Container) -> Option<Version> {
     let variable = registry.env("DTR_VERSION").and_then(Version::parse);
     variable.or_else(|| registry.image_tag().and_then(Version::parse))
 }
@@ -312,11 +314,11 @@ fn replica_of<'a>(name: &'a str, prefix: &str) -> Option<&'a str> {
     name.strip_prefix(prefix).filter(|id| is_replica_id(id))
 }
 
-pub(super) fn is_replica_id(text: &str) -> bool {
+pub(crate) fn is_replica_id(text: &str) -> bool {
     text.len() == REPLICA_ID_DIGITS && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-pub(super) fn validate_replica_id(id: &str) -> Result<(), BackupError> {
+pub(crate) fn validate_replica_id(id: &str) -> Result<(), BackupError> {
     if is_replica_id(id) {
         return Ok(());
     }

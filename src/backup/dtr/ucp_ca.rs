@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256};
+use veritar_core::{escaped, escaped_path};
 
-use crate::backup::run::Command;
-use crate::backup::{BackupError, Context};
-use crate::text::{escaped, escaped_path};
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::run::Command;
 
 /// Upper limit for the size of a file with CA certificates.
 const MAX_PEM_BYTES: usize = 64 << 10;
@@ -45,7 +46,7 @@ impl UcpCa {
         trust: &UcpTrust,
         host: &str,
         curl: &OsStr,
-        context: &Context,
+        context: &BackupContext,
     ) -> Result<Option<Self>, BackupError> {
         let path = match trust {
             UcpTrust::Insecure => return Ok(None),

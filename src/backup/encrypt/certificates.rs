@@ -7,10 +7,10 @@ use sequoia_openpgp::packet::key::{PublicParts, UnspecifiedRole};
 use sequoia_openpgp::parse::Parse as _;
 use sequoia_openpgp::policy::StandardPolicy;
 use sequoia_openpgp::types::RevocationStatus;
+use veritar_core::escaped_short;
 
 use super::SeipdVersion;
 use super::error::{CertificateError, EncryptError, error_chain};
-use crate::text::escaped_short;
 
 pub(super) type EncryptionKey = Key<PublicParts, UnspecifiedRole>;
 

@@ -4,8 +4,7 @@ use std::io;
 
 use sequoia_openpgp::anyhow;
 use thiserror::Error;
-
-use crate::text::escaped;
+use veritar_core::escaped;
 
 /// Why an archive could not be compressed or encrypted.
 #[derive(Debug, Error)]

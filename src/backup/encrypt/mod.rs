@@ -21,11 +21,11 @@ use std::io::{self, Write};
 
 use flate2::GzBuilder;
 use flate2::write::GzEncoder;
+use veritar_core::Secret;
+use veritar_envelope::{ZstdEncoder, zstd_levels};
 
-use self::openpgp::{MessageKeys, MessageWriter};
-use self::shared_writer::SharedWriter;
-use crate::envelope::{ZstdEncoder, zstd_levels};
-use crate::secret::Secret;
+use openpgp::{MessageKeys, MessageWriter};
+use shared_writer::SharedWriter;
 
 /// 0 stores without compression.
 const GZIP_LEVELS: (i64, i64) = (0, 9);

@@ -17,14 +17,13 @@ use sequoia_openpgp::serialize::Marshal as _;
 use sequoia_openpgp::serialize::stream::{Encryptor, LiteralWriter, Message};
 use sequoia_openpgp::types::{AEADAlgorithm, DataFormat, HashAlgorithm, SymmetricAlgorithm};
 use sequoia_openpgp::{Packet, anyhow};
+use veritar_core::{Limits, Secret};
 
 use super::certificates::{EncryptionKey, encryption_keys};
 use super::error::{EncryptError, error_chain};
 use super::seipd1::Seipd1Writer;
 use super::shared_writer::SharedWriter;
 use super::{Encryption, SeipdVersion};
-use crate::limits::Limits;
-use crate::secret::Secret;
 
 const CIPHER: SymmetricAlgorithm = SymmetricAlgorithm::AES256;
 const HASH: HashAlgorithm = HashAlgorithm::SHA256;

@@ -15,9 +15,9 @@ use cipher::inout::InOutBuf;
 use cipher::{BlockModeEncrypt, KeyIvInit};
 use sequoia_openpgp::crypto::SessionKey;
 use sha1::{Digest as _, Sha1};
+use veritar_io::{BackgroundFold, BufferPool, PooledBuffer};
 
 use super::error::{EncryptError, error_chain};
-use crate::source::{BackgroundFold, BufferPool, PooledBuffer};
 
 const AES_BLOCK_BYTES: usize = 16;
 

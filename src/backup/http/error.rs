@@ -1,24 +1,23 @@
 //! Why a request got no response. The next step depends on the server, so the caller adds it.
 
-use std::fmt;
-use std::io;
 use std::time::Duration;
+use std::{fmt, io};
 
 use rustls::CertificateError;
+use veritar_core::escaped_message;
 
 use super::MAX_BODY_BYTES;
-use crate::text::escaped_message;
 
 /// A request without a usable response.
 #[derive(Debug)]
-pub(in crate::backup) struct RequestError {
-    pub(in crate::backup) cause: RequestFailure,
+pub(crate) struct RequestError {
+    pub(crate) cause: RequestFailure,
     /// Whether the server may have received the request.
-    pub(in crate::backup) was_sent: bool,
+    pub(crate) was_sent: bool,
 }
 
 #[derive(Debug)]
-pub(in crate::backup) enum RequestFailure {
+pub(crate) enum RequestFailure {
     /// veritar was asked to stop.
     Stopped,
     /// The host name could not be resolved.
@@ -41,7 +40,7 @@ pub(in crate::backup) enum RequestFailure {
 
 /// Why the socket stopped waiting. It passes through TLS as an [`io::Error`].
 #[derive(Debug, Clone, Copy)]
-pub(in crate::backup) enum Interrupt {
+pub(crate) enum Interrupt {
     Stop,
     Idle(Duration),
     Deadline(Duration),
@@ -78,7 +77,7 @@ impl From<io::Error> for RequestFailure {
 
 impl RequestFailure {
     /// Whether a retry can succeed.
-    pub(in crate::backup) fn is_temporary(&self) -> bool {
+    pub(crate) fn is_temporary(&self) -> bool {
         match self {
             Self::Stopped | Self::TooLarge | Self::InvalidHttp(_) => false,
             Self::Tls(error) => !matches!(error, rustls::Error::InvalidCertificate(_)),
@@ -134,6 +133,6 @@ fn tls_reason(error: &rustls::Error) -> String {
 }
 
 /// Whether the server presents a CA certificate as its own.
-pub(in crate::backup) fn is_ca_certificate(error: &rustls::Error) -> bool {
+pub(crate) fn is_ca_certificate(error: &rustls::Error) -> bool {
     error.to_string().contains("CaUsedAsEndEntity")
 }

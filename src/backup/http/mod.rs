@@ -11,8 +11,8 @@ mod error;
 mod origin;
 mod tls;
 
-pub(super) use error::{RequestError, RequestFailure, is_ca_certificate};
-pub(super) use origin::Origin;
+pub(crate) use error::{RequestError, RequestFailure, is_ca_certificate};
+pub(crate) use origin::Origin;
 pub use tls::TrustedCas;
 
 use std::io::{self, Read, Write};
@@ -29,50 +29,50 @@ use zeroize::Zeroizing;
 use error::Interrupt;
 
 /// Longest wait before the stop flag is checked again.
-pub(super) const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+pub(crate) const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 const MAX_HEAD_BYTES: usize = 64 << 10;
 const MAX_HEADERS: usize = 100;
 
 /// A list of thousands of backups needs about 1 MiB.
-pub(super) const MAX_BODY_BYTES: usize = 4 << 20;
+pub(crate) const MAX_BODY_BYTES: usize = 4 << 20;
 
 const READ_BYTES: usize = 16 << 10;
 
 /// Sends requests to one server.
-pub(super) struct Client {
-    pub(super) origin: Origin,
+pub(crate) struct Client {
+    pub(crate) origin: Origin,
     /// The name that the server's certificate must have, and who can issue it; `None` for plain HTTP.
-    pub(super) tls: Option<(ServerName<'static>, Arc<ClientConfig>)>,
-    pub(super) timeouts: Timeouts,
-    pub(super) stop: Arc<AtomicBool>,
+    pub(crate) tls: Option<(ServerName<'static>, Arc<ClientConfig>)>,
+    pub(crate) timeouts: Timeouts,
+    pub(crate) stop: Arc<AtomicBool>,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Timeouts {
-    pub(super) connect: Duration,
+pub(crate) struct Timeouts {
+    pub(crate) connect: Duration,
     /// For a request without any data sent or received.
-    pub(super) idle: Duration,
+    pub(crate) idle: Duration,
     /// For a whole request.
-    pub(super) request: Duration,
+    pub(crate) request: Duration,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Response {
-    pub(super) status: u16,
+pub(crate) struct Response {
+    pub(crate) status: u16,
     /// Target of a redirect.
-    pub(super) location: Option<Vec<u8>>,
-    pub(super) body: Vec<u8>,
+    pub(crate) location: Option<Vec<u8>>,
+    pub(crate) body: Vec<u8>,
 }
 
 impl Client {
     /// Sends a complete request, and reads the response.
-    pub(super) fn send(&self, request: &Zeroizing<Vec<u8>>) -> Result<Response, RequestError> {
+    pub(crate) fn send(&self, request: &Zeroizing<Vec<u8>>) -> Result<Response, RequestError> {
         self.exchange(request, read_response)
     }
 
     /// Sends a complete request, and reads the status and the body. A body that is incomplete or too long counts as empty.
-    pub(super) fn send_for_status(&self, request: &Zeroizing<Vec<u8>>) -> Result<(u16, Vec<u8>), RequestError> {
+    pub(crate) fn send_for_status(&self, request: &Zeroizing<Vec<u8>>) -> Result<(u16, Vec<u8>), RequestError> {
         self.exchange(request, |stream| {
             let mut reader = ResponseReader::new(stream);
             let (status, _, length) = final_head(&mut reader)?;

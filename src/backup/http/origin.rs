@@ -3,18 +3,18 @@
 use std::fmt;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::backup) struct Origin {
+pub(crate) struct Origin {
     /// `https`, or plain `http`.
-    pub(in crate::backup) is_https: bool,
+    pub(crate) is_https: bool,
     /// Name or address, without brackets.
-    pub(in crate::backup) host: String,
-    pub(in crate::backup) port: u16,
+    pub(crate) host: String,
+    pub(crate) port: u16,
 }
 
 impl Origin {
     /// Splits a URL into its origin and the rest, which is empty or begins with `/`, `?` or `#`. The error is a reason that does
     /// not repeat the URL, because a URL can contain secrets.
-    pub(in crate::backup) fn parse(url: &str) -> Result<(Self, &str), &'static str> {
+    pub(crate) fn parse(url: &str) -> Result<(Self, &str), &'static str> {
         let (is_https, rest) = match (url.strip_prefix("https://"), url.strip_prefix("http://")) {
             (Some(rest), _) => (true, rest),
             (None, Some(rest)) => (false, rest),
@@ -42,7 +42,7 @@ impl Origin {
     }
 
     /// `HOST[:PORT]`, as in the `Host` header.
-    pub(in crate::backup) fn authority(&self) -> String {
+    pub(crate) fn authority(&self) -> String {
         let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
         if self.port == default_port(self.is_https) { host } else { format!("{host}:{}", self.port) }
     }

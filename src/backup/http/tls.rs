@@ -5,9 +5,10 @@ use std::sync::Arc;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
+use veritar_core::{escaped_message, escaped_short};
+use veritar_io::tls_provider;
 
-use crate::backup::BackupError;
-use crate::text::{escaped_message, escaped_short};
+use crate::error::BackupError;
 
 /// The CAs that can issue the server's certificate.
 #[derive(Debug, Clone)]
@@ -58,8 +59,8 @@ impl TrustedCas {
         Ok(store)
     }
 
-    pub(in crate::backup) fn client_config(&self) -> Result<Arc<ClientConfig>, BackupError> {
-        let provider = Arc::new(crate::tls::provider());
+    pub(crate) fn client_config(&self) -> Result<Arc<ClientConfig>, BackupError> {
+        let provider = Arc::new(tls_provider());
         let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let builder = builder
             .map_err(|error| BackupError::Refused(format!("failed to set up TLS: {error}; please report this")))?;

@@ -3,8 +3,9 @@
 use std::io;
 use std::path::Path;
 
-use crate::backup::BackupError;
-use crate::text::escaped_path;
+use veritar_core::escaped_path;
+
+use crate::error::BackupError;
 
 /// Directory that contains a registry's blobs and repositories.
 const REGISTRY_DIR: &str = "docker/registry/v2";

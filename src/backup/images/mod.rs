@@ -20,19 +20,23 @@ mod volume;
 use std::io::Write;
 use std::path::PathBuf;
 
-use super::kubernetes::Cluster;
-use super::naming::{archive_name, hostname};
-use super::run::Command;
-use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport, product_file};
-use crate::pack::{self, Change, ChangedFile, pack};
-use crate::text::{escaped, escaped_path, escaped_short};
+use veritar_archive::{ChangedFile, FileChange, PackOptions, estimate_size, pack};
+use veritar_core::{escaped, escaped_path, escaped_short};
+
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::kubernetes::KubernetesCluster;
+use crate::naming::{archive_name, hostname};
+use crate::product::{Inspection, PlannedStep, Product, ProductReport};
+use crate::product_file;
+use crate::run::Command;
 
 /// Upper limit for the paths in one warning.
 const MAX_LISTED_PATHS: usize = 3;
 
 /// Options for a backup of images.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct ImagesOptions {
     /// Where the images are stored.
     pub source: ImageSource,
     /// Directory for the archive, which must not be inside the storage; `None` skips the check.
@@ -61,7 +65,7 @@ pub enum ImageSource {
     /// In the PersistentVolume of a claim.
     Claim {
         /// The cluster.
-        cluster: Cluster,
+        cluster: KubernetesCluster,
         /// The PersistentVolumeClaim; MSR 3 names it like the installation.
         claim: String,
     },
@@ -87,18 +91,18 @@ struct Storage {
 /// Backs up the images of a registry.
 #[derive(Debug)]
 pub struct Images {
-    options: Options,
+    options: ImagesOptions,
     /// Set by [`inspect`](Product::inspect).
     storage: Option<Storage>,
 }
 
 impl Images {
     /// Creates the backup with these options.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: ImagesOptions) -> Self {
         Self { options, storage: None }
     }
 
-    fn find_storage(&self, context: &Context) -> Result<Storage, BackupError> {
+    fn find_storage(&self, context: &BackupContext) -> Result<Storage, BackupError> {
         match &self.options.source {
             ImageSource::Volume { docker, volume, replica } => {
                 volume::find(docker, volume.as_deref(), replica.as_deref(), context)
@@ -158,13 +162,13 @@ impl Storage {
         }
     }
 
-    fn pack_options<'a>(&self, context: &'a Context) -> pack::Options<'a> {
-        pack::Options {
+    fn pack_options<'a>(&self, context: &'a BackupContext) -> PackOptions<'a> {
+        PackOptions {
             prefix: self.prefix().into_bytes(),
             reverse_order: true,
             wait_for_writers: true,
             stop: Some(&context.stop),
-            ..pack::Options::default()
+            ..PackOptions::default()
         }
     }
 
@@ -180,11 +184,11 @@ impl Product for Images {
         "images"
     }
 
-    fn inspect(&mut self, context: &Context) -> Result<Inspection, BackupError> {
+    fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
         let storage = self.find_storage(context)?;
         product_file::check_target(self.options.target.as_deref(), &storage.directory)?;
         let layout = layout::detect(&storage.directory)?;
-        let estimate = pack::estimate(&storage.directory, &storage.pack_options(context));
+        let estimate = estimate_size(&storage.directory, &storage.pack_options(context));
         context.check_stop()?;
         let expected_bytes = estimate.map_err(|error| layout::read_error(&storage.directory, &error))?;
         let mut facts = vec![
@@ -215,13 +219,13 @@ impl Product for Images {
         vec![PlannedStep::internal(action)]
     }
 
-    fn write_archive(&mut self, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let storage = self.storage.as_ref().ok_or_else(BackupError::not_inspected)?;
         context.notify(&storage.pack_action());
         let packed = pack(&storage.directory, &storage.pack_options(context), out)?;
         let mut warnings = Vec::new();
         // A push adds entries and uploads, which the next backup has.
-        let is_push = |file: &ChangedFile| file.change == Change::Entries || is_upload(&file.path);
+        let is_push = |file: &ChangedFile| file.change == FileChange::Entries || is_upload(&file.path);
         let changed: Vec<&ChangedFile> = packed.changed.iter().filter(|file| !is_push(file)).collect();
         if !changed.is_empty() {
             let changed = changed.iter().map(|file| format!("{} {}", escaped_short(&file.path), file.change));

@@ -13,15 +13,16 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
+use veritar_core::{escaped_path, escaped_short};
 
 use super::Storage;
-use crate::backup::client::{exited_with_error, lines, unexpected_output, with_hint};
-use crate::backup::docker::{Container, container_names, parse_json};
-use crate::backup::dtr::{is_replica_id, registry_version, validate_replica_id};
-use crate::backup::naming::hostname;
-use crate::backup::run::Command;
-use crate::backup::{BackupError, Context};
-use crate::text::{escaped_path, escaped_short};
+use crate::client::{exited_with_error, lines, unexpected_output, with_hint};
+use crate::context::BackupContext;
+use crate::docker::{Container, container_names, parse_json};
+use crate::dtr::{is_replica_id, registry_version, validate_replica_id};
+use crate::error::BackupError;
+use crate::naming::hostname;
+use crate::run::Command;
 
 /// Output of `docker volume inspect`.
 #[derive(Debug, Deserialize)]
@@ -39,7 +40,7 @@ pub(super) fn find(
     docker: &Command,
     volume: Option<&str>,
     replica: Option<&str>,
-    context: &Context,
+    context: &BackupContext,
 ) -> Result<Storage, BackupError> {
     replica.map_or(Ok(()), validate_replica_id)?;
     volume.map_or(Ok(()), validate_volume)?;
@@ -66,7 +67,7 @@ pub(super) fn find(
 
 struct Engine<'a> {
     docker: &'a Command,
-    context: &'a Context,
+    context: &'a BackupContext,
 }
 
 impl Engine<'_> {

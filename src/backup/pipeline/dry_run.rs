@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use super::succession::{assume_passed, identify_secrets, join_series};
 use super::{BackupOptions, OnFailure, inspect, new_receipt};
-use crate::backup::publish::{Expired, Pruner, expired_failed};
-use crate::backup::receipt::RecordRun as _;
-use crate::backup::receipt::encoding_info;
-use crate::backup::{BackupError, CommandRecord, Context, Inspection, PlannedStep, Product};
+use crate::context::{BackupContext, CommandRecord};
+use crate::error::BackupError;
+use crate::product::{Inspection, PlannedStep, Product};
+use crate::publish::{Expired, Pruner, expired_failed};
+use crate::receipt::{RecordRun as _, encoding_info};
 
 /// The result of a dry run.
 #[derive(Debug)]
@@ -33,7 +34,11 @@ pub struct Preview {
 ///
 /// # Errors
 /// The backup would fail.
-pub fn preview(product: &mut dyn Product, options: &BackupOptions, context: &Context) -> Result<Preview, BackupError> {
+pub fn preview(
+    product: &mut dyn Product,
+    options: &BackupOptions,
+    context: &BackupContext,
+) -> Result<Preview, BackupError> {
     options.encoding.check()?;
     options.check_mounted()?;
     let inspection = inspect(product, options, context)?;

@@ -21,21 +21,20 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::encrypt::ArchiveEncoding;
-use super::publish::{
+use veritar_core::{SecretProvider, escaped_path, escaped_short};
+use veritar_verify::document::{Receipt, VerifiedBytes, named_family};
+use veritar_verify::{HashAlgorithms, Layer, Outcome, ParityLayout, Verdict, VerifyOptions};
+
+use crate::context::BackupContext;
+use crate::encrypt::ArchiveEncoding;
+use crate::error::BackupError;
+use crate::product::{Inspection, Product, ProductFormat};
+use crate::publish::{
     ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, TargetFolder,
     WrittenArchive, leave_trace,
 };
-use super::receipt::{EarlierWarnings, RecordRun as _, encoding_info};
-use super::series::JoinedSeries;
-use super::{BackupError, Context, Inspection, Product, ProductFormat};
-use crate::digest::HashAlgorithms;
-use crate::document::named_family;
-use crate::document::{Receipt, VerifiedBytes};
-use crate::parity::Layout;
-use crate::secret::SecretProvider;
-use crate::text::{escaped_path, escaped_short};
-use crate::verify::{Layer, Outcome, Verdict, VerifyOptions};
+use crate::receipt::{EarlierWarnings, RecordRun as _, encoding_info};
+use crate::series::JoinedSeries;
 use stream::{StreamOptions, StreamResult, stream};
 use succession::{assume_passed, identify_secrets, join_series, latest_good};
 
@@ -86,7 +85,7 @@ impl BackupResult {
         self.receipt.set_written(written);
     }
 
-    fn finish_receipt(&mut self, context: &Context) {
+    fn finish_receipt(&mut self, context: &BackupContext) {
         let outcome = self.outcome.as_ref();
         let verdict = outcome.filter(|_| self.is_complete).map(|outcome| outcome.verdict);
         self.receipt.finish(&context.commands(), &self.errors, verdict, outcome, &self.earlier);
@@ -94,7 +93,7 @@ impl BackupResult {
 }
 
 /// The receipt of a run that has not looked at the product or the target yet.
-fn new_receipt(product: &dyn Product, options: &BackupOptions, context: &Context) -> Receipt {
+fn new_receipt(product: &dyn Product, options: &BackupOptions, context: &BackupContext) -> Receipt {
     let mut receipt = Receipt::new(product.name(), context.now.timestamp());
     receipt.family = product.family();
     receipt.machine.clone_from(&context.machine);
@@ -109,7 +108,7 @@ fn new_receipt(product: &dyn Product, options: &BackupOptions, context: &Context
 pub fn back_up(
     product: &mut dyn Product,
     options: &BackupOptions,
-    context: &Context,
+    context: &BackupContext,
     secrets: &mut dyn SecretProvider,
 ) -> BackupResult {
     let mut result = BackupResult {
@@ -146,7 +145,11 @@ pub fn back_up(
     result
 }
 
-fn inspect(product: &mut dyn Product, options: &BackupOptions, context: &Context) -> Result<Inspection, BackupError> {
+fn inspect(
+    product: &mut dyn Product,
+    options: &BackupOptions,
+    context: &BackupContext,
+) -> Result<Inspection, BackupError> {
     if let Some(lock) = options.object_lock {
         options.target.check_object_lock(lock)?;
     }
@@ -170,7 +173,7 @@ struct InspectedBackup {
 fn lock_and_inspect(
     product: &mut dyn Product,
     options: &BackupOptions,
-    context: &Context,
+    context: &BackupContext,
     receipt: &mut Receipt,
 ) -> Result<InspectedBackup, BackupError> {
     options.encoding.check()?;
@@ -192,7 +195,7 @@ fn lock_and_inspect(
     Ok(InspectedBackup { inspection, folder, series, pruner })
 }
 
-fn lock(options: &BackupOptions, context: &Context) -> Result<TargetFolder, BackupError> {
+fn lock(options: &BackupOptions, context: &BackupContext) -> Result<TargetFolder, BackupError> {
     let start = Instant::now();
     let mut is_waiting = false;
     loop {
@@ -220,7 +223,7 @@ struct PreparedBackup {
 fn prepare(
     inspected: &mut InspectedBackup,
     options: &BackupOptions,
-    context: &Context,
+    context: &BackupContext,
     result: &mut BackupResult,
 ) -> Result<PreparedBackup, BackupError> {
     let InspectedBackup { inspection, folder, series, pruner } = inspected;
@@ -275,7 +278,7 @@ fn prepare(
 fn run(
     product: &mut dyn Product,
     options: &BackupOptions,
-    context: &Context,
+    context: &BackupContext,
     secrets: &mut dyn SecretProvider,
     inspected: &mut InspectedBackup,
     prepared: PreparedBackup,
@@ -342,11 +345,11 @@ fn write_parity(
     name: &str,
     archive: &PublishedArchive,
     options: &BackupOptions,
-    context: &Context,
+    context: &BackupContext,
 ) -> Result<(), BackupError> {
     let Some(percent) = options.redundancy else { return Ok(()) };
     context.notify(&format!("writing PAR2 files with {percent} redundancy"));
-    let layout = Layout::new(name, archive.bytes, percent);
+    let layout = ParityLayout::new(name, archive.bytes, percent);
     let written =
         folder.write_parity(archive, &layout, options.object_lock, options.verify.read.threads, &context.stop);
     written.map_err(|error| context.check_stop().err().unwrap_or(BackupError::Parity(error)))
@@ -442,7 +445,7 @@ fn publish(
     archive: &mut PendingArchive,
     written: WrittenArchive,
     options: &BackupOptions,
-    context: &Context,
+    context: &BackupContext,
     result: &mut BackupResult,
 ) {
     result.receipt.read_back = options.read_back;

@@ -4,13 +4,14 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::backup::encrypt::ArchiveEncoding;
-use crate::backup::naming::later_name;
-use crate::backup::publish::{PublishError, Retention, Target, check_mounted};
-use crate::backup::{Context, Inspection, ProductFormat};
-use crate::parity::Percent;
-use crate::source::ObjectLock;
-use crate::verify::VerifyOptions;
+use veritar_io::ObjectLock;
+use veritar_verify::{Percent, VerifyOptions};
+
+use crate::context::BackupContext;
+use crate::encrypt::ArchiveEncoding;
+use crate::naming::later_name;
+use crate::product::{Inspection, ProductFormat};
+use crate::publish::{PublishError, Retention, Target, check_mounted};
 
 /// Limit for backups of a host that start in the same second.
 const MAX_SAME_SECOND: i64 = 60;
@@ -86,7 +87,7 @@ impl BackupOptions {
     }
 
     /// Names with a later second, unless a name was given.
-    pub(super) fn later_names(&self, inspection: &Inspection, context: &Context) -> impl Iterator<Item = String> {
+    pub(super) fn later_names(&self, inspection: &Inspection, context: &BackupContext) -> impl Iterator<Item = String> {
         let seconds = (1..MAX_SAME_SECOND).take_while(move |_| self.name.is_none());
         seconds.map_while(move |seconds| later_name(&inspection.name, context, seconds))
     }

@@ -11,16 +11,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 use bytes::Bytes;
+use veritar_archive::PackError;
+use veritar_core::SecretProvider;
+use veritar_io::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer};
+use veritar_verify::document::VerifiedBytes;
+use veritar_verify::{Archive, Outcome, VerifyOptions, verify};
 
-use crate::backup::encrypt::{ArchiveEncoder, ArchiveEncoding, EncryptError};
-use crate::backup::publish::{ArchiveWriter, PublishError, WrittenArchive};
-use crate::backup::run::CommandFailure;
-use crate::backup::{BackupError, ProductReport};
-use crate::document::VerifiedBytes;
-use crate::pack::PackError;
-use crate::secret::SecretProvider;
-use crate::source::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer};
-use crate::verify::{Archive, Outcome, VerifyOptions, verify};
+use crate::encrypt::{ArchiveEncoder, ArchiveEncoding, EncryptError};
+use crate::error::BackupError;
+use crate::product::ProductReport;
+use crate::publish::{ArchiveWriter, PublishError, WrittenArchive};
+use crate::run::CommandFailure;
 
 /// Chunks queued for the verifier, 64 MiB in total: a verifier that is slow for a moment must not delay the product, whose
 /// engine may be stopped.

@@ -1,12 +1,15 @@
 //! Relates a new backup to the earlier ones in the target directory. A real run and a dry run do this in the same way.
 
+use veritar_core::{escaped_path, escaped_short};
+use veritar_verify::document::{Overall, Receipt};
+
 use super::BackupOptions;
-use crate::backup::publish::{ArchiveCondition, Pruner, Retention};
-use crate::backup::secret_change::{BackupSecrets, EarlierArchives, Opening, compare_secrets};
-use crate::backup::series::{self, JoinedSeries};
-use crate::backup::{BackupError, Context, Inspection};
-use crate::document::{Overall, Receipt};
-use crate::text::{escaped_path, escaped_short};
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::product::Inspection;
+use crate::publish::{ArchiveCondition, Pruner, Retention};
+use crate::secret_change::{BackupSecrets, EarlierArchives, Opening, compare_secrets};
+use crate::series::{self, JoinedSeries};
 
 /// Finds the series of the backup, and records it in `receipt` together with warnings about the directory.
 pub(super) fn join_series(
@@ -14,7 +17,7 @@ pub(super) fn join_series(
     inspection: &Inspection,
     pruner: &Pruner,
     options: &BackupOptions,
-    context: &Context,
+    context: &BackupContext,
 ) -> Result<JoinedSeries, BackupError> {
     let directory = options.target.path();
     let history = pruner.history()?;
@@ -31,7 +34,7 @@ pub(super) fn join_series(
     }
 
     let machine = context.machine.clone().filter(|_| !inspection.is_shared);
-    let series = series::join(receipt, machine, &history, &directory);
+    let series = series::join_series(receipt, machine, &history, &directory);
     receipt.inherit_sizes(&series.receipts);
     Ok(series)
 }

@@ -6,8 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use veritar_verify::document::{Receipt, SeriesDecisions, SeriesId};
+
 use super::keep::{KeepReason, Retention, keep_in_both_orders};
-use crate::document::{Receipt, SeriesDecisions, SeriesId};
 
 /// The state of an archive file, as far as this run has checked it.
 #[derive(Debug, Clone, PartialEq, Eq)]

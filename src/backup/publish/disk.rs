@@ -6,6 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustix::fs::{AtFlags, Mode};
+use veritar_io::{ReadAt, SizedFile};
+use veritar_verify::HashAlgorithms;
+use veritar_verify::document::Receipt;
 
 use super::dir::{self, Dir};
 use super::files::{FileState, Files, WriteContent};
@@ -16,9 +19,6 @@ use super::{
     ArchiveWriter, MAX_FAILED_ARCHIVES, PendingArchive, PublishError, PublishedArchive, RESERVE_BYTES, ReadBack,
     Unpublished, WrittenArchive, check_receipt, compare, keep_report, names,
 };
-use crate::digest::HashAlgorithms;
-use crate::document::Receipt;
-use crate::source::{ReadAt, SizedFile};
 
 impl Files for Dir {
     fn path(&self) -> &Path {

@@ -4,8 +4,7 @@ use std::io;
 use std::path::PathBuf;
 
 use thiserror::Error;
-
-use crate::text::{escaped_path, escaped_short};
+use veritar_core::{escaped_path, escaped_short};
 
 /// Why an archive could not be published, or its folder not be used.
 #[derive(Debug, Error)]
@@ -107,13 +106,13 @@ impl PublishError {
     }
 
     /// Whether the disk is full or the quota exceeded.
-    pub(in crate::backup) fn is_out_of_space(&self) -> bool {
+    pub(crate) fn is_out_of_space(&self) -> bool {
         matches!(self, Self::NoSpace { .. })
             || matches!(self.kind(), Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
     }
 
     /// The system's error, for messages that name the operation and the file themselves.
-    pub(crate) fn into_source(self) -> io::Error {
+    pub fn into_source(self) -> io::Error {
         match self {
             Self::Io { error, .. } | Self::UnsupportedFileSystem { error, .. } => error,
             other => io::Error::other(other.to_string()),

@@ -3,11 +3,12 @@
 use std::num::NonZeroUsize;
 use std::path::Path;
 
+use veritar_verify::document::{Receipt, SeriesId};
+
 use super::files::Files;
 use super::receipts::{self, ArchiveState, History, archive_state};
 use super::retention::{Expired, delete};
 use super::{PublishError, Target, TargetFolder, names};
-use crate::document::{Receipt, SeriesId};
 
 /// The failed archives that [`TargetFolder::delete_expired_failed`] would delete. Takes no lock.
 ///
@@ -19,7 +20,7 @@ pub fn expired_failed(target: &Target, max_count: NonZeroUsize, series: &SeriesI
 
 impl TargetFolder {
     /// The highest sequence number in the failure reports of `series`, or 0 if there is none that can be read.
-    pub(in crate::backup) fn last_failed_sequence(&self, series: &SeriesId) -> u64 {
+    pub(crate) fn last_failed_sequence(&self, series: &SeriesId) -> u64 {
         let runs = failed_runs(&*self.files, series).unwrap_or_default();
         runs.iter().map(|run| run.receipt.sequence).max().unwrap_or(0)
     }

@@ -5,13 +5,14 @@ use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use veritar_io::{ObjectLock, ReadAt};
+use veritar_verify::HashAlgorithms;
+
 use super::{ArchiveWriter, PendingArchive, PublishError};
-use crate::digest::HashAlgorithms;
-use crate::source::{ObjectLock, ReadAt};
 
 /// What has a name in the folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum FileState {
+pub enum FileState {
     Missing,
     /// A regular file with this size, or an object.
     File(u64),
@@ -20,14 +21,15 @@ pub(crate) enum FileState {
 }
 
 /// A file that is written in any order.
-pub(crate) trait SeekableWrite: Write + Seek + Send {}
+pub trait SeekableWrite: Write + Seek + Send {}
 
 impl<T: Write + Seek + Send> SeekableWrite for T {}
 
 /// Writes the content of a file.
 pub(crate) type WriteContent<'a> = &'a mut dyn FnMut(&mut dyn SeekableWrite) -> io::Result<()>;
 
-pub(crate) trait Files: Debug + Send + Sync {
+/// The files in one directory, on a disk or in an object store.
+pub trait Files: Debug + Send + Sync {
     /// The path or URL of the folder.
     fn path(&self) -> &Path;
 
@@ -74,6 +76,7 @@ pub(crate) trait Files: Debug + Send + Sync {
     /// Writes a small file, or replaces it as a whole.
     fn write(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError>;
 
+    /// Deletes a file.
     fn remove(&self, name: &str) -> io::Result<()>;
 
     /// Makes creations, renames and removals durable.

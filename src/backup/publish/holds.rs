@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::decode_text;
+
 use super::files::Files;
 use super::receipts::{History, read_file};
 use super::{PublishError, Target, TargetFolder, names};
-use crate::text::decode;
 
 impl History {
     /// Whether the archive has a hold file, or a hold in the series decisions.
@@ -48,7 +49,7 @@ pub fn held_archives(target: &Target) -> Result<BTreeMap<String, String>, Publis
     for name in &history.names {
         let Some(archive) = names::held_archive_of(name) else { continue };
         let reason = read_file(&*files, name).ok().flatten().unwrap_or_default();
-        held.insert(archive.to_owned(), String::from_utf8_lossy(&decode(&reason)).trim().to_owned());
+        held.insert(archive.to_owned(), String::from_utf8_lossy(&decode_text(&reason)).trim().to_owned());
     }
     Ok(held)
 }

@@ -6,11 +6,11 @@ use std::fs::{File, TryLockError};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 
-use super::PublishError;
+use veritar_core::escaped_message;
+
 use super::dir::Dir;
 use super::files::Files as _;
-use super::names;
-use crate::text::escaped_message;
+use super::{PublishError, names};
 
 /// Limit for the text in the lock file.
 const MAX_HOLDER_BYTES: u64 = 512;

@@ -5,9 +5,10 @@ use std::fs;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 
+use veritar_core::escaped_path;
+
 use super::PublishError;
 use super::dir::Dir;
-use crate::text::escaped_path;
 
 /// The mounts that this process sees.
 const MOUNTS: &str = "/proc/self/mountinfo";
@@ -67,7 +68,7 @@ fn fields(line: &[u8]) -> Vec<&[u8]> {
 }
 
 /// Decodes a path, in which spaces and some other characters are written as `\040`.
-pub(in crate::backup) fn decode_mount_path(mut field: &[u8]) -> PathBuf {
+pub(crate) fn decode_mount_path(mut field: &[u8]) -> PathBuf {
     let mut bytes = Vec::new();
     while let Some((first, rest)) = field.split_first() {
         let code = rest.first_chunk::<3>().and_then(|digits| std::str::from_utf8(digits).ok());

@@ -1,13 +1,13 @@
 //! File names in the target folder: archives, receipts, failed archives, reports and partial files.
 
-use crate::document::Receipt;
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 
+use veritar_verify::document::Receipt;
+use veritar_verify::{HOLD_SUFFIX, par2_base};
+
 use super::PublishError;
-use crate::backup::naming::{hostname, sanitize};
-use crate::records::par2_base;
-use crate::search::HOLD_SUFFIX;
+use crate::naming::{hostname, sanitize};
 
 /// The folder's lock file.
 pub(super) const LOCK: &str = ".veritar.lock";

@@ -11,6 +11,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::Timestamp;
+use veritar_core::escaped_path;
+use veritar_io::{CHUNK_BYTES, ObjectInfo, ObjectLock, ObjectUrl, ReadAt, SourceReader, Upload};
+use veritar_verify::HashAlgorithms;
 
 use super::files::{FileState, Files, WriteContent};
 use super::writer::Output;
@@ -18,9 +21,6 @@ use super::{
     ArchiveWriter, Leftover, PendingArchive, PublishError, PublishedArchive, ReadBack, Unpublished, WrittenArchive,
     check_receipt, compare, keep_report, names,
 };
-use crate::digest::HashAlgorithms;
-use crate::source::{CHUNK_BYTES, ObjectInfo, ObjectLock, ObjectUrl, ReadAt, SourceReader, Upload};
-use crate::text::escaped_path;
 
 /// After this time, the run that reserved a name has ended.
 const MAX_UPLOAD_SECONDS: i64 = 7 * 86_400;

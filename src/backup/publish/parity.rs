@@ -3,20 +3,20 @@
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use veritar_io::ObjectLock;
+use veritar_verify::{DigestHasher, HashAlgorithms, ParityLayout};
+
 use super::{PublishError, PublishedArchive, TargetFolder};
-use crate::digest::{HashAlgorithms, Hasher};
-use crate::parity::{self, Layout};
-use crate::source::ObjectLock;
 
 impl TargetFolder {
     /// Reads `archive` again, and writes its PAR2 files. Ends early if `stop` is set.
     ///
     /// # Errors
     /// The archive cannot be read or has changed, or a file cannot be written or locked. The archive is not touched.
-    pub(in crate::backup) fn write_parity(
+    pub(crate) fn write_parity(
         &self,
         archive: &PublishedArchive,
-        layout: &Layout,
+        layout: &ParityLayout,
         lock: Option<ObjectLock>,
         threads: usize,
         stop: &AtomicBool,
@@ -33,8 +33,8 @@ impl TargetFolder {
         let blake3 = archive.digests.blake3.is_some();
         let mut index = Vec::new();
         files.write_large(volume_name, &mut |mut volume| {
-            let mut hasher = Hasher::new(HashAlgorithms { sha256: !blake3, blake3 });
-            index = parity::write(&*content, layout, &mut volume, threads, &mut |bytes| {
+            let mut hasher = DigestHasher::new(HashAlgorithms { sha256: !blake3, blake3 });
+            index = veritar_verify::write_parity(&*content, layout, &mut volume, threads, &mut |bytes| {
                 hasher.update(bytes);
                 if stop.load(Ordering::Relaxed) { Err(io::Error::other("interrupted")) } else { Ok(()) }
             })?;

@@ -5,12 +5,12 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
-use super::PublishError;
+use veritar_core::hex;
+use veritar_verify::{DigestHasher, HashAlgorithms};
+
 use super::dir::{self, Dir};
 use super::files::{Files as _, WriteContent};
-use super::names;
-use crate::digest::{HashAlgorithms, Hasher};
-use crate::text::hex;
+use super::{PublishError, names};
 
 /// Seconds after which an unchanged partial file of another host is a leftover. Locks may not reach over the network, so
 /// they do not tell whether its run is alive.
@@ -20,7 +20,7 @@ const MAX_IDLE_SECONDS: i64 = 86_400;
 static HOST: LazyLock<String> = LazyLock::new(|| {
     let mut identity = std::fs::read("/etc/machine-id").unwrap_or_default();
     identity.extend(rustix::system::uname().nodename().to_bytes());
-    let digest = Hasher::of(HashAlgorithms::SHA256, &identity).sha256.unwrap_or_default();
+    let digest = DigestHasher::of(HashAlgorithms::SHA256, &identity).sha256.unwrap_or_default();
     hex(digest.first_chunk::<4>().unwrap_or(&[0; 4]))
 });
 

@@ -7,25 +7,26 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 
+use veritar_core::hex;
+use veritar_verify::{DigestHasher, HashAlgorithms};
+
 use super::{Files, PublishError, Target};
-use crate::backup::naming::{hostname, sanitize};
-use crate::digest::{HashAlgorithms, Hasher};
-use crate::text::hex;
+use crate::naming::{hostname, sanitize};
 
 /// The most that is read of a record. Each crash adds at most one path of 4 KiB.
 const MAX_BYTES: u64 = 1 << 20;
 
 /// A path that a run intended to delete.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::backup) struct RecordedPath {
-    pub(in crate::backup) path: PathBuf,
+pub(crate) struct RecordedPath {
+    pub(crate) path: PathBuf,
     /// The number of later runs that found the path still there.
-    pub(in crate::backup) later_runs: u64,
+    pub(crate) later_runs: u64,
 }
 
 /// The record of one backup name on this host.
 #[derive(Debug)]
-pub(in crate::backup) struct PathRecord {
+pub(crate) struct PathRecord {
     files: Box<dyn Files>,
     file_name: String,
     paths: Vec<RecordedPath>,
@@ -33,7 +34,7 @@ pub(in crate::backup) struct PathRecord {
 
 impl PathRecord {
     /// Reads the record. If the file does not exist, the record is empty.
-    pub(in crate::backup) fn read(target: &Target, backup_name: &str) -> Result<Self, PublishError> {
+    pub(crate) fn read(target: &Target, backup_name: &str) -> Result<Self, PublishError> {
         let files = target.files()?;
         let file_name = file_name(&hostname(), backup_name);
 
@@ -46,17 +47,17 @@ impl PathRecord {
         Ok(Self { files, file_name, paths })
     }
 
-    pub(in crate::backup) fn paths(&self) -> &[RecordedPath] {
+    pub(crate) fn paths(&self) -> &[RecordedPath] {
         &self.paths
     }
 
     /// The path or URL of the file, for messages.
-    pub(in crate::backup) fn location(&self) -> PathBuf {
+    pub(crate) fn location(&self) -> PathBuf {
         self.files.path_of(&self.file_name)
     }
 
     /// Replaces the list of paths. The change is durable when this returns.
-    pub(in crate::backup) fn replace(&mut self, paths: Vec<RecordedPath>) -> Result<(), PublishError> {
+    pub(crate) fn replace(&mut self, paths: Vec<RecordedPath>) -> Result<(), PublishError> {
         if paths == self.paths {
             return Ok(());
         }
@@ -76,7 +77,7 @@ impl PathRecord {
 /// The digest distinguishes names that are equal after they were shortened and sanitized.
 fn file_name(host: &str, backup_name: &str) -> String {
     let identity = format!("{host}\0{backup_name}");
-    let digest = Hasher::of(HashAlgorithms::SHA256, identity.as_bytes()).sha256.unwrap_or_default();
+    let digest = DigestHasher::of(HashAlgorithms::SHA256, identity.as_bytes()).sha256.unwrap_or_default();
     let digest = hex(digest.first_chunk::<4>().unwrap_or(&[0; 4]));
     format!(".veritar-path-{}-{}-{digest}", sanitize(host), sanitize(backup_name))
 }

@@ -5,13 +5,11 @@ use std::io;
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
+use veritar_core::decode_text;
+use veritar_verify::document::{MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId};
 
 use super::files::{FileState, Files};
-use super::names;
-use super::{PublishError, Target};
-use crate::document::MAX_RECEIPT_BYTES;
-use crate::document::{Receipt, SeriesDecisions, SeriesId};
-use crate::text::decode;
+use super::{PublishError, Target, names};
 
 /// Parses the receipt of `archive`. The error is the reason for [`PublishError::Rejected`].
 pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {
@@ -39,7 +37,7 @@ pub(super) fn decisions(folder: &dyn Files) -> Result<SeriesDecisions, PublishEr
 /// Parses one of the files with decisions. A missing file has none.
 fn read_decisions<T: DeserializeOwned + Default>(folder: &dyn Files, name: &str) -> Result<T, PublishError> {
     let Some(json) = read_file(folder, name)? else { return Ok(T::default()) };
-    serde_json::from_slice(&decode(&json)).map_err(|error| {
+    serde_json::from_slice(&decode_text(&json)).map_err(|error| {
         let reason = format!("{error}; mend it, or delete it if its decisions are no longer needed");
         let error = io::Error::new(io::ErrorKind::InvalidData, reason);
         PublishError::io("read", folder.path_of(name))(error)
@@ -120,7 +118,7 @@ impl History {
 
 /// A receipt, or the report on a failed archive.
 #[derive(Debug)]
-pub struct FoundReceipt {
+pub(crate) struct FoundReceipt {
     /// Its file name.
     pub file: String,
     /// Whether it is the report on a failed run.
@@ -139,7 +137,9 @@ pub struct FoundReceipt {
 ///
 /// # Errors
 /// The folder cannot be read.
-pub fn survey(target: &Target) -> Result<(Vec<FoundReceipt>, Result<SeriesDecisions, PublishError>), PublishError> {
+pub(crate) fn survey(
+    target: &Target,
+) -> Result<(Vec<FoundReceipt>, Result<SeriesDecisions, PublishError>), PublishError> {
     let (folder, mut found) = (target.files()?, Vec::new());
     for file in folder.names()? {
         let of_failure = names::failed_of(&file).map(|(archive, _)| archive);

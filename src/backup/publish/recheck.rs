@@ -3,12 +3,13 @@
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use veritar_core::hex;
+use veritar_io::{ChunkStream as _, ReaderStream};
+use veritar_verify::document::Receipt;
+use veritar_verify::{DigestHasher, HashAlgorithms};
+
 use super::deletion_plan::ArchiveCondition;
 use super::files::Files;
-use crate::digest::{HashAlgorithms, Hasher};
-use crate::document::Receipt;
-use crate::source::{ChunkStream as _, ReaderStream};
-use crate::text::hex;
 
 /// Returns whether the archive is intact or damaged, or why that is unknown.
 pub(super) fn compare_with_receipt(files: &dyn Files, receipt: &Receipt, stop: &AtomicBool) -> ArchiveCondition {
@@ -31,7 +32,7 @@ fn digest_of(
     stop: &AtomicBool,
 ) -> io::Result<Option<String>> {
     let mut content = ReaderStream::new(files.read_from_storage(name)?);
-    let mut hasher = Hasher::new(algorithms);
+    let mut hasher = DigestHasher::new(algorithms);
     while let Some(chunk) = content.next()? {
         if stop.load(Ordering::Relaxed) {
             return Err(io::Error::other("the run was interrupted"));

@@ -9,13 +9,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use veritar_core::escaped_path;
+use veritar_verify::document::{Receipt, SeriesId};
+
 use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, plan_deletions};
 use super::files::Files;
 use super::keep::{KeepReason, Retention};
 use super::receipts::{ArchiveState, History, archive_state, is_file};
 use super::{PublishError, Target, TargetFolder, holds, names, recheck};
-use crate::document::{Receipt, SeriesId};
-use crate::text::escaped_path;
 
 /// Stands for an archive that is not published yet. Its real name may still be taken by an existing archive, whereas no
 /// archive has a name that starts with a dot.
@@ -94,13 +95,13 @@ impl Pruner {
     }
 
     /// Deletes the expired archives in the series of `published`, which this run has written and verified.
-    pub(in crate::backup) fn prune_after(&mut self, published: &Receipt) -> Expired {
+    pub(crate) fn prune_after(&mut self, published: &Receipt) -> Expired {
         self.checked.insert(published.archive.clone(), ArchiveCondition::Intact);
         self.run(self.mode, None, |inventory| inventory.series_of(&published.archive))
     }
 
     /// Reports what [`Self::prune_after`] will do once `next` is published.
-    pub(in crate::backup) fn predict_after(&mut self, next: &Receipt) -> Expired {
+    pub(crate) fn predict_after(&mut self, next: &Receipt) -> Expired {
         let mut expired = self.run_with_next(Mode::DryRun, next, ArchiveCondition::Intact);
         let own_path = self.files.path_of(NEXT_ARCHIVE);
         expired.kept.retain(|(path, _)| *path != own_path);
@@ -108,28 +109,28 @@ impl Pruner {
     }
 
     /// Deletes the archives that expire when `next` is written, as far as existing archives are their witnesses.
-    pub(in crate::backup) fn make_room(&mut self, next: &Receipt) -> Expired {
+    pub(crate) fn make_room(&mut self, next: &Receipt) -> Expired {
         self.run_with_next(self.mode, next, ArchiveCondition::NotWritten)
     }
 
     /// Reads an archive and compares it with its receipt, unless this run has done so already.
-    pub(in crate::backup) fn check(&mut self, receipt: &Receipt) -> &ArchiveCondition {
+    pub(crate) fn check(&mut self, receipt: &Receipt) -> &ArchiveCondition {
         let checked = self.checked.entry(receipt.archive.clone());
         checked.or_insert_with(|| recheck::compare_with_receipt(&*self.files, receipt, &self.stop))
     }
 
     /// Whether the archive of `receipt` exists with the right size.
-    pub(in crate::backup) fn is_present(&self, receipt: &Receipt) -> bool {
+    pub(crate) fn is_present(&self, receipt: &Receipt) -> bool {
         archive_state(&*self.files, &receipt.archive, Some(receipt.bytes)) == ArchiveState::Present
     }
 
     /// Reads the receipts in the directory.
-    pub(in crate::backup) fn history(&self) -> Result<History, PublishError> {
+    pub(crate) fn history(&self) -> Result<History, PublishError> {
         History::of(&*self.files)
     }
 
     /// A warning for each archive that [`Self::check`] found damaged.
-    pub(in crate::backup) fn damage_warnings(&self) -> Vec<String> {
+    pub(crate) fn damage_warnings(&self) -> Vec<String> {
         let damaged = self.checked.iter().filter(|(_, condition)| **condition == ArchiveCondition::Damaged);
         damaged.map(|(name, _)| damage_warning(&self.files.path_of(name))).collect()
     }

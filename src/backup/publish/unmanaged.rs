@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use veritar_core::escaped_path;
+use veritar_verify::{has_archive_suffix, par2_base};
+
 use super::names;
 use super::receipts::History;
-use crate::backup::naming::has_time_suffix;
-use crate::records::par2_base;
-use crate::search::has_archive_suffix;
-use crate::text::escaped_path;
+use crate::naming::has_time_suffix;
 
 /// The number of such archives that get a warning of their own.
 const MAX_NAMED: usize = 20;

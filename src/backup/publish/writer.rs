@@ -7,11 +7,12 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 
+use veritar_verify::{DigestHasher, Digests, HashAlgorithms};
+
 use super::files::Files;
 use super::objects::{SharedUpload, lock};
 use super::writeback::Writeback;
 use super::{PublishError, PublishedArchive, names};
-use crate::digest::{Digests, HashAlgorithms, Hasher};
 
 const BUFFER_BYTES: usize = 256 << 10;
 
@@ -76,7 +77,7 @@ impl Write for Checked {
 pub struct ArchiveWriter {
     out: BufWriter<Checked>,
     bytes: u64,
-    hasher: Hasher,
+    hasher: DigestHasher,
     start: Vec<u8>,
 }
 
@@ -100,7 +101,7 @@ impl WrittenArchive {
     }
 
     /// The first bytes of the archive.
-    pub(in crate::backup) fn start(&self) -> &[u8] {
+    pub(crate) fn start(&self) -> &[u8] {
         &self.start
     }
 
@@ -118,7 +119,7 @@ impl WrittenArchive {
 impl ArchiveWriter {
     pub(super) fn new(output: Output, path: PathBuf, hashes: HashAlgorithms) -> Self {
         let out = BufWriter::with_capacity(BUFFER_BYTES, Checked { output, path, failure: None });
-        Self { out, bytes: 0, hasher: Hasher::new(hashes), start: Vec::new() }
+        Self { out, bytes: 0, hasher: DigestHasher::new(hashes), start: Vec::new() }
     }
 
     /// Bytes written so far, including the buffer.

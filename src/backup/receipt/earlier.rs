@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::document::Receipt;
+use veritar_verify::document::Receipt;
 
 /// The warnings of the last good backup of a series.
 #[derive(Debug, Clone, Default)]
-pub(in crate::backup) struct EarlierWarnings {
+pub(crate) struct EarlierWarnings {
     /// The warnings in its receipt, and the codes of its findings.
     warnings: BTreeSet<String>,
 }
 
 impl EarlierWarnings {
-    pub(in crate::backup) fn of(receipt: &Receipt) -> Self {
+    pub(crate) fn of(receipt: &Receipt) -> Self {
         let findings = receipt.archive_report().into_iter().flat_map(|archive| &archive.findings);
         let codes = findings.map(|finding| finding.code.to_string());
         Self { warnings: codes.chain(receipt.warnings.iter().cloned()).collect() }

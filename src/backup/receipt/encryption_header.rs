@@ -5,8 +5,7 @@ use sequoia_openpgp::packet::header::{BodyLength, Header};
 use sequoia_openpgp::parse::buffered_reader::{BufferedReader as _, Memory};
 use sequoia_openpgp::parse::{Cookie, Parse as _};
 use sequoia_openpgp::types::AEADAlgorithm;
-
-use crate::integer::to_usize;
+use veritar_core::to_usize;
 
 const SEIPD: u8 = 18;
 

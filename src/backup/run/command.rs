@@ -8,9 +8,7 @@ use std::time::Duration;
 
 use rustix::fs::Access;
 use serde::{Deserialize, Serialize};
-
-use crate::secret::Secret;
-use crate::text::escaped_message;
+use veritar_core::{Secret, escaped_message};
 
 /// Stands for a secret in messages.
 pub const REDACTED: &str = "[secret]";

@@ -1,13 +1,12 @@
 //! Why a command failed.
 
-use std::fmt;
-use std::io;
 use std::time::Duration;
+use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
+use veritar_core::escaped_short;
 
 use super::CommandRun;
-use crate::text::escaped_short;
 
 /// Lines of stderr in an error message.
 const MAX_MESSAGE_LINES: usize = 3;

@@ -48,7 +48,7 @@ pub(super) struct ChildProcess {
 
 /// A command in its own process group, without veritar's descriptors and environment variables. Its own group, so that a Ctrl+C in the
 /// terminal reaches only veritar, which then stops the program in order.
-pub(crate) fn isolated(program: &OsStr) -> std::process::Command {
+pub fn isolated(program: &OsStr) -> std::process::Command {
     // veritar may have been started with descriptors that must not leak, such as a lock or a passphrase.
     close_fds::set_fds_cloexec_threadsafe(3, &[]);
     let mut command = std::process::Command::new(program);

@@ -8,7 +8,7 @@ use super::CommandRun;
 /// A progress event. Its `Display` is escaped and without secrets.
 #[derive(Debug)]
 #[non_exhaustive]
-pub enum Progress<'a> {
+pub enum CommandProgress<'a> {
     /// A command starts.
     Started {
         /// Its purpose, as an imperative: "stop the engine".
@@ -29,7 +29,7 @@ pub enum Progress<'a> {
     Alarm(&'a str),
 }
 
-impl fmt::Display for Progress<'_> {
+impl fmt::Display for CommandProgress<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Started { action, command } => write!(f, "{action}: {command}"),
@@ -40,4 +40,4 @@ impl fmt::Display for Progress<'_> {
 }
 
 /// Receives progress events. It must not block for long.
-pub type ProgressHandler = Arc<dyn Fn(&Progress<'_>) + Send + Sync>;
+pub type ProgressHandler = Arc<dyn Fn(&CommandProgress<'_>) + Send + Sync>;

@@ -6,23 +6,23 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use memchr::memmem::Finder;
+use veritar_core::Secret;
 use zeroize::Zeroizing;
 
 use super::command::REDACTED;
-use crate::secret::Secret;
 
 /// Shorter lines of a multi-line secret, such as a brace, are not redacted.
 const MIN_LINE_BYTES: usize = 4;
 
 /// Replaces secrets by [`REDACTED`].
 #[derive(Default)]
-pub(in crate::backup) struct Redactor {
+pub(crate) struct Redactor {
     /// What to search for. No pattern contains a line break.
     patterns: Vec<Zeroizing<Vec<u8>>>,
 }
 
 impl Redactor {
-    pub(in crate::backup) fn new<'a>(secrets: impl Iterator<Item = &'a Secret>) -> Self {
+    pub(crate) fn new<'a>(secrets: impl Iterator<Item = &'a Secret>) -> Self {
         let mut patterns: Vec<Zeroizing<Vec<u8>>> = Vec::new();
         for secret in secrets {
             let is_break = |byte: &u8| matches!(byte, b'\n' | b'\r');
@@ -84,7 +84,7 @@ impl Redactor {
     }
 
     /// `line` with [`REDACTED`] in place of secrets.
-    pub(in crate::backup) fn redact(&self, line: &[u8]) -> Vec<u8> {
+    pub(crate) fn redact(&self, line: &[u8]) -> Vec<u8> {
         let mut redacted = Vec::with_capacity(line.len());
         let mut position = 0;
         for (from, to) in self.ranges(line) {

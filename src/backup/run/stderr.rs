@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::pipe::{PipeFlags, pipe_with};
+use veritar_core::escaped_short;
 use zeroize::Zeroizing;
 
 use super::redact::Redactor;
-use crate::text::escaped_short;
 
 /// Bytes of stderr that are kept.
 pub const MAX_STDERR_BYTES: usize = 64 << 10;

@@ -10,20 +10,20 @@ mod receipts;
 mod shrinkage;
 mod text;
 
-pub use prometheus::write_prometheus;
-pub use text::write_text;
+pub use prometheus::write_status_metrics;
+pub use text::write_status;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use veritar_core::escaped_path;
+use veritar_report::schema_of;
+use veritar_verify::document::{Overall, SeriesId, Tool, is_origin};
 
-use crate::backup::order::{Position, in_order};
-use crate::backup::publish::Target;
-use crate::document::{SeriesId, Tool, is_origin};
-use crate::report::{self, Overall};
-use crate::text::escaped_path;
+use crate::order::{SeriesPosition, in_order};
+use crate::publish::Target;
 use receipts::{FoundRun, RunKind};
 use shrinkage::Shrinkage;
 
@@ -192,7 +192,7 @@ impl Status {
 
     /// The JSON Schema (draft 2020-12) of version 1. It allows unknown fields, because later releases may add some.
     pub fn schema() -> serde_json::Value {
-        report::schema::of::<Self>()
+        schema_of::<Self>()
     }
 
     /// Whether another machine writes a series with the same name into the same folder.
@@ -287,8 +287,8 @@ impl Series {
     ) -> Self {
         runs.sort_by(|one, other| one.run.archive.cmp(&other.run.archive));
         let position =
-            |run: &FoundRun| Position { numbered: Some(("", run.sequence)), taken: Some(run.receipt.created) };
-        let positions: Vec<Position<'_>> = runs.iter().map(position).collect();
+            |run: &FoundRun| SeriesPosition { numbered: Some(("", run.sequence)), taken: Some(run.receipt.created) };
+        let positions: Vec<SeriesPosition<'_>> = runs.iter().map(position).collect();
         let runs: Vec<&FoundRun> = in_order(&positions, now).into_iter().filter_map(|index| runs.get(index)).collect();
         let fact = |name: &str| runs.iter().rev().find_map(|run| run.facts.get(name).cloned());
         let (host, cluster) = (clone_host.clone().or_else(|| fact("host")), fact("cluster"));

@@ -2,8 +2,9 @@
 
 use std::io::{self, Write};
 
+use veritar_report::Metrics;
+
 use super::{Series, Status};
-use crate::report::Metrics;
 
 /// A metric of each series: name, help text and value.
 type Metric = (&'static str, &'static str, fn(&Series) -> Option<i64>);
@@ -31,7 +32,7 @@ const METRICS: &[Metric] = &[
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_prometheus(out: &mut dyn Write, status: &Status) -> io::Result<()> {
+pub fn write_status_metrics(out: &mut dyn Write, status: &Status) -> io::Result<()> {
     let mut metrics = Metrics::default();
     for (name, help, value) in METRICS {
         let mut metric = metrics.gauge(name, help);

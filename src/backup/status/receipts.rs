@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::{escaped_message, escaped_path, escaped_short};
+use veritar_verify::document::{Overall, Receipt, SeriesDecisions, SeriesId};
+
 use super::Run;
-use crate::backup::publish::{PublishError, Target, survey};
-use crate::document::{Overall, Receipt, SeriesDecisions, SeriesId};
-use crate::text::{escaped_message, escaped_path, escaped_short};
+use crate::publish::{PublishError, Target, survey};
 
 /// The runs of all series, by product and series.
 pub(super) type RunsBySeries = BTreeMap<(String, SeriesId), Vec<FoundRun>>;

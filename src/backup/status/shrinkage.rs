@@ -4,9 +4,9 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use veritar_core::human_bytes;
 
 use super::receipts::FoundRun;
-use crate::text::human_bytes;
 
 /// The last good backup holds less than half as much data as earlier ones.
 #[derive(Debug, Clone, Serialize, JsonSchema)]

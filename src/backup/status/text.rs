@@ -2,9 +2,11 @@
 
 use std::io::{self, Write};
 
+use veritar_core::human_bytes;
+use veritar_report::styled_verdict;
+use veritar_verify::document::Overall;
+
 use super::{Series, Status};
-use crate::report::{self, Overall};
-use crate::text::human_bytes;
 
 const MINUTE: i64 = 60;
 const HOUR: i64 = 60 * MINUTE;
@@ -14,10 +16,10 @@ const DAY: i64 = 24 * HOUR;
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_text(out: &mut dyn Write, status: &Status) -> io::Result<()> {
+pub fn write_status(out: &mut dyn Write, status: &Status) -> io::Result<()> {
     let good = status.series.iter().filter(|series| series.overall == Overall::Pass).count();
     let total = status.series.len();
-    let verdict = format!("{} {total} series of backups: {good} good", report::verdict(status.overall));
+    let verdict = format!("{} {total} series of backups: {good} good", styled_verdict(status.overall));
     writeln!(out, "{verdict}\n")?;
     for series in &status.series {
         write_series(out, series, status.has_namesake(series))?;
@@ -34,7 +36,7 @@ pub fn write_text(out: &mut dyn Write, status: &Status) -> io::Result<()> {
 }
 
 fn write_series(out: &mut dyn Write, series: &Series, has_namesake: bool) -> io::Result<()> {
-    let verdict = report::verdict(series.overall);
+    let verdict = styled_verdict(series.overall);
     let last_good = series.last_good.as_ref();
     write!(out, "{verdict} {}", series.name)?;
     if let Some(run) = last_good {

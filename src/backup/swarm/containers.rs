@@ -5,10 +5,11 @@
 use std::io;
 
 use serde::{Deserialize, Serialize};
+use veritar_core::escaped_short;
 
-use crate::backup::run::Command;
-use crate::backup::{BackupError, Context};
-use crate::text::escaped_short;
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::run::Command;
 
 /// Containers that a warning names.
 const MAX_NAMED: usize = 20;
@@ -26,7 +27,7 @@ pub(super) struct Containers {
 }
 
 impl Containers {
-    pub(super) fn query(docker: &Command, context: &Context) -> Result<Self, BackupError> {
+    pub(super) fn query(docker: &Command, context: &BackupContext) -> Result<Self, BackupError> {
         let query = || {
             const ACTION: &str = "look for containers without restart policy";
             let list = docker.clone().args(["container", "ls", "--quiet", "--no-trunc", "--filter", "is-task=false"]);
@@ -88,7 +89,7 @@ impl Containers {
         (!self.stopped.is_empty()).then(|| docker.clone().args(["container", "start"]).args(ids))
     }
 
-    pub(super) fn start(&self, docker: &Command, context: &Context) -> Result<(), BackupError> {
+    pub(super) fn start(&self, docker: &Command, context: &BackupContext) -> Result<(), BackupError> {
         let Some(start) = self.start_command(docker) else { return Ok(()) };
         context.stream("start the containers again that were running", &start, &mut io::sink()).map(drop)
     }

@@ -17,14 +17,15 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::{Deserialize, Serialize};
+use veritar_core::Secret;
 use zeroize::Zeroizing;
 
 use super::node::NodeDirectory;
 use super::quorum::SwarmLock;
 use super::restart::{RestartFailure, RestartPlan};
-use crate::backup::run::{Command, Progress, isolated};
-use crate::backup::{BackupError, CommandRecord, Context};
-use crate::secret::Secret;
+use crate::context::{BackupContext, CommandRecord};
+use crate::error::BackupError;
+use crate::run::{Command, CommandProgress, isolated};
 
 /// More than a plan with thousands of containers and an unlock key need.
 const MAX_PLAN_BYTES: usize = 1 << 20;
@@ -44,7 +45,7 @@ pub(super) fn with_engine_stopped<T>(
     helper: &Command,
     plan: &RestartPlan,
     lock: Option<SwarmLock>,
-    context: &Context,
+    context: &BackupContext,
     work: impl FnOnce() -> Result<T, BackupError>,
 ) -> Result<T, BackupError> {
     let helper = Helper::start(helper, plan)?;
@@ -157,7 +158,7 @@ impl Helper {
     ///
     /// An error means that veritar was asked to stop, and the helper goes on alone. If veritar's unit is ordered after
     /// docker.service, systemd starts the engine only when veritar has ended.
-    fn restart(mut self, context: &Context) -> Result<Option<Restart>, BackupError> {
+    fn restart(mut self, context: &BackupContext) -> Result<Option<Restart>, BackupError> {
         let can_go_on_alone = self.input.write_all(b"restart\n").is_ok() && has_systemd();
         let mut last_reply = Instant::now();
         while last_reply.elapsed() < self.start_timeout {
@@ -215,12 +216,12 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
     // Standard error can block, and must not keep the engine down.
     let (unreceived, lines) = channel::<String>();
     std::thread::spawn(move || lines.iter().for_each(|line| print(&line)));
-    let context = Context::new(
+    let context = BackupContext::new(
         Arc::default(),
         jiff::ZonedDateTime::now(),
         Arc::new(move |event| {
             let reply = match event {
-                Progress::Alarm(message) => Reply::Alarm((*message).to_owned()),
+                CommandProgress::Alarm(message) => Reply::Alarm((*message).to_owned()),
                 event => Reply::Progress(event.to_string()),
             };
             if !send(&reply) {

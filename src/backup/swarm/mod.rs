@@ -21,15 +21,17 @@ use std::time::Duration;
 
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
+use veritar_archive::{PackError, PackOptions, PackSummary, estimate_size, pack};
+use veritar_core::{Secret, escaped_path, escaped_short};
 
-use super::docker::{EngineInfo, NodeState};
-use super::naming::{archive_name, sanitize};
-use super::publish::PublishError;
-use super::run::Command;
-use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport, product_file};
-use crate::pack::{self, PackError, PackSummary, pack};
-use crate::secret::Secret;
-use crate::text::{escaped_path, escaped_short};
+use crate::context::BackupContext;
+use crate::docker::{EngineInfo, NodeState};
+use crate::error::BackupError;
+use crate::naming::{archive_name, sanitize};
+use crate::product::{Inspection, PlannedStep, Product, ProductReport};
+use crate::product_file;
+use crate::publish::PublishError;
+use crate::run::Command;
 use containers::Containers;
 use downtime::with_engine_stopped;
 use node::NodeDirectory;
@@ -46,7 +48,7 @@ const ENGINE_RESERVE_BYTES: u64 = 64 << 20;
 
 /// Options for a backup of a Swarm.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct SwarmOptions {
     /// The `docker` client with options that every call needs, such as `-H unix:///…`.
     pub docker: Command,
     /// Stops the engine.
@@ -73,7 +75,7 @@ pub struct Options {
     pub allow_quorum_loss: bool,
 }
 
-impl Default for Options {
+impl Default for SwarmOptions {
     /// The engine of this machine, stopped and started by systemd.
     fn default() -> Self {
         Self {
@@ -96,7 +98,7 @@ impl Default for Options {
 /// Backs up a Swarm.
 #[derive(Debug)]
 pub struct Swarm {
-    options: Options,
+    options: SwarmOptions,
     /// Set by [`inspect`](Product::inspect).
     source: Option<Source>,
 }
@@ -127,7 +129,7 @@ struct Downtime {
 
 impl Swarm {
     /// Creates the backup with these options.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: SwarmOptions) -> Self {
         Self { options, source: None }
     }
 
@@ -135,10 +137,10 @@ impl Swarm {
     fn pack_stopped(
         &self,
         source: &Source,
-        context: &Context,
+        context: &BackupContext,
         out: &mut dyn Write,
     ) -> Result<PackSummary, BackupError> {
-        let Options { stop, restart_helper, .. } = &self.options;
+        let SwarmOptions { stop, restart_helper, .. } = &self.options;
         let _node_lock = NodeDirectory::lock(&source.node.path)?;
         let spool = source.create_spool()?;
         let swarm_lock = source.has_other_managers.then(|| self.take_swarm_lock(source, context)).transpose()?;
@@ -159,8 +161,8 @@ impl Swarm {
         Ok(packed)
     }
 
-    fn take_swarm_lock(&self, source: &Source, context: &Context) -> Result<SwarmLock, BackupError> {
-        let Options { docker, start_timeout, max_downtime, .. } = &self.options;
+    fn take_swarm_lock(&self, source: &Source, context: &BackupContext) -> Result<SwarmLock, BackupError> {
+        let SwarmOptions { docker, start_timeout, max_downtime, .. } = &self.options;
         let max_hold = *max_downtime + RestartPlan::max_duration(*start_timeout);
         let lock = SwarmLock::take(docker, &source.node.node_id, max_hold, *start_timeout, context)?;
         if !self.options.allow_quorum_loss {
@@ -170,7 +172,7 @@ impl Swarm {
     }
 
     fn restart_plan(&self, source: &Source) -> RestartPlan {
-        let Options { start, docker, start_timeout, max_downtime, leave_locked, .. } = &self.options;
+        let SwarmOptions { start, docker, start_timeout, max_downtime, leave_locked, .. } = &self.options;
         RestartPlan {
             start: start.clone().keeping_descendants(),
             docker: docker.clone(),
@@ -205,9 +207,9 @@ impl Swarm {
         &self,
         node: &NodeDirectory,
         info: &EngineInfo,
-        context: &Context,
+        context: &BackupContext,
     ) -> Result<Downtime, BackupError> {
-        let Options { docker, stop, start, leave_locked, allow_quorum_loss, .. } = &self.options;
+        let SwarmOptions { docker, stop, start, leave_locked, allow_quorum_loss, .. } = &self.options;
         check_command("--stop-command", stop, context)?;
         check_command("--start-command", start, context)?;
         check_configuration(node, &info.server_version, context)?;
@@ -251,8 +253,8 @@ impl Swarm {
 }
 
 impl Source {
-    fn pack_options<'a>(&self, context: &'a Context) -> pack::Options<'a> {
-        pack::Options { prefix: self.prefix.clone(), stop: Some(&context.stop), ..pack::Options::default() }
+    fn pack_options<'a>(&self, context: &'a BackupContext) -> PackOptions<'a> {
+        PackOptions { prefix: self.prefix.clone(), stop: Some(&context.stop), ..PackOptions::default() }
     }
 
     fn spool_folder(&self) -> &Path {
@@ -275,7 +277,7 @@ impl Source {
         reserve().map_err(|error| spool_error("reserve space in", folder, error))
     }
 
-    fn pack_into(&self, spool: &File, context: &Context) -> Result<PackSummary, BackupError> {
+    fn pack_into(&self, spool: &File, context: &BackupContext) -> Result<PackSummary, BackupError> {
         let write_error = |error| spool_error("write a temporary archive to", self.spool_folder(), error);
         let mut writer = BufWriter::with_capacity(BUFFER_BYTES, spool);
         let packed = match pack(&self.node.path, &self.pack_options(context), &mut writer) {
@@ -303,7 +305,7 @@ impl Product for Swarm {
         "swarm"
     }
 
-    fn inspect(&mut self, context: &Context) -> Result<Inspection, BackupError> {
+    fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
         let info = EngineInfo::query(&self.options.docker, context)?;
         let (swarm, state) = (&info.swarm, info.swarm.local_node_state);
         // A manager that was started without a quorum waits for the others forever.
@@ -350,7 +352,7 @@ impl Product for Swarm {
         ];
         facts.extend((managers > 0).then(|| ("managers", managers.to_string())));
         let family = format!("swarm-{}-{}", sanitize(&node.cluster_id), sanitize(&node.node_id));
-        let expected_bytes = pack::estimate(&node.path, &pack::Options::default()).unwrap_or_default();
+        let expected_bytes = estimate_size(&node.path, &PackOptions::default()).unwrap_or_default();
         let prefix = self.options.prefix.clone().unwrap_or_else(|| without_root(&node.path));
         let has_other_managers = managers > 1;
         let unlock_key_of_content = unlock_key.clone();
@@ -368,7 +370,7 @@ impl Product for Swarm {
     }
 
     fn plan(&self) -> Vec<PlannedStep> {
-        let Options { docker, stop, start, live, .. } = &self.options;
+        let SwarmOptions { docker, stop, start, live, .. } = &self.options;
         let Some(source) = &self.source else {
             let pack = PlannedStep::internal("pack the Swarm directory of the engine");
             let stop = PlannedStep::command("stop the engine", stop);
@@ -402,7 +404,7 @@ impl Product for Swarm {
         steps
     }
 
-    fn write_archive(&mut self, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let source = self.source.as_ref().ok_or_else(BackupError::not_inspected)?;
         let packed = if self.options.live {
             pack(&source.node.path, &source.pack_options(context), out)?

@@ -6,13 +6,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use veritar_core::{Secret, escaped_path};
+use veritar_probe::{Certificate, SwarmKeyFile, UnlockKey};
 use zeroize::Zeroizing;
 
-use crate::backup::BackupError;
-use crate::probe::pki::Certificate;
-use crate::probe::raft::{KeyFile, UnlockKey};
-use crate::secret::Secret;
-use crate::text::escaped_path;
+use crate::error::BackupError;
 
 /// Limit for the size of a node's certificate and key file.
 const MAX_FILE_BYTES: u64 = 1 << 20;
@@ -40,7 +38,8 @@ impl NodeDirectory {
         let (Some(node_id), Some(cluster_id)) = (attribute("CN"), attribute("O")) else {
             return Err(unusable(&certificate_path, "certificate"));
         };
-        let key = KeyFile::parse(read_secret(&key_path)?.reveal()).ok_or_else(|| unusable(&key_path, "key file"))?;
+        let key =
+            SwarmKeyFile::parse(read_secret(&key_path)?.reveal()).ok_or_else(|| unusable(&key_path, "key file"))?;
         Ok(Self { path, node_id, cluster_id, is_autolocked: key.is_locked() })
     }
 
@@ -50,7 +49,7 @@ impl NodeDirectory {
             return Ok(None);
         }
         let path = key_path(&self.path);
-        let key = KeyFile::parse(read_secret(&path)?.reveal()).ok_or_else(|| unusable(&path, "key file"))?;
+        let key = SwarmKeyFile::parse(read_secret(&path)?.reveal()).ok_or_else(|| unusable(&path, "key file"))?;
         let fits = |secret: &&Secret| UnlockKey::parse(secret).is_some_and(|unlock_key| key.is_opened_by(&unlock_key));
         match candidates.iter().find(fits) {
             Some(unlock_key) => Ok(Some(unlock_key.clone())),

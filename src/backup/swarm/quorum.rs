@@ -9,10 +9,11 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::backup::client::{exited_with_error, with_hint};
-use crate::backup::docker::parse_json;
-use crate::backup::run::Command;
-use crate::backup::{BackupError, Context};
+use crate::client::{exited_with_error, with_hint};
+use crate::context::BackupContext;
+use crate::docker::parse_json;
+use crate::error::BackupError;
+use crate::run::Command;
 
 /// Name of the config that is the lock.
 const LOCK: &str = "veritar-backup";
@@ -42,7 +43,7 @@ struct ManagerStatus {
 }
 
 impl Managers {
-    pub(super) fn query(docker: &Command, context: &Context) -> Result<Self, BackupError> {
+    pub(super) fn query(docker: &Command, context: &BackupContext) -> Result<Self, BackupError> {
         inspect_all("list the managers", docker, "node", "role=manager", context).map(Self)
     }
 
@@ -50,7 +51,7 @@ impl Managers {
     pub(super) fn query_if_quorum(
         docker: &Command,
         allow_quorum_loss: bool,
-        context: &Context,
+        context: &BackupContext,
     ) -> Result<Option<Self>, BackupError> {
         match Self::query(docker, context) {
             // Without a leader, the swarm answers no question.
@@ -99,7 +100,7 @@ pub(super) struct SwarmLock {
     docker: Command,
     id: String,
     start_timeout: Duration,
-    context: Context,
+    context: BackupContext,
     /// Whether another process releases it.
     is_handed_over: bool,
 }
@@ -122,7 +123,12 @@ struct ConfigSpec {
 
 impl Config {
     /// Waits until this lock is released. `false` after `timeout`.
-    fn wait_for_release(&self, docker: &Command, timeout: Duration, context: &Context) -> Result<bool, BackupError> {
+    fn wait_for_release(
+        &self,
+        docker: &Command,
+        timeout: Duration,
+        context: &BackupContext,
+    ) -> Result<bool, BackupError> {
         let released = context.poll(
             "wait for the backup of another manager",
             &list(docker, "config", &filter()),
@@ -148,7 +154,7 @@ impl SwarmLock {
         node_id: &str,
         max_hold: Duration,
         start_timeout: Duration,
-        context: &Context,
+        context: &BackupContext,
     ) -> Result<Self, BackupError> {
         for _ in 0..MAX_TURNS {
             let Some(lock) = find_lock(docker, context)? else {
@@ -181,7 +187,7 @@ impl SwarmLock {
     }
 
     /// Waits until the swarm can spare `node_id`: a manager that was just started needs some seconds to be reachable.
-    pub(super) fn wait_for_others(&self, node_id: &str, context: &Context) -> Result<(), BackupError> {
+    pub(super) fn wait_for_others(&self, node_id: &str, context: &BackupContext) -> Result<(), BackupError> {
         let start = Instant::now();
         loop {
             let checked = Managers::query(&self.docker, context)?.check_without(node_id);
@@ -228,7 +234,7 @@ fn list(docker: &Command, kind: &str, filter: &str) -> Command {
     docker.clone().args([kind, "ls", "--quiet", "--filter", filter])
 }
 
-fn find_lock(docker: &Command, context: &Context) -> Result<Option<Config>, BackupError> {
+fn find_lock(docker: &Command, context: &BackupContext) -> Result<Option<Config>, BackupError> {
     let find = || inspect_all::<Config>("look for the swarm's backup lock", docker, "config", &filter(), context);
     // Again after an error, because the lock may have been released between the two commands.
     let configs = find().or_else(|_| find())?;
@@ -242,7 +248,7 @@ fn inspect_all<T: DeserializeOwned>(
     docker: &Command,
     kind: &str,
     filter: &str,
-    context: &Context,
+    context: &BackupContext,
 ) -> Result<Vec<T>, BackupError> {
     let ids = context.capture(action, &list(docker, kind, filter))?;
     let ids = String::from_utf8_lossy(&ids);

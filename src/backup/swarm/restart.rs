@@ -10,15 +10,16 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use veritar_core::Secret;
 
 use super::containers::Containers;
 use super::node::NodeDirectory;
-use crate::backup::client::with_hint;
-use crate::backup::docker::{EngineInfo, NodeState};
-use crate::backup::known_errors::find_line;
-use crate::backup::run::Command;
-use crate::backup::{BackupError, Context};
-use crate::secret::Secret;
+use crate::client::with_hint;
+use crate::context::BackupContext;
+use crate::docker::{EngineInfo, NodeState};
+use crate::error::BackupError;
+use crate::known_errors::find_line;
+use crate::run::Command;
 
 /// Time limit for all attempts, as a multiple of the limit for one.
 const TOTAL_TIMEOUT_FACTOR: u32 = 5;
@@ -75,7 +76,7 @@ impl RestartPlan {
     }
 
     /// Starts the engine until its node is back in the swarm, and then the containers.
-    pub(super) fn restart(&self, context: &Context) -> Result<(), RestartFailure> {
+    pub(super) fn restart(&self, context: &BackupContext) -> Result<(), RestartFailure> {
         let restarted = self.start_engine(context);
         if restarted.as_ref().is_err_and(|failure| failure.is_engine_down) {
             return restarted;
@@ -87,11 +88,11 @@ impl RestartPlan {
     }
 
     /// Starts the engine if it is not running.
-    pub(super) fn ensure_running(&self, context: &Context) -> Result<(), RestartFailure> {
+    pub(super) fn ensure_running(&self, context: &BackupContext) -> Result<(), RestartFailure> {
         self.rejoin(RETRY_PAUSE, context).or_else(|_| self.restart(context))
     }
 
-    fn start_engine(&self, context: &Context) -> Result<(), RestartFailure> {
+    fn start_engine(&self, context: &BackupContext) -> Result<(), RestartFailure> {
         let begin = Instant::now();
         let mut is_alarmed = false;
         loop {
@@ -146,7 +147,7 @@ impl RestartPlan {
     }
 
     /// Waits until the engine answers and its node is back, and unlocks the node.
-    fn rejoin(&self, timeout: Duration, context: &Context) -> Result<(), RestartFailure> {
+    fn rejoin(&self, timeout: Duration, context: &BackupContext) -> Result<(), RestartFailure> {
         let has_answered = Cell::new(false);
         let (can_retry, error) = match self.wait_and_unlock(timeout, &has_answered, context) {
             Ok(NodeState::Active) => return Ok(()),
@@ -170,7 +171,7 @@ impl RestartPlan {
         &self,
         timeout: Duration,
         has_answered: &Cell<bool>,
-        context: &Context,
+        context: &BackupContext,
     ) -> Result<NodeState, BackupError> {
         let info = EngineInfo::command(&self.docker);
         let wait = |action| {
@@ -200,7 +201,7 @@ pub(super) fn unlock_command(docker: &Command, key: &Secret) -> Command {
 }
 
 /// Checks that the program of `command` exists, and that systemd knows its units.
-pub(super) fn check_command(option: &str, command: &Command, context: &Context) -> Result<(), BackupError> {
+pub(super) fn check_command(option: &str, command: &Command, context: &BackupContext) -> Result<(), BackupError> {
     let invalid = |reason: &str| {
         Err(BackupError::Usage(format!("{reason}; check {option} (`{}`), nothing was stopped", command.describe())))
     };
@@ -226,7 +227,11 @@ pub(super) fn check_command(option: &str, command: &Command, context: &Context) 
 }
 
 /// Has the engine check its configuration file: with an invalid one, it would not start again. Engines before 23.0 cannot.
-pub(super) fn check_configuration(node: &NodeDirectory, version: &str, context: &Context) -> Result<(), BackupError> {
+pub(super) fn check_configuration(
+    node: &NodeDirectory,
+    version: &str,
+    context: &BackupContext,
+) -> Result<(), BackupError> {
     if version.split('.').next().and_then(|major| major.parse().ok()).is_some_and(|major: u32| major < 23) {
         return Ok(());
     }

@@ -6,9 +6,10 @@
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::backup::encrypt::{ArchiveEncoder, ArchiveEncoding, Encryption};
-use crate::backup::product_file::begins_unencrypted;
-use crate::secret::Secret;
+use veritar_core::Secret;
+
+use crate::encrypt::{ArchiveEncoder, ArchiveEncoding, Encryption};
+use crate::product_file::begins_unencrypted;
 
 /// Writes an encrypted archive to `out`, whether it gets one or not.
 pub(super) struct EncryptedOutput<'a> {

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use crate::backup::BackupError;
-use crate::backup::known_errors::{self, KnownError};
-use crate::backup::run::CommandError;
-use crate::text::escaped_path;
+use veritar_core::escaped_path;
+
+use crate::error::BackupError;
+use crate::known_errors::{self, KnownError};
+use crate::run::CommandError;
 
 const KNOWN_ERRORS: &[KnownError] = &[
     (&["conflict", "container name", "in use"], IN_PROGRESS),
@@ -47,7 +48,7 @@ pub(super) fn is_about_passphrase(error: &BackupError) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::run::{CommandFailure, CommandRun, ExitStatus};
+    use crate::run::{CommandFailure, CommandRun, ExitStatus};
 
     fn explained(stderr: &str, output_dir: Option<&str>) -> BackupError {
         let run = CommandRun {

@@ -15,13 +15,16 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::client::logged_errors;
-use super::docker::{self, Container, EngineInfo, Version, container_names};
-use super::naming::archive_name;
-use super::run::{Command, CommandFailure};
-use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductFormat, ProductReport, product_file};
-use crate::secret::Secret;
-use crate::text::{escaped_path, escaped_short};
+use veritar_core::{Secret, escaped_path, escaped_short};
+
+use crate::client::logged_errors;
+use crate::context::BackupContext;
+use crate::docker::{self, Container, EngineInfo, Version, container_names};
+use crate::error::BackupError;
+use crate::naming::archive_name;
+use crate::product::{Inspection, PlannedStep, Product, ProductFormat, ProductReport};
+use crate::product_file;
+use crate::run::{Command, CommandFailure};
 use encryption::EncryptedOutput;
 use output_dir::{OutputDir, OutputFile};
 
@@ -41,7 +44,7 @@ const REMOVAL_PAUSE: Duration = Duration::from_secs(1);
 
 /// Options for a backup of UCP.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct UcpOptions {
     /// The `docker` client with options that every call needs, and the limit for how long UCP can be silent.
     pub docker: Command,
     /// Image without tag, `docker/ucp` or `mirantis/ucp`; `None` is that of the running UCP.
@@ -58,7 +61,7 @@ pub struct Options {
     pub output_dir: Option<PathBuf>,
 }
 
-impl Default for Options {
+impl Default for UcpOptions {
     fn default() -> Self {
         Self {
             docker: Command::new("docker"),
@@ -75,7 +78,7 @@ impl Default for Options {
 /// Backs up UCP.
 #[derive(Debug)]
 pub struct Ucp {
-    options: Options,
+    options: UcpOptions,
     /// Set by [`inspect`](Product::inspect).
     source: Option<Source>,
 }
@@ -93,7 +96,7 @@ struct Source {
 
 impl Ucp {
     /// Creates the backup with these options.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: UcpOptions) -> Self {
         Self { options, source: None }
     }
 
@@ -101,10 +104,10 @@ impl Ucp {
     fn identify(
         &self,
         containers: &[String],
-        context: &Context,
+        context: &BackupContext,
         warnings: &mut Vec<String>,
     ) -> Result<(String, Version, Option<String>), BackupError> {
-        let Options { docker, image, id, .. } = &self.options;
+        let UcpOptions { docker, image, id, .. } = &self.options;
         let given_version = Version::from_option(self.options.version.as_deref())?;
         image.as_deref().map_or(Ok(()), docker::validate_image)?;
         id.as_deref().map_or(Ok(()), validate_id)?;
@@ -144,7 +147,7 @@ impl Ucp {
 
     /// Checks the options that depend on the version.
     fn check_version(&self, version: &Version, warnings: &mut Vec<String>) -> Result<(), BackupError> {
-        let Options { passphrase, output_dir, .. } = &self.options;
+        let UcpOptions { passphrase, output_dir, .. } = &self.options;
         if !version.is_at_least((3, 2, 0)) {
             if output_dir.is_some() {
                 return Err(BackupError::Usage(format!(
@@ -212,7 +215,7 @@ impl Ucp {
         &self,
         source: &Source,
         passphrase: Option<&Secret>,
-        context: &Context,
+        context: &BackupContext,
         out: &mut dyn Write,
         report: &mut ProductReport,
     ) -> Result<(), BackupError> {
@@ -240,7 +243,7 @@ impl Ucp {
         &self,
         source: &Source,
         passphrase: &Secret,
-        context: &Context,
+        context: &BackupContext,
         out: &mut dyn Write,
         report: &mut ProductReport,
     ) -> Result<(), BackupError> {
@@ -267,7 +270,7 @@ impl Ucp {
     fn run_command(
         &self,
         command: &Command,
-        context: &Context,
+        context: &BackupContext,
         out: &mut dyn Write,
         report: &mut ProductReport,
     ) -> Result<(), BackupError> {
@@ -288,7 +291,7 @@ impl Ucp {
 
     /// Stops and removes the container of the backup command. [`inspect`](Product::inspect) made sure that no other one
     /// has its name.
-    fn remove_container(&self, context: &Context) {
+    fn remove_container(&self, context: &BackupContext) {
         const ACTION: &str = "remove the container that was left";
         let docker = &self.options.docker;
         let is_left = || {
@@ -322,7 +325,7 @@ impl Product for Ucp {
         "ucp"
     }
 
-    fn inspect(&mut self, context: &Context) -> Result<Inspection, BackupError> {
+    fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
         let docker = &self.options.docker;
         let engine = EngineInfo::query(docker, context)?;
         let host = escaped_short(engine.name.as_bytes());
@@ -364,7 +367,7 @@ impl Product for Ucp {
             ("version", version.to_string()),
             ("image", image.clone()),
         ];
-        let cluster = engine.cluster_id().map(super::naming::sanitize);
+        let cluster = engine.cluster_id().map(crate::naming::sanitize);
         facts.extend(cluster.clone().map(|id| ("cluster", id)));
         facts.extend(id.clone().map(|id| ("ucp-instance", id)));
         let name = archive_name(&[self.name(), version.as_str(), &engine.name], context);
@@ -394,7 +397,7 @@ impl Product for Ucp {
         steps
     }
 
-    fn write_archive(&mut self, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let source = self.source.as_ref().ok_or_else(BackupError::not_inspected)?;
         let mut report = ProductReport::default();
         match &self.options.passphrase {

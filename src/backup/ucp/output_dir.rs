@@ -6,8 +6,11 @@ use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::backup::{BackupError, Context, product_file};
-use crate::text::escaped_path;
+use veritar_core::escaped_path;
+
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::product_file;
 
 /// User and group ID of `nobody:nogroup`, as which UCP can write.
 const NOBODY: u32 = 65534;
@@ -69,7 +72,7 @@ impl OutputDir {
     }
 
     /// A new file name for this run.
-    pub(super) fn file_name(context: &Context) -> String {
+    pub(super) fn file_name(context: &BackupContext) -> String {
         format!("{PREFIX}{}{SUFFIX}", context.now.timestamp().as_nanosecond())
     }
 
@@ -113,7 +116,7 @@ impl OutputFile {
         Self { path, is_removed: false }
     }
 
-    pub(super) fn copy_to(&self, context: &Context, out: &mut dyn Write) -> Result<u64, BackupError> {
+    pub(super) fn copy_to(&self, context: &BackupContext, out: &mut dyn Write) -> Result<u64, BackupError> {
         let file = product_file::open(&self.path)?.ok_or_else(|| {
             BackupError::Refused(format!(
                 "UCP succeeded, but {} does not exist; run veritar on the host of the engine that the Docker client \

@@ -8,14 +8,13 @@
 //! ```
 
 use serde::Deserialize;
+use veritar_core::{Secret, escaped_short};
 use zeroize::Zeroizing;
 
 use super::next_step::next_step;
-use crate::backup::BackupError;
-use crate::backup::http::{Client, RequestFailure, Response};
-use crate::backup::run::Redactor;
-use crate::secret::Secret;
-use crate::text::escaped_short;
+use crate::error::BackupError;
+use crate::http::{Client, RequestFailure, Response};
+use crate::run::Redactor;
 
 const MAX_ID_BYTES: usize = 64;
 

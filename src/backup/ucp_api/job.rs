@@ -7,19 +7,23 @@
 use std::io::Write;
 use std::time::{Duration, Instant};
 
+use veritar_core::escaped_path;
+
 use super::api::{self, Api, ApiError, BackupInfo, BackupRequest, ErrorKind, LIST_PATH, backup_path};
 use super::own_copy::OwnCopy;
-use super::{Options, STOP_CHECK_INTERVAL, Session};
-use crate::backup::{BackupError, Context, ProductReport, product_file};
-use crate::text::escaped_path;
+use super::{STOP_CHECK_INTERVAL, Session, UcpApiOptions};
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::product::ProductReport;
+use crate::product_file;
 
 const STOPPED: &str = "veritar was asked to stop before it read the file; verify it there";
 
 /// A backup that is being made.
 pub(super) struct Job<'a> {
-    pub(super) options: &'a Options,
+    pub(super) options: &'a UcpApiOptions,
     pub(super) session: &'a Session,
-    pub(super) context: &'a Context,
+    pub(super) context: &'a BackupContext,
 }
 
 impl Job<'_> {
@@ -260,7 +264,7 @@ impl Job<'_> {
 }
 
 /// Sleeps until `duration` is over, or veritar is asked to stop.
-fn sleep(context: &Context, duration: Duration) -> Result<(), BackupError> {
+fn sleep(context: &BackupContext, duration: Duration) -> Result<(), BackupError> {
     let end = Instant::now() + duration;
     while let Some(rest) = end.checked_duration_since(Instant::now()).filter(|rest| !rest.is_zero()) {
         context.check_stop()?;

@@ -14,7 +14,7 @@ mod next_step;
 mod own_copy;
 mod url;
 
-pub use super::http::TrustedCas;
+pub(crate) use crate::http::TrustedCas;
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -22,19 +22,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::pki_types::ServerName;
+use veritar_core::{Secret, escaped_path, escaped_short};
 
-use super::http::{Client, STOP_CHECK_INTERVAL, Timeouts};
-use super::run::{REDACTED, Redactor};
-use super::{BackupError, Context, Inspection, PlannedStep, Product, ProductFormat, ProductReport, product_file};
-use crate::secret::Secret;
-use crate::text::{escaped_path, escaped_short};
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::http::{Client, STOP_CHECK_INTERVAL, Timeouts};
+use crate::product::{Inspection, PlannedStep, Product, ProductFormat, ProductReport};
+use crate::product_file;
+use crate::run::{REDACTED, Redactor};
 use api::{Api, BackupInfo, ErrorKind, LIST_PATH, START_PATH, backup_path};
 use job::{Job, describe};
 use own_copy::OwnCopy;
 
 /// Options for a backup through UCP's API.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct UcpApiOptions {
     /// `https://HOST[:PORT]` of UCP.
     pub url: String,
     /// Token of an administrator (`auth_token` from `POST /auth/login`).
@@ -56,10 +58,10 @@ pub struct Options {
     /// How long to wait for another backup that is running; `None` is an error instead.
     pub wait: Option<Duration>,
     /// Timeouts and intervals.
-    pub timing: Timing,
+    pub timing: UcpApiTiming,
 }
 
-impl Options {
+impl UcpApiOptions {
     /// Where the archive appears on this machine.
     fn local_path(&self, file_name: &str) -> Option<PathBuf> {
         self.collect.as_ref().map(|directory| directory.join(file_name))
@@ -68,7 +70,7 @@ impl Options {
 
 /// Timeouts and intervals.
 #[derive(Debug, Clone, Copy)]
-pub struct Timing {
+pub struct UcpApiTiming {
     /// Timeout for connecting.
     pub connect: Duration,
     /// Timeout for a request without any data sent or received.
@@ -85,7 +87,7 @@ pub struct Timing {
     pub file_delay: Duration,
 }
 
-impl Default for Timing {
+impl Default for UcpApiTiming {
     fn default() -> Self {
         Self {
             connect: Duration::from_secs(15),
@@ -101,7 +103,7 @@ impl Default for Timing {
 
 /// Backs up UCP through its API.
 pub struct UcpApi {
-    options: Options,
+    options: UcpApiOptions,
     /// Set by [`inspect`](Product::inspect).
     session: Option<Session>,
     /// Set by [`write_archive`](Product::write_archive).
@@ -118,12 +120,12 @@ struct Session {
 
 impl UcpApi {
     /// Creates the backup with these options.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: UcpApiOptions) -> Self {
         Self { options, session: None, own_copy: None }
     }
 
     /// Checks the options and prepares the API client, without connecting.
-    fn api(&self, context: &Context) -> Result<Api, BackupError> {
+    fn api(&self, context: &BackupContext) -> Result<Api, BackupError> {
         let invalid = |message: &str| Err(BackupError::Usage(message.to_owned()));
         let options = &self.options;
         let origin = url::parse(&options.url)?;
@@ -157,7 +159,7 @@ impl UcpApi {
             return Err(BackupError::Usage(format!("invalid host `{host}`; give the name or address of UCP")));
         };
         let redactor = Redactor::new([&token].into_iter().chain(&options.passphrase));
-        let Timing { connect, idle, request, .. } = options.timing;
+        let UcpApiTiming { connect, idle, request, .. } = options.timing;
         let client = Client {
             origin,
             tls: Some((server_name, options.trusted_cas.client_config()?)),
@@ -189,7 +191,7 @@ impl Product for UcpApi {
         "ucp"
     }
 
-    fn inspect(&mut self, context: &Context) -> Result<Inspection, BackupError> {
+    fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
         let api = self.api(context)?;
         let backups = api.list_backups()?;
         let other_backup = backups.iter().find(|backup| backup.is_in_progress()).cloned();
@@ -272,7 +274,7 @@ impl Product for UcpApi {
         steps.into_iter().map(PlannedStep::internal).collect()
     }
 
-    fn write_archive(&mut self, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let session = self.session.as_ref().ok_or_else(BackupError::not_inspected)?;
         let job = Job { options: &self.options, session, context };
         job.wait_for_other_backup()?;
@@ -283,7 +285,7 @@ impl Product for UcpApi {
         job.collect(&id, &info, out, &mut self.own_copy)
     }
 
-    fn clean_up(&mut self, context: &Context, is_published: bool) -> ProductReport {
+    fn clean_up(&mut self, context: &BackupContext, is_published: bool) -> ProductReport {
         match self.own_copy.take().filter(|_| !self.options.keep_copy) {
             Some(own_copy) if is_published => own_copy.remove(context),
             Some(own_copy) => ProductReport { warnings: vec![own_copy.remains()], ..ProductReport::default() },

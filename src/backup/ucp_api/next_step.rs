@@ -4,7 +4,7 @@ use std::io;
 
 use rustls::CertificateError as Certificate;
 
-use crate::backup::http::{RequestFailure, is_ca_certificate};
+use crate::http::{RequestFailure, is_ca_certificate};
 
 /// The next step after this failure.
 pub(super) fn next_step(failure: &RequestFailure) -> &'static str {

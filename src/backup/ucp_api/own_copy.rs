@@ -2,9 +2,12 @@
 
 use std::path::PathBuf;
 
-use crate::backup::product_file::{self, FileId};
-use crate::backup::{BackupError, Context, ProductReport};
-use crate::text::escaped_path;
+use veritar_core::escaped_path;
+
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::product::ProductReport;
+use crate::product_file::{self, FileId};
 
 /// The file, as mounted here.
 pub(super) struct OwnCopy {
@@ -22,7 +25,7 @@ impl OwnCopy {
     }
 
     /// Removes the file. A file that does not exist any more is no error.
-    pub(super) fn remove(&self, context: &Context) -> ProductReport {
+    pub(super) fn remove(&self, context: &BackupContext) -> ProductReport {
         let path = escaped_path(&self.path);
         let mut report = ProductReport::default();
         match product_file::remove(&self.path, self.id) {

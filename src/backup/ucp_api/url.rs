@@ -1,8 +1,9 @@
 //! URL of a UCP: `https://HOST[:PORT]`.
 
-use crate::backup::BackupError;
-use crate::backup::http::Origin;
-use crate::text::escaped_short;
+use veritar_core::escaped_short;
+
+use crate::error::BackupError;
+use crate::http::Origin;
 
 pub(super) fn parse(text: &str) -> Result<Origin, BackupError> {
     let reason = match Origin::parse(text) {

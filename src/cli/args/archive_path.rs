@@ -3,8 +3,7 @@
 use std::ffi::OsString;
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
-
-use crate::path::ArchivePath;
+use veritar_io::ArchivePath;
 
 /// The parser for arguments that name an archive or a directory.
 pub(crate) fn path_parser() -> impl TypedValueParser<Value = ArchivePath> {

@@ -1,25 +1,19 @@
 //! The options of an audit, which the commands `audit` and `job` share.
 
-use super::FailOn;
-use super::JudgeArgs;
-use super::ReadArgs;
-use super::ReportArgs;
-use super::SearchArgs;
-use super::archive_path::path_parser;
-use super::selection::SelectionArgs;
-use super::values::duration;
-use super::values::parse_partition;
-use crate::audit::{AuditOptions, PartKind};
-use crate::cli::terminal::exit::CliError;
-use crate::path::ArchivePath;
-use crate::results::Partition;
-use crate::verify::VerifyOptions;
-use clap::Args as ClapArgs;
-use clap::ValueEnum;
-use clap::ValueHint;
-use jiff::{SignedDuration, Timestamp};
 use std::path::PathBuf;
 use std::time::Duration;
+
+use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use jiff::{SignedDuration, Timestamp};
+use veritar_audit::{AuditOptions, PartKind, Partition};
+use veritar_io::ArchivePath;
+use veritar_verify::VerifyOptions;
+
+use super::archive_path::path_parser;
+use super::selection::SelectionArgs;
+use super::values::{duration, parse_partition};
+use super::{FailOn, JudgeArgs, ReadArgs, ReportArgs, SearchArgs};
+use crate::cli::terminal::exit::CliError;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Audit {

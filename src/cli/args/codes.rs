@@ -1,8 +1,9 @@
 //! Looks up the finding codes that users type.
 
+use veritar_core::code::{self, Code};
+use veritar_rule::closest;
+
 use crate::cli::terminal::exit::CliError;
-use crate::code::{self, Code};
-use crate::rule::closest;
 
 /// The code with this identifier, or an error that suggests similar ones.
 pub(crate) fn find(id: &str) -> Result<&'static Code, CliError> {

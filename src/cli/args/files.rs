@@ -3,16 +3,16 @@
 use std::io;
 use std::path::Path;
 
+use veritar_core::{decode_text, decode_utf8, escaped_path};
+use veritar_io::read_up_to;
 use zeroize::Zeroizing;
 
 use crate::cli::terminal::exit::CliError;
-pub(crate) use crate::path::read_up_to;
-use crate::text::{decode, decode_utf8, escaped_path};
 
 /// The first `limit` bytes of a key or certificate, which may be text with a byte order mark.
 pub(crate) fn read_key(path: &Path, limit: u64) -> io::Result<Zeroizing<Vec<u8>>> {
     let bytes = Zeroizing::new(read_up_to(path, limit)?);
-    Ok(Zeroizing::new(decode(&bytes).into_owned()))
+    Ok(Zeroizing::new(decode_text(&bytes).into_owned()))
 }
 
 /// The text of a file that people write; `what` names it in errors.

@@ -2,15 +2,12 @@
 
 use std::path::PathBuf;
 
-use super::{files, options};
+use veritar_core::{escaped_message, escaped_path};
+use veritar_io::{ArchivePath, open_file, read_up_to, whole_content};
+use veritar_verify::{ChecksumList, ChecksumScope, ExpectedMembers, ListingError, Record, paths_in_checksum_lists};
+
+use super::options;
 use crate::cli::terminal::exit::CliError;
-use crate::compare::ListingError;
-use crate::compare::{ChecksumList, Record, Scope};
-use crate::path::ArchivePath;
-use crate::records::paths_of;
-use crate::repair::ExpectedMembers;
-use crate::source;
-use crate::text::{escaped_message, escaped_path};
 
 /// They are read once for all archives: a pipe has its content only once.
 #[derive(Default)]
@@ -31,11 +28,10 @@ impl GivenRecords {
         for file in files {
             let unreadable =
                 |reason: &str| CliError::Usage(format!("failed to read checksums {}: {reason}", escaped_path(file)));
-            let text =
-                files::read_up_to(file, options::REPORT_BYTES).map_err(|error| unreadable(&error.to_string()))?;
+            let text = read_up_to(file, options::REPORT_BYTES).map_err(|error| unreadable(&error.to_string()))?;
             let name = file.to_string_lossy().into_owned();
             let list = ChecksumList::parse(&text);
-            if let Some(reason) = Record::from_checksums(&name, &list, &[], Scope::Given).unreadable_reason() {
+            if let Some(reason) = Record::from_checksums(&name, &list, &[], ChecksumScope::Given).unreadable_reason() {
                 return Err(unreadable(reason));
             }
             checksums.push((name, list));
@@ -45,9 +41,9 @@ impl GivenRecords {
 
     /// The records for one archive.
     pub(crate) fn of(&self, archive: &ArchivePath) -> Vec<Record> {
-        let paths = paths_of(archive);
+        let paths = paths_in_checksum_lists(archive);
         let checksums =
-            self.checksums.iter().map(|(name, list)| Record::from_checksums(name, list, &paths, Scope::Given));
+            self.checksums.iter().map(|(name, list)| Record::from_checksums(name, list, &paths, ChecksumScope::Given));
         let checksums: Vec<Record> = checksums.collect();
         // With several files, it is enough that one lists the archive.
         let is_listed = checksums.iter().any(Record::has_record);
@@ -60,7 +56,7 @@ impl GivenRecords {
 pub(crate) fn listings(files: &[PathBuf]) -> Result<ExpectedMembers, CliError> {
     let mut expected = ExpectedMembers::default();
     for file in files {
-        let listing = source::open(file).and_then(|mut file| source::whole(&mut *file.source));
+        let listing = open_file(file).and_then(|mut file| whole_content(&mut *file.source));
         listing.map_err(ListingError::Input).and_then(|listing| expected.add_listing(&listing)).map_err(|error| {
             CliError::Usage(format!(
                 "failed to read listing {}: {}",

@@ -6,12 +6,13 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
+use veritar_core::escaped_path;
+use veritar_io::ArchivePath;
+use veritar_verify::{absolute_paths, described_archive, resolved_path};
+
 use super::ReadArgs;
 use super::audit::Audit;
 use crate::cli::terminal::exit::CliError;
-use crate::path::ArchivePath;
-use crate::records::{self, resolved};
-use crate::text::escaped_path;
 
 /// Device and inode number: the same for all hard links to a file.
 type FileId = (u64, u64);
@@ -72,16 +73,15 @@ impl Inputs {
 
     /// Whether veritar would read `path` as a receipt, checksum file or signature of an archive.
     pub(crate) fn is_record(&self, path: &Path) -> bool {
-        let Some(path) = resolved(path) else { return false };
+        let Some(path) = resolved_path(path) else { return false };
         let archives = || self.files.iter().take(self.archives);
-        records::described_archive(&path).is_some_and(|archive| match archive {
+        described_archive(&path).is_some_and(|archive| match archive {
             Some(archive) => {
                 let archive = std::fs::metadata(archive).ok().map(|file| id(&file));
                 archives().any(|(_, known)| Some(*known) == archive)
             }
-            None => archives().any(|(archive, _)| {
-                records::absolute_paths(archive).iter().any(|archive| archive.parent() == path.parent())
-            }),
+            None => archives()
+                .any(|(archive, _)| absolute_paths(archive).iter().any(|archive| archive.parent() == path.parent())),
         })
     }
 

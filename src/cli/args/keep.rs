@@ -1,8 +1,7 @@
 //! The `--keep` options, which the commands `backup` and `prune` share.
 
 use clap::Args as ClapArgs;
-
-use crate::backup::publish::Retention;
+use veritar_backup::Retention;
 
 /// The heading of these options in the help.
 pub(crate) const KEEP_HEADING: &str = "Archives of this series that stay (without these options, all do)";

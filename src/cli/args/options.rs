@@ -5,22 +5,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::de::IgnoredAny;
+use veritar_core::code::Severity;
+use veritar_core::{Limits, decode_text, escaped, escaped_path};
+use veritar_envelope::{TrustPolicy, has_unknown_key, public_certificates};
+use veritar_io::{ArchivePath, read_up_to};
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, RuleSet, base_rules, built_in_rules, find_built_in, parse_rules_with};
+use veritar_verify::document::reported_archives;
+use veritar_verify::{PathFilter, ReadOptions, SeverityOverrides, VerifyOptions};
 
-use super::codes;
-use super::files::{read_key, read_text, read_up_to};
+use super::files::{read_key, read_text};
 use super::values::{day, hashes, number};
-use super::{FailOn, JudgeArgs, ReadArgs, RunArgs};
+use super::{FailOn, JudgeArgs, ReadArgs, RunArgs, codes};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
-use crate::code::Severity;
-use crate::compare::members::PathFilter;
-use crate::document::reported_archives;
-use crate::envelope::{TrustPolicy, openpgp};
-use crate::limits::Limits;
-use crate::path::ArchivePath;
-use crate::rule::{self, RuleSelection, RuleSet, catalog};
-use crate::text::{decode, escaped, escaped_path};
-use crate::verify::{ReadOptions, SeverityOverrides, VerifyOptions};
 
 /// Valid values of `--threads`.
 pub(crate) const THREADS: std::ops::RangeInclusive<usize> = 1..=1024;
@@ -46,7 +43,7 @@ pub(crate) fn verify_options(
     reading: &ReadArgs,
     at: Option<&str>,
 ) -> Result<VerifyOptions, CliError> {
-    let mut options = judge_options(judging, &reading.effort, || catalog::all().to_vec())?;
+    let mut options = judge_options(judging, &reading.effort, || built_in_rules().to_vec())?;
     options.read.trust = trust(reading)?;
     options.read.restore_time = at.map(day).transpose()?;
     Ok(options)
@@ -62,7 +59,7 @@ pub(crate) fn judge_options(
     let read = effort_options(effort, hash, judging.archive_hash.as_deref().unwrap_or(hash))?;
     let (mut rules, mut selection) = rules(&judging.rules, &judging.rules_path, built_in, &read.limits)?;
     if judging.allow_unknown && selection == RuleSelection::Auto {
-        rules.extend(catalog::find(catalog::ARCHIVE_ONLY).cloned());
+        rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
         selection = RuleSelection::AutoOrLast;
     }
     Ok(VerifyOptions {
@@ -92,8 +89,8 @@ fn certificate(path: &Path) -> Result<Vec<u8>, CliError> {
     // A secret key contains a certificate: only that public part is kept.
     let bytes = read_key(path, CERTIFICATE_BYTES)
         .map_err(|error| CliError::Usage(format!("failed to read certificate {shown}: {error}")))?;
-    let certificates = openpgp::public_certificates(&bytes);
-    if certificates.is_empty() && openpgp::has_unknown_key(&bytes) {
+    let certificates = public_certificates(&bytes);
+    if certificates.is_empty() && has_unknown_key(&bytes) {
         return Err(CliError::Usage(format!(
             "the key in {shown} has an unknown version, such as 5 of GnuPG; verify its signatures with `gpg --verify`"
         )));
@@ -143,11 +140,11 @@ pub(crate) fn previous(path: &Path) -> Result<u64, CliError> {
         return Err(unreadable(std::io::Error::other("not a regular file")));
     }
     let start = read_up_to(path, 8).map_err(unreadable)?;
-    if metadata.len() > REPORT_BYTES || !decode(&start).starts_with(b"{") {
+    if metadata.len() > REPORT_BYTES || !decode_text(&start).starts_with(b"{") {
         return Ok(metadata.len());
     }
     let bytes = read_up_to(path, REPORT_BYTES).map_err(unreadable)?;
-    if serde_json::from_slice::<IgnoredAny>(&decode(&bytes)).is_err() {
+    if serde_json::from_slice::<IgnoredAny>(&decode_text(&bytes)).is_err() {
         return Ok(metadata.len());
     }
     let archive = reported_archives(&bytes).ok().and_then(|archives| archives.into_iter().next());
@@ -210,12 +207,12 @@ fn rule_folders(folders: &[PathBuf], limits: &Limits) -> Result<Vec<Arc<RuleSet>
 
 /// A built-in rule set by its ID, or one in a file.
 pub(crate) fn rule_set(name: &str, limits: &Limits) -> Result<Arc<RuleSet>, CliError> {
-    if let Some(set) = catalog::find(name) {
+    if let Some(set) = find_built_in(name) {
         return Ok(Arc::clone(set));
     }
     let path = Path::new(name);
     if !path.exists() {
-        let ids: Vec<&str> = catalog::all().iter().map(|set| set.id()).collect();
+        let ids: Vec<&str> = built_in_rules().iter().map(|set| set.id()).collect();
         let shown = escaped(name.as_bytes());
         return Err(CliError::Usage(format!(
             "{shown} is neither a rule set nor a file; the rule sets are {}",
@@ -257,7 +254,7 @@ fn extended(
     let text = read_text("rule file", path, limits.rule_file_bytes.saturating_add(1))?;
     let base = |id: &str| {
         if !id.ends_with(".toml") {
-            return catalog::base(id);
+            return base_rules(id);
         }
         let Some(left) = left.checked_sub(1) else {
             return Err(format!("more than {MAX_EXTENDED} rule files extend each other; check for a cycle"));
@@ -270,7 +267,7 @@ fn extended(
             _ => format!("`{id}` could not be read"),
         })
     };
-    rule::parse_with(&shown, &text, limits, &base).map_err(CliError::Rules)
+    parse_rules_with(&shown, &text, limits, &base).map_err(CliError::Rules)
 }
 
 fn first_line(text: &str) -> &str {

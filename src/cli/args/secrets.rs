@@ -7,19 +7,18 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Read as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use veritar_core::{ExpectedEncryption, Secret, SecretProvider, decode_text, escaped, escaped_path};
+use veritar_envelope::has_secret_key;
+use veritar_probe::UnlockKey;
+use veritar_verify::document::SecretOptions;
 use zeroize::Zeroizing;
 
 use super::SecretArgs;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 use crate::cli::terminal::shown_bar::without_bar;
-use crate::document::SecretOptions;
-use crate::envelope::openpgp;
-use crate::probe::raft::UnlockKey;
-use crate::secret::{ExpectedEncryption, Secret, SecretProvider};
-use crate::text::{decode, escaped, escaped_path};
 
 /// Larger files contain no secret.
 const MAX_BYTES: u64 = 1 << 20;
@@ -37,7 +36,7 @@ impl Passphrase {
     /// `None` if the line is empty.
     fn new(source: String, bytes: Vec<u8>) -> Option<Self> {
         let bytes = Zeroizing::new(bytes);
-        let seen = first_line(&Zeroizing::new(decode(&bytes).into_owned()))?;
+        let seen = first_line(&Zeroizing::new(decode_text(&bytes).into_owned()))?;
         let line = bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();
         Some(Self { source, line: Secret::new(line.to_vec()), seen })
     }
@@ -126,7 +125,7 @@ impl Secrets {
         let mut secret_keys = Vec::new();
         for path in &typed.secret_key {
             let key = whole_secret("secret key", path)?;
-            if !openpgp::has_secret_key(&key) {
+            if !has_secret_key(&key) {
                 output::print_warning(&format!("{} contains no OpenPGP secret key", escaped_path(path)));
             }
             secret_keys.push(key);
@@ -233,30 +232,42 @@ impl SecretProvider for Secrets {
     }
 }
 
-/// For archives that are verified at the same time: a command runs once, and a prompt appears once.
-impl SecretProvider for &Mutex<Secrets> {
+/// The secrets of archives that are verified at the same time. A command runs once, and a prompt appears once.
+pub(crate) struct SharedSecrets(Mutex<Secrets>);
+
+impl SharedSecrets {
+    pub(crate) fn new(secrets: Secrets) -> Self {
+        Self(Mutex::new(secrets))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Secrets> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl SecretProvider for &SharedSecrets {
     fn passphrases(&mut self) -> io::Result<Vec<Secret>> {
-        self.lock().unwrap_or_else(PoisonError::into_inner).passphrases()
+        self.lock().passphrases()
     }
 
     fn passphrases_for(&mut self, archive: &str) -> io::Result<Vec<Secret>> {
-        self.lock().unwrap_or_else(PoisonError::into_inner).passphrases_for(archive)
+        self.lock().passphrases_for(archive)
     }
 
     fn another_passphrase(&mut self, archive: &str) -> io::Result<Option<Secret>> {
-        self.lock().unwrap_or_else(PoisonError::into_inner).another_passphrase(archive)
+        self.lock().another_passphrase(archive)
     }
 
     fn secret_keys(&mut self) -> io::Result<Vec<Secret>> {
-        self.lock().unwrap_or_else(PoisonError::into_inner).secret_keys()
+        self.lock().secret_keys()
     }
 
     fn unlock_keys(&mut self) -> io::Result<Vec<Secret>> {
-        self.lock().unwrap_or_else(PoisonError::into_inner).unlock_keys()
+        self.lock().unlock_keys()
     }
 
     fn expected_encryption(&self) -> ExpectedEncryption {
-        self.lock().unwrap_or_else(PoisonError::into_inner).expected_encryption
+        self.lock().expected_encryption
     }
 }
 
@@ -301,7 +312,7 @@ pub(crate) fn whole_secret(what: &str, path: &Path) -> Result<Secret, CliError> 
 /// The content of a file without a byte order mark.
 fn text_of(what: &str, path: &Path) -> Result<Secret, CliError> {
     let bytes = Zeroizing::new(read(path).map_err(|error| unreadable(what, path, &error))?);
-    Ok(Secret::new(decode(&bytes).into_owned()))
+    Ok(Secret::new(decode_text(&bytes).into_owned()))
 }
 
 fn empty(what: &str, path: &Path) -> CliError {

@@ -1,13 +1,13 @@
 //! Selects backups by their cluster, node, host or series.
 
 use clap::Args as ClapArgs;
+use veritar_audit::read_receipts;
+use veritar_core::escaped;
+use veritar_io::ArchivePath;
+use veritar_verify::document::ReceiptSummary;
 
-use crate::audit::read_receipts;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
-use crate::document::ReceiptSummary;
-use crate::path::ArchivePath;
-use crate::text::escaped;
 
 /// Options of all commands that are about the backups of several clusters and hosts.
 #[derive(Debug, Default, ClapArgs)]

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use veritar_audit::Partition;
+use veritar_core::{Charset, DURATION_HELP, parse_duration};
+use veritar_verify::{HashAlgorithms, LegacyAlgorithms, Percent};
+
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
-use crate::digest::{HashAlgorithms, LegacyAlgorithms};
-use crate::parity::Percent;
-use crate::results::Partition;
-use crate::text::{Charset, DURATION_HELP, parse_duration};
 
 /// A number, optionally with K, M, G or T.
 pub(crate) fn number(text: &str) -> Option<u64> {

@@ -5,31 +5,27 @@ use std::io;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use veritar_audit::{
+    Audit, PackedRecord, PackedRecords, ReadSettings, Readiness, Rehearsals, Results, Role, add_receipts, audit,
+    audit_document, summarize, without_rejected, write_audit, write_audited_archives,
+};
+use veritar_io::ArchivePath;
+use veritar_report::{
+    Claim, SigningKey, Summary, TextWriter, VerificationRun, write_html, write_json, write_json_pretty,
+};
+use veritar_verify::VerifyOptions;
+use veritar_verify::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
 
-use crate::audit::Rehearsals;
-use crate::audit::add_receipts;
-use crate::audit::render;
-use crate::audit::summarize;
-use crate::audit::without_rejected;
-use crate::audit::{Audit, PackedRecord, PackedRecords, Readiness, audit};
-use crate::cli::args::audit::Audit as AuditArgs;
-use crate::cli::args::audit::audit_options;
+use crate::cli::args::audit::{Audit as AuditArgs, audit_options};
 use crate::cli::args::inputs::Inputs;
-use crate::cli::args::options;
 use crate::cli::args::secrets::restore_options;
-use crate::cli::args::{self, VerdictFormat};
+use crate::cli::args::{self, VerdictFormat, options};
 use crate::cli::read::audit_run::{self, AuditRun, Reading};
 use crate::cli::read::search;
 use crate::cli::reports::{Reports, current_folder, pipeline_writer, write_evidence};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
-use crate::document::{ArchiveRecord, Finding, Unverified, reported_archives};
-use crate::path::ArchivePath;
-use crate::report::{self, Claim, Overall, Run, SigningKey, Summary, TextWriter, json};
-use crate::results::ReadSettings;
-use crate::results::{Results, Role};
-use crate::verify::VerifyOptions;
 
 /// Larger files are no reports.
 const MAX_REPORT_BYTES: u64 = 256 << 20;
@@ -201,26 +197,23 @@ impl Document<'_> {
             let mut summary = Summary::default();
             self.clusters().for_each(|cluster| summary.add(&cluster.source, cluster.verdict));
             self.archives().for_each(|(_, archive)| summary.add(&archive.source, archive.verdict));
-            let run = Run { summary: &summary, started: self.started, finished, folder: &current_folder() };
+            let run = VerificationRun { summary: &summary, started: self.started, finished, folder: &current_folder() };
             let archives = self.archives().map(|(index, archive)| self.packed.whole(index, archive));
             return write(out, &mut self.clusters().map(Ok).chain(archives), &run);
         }
         match format {
-            VerdictFormat::Text => render::write_audit(out, self.audit, self.records),
+            VerdictFormat::Text => write_audit(out, self.audit, self.records),
             VerdictFormat::Jsonl => self.archives().try_for_each(|(index, archive)| {
-                json::write(
-                    out,
-                    &ArchiveRecord { blobs: archive.blobs.clone(), ..self.packed.whole(index, archive)? },
-                )?;
+                write_json(out, &ArchiveRecord { blobs: archive.blobs.clone(), ..self.packed.whole(index, archive)? })?;
                 out.write_all(b"\n")
             }),
             VerdictFormat::Html => {
                 let text = output::plain_text(|text| {
-                    render::write_audit(text, self.audit, self.records)?;
-                    render::write_audited_archives(text, self.records)
+                    write_audit(text, self.audit, self.records)?;
+                    write_audited_archives(text, self.records)
                 })?;
-                let document = render::audit_document(self.audit, self.records, false).with_whole_records(self.packed);
-                report::html(out, verdict.into(), finished, &document, &text)
+                let document = audit_document(self.audit, self.records, false).with_whole_records(self.packed);
+                write_html(out, verdict.into(), finished, &document, &text)
             }
             VerdictFormat::Intoto => {
                 let mut claim = Claim::default();
@@ -233,9 +226,9 @@ impl Document<'_> {
                 write_evidence(out, key, claim, verdict == Readiness::Ready)
             }
             _ => {
-                json::write_pretty(
+                write_json_pretty(
                     out,
-                    &render::audit_document(self.audit, self.records, true).with_whole_records(self.packed),
+                    &audit_document(self.audit, self.records, true).with_whole_records(self.packed),
                 )?;
                 out.write_all(b"\n")
             }

@@ -4,25 +4,20 @@ use std::io::{self, Read as _, Write};
 use std::ops::ControlFlow;
 use std::os::unix::ffi::OsStrExt as _;
 
-use crate::cli::args::CharsetArgs;
-use crate::cli::args::ReadArgs;
+use clap::{Args as ClapArgs, ValueHint};
+use veritar_archive::{MemberAction, NoContent, Sink};
+use veritar_core::{Charset, Entry, EntryKind, composed, escaped, escaped_message, normalized, unescaped};
+use veritar_io::{ArchivePath, Chunk};
+use veritar_verify::{Archive, ArchiveReader, ExpectedMembers, ReadOptions, assess_members, write_salvaged_tar};
+
 use crate::cli::args::archive_path::file_parser;
-use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
+use crate::cli::args::{CharsetArgs, ReadArgs, options};
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::entry::{Entry, EntryKind, normalized};
-use crate::path::ArchivePath;
-use crate::repair::{self, ExpectedMembers, assess};
-use crate::source::Chunk;
-use crate::text::{Charset, composed, escaped, escaped_message, unescaped};
-use crate::verify::{Archive, ArchiveReader, ReadOptions};
-use crate::walk::{MemberAction, NoContent, Sink};
-use clap::Args as ClapArgs;
-use clap::ValueHint;
 
 #[derive(Debug, ClapArgs)]
 #[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")))]
@@ -92,8 +87,9 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
     let reader = ArchiveReader::open(archive, options, &mut secrets)?;
     let outcome = match reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged) {
         Some(archive) => {
-            let (assessment, mut out) = (assess(archive, &ExpectedMembers::default(), options)?, output::buffered());
-            let written = repair::write_tar(archive, &assessment, options, &mut out);
+            let (assessment, mut out) =
+                (assess_members(archive, &ExpectedMembers::default(), options)?, output::buffered());
+            let written = write_salvaged_tar(archive, &assessment, options, &mut out);
             written.and_then(|_| out.flush()).map_err(|error| CliError::output(&error))?;
             reader.walk(NoContent)?.settle().outcome
         }

@@ -6,14 +6,13 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
-use clap::{Arg, Command, ValueHint};
+use clap::{Arg, Args as ClapArgs, Command, ValueHint};
 use clap_complete::Shell;
+use veritar_core::code;
+use veritar_rule::built_in_rules;
 
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::code;
-use crate::rule::catalog;
-use clap::Args as ClapArgs;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Completions {
@@ -112,7 +111,7 @@ fn with_path(arg: Arg) -> Arg {
 }
 
 fn rule_sets() -> impl Iterator<Item = PossibleValue> {
-    catalog::all().iter().map(|set| PossibleValue::new(set.id()).help(set.title()))
+    built_in_rules().iter().map(|set| PossibleValue::new(set.id()).help(set.title()))
 }
 
 /// The values of `--rules`, besides files.

@@ -5,28 +5,23 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::cli::args::ReadArgs;
-use crate::cli::args::ReportFormat;
+use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use veritar_core::{Entry, TextReader, decode_text, escaped_path};
+use veritar_io::ArchivePath;
+use veritar_report::{Compared, ComparedSides, DiffResult, diff_document, write_diff};
+use veritar_verify::{
+    Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, ListingError,
+    MemberComparison, MemberDigester, PathFilter, Progress, Property, ReadOptions, TooManyMembers, is_jsonl,
+    is_other_listing, read_jsonl,
+};
+
 use crate::cli::args::archive_path::file_parser;
-use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
+use crate::cli::args::{ReadArgs, ReportFormat, options};
 use crate::cli::read::inspect;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
-use crate::compare::ContentSummary;
-use crate::compare::members::{Member, MemberComparison, PathFilter, Property, TooManyMembers};
-use crate::compare::{ListingError, is_jsonl, is_other_listing, read_jsonl};
-use crate::digest::{ContentHasher, Digests, HashAlgorithms};
-use crate::entry::Entry;
-use crate::error::Error;
-use crate::path::ArchivePath;
-use crate::report::{self, Compared, ComparedSides, DiffResult, json};
-use crate::text::{TextReader, decode, escaped_path};
-use crate::verify::{Archive, MemberDigester, Progress, ReadOptions};
-use clap::Args as ClapArgs;
-use clap::ValueEnum;
-use clap::ValueHint;
 
 /// Bytes at the start of a file that tell what it is.
 const START_BYTES: u64 = 512;
@@ -139,11 +134,11 @@ fn write(args: &Diff, sides: &ComparedSides<'_>) -> Result<Exit, CliError> {
         ReportFormat::Text if is_silent => Ok(()),
         ReportFormat::Text => {
             let mut out = output::standard();
-            report::diff(&mut out, sides).and_then(|()| out.flush())
+            write_diff(&mut out, sides).and_then(|()| out.flush())
         }
         ReportFormat::Json => {
             let mut out = output::buffered();
-            json::diff(&mut out, sides).and_then(|()| out.flush())
+            diff_document(&mut out, sides).and_then(|()| out.flush())
         }
     };
     written.map_err(|error| CliError::output(&error))?;
@@ -175,7 +170,7 @@ impl Side {
         let mut file = path.reader().map_err(unreadable)?;
         let mut start = Vec::new();
         file.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
-        let text = decode(&start);
+        let text = decode_text(&start);
         let is_text = !text.contains(&0);
         let is_json = text.trim_ascii_start().starts_with(b"{");
         if is_text && is_other_listing(&text) {
@@ -216,7 +211,7 @@ impl SideReader<'_> {
     fn members(
         &mut self,
         side: Side,
-        mut add: impl FnMut(Member<'static>) -> Result<(), TooManyMembers>,
+        mut add: impl FnMut(ComparedMember<'static>) -> Result<(), TooManyMembers>,
     ) -> Result<bool, CliError> {
         let mut is_too_large = false;
         let mut add = |member| {
@@ -224,7 +219,7 @@ impl SideReader<'_> {
             if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
         // Programs do not extract archives after the end-of-archive marker.
-        let select = |entry: &Entry<'_>| (entry.archive == 0).then(|| Member::of(entry, None));
+        let select = |entry: &Entry<'_>| (entry.archive == 0).then(|| ComparedMember::of(entry, None));
         let is_read = self.read(side, select, |mut member, digests| {
             member.sha256 = digests.and_then(|digests| digests.sha256);
             add(member)

@@ -2,12 +2,13 @@
 
 use std::io::Write as _;
 
+use clap::Args as ClapArgs;
+use veritar_core::code;
+use veritar_report::write_code;
+
 use crate::cli::args::codes;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::code::{self};
-use crate::report;
-use clap::Args as ClapArgs;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Explain {
@@ -19,7 +20,7 @@ pub(crate) fn run(args: &Explain) -> Result<Exit, CliError> {
     let mut out = output::text();
     let written = match &args.code {
         // As it stands in reports: error[tar/truncated].
-        Some(id) => report::explain(&mut out, codes::find(id.split(['[', ']']).nth(1).unwrap_or(id))?),
+        Some(id) => write_code(&mut out, codes::find(id.split(['[', ']']).nth(1).unwrap_or(id))?),
         None => code::ALL
             .iter()
             .try_for_each(|code| writeln!(out, "{:<28} {:<8} {}", code.id, code.severity.as_str(), code.title)),

@@ -4,31 +4,25 @@ use std::ffi::OsString;
 use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use jiff::Timestamp;
+use veritar_audit::time_in_name;
+use veritar_core::{Charset, Entry, normalized};
+use veritar_io::ArchivePath;
+use veritar_report::{DecodedNames, FoundMember, write_found, write_found_lines};
+use veritar_verify::{ComparedMember, Digests, Error, MemberDigester, NamePattern, Progress, ReadOptions};
 
-use crate::audit::time_in_name;
 use crate::cli::args::archive_path::path_parser;
-use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs};
+use crate::cli::args::secrets::SharedSecrets;
+use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs, options};
 use crate::cli::read::batch::for_each_archive;
-use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, Reading};
-use crate::cli::read::search;
+use crate::cli::read::{charset, search};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::compare::members::{Member, NamePattern};
-use crate::digest::Digests;
-use crate::entry::{Entry, normalized};
-use crate::error::Error;
-use crate::path::ArchivePath;
-use crate::report::listing::DecodedNames;
-use crate::report::{self, FoundMember};
-use crate::text::Charset;
-use crate::verify::{MemberDigester, Progress, ReadOptions};
 
 /// Memory that a member takes besides its path.
 const MEMBER_BYTES: u64 = 256;
@@ -76,7 +70,7 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
     args.names
         .check(paths.iter().all(|path| path.can_be_read_again() || !path.exists() && !path.is_standard_input()))?;
     let (count, threads, inside) = (paths.len(), options.threads, options::inside(&args.reading));
-    let search = Search { filter, names: args.names, inside, options, secrets: Mutex::new(secrets) };
+    let search = Search { filter, names: args.names, inside, options, secrets: SharedSecrets::new(secrets) };
     let search =
         move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| search.run(path, threads, progress);
     let (mut searched, mut free_bytes) = (Vec::new(), max_bytes);
@@ -167,13 +161,13 @@ fn write(args: &FindArgs, found: &[FoundMember], archives: usize, unread: usize)
         FoundFormat::Text if args.reading.effort.quiet && found.is_empty() => Ok(()),
         FoundFormat::Text => {
             let mut out = output::standard();
-            report::found(&mut out, found, archives)
+            write_found(&mut out, found, archives)
                 .and_then(|()| if unread > 0 { writeln!(out, "could not be read: {unread}") } else { Ok(()) })
                 .and_then(|()| out.flush())
         }
         FoundFormat::Jsonl => {
             let mut out = output::buffered();
-            report::found_lines(&mut out, found).and_then(|()| out.flush())
+            write_found_lines(&mut out, found).and_then(|()| out.flush())
         }
     };
     written.map_err(|error| CliError::output(&error))
@@ -185,11 +179,11 @@ struct Search {
     names: CharsetArgs,
     inside: Vec<Vec<u8>>,
     options: ReadOptions,
-    secrets: Mutex<Secrets>,
+    secrets: SharedSecrets,
 }
 
 /// A member, and its names in the character set that was asked for.
-type Match = (Member<'static>, Option<Box<DecodedNames>>);
+type Match = (ComparedMember<'static>, Option<Box<DecodedNames>>);
 
 /// What was found in one archive.
 #[derive(Default)]
@@ -224,7 +218,7 @@ impl Search {
                 self.filter.matches(&path) || decoded().is_some_and(|path| self.filter.matches(path.as_bytes()));
             let names = || DecodedNames::of(&Entry { path: &path, ..entry.clone() }, charset?).map(Box::new);
             // Programs do not extract archives after the end-of-archive marker.
-            (entry.archive == 0 && matches).then(|| (Member::of(entry, None), names()))
+            (entry.archive == 0 && matches).then(|| (ComparedMember::of(entry, None), names()))
         };
         let receive = |(member, names): Match, digests: Option<Digests>| {
             // Decoded names take up to three bytes for one.
@@ -238,7 +232,9 @@ impl Search {
                 found.is_too_large = true;
             } else {
                 found.bytes = bytes;
-                found.members.push((Member { sha256: digests.and_then(|digests| digests.sha256), ..member }, names));
+                found
+                    .members
+                    .push((ComparedMember { sha256: digests.and_then(|digests| digests.sha256), ..member }, names));
             }
             ControlFlow::Continue(())
         };

@@ -1,17 +1,15 @@
 //! `veritar man`: manual pages, from the same definitions as `--help`.
 
 use std::io::{self, IsTerminal as _, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process;
 
-use clap::Command;
+use clap::{Args as ClapArgs, Command};
 use clap_mangen::roff::{Roff, roman};
+use veritar_core::escaped_path;
 
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::text::escaped_path;
-use clap::Args as ClapArgs;
-use std::path::PathBuf;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Man {

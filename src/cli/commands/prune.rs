@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
+use veritar_backup::{Expired, History, Pruner, Retention, Target, TargetFolder};
+use veritar_core::{escaped, escaped_path};
+use veritar_verify::document::SeriesId;
 
-use crate::backup::publish::{Expired, History, Pruner, Retention, Target, TargetFolder};
 use crate::cli::args::keep::KeepArgs;
 use crate::cli::read::inspect::worse;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::document::SeriesId;
-use crate::text::{escaped, escaped_path};
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct PruneArgs {

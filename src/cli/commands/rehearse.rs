@@ -3,41 +3,35 @@
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use jiff::Timestamp;
+use veritar_audit::{
+    PartKind, Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, WorkDir, history_error, in_series,
+    missing_for_sandbox, read_rehearsals, rehearse, rehearsed_with_images, time_in_name, without_rejected,
+};
+use veritar_core::{code, escaped_path, human_duration};
+use veritar_io::ArchivePath;
+use veritar_report::empty_folder;
+use veritar_verify::document::Overall;
+use veritar_verify::{Archive, FoundArchives, Progress, Verdict};
 
-use crate::audit::history_error;
-use crate::audit::in_series;
-use crate::audit::read_rehearsals;
-use crate::audit::without_rejected;
-use crate::audit::{PartKind, time_in_name};
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::selection::SelectionArgs;
-use crate::cli::args::selection::select_by_receipts;
-use crate::cli::args::{JudgeArgs, ReadArgs};
-use crate::cli::args::{options, values};
+use crate::cli::args::secrets::SharedSecrets;
+use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
+use crate::cli::args::{JudgeArgs, ReadArgs, options, values};
 use crate::cli::read::batch::{Batch, Verified};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 use crate::cli::terminal::signals::Signals;
-use crate::code;
-use crate::path::ArchivePath;
-use crate::rehearse::report::Run;
-use crate::rehearse::work_dir::WorkDir;
-use crate::rehearse::{Options, Rehearsal, VerifiedArchive, rehearse, rehearsed_with_images, sandbox};
-use crate::report::{self, Overall};
-use crate::search::FoundArchives;
-use crate::text::{duration, escaped_path};
-use crate::verify::{Archive, Progress, Verdict};
 
 /// Recovery times of earlier runs that are shown.
 const SHOWN_RUNS: usize = 5;
@@ -103,7 +97,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     let reports = args.report.iter().map(|typed| ReportFile::parse(typed, &inputs)).collect::<Result<Vec<_>, _>>()?;
     ReportFile::check_distinct(&reports)?;
     if let Some(limit) = args.max_duration.filter(|limit| *limit >= A_DAY) {
-        let allowed = duration(i64::try_from(limit.as_secs()).unwrap_or(i64::MAX));
+        let allowed = human_duration(i64::try_from(limit.as_secs()).unwrap_or(i64::MAX));
         output::print_warning(&format!(
             "--max-duration allows {allowed}; a limit in minutes has the unit m, such as 15m"
         ));
@@ -113,7 +107,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     let secrets = Secrets::gather(&args.reading.keys, false)?;
     let work_parent = args.work_dir.clone().unwrap_or_else(default_work_dir);
     let started = Timestamp::now();
-    let missing = sandbox::missing(&[]);
+    let missing = missing_for_sandbox(&[]);
     let mut signal = None;
     let mut rehearsals = if missing.is_empty() {
         clean_up(&work_parent)?;
@@ -123,13 +117,14 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
             checksums: Arc::default(),
             inside: Vec::new(),
             options: verifying,
-            secrets: Mutex::new(secrets),
+            secrets: SharedSecrets::new(secrets),
         };
         // Until here, a signal ends the program at once: there is nothing to remove.
         let verified = verify_all(args, &batch);
         let signals = Signals::register()?;
         let (read, stop) = (batch.options.read.clone(), Arc::clone(&signals.stop));
-        let options = Options { work_parent, dockerd: args.dockerd.clone(), with_ucp: args.with_ucp, read, stop };
+        let options =
+            RehearsalOptions { work_parent, dockerd: args.dockerd.clone(), with_ucp: args.with_ucp, read, stop };
         let rehearsals = rehearse_all(verified, &batch, &options);
         signal = signals.received();
         rehearsals
@@ -148,10 +143,10 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     }
     for folder in empty_folders {
         let mut rehearsal = Rehearsal::new(&folder.name(), "empty folder");
-        rehearsal.add(&code::REHEARSE_UNSUPPORTED, report::empty_folder(&folder.name()));
+        rehearsal.add(&code::REHEARSE_UNSUPPORTED, empty_folder(&folder.name()));
         rehearsals.push(rehearsal);
     }
-    let mut run = Run { rehearsals, started, earlier };
+    let mut run = RehearsalRun { rehearsals, started, earlier };
     check_duration(&mut run, args.max_duration);
     finish(args, &run, reports)
 }
@@ -242,7 +237,11 @@ fn verify_all<'a>(args: &RehearseArgs, batch: &'a Batch) -> Vec<(&'a ArchivePath
 }
 
 /// Restores the archives in the order of the manuals: Swarm, UCP, DTR, images.
-fn rehearse_all(mut verified: Vec<(&ArchivePath, Verified)>, batch: &Batch, options: &Options) -> Vec<Rehearsal> {
+fn rehearse_all(
+    mut verified: Vec<(&ArchivePath, Verified)>,
+    batch: &Batch,
+    options: &RehearsalOptions,
+) -> Vec<Rehearsal> {
     verified.sort_by_key(|(_, verified)| {
         let outcome = verified.outcomes.as_ref().ok().and_then(|outcomes| outcomes.last());
         let part = outcome.and_then(|outcome| PartKind::of_product(&outcome.rules.first()?.product));
@@ -316,7 +315,7 @@ fn verified_archive<'a>(
     Err(Box::new(Rehearsal { error: Some(error), ..Rehearsal::new(&name, "not read") }))
 }
 
-fn check_duration(run: &mut Run, limit: Option<Duration>) {
+fn check_duration(run: &mut RehearsalRun, limit: Option<Duration>) {
     let time = run.recovery_time();
     if let Some(limit) = limit.filter(|limit| time > *limit)
         && let Some(last) = run.rehearsals.last_mut()
@@ -327,7 +326,11 @@ fn check_duration(run: &mut Run, limit: Option<Duration>) {
     }
 }
 
-fn finish(args: &RehearseArgs, run: &Run, reports: Vec<ReportFile<'_, RehearsalFormat>>) -> Result<Exit, CliError> {
+fn finish(
+    args: &RehearseArgs,
+    run: &RehearsalRun,
+    reports: Vec<ReportFile<'_, RehearsalFormat>>,
+) -> Result<Exit, CliError> {
     let exit = Exit::from(run.verdict());
     let write = |out: &mut dyn Write, format| match format {
         RehearsalFormat::Text => run.write_text(out),
@@ -352,7 +355,7 @@ fn finish(args: &RehearseArgs, run: &Run, reports: Vec<ReportFile<'_, RehearsalF
     Ok(if errors.is_empty() || exit == Exit::Fail { exit } else { Exit::InputOutput })
 }
 
-fn add_to_history(path: &Path, run: &Run) -> Result<(), CliError> {
+fn add_to_history(path: &Path, run: &RehearsalRun) -> Result<(), CliError> {
     let add = || {
         let mut line = Vec::new();
         run.write_line(&mut line)?;

@@ -2,12 +2,12 @@
 
 use std::io::Write as _;
 
-use crate::audit::render::audit_schema;
+use clap::{Args as ClapArgs, ValueEnum};
+use veritar_audit::audit_schema;
+use veritar_report::{diff_schema, receipt_schema, report_schema, rules_schema, write_json_pretty};
+
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::report::{json, schema};
-use clap::Args as ClapArgs;
-use clap::ValueEnum;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Schema {
@@ -34,16 +34,15 @@ pub(crate) enum SchemaOf {
 
 pub(crate) fn run(args: &Schema) -> Result<Exit, CliError> {
     let document = match args.what {
-        SchemaOf::Rules => schema::rules().map_err(|error| CliError::output(&error.into()))?,
-        SchemaOf::Report => schema::report(),
+        SchemaOf::Rules => rules_schema().map_err(|error| CliError::output(&error.into()))?,
+        SchemaOf::Report => report_schema(),
         SchemaOf::Audit => audit_schema(),
-        SchemaOf::Diff => schema::diff(),
-        SchemaOf::Receipt => schema::receipt(),
-        SchemaOf::Status => crate::backup::status::Status::schema(),
+        SchemaOf::Diff => diff_schema(),
+        SchemaOf::Receipt => receipt_schema(),
+        SchemaOf::Status => veritar_backup::Status::schema(),
     };
     let mut out = output::buffered();
-    let written =
-        json::write_pretty(&mut out, &document).and_then(|()| out.write_all(b"\n")).and_then(|()| out.flush());
+    let written = write_json_pretty(&mut out, &document).and_then(|()| out.write_all(b"\n")).and_then(|()| out.flush());
     written.map_err(|error| CliError::output(&error))?;
     Ok(Exit::Pass)
 }

@@ -6,13 +6,12 @@ use std::io::Write as _;
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
+use veritar_backup::{Expectations, History, Status, Target, TargetFolder, held_archives, write_status};
+use veritar_core::escaped;
+use veritar_verify::document::SeriesDecisions;
 
-use crate::backup::publish::{History, Target, TargetFolder, held_archives};
-use crate::backup::status::{Expectations, Status, write_text};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::document::SeriesDecisions;
-use crate::text::escaped;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct SeriesArgs {
@@ -56,7 +55,7 @@ pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
     let held = held_archives(&args.folder)?;
     let mut out = output::standard();
     let write = |out: &mut dyn std::io::Write| {
-        write_text(out, &status)?;
+        write_status(out, &status)?;
         held.iter().try_for_each(|(archive, reason)| {
             let reason = if reason.is_empty() { String::new() } else { format!(": {}", escaped(reason.as_bytes())) };
             writeln!(out, "held {}{reason}", escaped(archive.as_bytes()))

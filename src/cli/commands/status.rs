@@ -5,16 +5,15 @@ use std::time::Duration;
 
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use veritar_backup::{Expectations, Status, Target, write_status, write_status_metrics};
+use veritar_report::write_json_pretty;
 
-use crate::backup::publish::Target;
-use crate::backup::status::{Expectations, Status, write_prometheus, write_text};
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::selection::SelectionArgs;
 use crate::cli::args::values;
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::report::json;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct StatusArgs {
@@ -96,10 +95,10 @@ fn expectations(args: &StatusArgs) -> Expectations {
 
 fn write(out: &mut dyn Write, format: StatusFormat, status: &Status) -> std::io::Result<()> {
     match format {
-        StatusFormat::Text => write_text(out, status),
-        StatusFormat::Prometheus => write_prometheus(out, status),
+        StatusFormat::Text => write_status(out, status),
+        StatusFormat::Prometheus => write_status_metrics(out, status),
         StatusFormat::Json => {
-            json::write_pretty(out, status)?;
+            write_json_pretty(out, status)?;
             out.write_all(b"\n")?;
             out.flush()
         }

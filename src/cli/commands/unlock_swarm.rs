@@ -7,13 +7,13 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
+use clap::Args as ClapArgs;
+use veritar_core::{Secret, escaped_path};
+use veritar_probe::{UnlockError, UnlockKey, unlock_key_file};
+
 use crate::cli::args::secrets;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::probe::raft::{UnlockError, UnlockKey, unlock_key_file};
-use crate::secret::Secret;
-use crate::text::escaped_path;
-use clap::Args as ClapArgs;
 
 /// The key file in the Swarm directory, in the engine's data directory, and in the directory of certificates.
 const KEY_FILES: [&str; 3] = ["certificates/swarm-node.key", "swarm/certificates/swarm-node.key", "swarm-node.key"];

@@ -1,32 +1,30 @@
 //! `veritar verify`: verifies any number of archives, and writes reports.
 
 use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
-use crate::audit::Freshness;
-use crate::cli::args::JudgeArgs;
-use crate::cli::args::ReadArgs;
-use crate::cli::args::ReportArgs;
-use crate::cli::args::SearchArgs;
+use clap::{Args as ClapArgs, ValueHint};
+use veritar_audit::Freshness;
+use veritar_io::ArchivePath;
+use veritar_report::ArchiveReport;
+use veritar_verify::Error;
+use veritar_verify::document::Overall;
+
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
-use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
+use crate::cli::args::secrets::SharedSecrets;
 use crate::cli::args::values::duration;
+use crate::cli::args::{JudgeArgs, ReadArgs, ReportArgs, SearchArgs, options};
 use crate::cli::read::batch::Batch;
 use crate::cli::read::search;
 use crate::cli::reports::Reports;
 use crate::cli::reports::run_log::RunLog;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::signals::Signals;
-use crate::error::Error;
-use crate::path::ArchivePath;
-use crate::report::{ArchiveReport, Overall};
-use clap::Args as ClapArgs;
-use clap::ValueHint;
-use std::path::PathBuf;
-use std::time::Duration;
 
 #[derive(Debug, ClapArgs)]
 #[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress, and print only what does not pass")))]
@@ -110,7 +108,7 @@ pub(crate) fn run(args: &Verify) -> Result<Exit, CliError> {
     // A secret that cannot be fetched does not stop the verification of archives that need none.
     let mut secret_error = None;
     let inside = options::inside(&args.reading);
-    let (archives, secrets, checksums) = (found.paths, Mutex::new(secrets), Arc::default());
+    let (archives, secrets, checksums) = (found.paths, SharedSecrets::new(secrets), Arc::default());
     let batch = Batch { archives, records, checksums, inside, options: options.clone(), secrets };
     batch.verify(&args.reading.effort, signals.as_ref(), |path, verified| {
         left -= 1;

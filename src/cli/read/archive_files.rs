@@ -1,13 +1,12 @@
 //! The file or the volumes of one archive, for commands that look into it.
 
+use veritar_io::ArchivePath;
+use veritar_report::ArchiveFile;
+use veritar_verify::{Archive, ArchiveDigests, ArchiveHasher, Error, HashAlgorithms, LegacyAlgorithms, ReadOptions};
+
 use super::inspect;
 use crate::cli::args::options;
 use crate::cli::terminal::exit::CliError;
-use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, LegacyAlgorithms};
-use crate::error::Error;
-use crate::path::ArchivePath;
-use crate::report::listing::ArchiveFile;
-use crate::verify::{Archive, ReadOptions};
 
 /// The files in their order; at least one.
 pub(crate) struct ArchiveFiles(Vec<ArchivePath>);

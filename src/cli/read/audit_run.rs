@@ -3,26 +3,25 @@
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use veritar_audit::{Partition, Results, Start};
+use veritar_io::ArchivePath;
+use veritar_report::{ArchiveReport, Summary, archive_record};
+use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
+use veritar_verify::{FoundArchives, Progress, VerifyOptions};
 
 use super::batch::{Batch, for_each_archive};
 use super::search;
 use crate::cli::args::audit::Audit;
 use crate::cli::args::given_records::GivenRecords;
-use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{ReadArgs, RunArgs};
+use crate::cli::args::secrets::SharedSecrets;
+use crate::cli::args::{ReadArgs, RunArgs, options};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
-use crate::document::{ArchiveRecord, Unverified};
-use crate::path::ArchivePath;
-use crate::report::{ArchiveReport, Overall, Summary, json};
-use crate::results::Partition;
-use crate::results::{Results, Start};
-use crate::search::FoundArchives;
-use crate::verify::{Progress, VerifyOptions};
 
 /// Shortest and longest time between two looks at the results of other runs. It grows with the time that they take.
 const WAIT_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
@@ -55,7 +54,7 @@ impl AuditRun {
         options: VerifyOptions,
         results: Option<&Arc<Results>>,
     ) -> Result<Arc<Self>, CliError> {
-        let secrets = Mutex::new(Secrets::gather(&typed.keys, from_stdin)?);
+        let secrets = SharedSecrets::new(Secrets::gather(&typed.keys, from_stdin)?);
         let (archives, records, inside) = (Vec::new(), GivenRecords::default(), options::inside(typed));
         let checksums = results.map(|results| results.checksums()).unwrap_or_default();
         let batch = Batch { archives, records, checksums, inside, options, secrets };
@@ -125,7 +124,7 @@ impl AuditRun {
                 message: outcome.err().map_or_else(|| "nothing was read".to_owned(), |error| error.to_string()),
             },
         };
-        let report = json::archive(&report, Some(verified.time));
+        let report = archive_record(&report, Some(verified.time));
         if let Some(results) = &self.results {
             results.store(archive, &report);
         }

@@ -4,19 +4,18 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel, sync_channel};
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::{Arc, RwLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use veritar_io::ArchivePath;
+use veritar_verify::{Archive, Error, FolderChecksums, Outcome, Progress, VerifyOptions, verify_inside};
+
 use crate::cli::args::RunArgs;
 use crate::cli::args::given_records::GivenRecords;
-use crate::cli::args::secrets::Secrets;
+use crate::cli::args::secrets::SharedSecrets;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 use crate::cli::terminal::signals::Signals;
-use crate::error::Error;
-use crate::path::ArchivePath;
-use crate::records::FolderChecksums;
-use crate::verify::{Archive, Outcome, Progress, VerifyOptions, verify_inside};
 
 /// Archives up to this size are verified on one thread each.
 const SMALL_ARCHIVE_BYTES: u64 = 16 << 20;
@@ -40,7 +39,7 @@ pub(crate) struct Batch {
     /// The members of members that `--inside` names.
     pub(crate) inside: Vec<Vec<u8>>,
     pub(crate) options: VerifyOptions,
-    pub(crate) secrets: Mutex<Secrets>,
+    pub(crate) secrets: SharedSecrets,
 }
 
 /// What is known about one archive.
@@ -191,6 +190,8 @@ fn for_each_in_order<T: Send + 'static>(
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Mutex;
+
     use super::*;
 
     #[test]

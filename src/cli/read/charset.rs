@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
+use veritar_archive::{MemberAction, Sink};
+use veritar_core::{Charset, CharsetGuesser, Entry, SecretProvider, escaped};
+use veritar_verify::{Archive, ReadOptions};
+
 use super::inspect;
 use crate::cli::args::CharsetArgs;
 use crate::cli::args::values::CharsetChoice;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
-use crate::entry::Entry;
-use crate::secret::SecretProvider;
-use crate::text::{Charset, CharsetGuesser, escaped};
-use crate::verify::{Archive, ReadOptions};
-use crate::walk::{MemberAction, Sink};
 
 impl CharsetArgs {
     pub(crate) fn is_given(self) -> bool {

@@ -2,21 +2,19 @@
 //!
 //! Findings about each archive go to standard error, outermost first.
 
-use crate::cli::args;
-use crate::cli::args::options;
+use veritar_archive::Sink;
+use veritar_core::code::{OnError, Severity};
+use veritar_core::{Finding, SecretProvider, escaped, escaped_message};
+use veritar_io::ArchivePath;
+use veritar_verify::{
+    Archive, ArchiveReader, OuterArchive, OuterArchives, ReadOptions, ReadOutcome, Settled, detached_signatures,
+    share_protection,
+};
+
+use crate::cli::args::{self, options};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
-use crate::code::OnError;
-use crate::finding::{Finding, Severity};
-use crate::path::ArchivePath;
-use crate::records;
-use crate::secret::SecretProvider;
-use crate::text::{escaped, escaped_message};
-use crate::verify::{
-    Archive, ArchiveReader, OuterArchive, OuterArchives, ReadOptions, ReadOutcome, Settled, share_protection,
-};
-use crate::walk::Sink;
 
 /// An archive that was read, and those around it.
 pub(crate) struct Inspected<T> {
@@ -54,7 +52,7 @@ pub(crate) fn with_signatures(path: &ArchivePath, options: &ReadOptions) -> Arch
     Archive::of(path).compared_with(if certificates.is_empty() {
         Vec::new()
     } else {
-        records::signatures(path, certificates)
+        detached_signatures(path, certificates)
     })
 }
 

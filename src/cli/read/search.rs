@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use veritar_core::escaped;
+use veritar_report::empty_folder;
+use veritar_rule::RuleSet;
+use veritar_verify::FoundArchives;
+
 use crate::cli::args::{RunArgs, SearchArgs};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
-use crate::report::empty_folder;
-use crate::rule::RuleSet;
-use crate::search::FoundArchives;
-use crate::text::escaped;
 
 /// Prepares a search. `own_rules` recognise directories that are backups, in addition to the built-in rule sets.
 pub(crate) fn prepare(typed: &SearchArgs, own_rules: &[Arc<RuleSet>]) -> Result<FoundArchives, CliError> {

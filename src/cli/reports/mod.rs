@@ -9,14 +9,18 @@ use std::fs::OpenOptions;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
+use veritar_core::escaped_path;
+use veritar_report::{
+    Claim, ReportedArchives, SigningKey, TextOutput, TextWriter, VerificationRun, with_run_label, write_github,
+    write_github_summary, write_intoto, write_json_pretty, write_junit, write_prometheus, write_sarif,
+};
+
 use super::args::inputs::Inputs;
 use super::args::secrets::whole_secret;
 use super::args::{ReportArgs, VerdictFormat};
 use super::terminal::exit::{CliError, Exit};
 use super::terminal::output;
 use super::terminal::shown_bar::without_bar;
-use crate::report::{self, Claim, ReportedArchives, Run, SigningKey, TextOutput, TextWriter, json};
-use crate::text::escaped_path;
 use report_file::ReportFile;
 
 /// Names the file with the summary of a step in a GitHub workflow.
@@ -100,7 +104,7 @@ impl<'a> Reports<'a> {
                 VerdictFormat::Prometheus => {
                     let mut metrics = Vec::new();
                     write(&mut metrics, file.format, None)?;
-                    out.write_all(report::with_run_label(&String::from_utf8_lossy(&metrics), &file.name()).as_bytes())
+                    out.write_all(with_run_label(&String::from_utf8_lossy(&metrics), &file.name()).as_bytes())
                 }
                 _ => write(&mut TextOutput::new(out, None), file.format, key.as_ref()),
             });
@@ -133,16 +137,16 @@ fn flushed(mut out: impl TextWriter, write: impl FnOnce(&mut dyn TextWriter) -> 
 }
 
 /// Writes archives in one format.
-type PipelineWriter = fn(&mut dyn Write, ReportedArchives<'_>, &Run<'_>) -> io::Result<()>;
+type PipelineWriter = fn(&mut dyn Write, ReportedArchives<'_>, &VerificationRun<'_>) -> io::Result<()>;
 
 /// The writer of a format for pipelines.
 pub(crate) fn pipeline_writer(format: VerdictFormat) -> Option<PipelineWriter> {
     match format {
-        VerdictFormat::Junit => Some(report::junit),
-        VerdictFormat::Sarif => Some(report::sarif),
-        VerdictFormat::Github => Some(report::github),
-        VerdictFormat::GithubSummary => Some(report::github_summary),
-        VerdictFormat::Prometheus => Some(report::prometheus),
+        VerdictFormat::Junit => Some(write_junit),
+        VerdictFormat::Sarif => Some(write_sarif),
+        VerdictFormat::Github => Some(write_github),
+        VerdictFormat::GithubSummary => Some(write_github_summary),
+        VerdictFormat::Prometheus => Some(write_prometheus),
         VerdictFormat::Text
         | VerdictFormat::Json
         | VerdictFormat::Jsonl
@@ -163,10 +167,10 @@ pub(crate) fn write_evidence(
     claim: Claim,
     has_passed: bool,
 ) -> io::Result<()> {
-    let envelope = key.and_then(|key| report::evidence(claim, has_passed, key));
+    let envelope = key.and_then(|key| write_intoto(claim, has_passed, key));
     let envelope =
         envelope.ok_or_else(|| io::Error::other("no archive has a digest to sign; use --archive-hash sha256"))?;
-    json::write_pretty(out, &envelope)?;
+    write_json_pretty(out, &envelope)?;
     out.write_all(b"\n")
 }
 

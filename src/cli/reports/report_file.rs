@@ -10,14 +10,14 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _}
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
+use veritar_core::escaped_path;
+use veritar_report::is_report;
+use veritar_verify::resolved_path;
 
 use super::spool::Spool;
 use crate::cli::args::inputs::{Inputs, metadata_of};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
-use crate::records;
-use crate::report;
-use crate::text::escaped_path;
 
 /// Paths of open descriptors. Opening one again would truncate its file.
 const DESCRIPTORS: [&str; 4] = ["/dev/stdout", "/dev/stderr", "/dev/fd/", "/proc/self/fd/"];
@@ -68,7 +68,7 @@ impl<'a, F: ValueEnum> ReportFile<'a, F> {
     pub(crate) fn check_distinct(reports: &[Self]) -> Result<(), CliError> {
         let mut files = Vec::new();
         for report in reports.iter().filter(|report| !matches!(report.target(), Ok(Target::Stream))) {
-            let file = report.path.canonicalize().ok().or_else(|| records::resolved(&report.path));
+            let file = report.path.canonicalize().ok().or_else(|| resolved_path(&report.path));
             if file.is_some() && files.contains(&file) {
                 let path = escaped_path(&report.path);
                 return Err(CliError::Usage(format!("two reports cannot be written to the same file {path}")));
@@ -150,8 +150,7 @@ impl Target {
         if is_same(metadata_of(io::stdout())) || is_same(metadata_of(io::stderr())) {
             return Err("which standard output or standard error is redirected to".to_owned());
         }
-        match File::open(path).and_then(|file| Ok(metadata.len() == 0 || report::is_report(&mut BufReader::new(file))?))
-        {
+        match File::open(path).and_then(|file| Ok(metadata.len() == 0 || is_report(&mut BufReader::new(file))?)) {
             Ok(true) => {}
             Ok(false) => return Err("which is not a report by veritar".to_owned()),
             Err(error) => return Err(format!("which may not be a report, because it cannot be read ({error})")),

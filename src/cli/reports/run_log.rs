@@ -11,14 +11,17 @@ use std::io::{self, Read as _, Write};
 use std::time::Duration;
 
 use jiff::Timestamp;
+use veritar_report::{
+    ArchiveReport, Claim, JsonLines, SigningKey, Summary, TextWriter, VerificationRun, archive_record,
+    write_archive_lines, write_html, write_json, write_json_pretty, write_summary_line, write_text,
+};
+use veritar_verify::document::{Overall, Report};
 
 use super::spool::Spool;
 use super::{Reports, current_folder, pipeline_writer, write_evidence};
 use crate::cli::args::{RunArgs, VerdictFormat};
 use crate::cli::terminal::exit::Exit;
 use crate::cli::terminal::output;
-use crate::document::Report;
-use crate::report::{self, ArchiveReport, Claim, Overall, Run, SigningKey, Summary, TextWriter, json};
 
 pub(crate) struct RunLog<'a> {
     reports: Reports<'a>,
@@ -69,7 +72,7 @@ impl<'a> RunLog<'a> {
         self.summary.add_warnings(&report);
         let line = || -> io::Result<Vec<u8>> {
             let mut line = Vec::new();
-            json::write(&mut line, &json::archive(&report, time))?;
+            write_json(&mut line, &archive_record(&report, time))?;
             line.push(b'\n');
             Ok(line)
         };
@@ -78,11 +81,11 @@ impl<'a> RunLog<'a> {
             self.reports.print(|out| out.write_all(&line()?));
         }
         if self.prints_text(verdict) && (self.quiet || self.single.is_none()) {
-            self.reports.print(|out| report::archive_lines(out, &report, verbose));
+            self.reports.print(|out| write_archive_lines(out, &report, verbose));
         }
         match &mut self.single {
             Some(single) => single.push(report),
-            None => self.record.keep_text(|out| report::archive_lines(out, &report, verbose)),
+            None => self.record.keep_text(|out| write_archive_lines(out, &report, verbose)),
         }
     }
 
@@ -103,8 +106,8 @@ impl<'a> RunLog<'a> {
         let prints_text = self.prints_text(overall) && !(self.quiet && self.single.is_some());
         let Self { mut reports, verbose, started, summary, single, mut record, unchecked, .. } = self;
         let last = |out: &mut dyn TextWriter| match &single {
-            Some(single) => report::text(out, single, verbose),
-            None => report::summary_line(out, &summary),
+            Some(single) => write_text(out, single, verbose),
+            None => write_summary_line(out, &summary),
         };
         if prints_text {
             reports.print(last);
@@ -112,7 +115,7 @@ impl<'a> RunLog<'a> {
         record.keep_text(last);
         let is_printed = matches!(reports.format, VerdictFormat::Text | VerdictFormat::Jsonl);
         let folder = current_folder();
-        let run = Run { summary: &summary, started, finished: Timestamp::now(), folder: &folder };
+        let run = VerificationRun { summary: &summary, started, finished: Timestamp::now(), folder: &folder };
         reports.finish(exit(overall), is_printed, Vec::new(), |out, format, key| {
             record.write(out, format, key, &run, &unchecked)
         })
@@ -140,7 +143,7 @@ impl Record {
         out: &mut dyn Write,
         format: VerdictFormat,
         key: Option<&SigningKey>,
-        run: &Run<'_>,
+        run: &VerificationRun<'_>,
         unchecked: &[String],
     ) -> io::Result<()> {
         if let Some(error) = &self.error {
@@ -165,7 +168,7 @@ impl Record {
                 write_evidence(out, key, claim, overall == Overall::Pass)
             }
             _ => {
-                let archives = json::Lines::new(self.archives.lines()?);
+                let archives = JsonLines::new(self.archives.lines()?);
                 // Whole seconds: fractions mean nothing here.
                 let [started, finished] =
                     [run.started, run.finished].map(|time| Timestamp::from_second(time.as_second()).ok());
@@ -175,9 +178,9 @@ impl Record {
                 if format == VerdictFormat::Html {
                     let mut text = String::new();
                     self.text.read()?.read_to_string(&mut text)?;
-                    return report::html(out, overall.into(), run.finished, &document, &text);
+                    return write_html(out, overall.into(), run.finished, &document, &text);
                 }
-                json::write_pretty(out, &document)?;
+                write_json_pretty(out, &document)?;
                 out.write_all(b"\n")
             }
         }

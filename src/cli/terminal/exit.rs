@@ -11,17 +11,17 @@
 //!
 //! With several archives, 1 takes precedence over 4, 4 over 3, and 3 over 0.
 
-use std::fmt;
-use std::io;
 use std::process::ExitCode;
+use std::{fmt, io};
+
+use veritar_audit::AuditError;
+use veritar_backup::PublishError;
+use veritar_core::escaped_message;
+use veritar_rule::RuleErrors;
+use veritar_verify::Error;
+use veritar_verify::document::Overall;
 
 use super::output;
-use crate::audit::AuditError;
-use crate::backup::publish::PublishError;
-use crate::error::Error;
-use crate::report::Overall;
-use crate::rule::RuleErrors;
-use crate::text::escaped_message;
 
 /// An exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

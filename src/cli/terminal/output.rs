@@ -6,11 +6,11 @@ use std::os::fd::AsFd;
 use anstream::{AutoStream, ColorChoice, StripStream};
 use anstyle::{AnsiColor, Style};
 use clap::ValueEnum;
+use veritar_report::{TextOutput, TextWriter};
+use veritar_rule::RuleErrors;
 
 use super::closed_stdout;
 use super::shown_bar::without_bar;
-use crate::report::{TextOutput, TextWriter};
-use crate::rule::RuleErrors;
 
 const ERROR: Style = AnsiColor::Red.on_default().bold();
 const WARNING: Style = AnsiColor::Yellow.on_default().bold();

@@ -1,16 +1,16 @@
 //! A progress bar for long work on a terminal.
 
-use std::io::{self};
+use std::io;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
+use veritar_core::escaped;
+use veritar_verify::Progress;
 
 use super::shown_bar;
-use crate::text::escaped;
-use crate::verify::Progress;
 
 /// Shorter work shows no bar.
 const DELAY: Duration = Duration::from_millis(400);

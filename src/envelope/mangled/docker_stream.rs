@@ -1,8 +1,9 @@
 //! The multiplexed stream of Docker's attach and log API. Before every piece of output it has a frame header: a stream
 //! number (0 input, 1 output, 2 errors), three zeros and a big-endian length.
 
+use veritar_core::code;
+
 use super::{Cause, IsHeader, restores_alignment, text};
-use crate::code;
 
 const HEADER_BYTES: usize = 8;
 

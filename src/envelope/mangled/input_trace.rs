@@ -13,14 +13,13 @@ use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Finding, Location, to_u64, to_usize};
+use veritar_io::{Chunk, Source};
 
 use super::line_endings::LineEndingCounts;
-use crate::code;
-use crate::envelope::{Integrity, Layer, LayerReport};
-use crate::finding::{Finding, Severity};
-use crate::integer::{to_u64, to_usize};
-use crate::location::{Depth, Location};
-use crate::source::{Chunk, Source};
+use crate::layer::Layer;
+use crate::layer_report::{Integrity, LayerReport};
 
 /// Line endings are counted in this many bytes at the beginning.
 const HEAD_BYTES: u64 = 32 << 10;
@@ -39,7 +38,7 @@ const SLACK_BYTES: u64 = 2;
 
 /// What is known about the input of one layer. Clones share it.
 #[derive(Debug, Clone, Default)]
-pub(in crate::envelope) struct InputTrace(Arc<Mutex<TraceData>>);
+pub(crate) struct InputTrace(Arc<Mutex<TraceData>>);
 
 impl InputTrace {
     fn lock(&self) -> MutexGuard<'_, TraceData> {
@@ -47,7 +46,7 @@ impl InputTrace {
     }
 
     /// Adds the causes to the last of `reports`, which is the layer's own, if the layer is damaged.
-    pub(in crate::envelope) fn add_causes(&self, reports: &mut [LayerReport]) {
+    pub(crate) fn add_causes(&self, reports: &mut [LayerReport]) {
         let Some(report) = reports.last_mut().filter(|report| report.integrity != Integrity::Verified) else { return };
         let errors = report
             .findings
@@ -70,7 +69,7 @@ impl InputTrace {
 
     /// The messages about zeros in encrypted data.
     #[cfg(test)]
-    pub(in crate::envelope) fn zeros_in_encrypted_data(&self) -> String {
+    pub(crate) fn zeros_in_encrypted_data(&self) -> String {
         let findings = self.lock().diagnose(true, &[0], Depth::default());
         findings.into_iter().map(|finding| finding.message).collect()
     }
@@ -189,7 +188,7 @@ impl TraceData {
 }
 
 /// The layer beneath a traced one: passes everything on and records it.
-pub(in crate::envelope) struct TracedInput {
+pub(crate) struct TracedInput {
     inner: Box<dyn Layer>,
     trace: InputTrace,
     /// The last chunk, not recorded yet: the layer reads it first, so that recording finds it in the cache.
@@ -197,7 +196,7 @@ pub(in crate::envelope) struct TracedInput {
 }
 
 impl TracedInput {
-    pub(in crate::envelope) fn new(inner: Box<dyn Layer>, trace: &InputTrace) -> Self {
+    pub(crate) fn new(inner: Box<dyn Layer>, trace: &InputTrace) -> Self {
         Self { inner, trace: trace.clone(), last_chunk: None }
     }
 
@@ -255,13 +254,13 @@ impl Layer for TracedInput {
 }
 
 /// A layer that adds the causes of its damage to its report.
-pub(in crate::envelope) struct DiagnosedLayer {
+pub(crate) struct DiagnosedLayer {
     inner: Box<dyn Layer>,
     trace: InputTrace,
 }
 
 impl DiagnosedLayer {
-    pub(in crate::envelope) fn new(inner: Box<dyn Layer>, trace: InputTrace) -> Self {
+    pub(crate) fn new(inner: Box<dyn Layer>, trace: InputTrace) -> Self {
         Self { inner, trace }
     }
 }

@@ -4,8 +4,9 @@
 //! in 10^19. The members of a plain tar may be text from Windows, so counting proves nothing there. Instead, removing
 //! the carriage returns must put the member headers back in place.
 
+use veritar_core::code;
+
 use super::{Cause, IsHeader, restores_alignment};
-use crate::code;
 
 /// Line feeds that must all follow a carriage return.
 const MIN_LINE_FEEDS: u64 = 8;

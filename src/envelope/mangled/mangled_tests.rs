@@ -95,7 +95,7 @@ fn quoted_text_is_short_and_escaped() {
 
 #[test]
 fn runs_of_zeros_do_not_depend_on_chunks() {
-    use crate::source::{Source, SplitSource};
+    use veritar_io::{Source, SplitSource};
     let mut bytes: Vec<u8> = (0..20_000_u32).map(|number| u8::try_from(number % 255 + 1).unwrap()).collect();
     for (from, to) in [(500, 1100), (4096, 8192), (9000, 9511), (12_287, 13_000), (19_000, 20_000)] {
         bytes.get_mut(from..to).unwrap().fill(0);

@@ -15,20 +15,23 @@ mod line_endings;
 mod other_formats;
 mod text;
 
-pub(super) use input_trace::{DiagnosedLayer, InputTrace, TracedInput};
+pub(crate) use input_trace::{DiagnosedLayer, InputTrace, TracedInput};
 pub use line_endings::LineEndingCounts;
 
-use super::{Format, openpgp, sniff};
-use crate::code::{self, Code};
+use veritar_core::code::{self, Code};
+
+use crate::layer_report::Format;
+use crate::openpgp;
+use crate::sniff::{self, sniff};
 
 /// Bytes to pass to the diagnosis: enough for several pieces of a stream that was sent in pieces.
-pub const WINDOW_BYTES: usize = 256 << 10;
+pub const DIAGNOSIS_BYTES: usize = 256 << 10;
 
 /// The size of GNU tar's empty archive. A longer run of zeros is not an empty archive.
 pub const MAX_EMPTY_ARCHIVE_BYTES: u64 = 10_240;
 
 /// Whether a member header of the archive format begins with these bytes.
-pub type IsHeader<'a> = &'a dyn Fn(&[u8]) -> bool;
+pub(crate) type IsHeader<'a> = &'a dyn Fn(&[u8]) -> bool;
 
 /// Why a stream is not a readable archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,7 +48,7 @@ impl Cause {
     }
 }
 
-/// The cause why no format was recognised. `head` holds the first [`WINDOW_BYTES`] of the stream, fewer only if it is
+/// The cause why no format was recognised. `head` holds the first [`DIAGNOSIS_BYTES`] of the stream, fewer only if it is
 /// shorter.
 pub fn diagnose(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
     if head.is_empty() {
@@ -98,7 +101,7 @@ pub struct MissingHeader {
     pub misaligned_header: Option<usize>,
 }
 
-/// The cause why no member header begins with the first byte of `window`. It holds [`WINDOW_BYTES`], fewer only if the
+/// The cause why no member header begins with the first byte of `window`. It holds [`DIAGNOSIS_BYTES`], fewer only if the
 /// stream is shorter. `is_intact` tells that the member before ends where it should.
 pub fn diagnose_missing_header(window: &[u8], is_intact: bool, is_header: IsHeader<'_>) -> MissingHeader {
     let next_header = find_headers(window, is_header).next();
@@ -128,7 +131,7 @@ const MAGIC_OFFSET: usize = 257;
 const MAX_HEADERS: usize = 64;
 
 /// The offsets of member headers in `window`, at block boundaries or not. Only headers with a magic are found.
-pub(crate) fn find_headers<'a>(window: &'a [u8], is_header: IsHeader<'a>) -> impl Iterator<Item = usize> + 'a {
+pub fn find_headers<'a>(window: &'a [u8], is_header: IsHeader<'a>) -> impl Iterator<Item = usize> + 'a {
     let candidates = memchr::memmem::find_iter(window, b"ustar").filter_map(|offset| offset.checked_sub(MAGIC_OFFSET));
     let is_header_at =
         move |offset: &usize| window.get(*offset..).is_some_and(|rest| rest.len() >= BLOCK_BYTES && is_header(rest));
@@ -138,7 +141,7 @@ pub(crate) fn find_headers<'a>(window: &'a [u8], is_header: IsHeader<'a>) -> imp
 /// Whether the headers in `undone`, which is `window` with a suspected change undone, are aligned to blocks, and those
 /// in `window` are not. If there is only one header, the end of the stream must be aligned with it.
 fn restores_alignment(window: &[u8], undone: &[u8], is_header: IsHeader<'_>) -> bool {
-    let use_stream_end = find_headers(undone, is_header).nth(1).is_none() && window.len() < WINDOW_BYTES;
+    let use_stream_end = find_headers(undone, is_header).nth(1).is_none() && window.len() < DIAGNOSIS_BYTES;
     let offsets = |bytes: &[u8]| -> Vec<usize> {
         find_headers(bytes, is_header).chain(use_stream_end.then_some(bytes.len())).collect()
     };

@@ -2,9 +2,10 @@
 //!
 //! A magic has at least five bytes, or other bytes must fit, too: random data matches less than once in 10^10 times.
 
+use veritar_core::bytes_at;
+use veritar_core::code::{self, Code};
+
 use super::Cause;
-use crate::code::{self, Code};
-use crate::integer::bytes_at;
 
 /// Offset of the magic, the magic, and a description of the format.
 type Signature = (usize, &'static [u8], &'static str);

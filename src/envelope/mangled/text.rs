@@ -4,10 +4,9 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use veritar_core::{code, escaped};
 
 use super::{BLOCK_BYTES, Cause, Format, IsHeader, archive_format, find_headers, other_formats, sniff};
-use crate::code;
-use crate::text::escaped;
 
 const MAX_QUOTED_BYTES: usize = 60;
 

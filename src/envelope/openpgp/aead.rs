@@ -10,13 +10,13 @@
 use sequoia_openpgp::crypto::SessionKey;
 use sequoia_openpgp::crypto::aead::SEIPv2Schedule;
 use sequoia_openpgp::types::{AEADAlgorithm, SymmetricAlgorithm};
+use veritar_core::Limits;
 use zeroize::Zeroizing;
 
 use super::aead_chunks::{ChunkCipher, ChunkDecryptor, KeySchedule, TAG_BYTES, last_chunk};
 use super::cipher::Cipher;
 use super::reader::Decryptor;
 use super::scheme::{CandidateKey, EncryptionScheme, KeyMatch, SessionKeyVersion};
-use crate::limits::Limits;
 
 /// The largest chunk size octet that RFC 9580 allows: 4 MiB.
 const MAX_SEIPD2_CHUNK_SIZE: u8 = 16;
@@ -141,7 +141,7 @@ impl EncryptionScheme for Aead {
     }
 
     fn accepts(&self, session_key: SessionKeyVersion) -> bool {
-        use SessionKeyVersion::{Pkesk, Skesk};
+        use crate::openpgp::scheme::SessionKeyVersion::{Pkesk, Skesk};
         match self.format {
             AeadFormat::Seipd2 => matches!(session_key, Pkesk(6) | Skesk(6)),
             AeadFormat::Gnupg => matches!(session_key, Pkesk(3) | Skesk(4 | 5)),

@@ -14,11 +14,11 @@ use sequoia_openpgp::Result;
 use sequoia_openpgp::crypto::SessionKey;
 use sequoia_openpgp::crypto::aead::{SEIPv2Schedule, Schedule as _};
 use sequoia_openpgp::types::{AEADAlgorithm, SymmetricAlgorithm};
+use veritar_core::to_u64;
+use veritar_io::BufferPool;
 
 use super::context::{NextBytes, StreamEnd};
 use super::reader::{BodyDecoder, Decryptor, IntegrityCheck, PacketReader};
-use crate::integer::to_u64;
-use crate::source::BufferPool;
 
 /// Size of an authentication tag in every mode.
 pub(super) const TAG_BYTES: usize = 16;

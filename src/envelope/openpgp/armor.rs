@@ -12,11 +12,11 @@ use std::io;
 use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
+use veritar_core::code;
+use veritar_io::CHUNK_BYTES;
 
 use super::context::{DecoderContext, NextBytes, StreamEnd, StreamError};
-use crate::code;
-use crate::envelope::Layer;
-use crate::source::CHUNK_BYTES;
+use crate::layer::Layer;
 
 const BEGIN: &[u8] = b"-----BEGIN PGP MESSAGE-----";
 const END: &[u8] = b"-----END PGP MESSAGE-----";

@@ -5,13 +5,13 @@
 use std::io;
 
 use bytes::Bytes;
+use veritar_io::{CHUNK_BYTES, PooledBuffer};
 use zeroize::Zeroizing;
 
 use super::cipher::{CfbDecryptor, Cipher, MAX_BLOCK_BYTES};
 use super::packet::{ParsedHeader, parse_header, tag};
 use super::reader::PacketReader;
 use super::scheme::{CandidateKey, KeyMatch};
-use crate::source::{CHUNK_BYTES, PooledBuffer};
 
 /// Number of bytes that [`test_key`] needs: the longest prefix, and a packet header.
 pub(super) const HEAD_BYTES: usize = MAX_BLOCK_BYTES + 2 + 6;

@@ -1,9 +1,8 @@
 //! State that all decoders of a message share: buffers, threads and the first errors.
 
 use bytes::Bytes;
-
-use crate::code::Code;
-use crate::source::{BufferPool, CHUNK_BYTES};
+use veritar_core::code::Code;
+use veritar_io::{BufferPool, CHUNK_BYTES};
 
 pub(super) struct DecoderContext {
     pub(super) buffers: BufferPool,

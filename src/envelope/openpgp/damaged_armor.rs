@@ -4,10 +4,10 @@ use std::io;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use veritar_core::Condition;
 
 use super::armor::{MAX_PREAMBLE_BYTES, is_armored_message};
-use crate::condition::Condition;
-use crate::envelope::salvaged::{Collector, Salvaged};
+use crate::salvaged::{Collector, Salvaged};
 
 /// The longest line that RFC 9580 allows.
 const MAX_WIDTH: usize = 76;
@@ -21,7 +21,7 @@ pub(super) fn is_armored(message: &[u8]) -> bool {
 ///
 /// # Errors
 /// There is no space for them.
-pub fn without_armor(message: &Salvaged) -> io::Result<Salvaged> {
+pub(crate) fn without_armor(message: &Salvaged) -> io::Result<Salvaged> {
     if !is_armored(&message.bytes) {
         return Ok(message.clone());
     }

@@ -4,10 +4,10 @@
 
 use std::io;
 
+use veritar_core::{Condition, to_u64};
+
 use super::aead_chunks::{ChunkCipher, TAG_BYTES};
-use crate::condition::Condition;
-use crate::envelope::salvaged::Collector;
-use crate::integer::to_u64;
+use crate::salvaged::Collector;
 
 /// Damaged parts are made a multiple of this, so that chunks move by one, too.
 pub(super) const ALIGNMENT: usize = 512;

@@ -3,13 +3,12 @@
 use std::io;
 
 use flate2::FlushDecompress;
+use veritar_core::code::{self, Code};
+use veritar_core::{Limits, to_u64, to_usize};
 
 use super::context::{NextBytes, StreamEnd};
 use super::reader::{BodyDecoder, PacketReader};
-use crate::code::{self, Code};
-use crate::envelope::bomb_guard::BombGuard;
-use crate::integer::{to_u64, to_usize};
-use crate::limits::Limits;
+use crate::bomb_guard::BombGuard;
 
 /// The name of a compression algorithm (RFC 9580, section 9.4) and its decoder; `None` where it is not supported.
 pub(super) fn decompressor(algorithm: u8, limits: &Limits) -> Option<(&'static str, Box<dyn BodyDecoder>)> {

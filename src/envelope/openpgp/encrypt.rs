@@ -8,6 +8,7 @@ use flate2::Compression;
 use flate2::write::DeflateEncoder;
 use sequoia_openpgp::crypto::{SessionKey, random};
 use sequoia_openpgp::serialize::stream::{Armorer, Encryptor, Message};
+use veritar_core::to_u64;
 
 use super::aead::Aead;
 use super::damaged_armor::is_armored;
@@ -15,7 +16,6 @@ use super::encrypted::IMPLICIT_SKESK;
 use super::message_key::MessageKey;
 use super::packet::tag;
 use super::parts::PART;
-use crate::integer::to_u64;
 
 /// As gpg writes them. After damage, less is lost of short parts.
 const PART_POWER: u8 = 13;
@@ -27,17 +27,23 @@ const LITERAL_HEADER: &[u8] = b"b\0\0\0\0\0";
 const ZIP: u8 = 1;
 
 /// Where content is written. sequoia-openpgp needs the bounds.
-pub type Output<'a> = &'a mut (dyn Write + Send + Sync);
+pub type MessageOutput<'a> = &'a mut (dyn Write + Send + Sync);
 
 /// Writes content.
-pub type WriteContent<'a> = &'a mut dyn FnMut(Output<'_>) -> io::Result<()>;
+pub type WriteContent<'a> = &'a mut dyn FnMut(MessageOutput<'_>) -> io::Result<()>;
 
 impl MessageKey {
     /// Writes a message with `content` to `out`, armored if the `old` one is.
     ///
     /// # Errors
     /// Writing failed.
-    pub fn encrypt(&self, old: &[u8], compress: bool, out: Output<'_>, content: WriteContent<'_>) -> io::Result<()> {
+    pub fn encrypt(
+        &self,
+        old: &[u8],
+        compress: bool,
+        out: MessageOutput<'_>,
+        content: WriteContent<'_>,
+    ) -> io::Result<()> {
         let mut message = Message::new(out);
         if is_armored(old) {
             message = Armorer::new(message).build().map_err(io_error)?;
@@ -46,8 +52,8 @@ impl MessageKey {
             write_packet(tag::SKESK, IMPLICIT_SKESK, &mut message, &mut |_| Ok(()))?;
         }
         message.write_all(&self.packet.session_keys)?;
-        let mut literal = |out: Output<'_>| write_packet(tag::LITERAL, LITERAL_HEADER, out, content);
-        let mut packets = |out: Output<'_>| match compress {
+        let mut literal = |out: MessageOutput<'_>| write_packet(tag::LITERAL, LITERAL_HEADER, out, content);
+        let mut packets = |out: MessageOutput<'_>| match compress {
             true => write_packet(tag::COMPRESSED, &[ZIP], out, &mut |out| {
                 let mut encoder = DeflateEncoder::new(out, Compression::default());
                 literal(&mut encoder)?;
@@ -67,7 +73,7 @@ impl MessageKey {
         message.finalize().map_err(io_error)
     }
 
-    fn write_chunks(&self, mut aead: Aead, out: Output<'_>, content: WriteContent<'_>) -> io::Result<()> {
+    fn write_chunks(&self, mut aead: Aead, out: MessageOutput<'_>, content: WriteContent<'_>) -> io::Result<()> {
         random(&mut aead.salt).map_err(io_error)?;
         let cipher = aead.chunk_cipher(&self.key.key).ok_or_else(|| io::Error::other("session key does not fit"))?;
         let parameters = self.packet.parameters.len().saturating_sub(aead.salt.len());
@@ -87,7 +93,7 @@ impl MessageKey {
 }
 
 /// Writes a packet whose body is `start` and `content`.
-fn write_packet(tag: u8, start: &[u8], out: Output<'_>, content: WriteContent<'_>) -> io::Result<()> {
+fn write_packet(tag: u8, start: &[u8], out: MessageOutput<'_>, content: WriteContent<'_>) -> io::Result<()> {
     out.write_all(&[0xC0 | tag])?;
     let mut write_part = |part: &[u8]| out.write_all(&[PART | PART_POWER]).and_then(|()| out.write_all(part));
     let last = in_pieces(1 << PART_POWER, start, content, &mut write_part)?;

@@ -5,6 +5,8 @@
 
 use std::io;
 
+use veritar_core::{Limits, SecretProvider, code};
+
 use super::aead::{Aead, AeadFormat, PARAMETER_BYTES, ParameterError};
 use super::context::StreamEnd;
 use super::key_search::{NoKeyReason, SearchResult, find_session_key};
@@ -15,9 +17,6 @@ use super::scheme::{CandidateKey, EncryptionScheme};
 use super::sed::Sed;
 use super::seipd1::{Seipd1, TAIL_BYTES};
 use super::session_keys::SessionKeyPackets;
-use crate::code;
-use crate::limits::Limits;
-use crate::secret::SecretProvider;
 
 /// Stands for the missing SKESK of old SED messages: IDEA with the MD5 of the passphrase (RFC 9580, section 5.7).
 pub(super) const IMPLICIT_SKESK: &[u8] = &[4, 1, 0, 1];

@@ -10,11 +10,10 @@ use sequoia_openpgp::cert::CertParser;
 use sequoia_openpgp::crypto::Password;
 use sequoia_openpgp::crypto::mpi::PublicKey;
 use sequoia_openpgp::parse::Parse as _;
+use veritar_core::{Limits, Secret, SecretProvider};
 
 use super::scheme::{CandidateKey, EncryptionScheme, KeyMatch};
 use super::session_keys::{SecretKey, SessionKeyPackets};
-use crate::limits::Limits;
-use crate::secret::{Secret, SecretProvider};
 
 pub(super) enum SearchResult {
     Found(CandidateKey),

@@ -12,6 +12,8 @@
 use std::io;
 
 use bytes::Bytes;
+use veritar_core::{Depth, Limits, SecretProvider, code, to_u64};
+use veritar_io::ChunkStream;
 
 use super::armor::ArmorReader;
 use super::context::StreamEnd;
@@ -23,13 +25,10 @@ use super::report::{Encryption, LiteralHeader, ReportBuilder};
 use super::session_keys::SessionKeyPackets;
 use super::signature::SignatureVerifier;
 use super::sniff::describe_data;
-use crate::code;
-use crate::envelope::{Decoder, Layer, LayerReport, TrustPolicy, mangled};
-use crate::integer::to_u64;
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::secret::SecretProvider;
-use crate::source::ChunkStream;
+use crate::layer::{Decoder, Layer};
+use crate::layer_report::LayerReport;
+use crate::mangled;
+use crate::trust::TrustPolicy;
 
 /// The minimum of RFC 9580, section 4.2.1.4.
 const MIN_FIRST_CHUNK_BYTES: u32 = 512;

@@ -5,6 +5,8 @@
 use std::io;
 
 use bytes::Bytes;
+use veritar_core::{Condition, Limits, SecretProvider, to_u64, to_usize};
+use veritar_io::CHUNK_BYTES;
 
 use super::aead::{Aead, AeadFormat, PARAMETER_BYTES};
 use super::cipher::{Cipher, MAX_BLOCK_BYTES};
@@ -17,13 +19,8 @@ use super::scheme::{CandidateKey, EncryptionScheme};
 use super::sed::Sed;
 use super::seipd1::{MDC_BYTES, MDC_HEADER, Seipd1};
 use super::session_keys::SessionKeyPackets;
-use crate::condition::Condition;
-use crate::envelope::TrustPolicy;
-use crate::envelope::salvaged::{Collector, Salvaged};
-use crate::integer::{to_u64, to_usize};
-use crate::limits::Limits;
-use crate::secret::SecretProvider;
-use crate::source::CHUNK_BYTES;
+use crate::salvaged::{Collector, Salvaged};
+use crate::trust::TrustPolicy;
 
 /// A key that does not fit the start of the data is tried on so many bytes: three of the largest chunks.
 const SAMPLE_BYTES: usize = 13 << 20;

@@ -47,27 +47,28 @@ mod sniff;
 mod report;
 mod encrypted;
 mod message;
-pub mod parts;
+pub(crate) mod parts;
 mod damaged_armor;
 mod damaged_chunks;
 mod message_key;
 mod encrypt;
 
-pub use damaged_armor::without_armor;
-pub use encrypt::{Output, WriteContent};
+pub(crate) use damaged_armor::without_armor;
+pub use encrypt::{MessageOutput, WriteContent};
 pub use key_search::has_secret_key;
 pub use message_key::MessageKey;
 pub use signature::{DetachedSignatures, SignatureResult, has_unknown_key, public_certificates};
-pub use sniff::{Encoding, describe_non_message, detect_message, is_encrypted_message};
+pub use sniff::{MessageEncoding, detect_message};
+pub(crate) use sniff::{describe_non_message, is_encrypted_message};
 
 use std::io;
 
-use self::message::Message;
-use super::{Decoder as _, Layer, OpenedLayer, TrustPolicy};
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::secret::SecretProvider;
-use crate::source::BufferedSource;
+use veritar_core::{Depth, Limits, SecretProvider};
+use veritar_io::BufferedSource;
+
+use crate::layer::{Decoder as _, Layer, OpenedLayer};
+use crate::trust::TrustPolicy;
+use message::Message;
 
 /// Opens the OpenPGP message in `inner`, a layer at `depth`.
 ///
@@ -76,7 +77,7 @@ use crate::source::BufferedSource;
 ///
 /// # Errors
 /// The input or a secret could not be read.
-pub fn open(
+pub fn open_openpgp(
     mut inner: Box<dyn Layer>,
     depth: Depth,
     limits: &Limits,
@@ -84,7 +85,7 @@ pub fn open(
     secrets: &mut dyn SecretProvider,
     threads: usize,
 ) -> io::Result<OpenedLayer> {
-    let is_armored = detect_message(inner.peek(armor::MAX_PREAMBLE_BYTES)?) == Some(Encoding::Armored);
+    let is_armored = detect_message(inner.peek(armor::MAX_PREAMBLE_BYTES)?) == Some(MessageEncoding::Armored);
     let mut message = Message::new(inner, is_armored, depth, limits, trust, threads);
     Ok(if message.open(secrets)? {
         OpenedLayer::Readable(Box::new(BufferedSource::new(message)))

@@ -8,7 +8,7 @@
 //!
 //! Works on slices, allocates nothing, and gives the same result however the input is split.
 
-use crate::integer::{to_u64, to_usize};
+use veritar_core::{to_u64, to_usize};
 
 /// Packet tags that occur in messages (RFC 9580, section 5).
 pub(super) mod tag {

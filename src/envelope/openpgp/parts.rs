@@ -7,10 +7,11 @@
 
 use std::io;
 
+use veritar_core::to_usize;
+use veritar_io::leading_zeros;
+
 use super::packet::{BodyLength, ParsedHeader, parse_header, parse_length, tag};
-use crate::envelope::salvaged::{Collector, Salvaged};
-use crate::integer::to_usize;
-use crate::source::leading_zeros;
+use crate::salvaged::{Collector, Salvaged};
 
 /// The length of a part: this, and the power of two.
 pub(super) const PART: u8 = 0xE0;
@@ -26,7 +27,7 @@ const SEARCHED_BYTES: usize = 16 << 20;
 
 /// A packet with data in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Content {
+pub(crate) enum Content {
     /// The first byte of the body is the algorithm.
     Compressed,
     /// A header that [`literal_data`] removes comes before the data.
@@ -35,7 +36,7 @@ pub enum Content {
 
 /// The first packet with data, and where its length begins. Signatures and the like come before it.
 #[must_use]
-pub fn find_content(packets: &[u8]) -> Option<(Content, usize)> {
+pub(crate) fn find_content(packets: &[u8]) -> Option<(Content, usize)> {
     let mut at = 0_usize;
     loop {
         let ParsedHeader::Complete { header, used } = parse_header(packets.get(at..)?) else { return None };
@@ -55,7 +56,7 @@ pub fn find_content(packets: &[u8]) -> Option<(Content, usize)> {
 
 /// The data in the body of a literal packet, after mode, name and date.
 #[must_use]
-pub fn literal_data(body: &Salvaged) -> Salvaged {
+pub(crate) fn literal_data(body: &Salvaged) -> Salvaged {
     body.slice(body.bytes.get(1).map_or(0, |name| usize::from(*name)).saturating_add(6)..usize::MAX)
 }
 
@@ -64,7 +65,7 @@ pub fn literal_data(body: &Salvaged) -> Salvaged {
 ///
 /// # Errors
 /// There is no space for it.
-pub fn body(input: &Salvaged, packet: usize, alignment: usize) -> io::Result<Salvaged> {
+pub(crate) fn body(input: &Salvaged, packet: usize, alignment: usize) -> io::Result<Salvaged> {
     let header = parse_header(input.bytes.get(packet..).unwrap_or_default());
     let ParsedHeader::Complete { header, used } = header else { return Ok(Salvaged::default()) };
     let start = packet.saturating_add(used);
@@ -82,7 +83,7 @@ pub fn body(input: &Salvaged, packet: usize, alignment: usize) -> io::Result<Sal
 ///
 /// # Errors
 /// There is no space for it.
-pub fn body_without_start(input: &Salvaged) -> io::Result<Salvaged> {
+pub(crate) fn body_without_start(input: &Salvaged) -> io::Result<Salvaged> {
     let input = &input.clone().unproved();
     let Some(first) = find_parts(&input.bytes) else { return Ok(input.clone()) };
     let mut body = Collector::unlimited();
@@ -93,7 +94,7 @@ pub fn body_without_start(input: &Salvaged) -> io::Result<Salvaged> {
 
 /// Where the first of several parts of equal length begins.
 #[must_use]
-pub fn find_parts(input: &[u8]) -> Option<usize> {
+pub(crate) fn find_parts(input: &[u8]) -> Option<usize> {
     let recurs = |at: usize, octet: u8| {
         let mut following = (1..5).map(|parts| at.saturating_add(step(octet).saturating_mul(parts)));
         // Not in a run of equal bytes.

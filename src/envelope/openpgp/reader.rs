@@ -14,14 +14,14 @@
 use std::io;
 
 use bytes::Bytes;
+use veritar_core::code::{self, Code};
+use veritar_core::{to_u64, to_usize};
+use veritar_io::CHUNK_BYTES;
 
 use super::armor::ArmorReader;
 use super::context::{DecoderContext, NextBytes, StreamEnd, StreamError};
 use super::packet::{BodyCursor, BodyLength, BodyStep, Header, ParsedHeader, Truncation, parse_header};
-use crate::code::{self, Code};
-use crate::envelope::Layer;
-use crate::integer::{to_u64, to_usize};
-use crate::source::CHUNK_BYTES;
+use crate::layer::Layer;
 
 /// Pieces of at least this size are shared; copying smaller ones into one buffer is cheaper than handing each over.
 const MIN_SHARED_BYTES: usize = 64 << 10;

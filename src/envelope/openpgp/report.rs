@@ -3,6 +3,9 @@
 //! Findings about the inside of an encrypted message are reported only if its integrity check passes. If it fails, one
 //! finding says so, the same for every cause: anything more would help an attacker (RFC 9580, section 13.7).
 
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Depth, Finding, Location, escaped};
+
 use super::armor::{ArmorNotes, checksum_line};
 use super::context::{DecoderContext, StreamError};
 use super::key_search::NoKeyReason;
@@ -11,11 +14,7 @@ use super::reader::IntegrityCheck;
 use super::scheme::{CandidateKey, EncryptionScheme};
 use super::session_keys::SessionKeyPackets;
 use super::sniff::describe_data;
-use crate::code::{self, Code};
-use crate::envelope::{Format, Integrity, LayerReport};
-use crate::finding::{Finding, Severity};
-use crate::location::{Depth, Location};
-use crate::text::escaped;
+use crate::layer_report::{Format, Integrity, LayerReport};
 
 /// Further issuers of signatures are only counted.
 const MAX_ISSUERS: usize = 4;

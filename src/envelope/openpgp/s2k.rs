@@ -10,9 +10,8 @@ use sequoia_openpgp::parse::Parse as _;
 use sequoia_openpgp::policy::{S2KContext, StandardPolicy};
 use sha1::Sha1;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
+use veritar_core::Secret;
 use zeroize::Zeroizing;
-
-use crate::secret::Secret;
 
 /// An iterated S2K that hashes fewer octets is weak; the default of gpg and sequoia is 65,011,712.
 const MIN_STRONG_OCTETS: u32 = 1_000_000;

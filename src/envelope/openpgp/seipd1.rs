@@ -10,14 +10,14 @@ use std::io;
 
 use bytes::Bytes;
 use sha1::{Digest as _, Sha1};
+use veritar_core::to_u64;
+use veritar_io::{BackgroundFold, BufferPool, ReadAhead, for_each_warm_piece};
 
 use super::cfb::{HEAD_BYTES, Segment, SegmentDecryptor, append, test_key};
 use super::cipher::MAX_BLOCK_BYTES;
 use super::context::{DecoderContext, NextBytes, StreamEnd};
 use super::reader::{BodyDecoder, Decryptor, IntegrityCheck, PacketReader};
 use super::scheme::{CandidateKey, EncryptionScheme, KeyMatch, SessionKeyVersion};
-use crate::integer::to_u64;
-use crate::source::{BackgroundFold, BufferPool, ReadAhead, for_each_warm_piece};
 
 /// The MDC packet: its header and a SHA-1.
 pub(super) const MDC_BYTES: usize = 22;

@@ -5,13 +5,12 @@ use sequoia_openpgp::crypto::{KeyPair, Password, SessionKey};
 use sequoia_openpgp::packet::{Key, PKESK, SKESK, key};
 use sequoia_openpgp::parse::Parse as _;
 use sequoia_openpgp::types::{AEADAlgorithm, SymmetricAlgorithm};
+use veritar_core::{Secret, hex};
 use zeroize::Zeroizing;
 
 use super::cipher::{Cipher, MAX_BLOCK_BYTES};
 use super::s2k::{S2k, S2kError, policy};
 use super::scheme::{CandidateKey, EncryptionScheme, SessionKeyVersion};
-use crate::secret::Secret;
-use crate::text::hex;
 
 pub(super) type SecretKey = Key<key::SecretParts, key::UnspecifiedRole>;
 

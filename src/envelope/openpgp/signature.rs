@@ -18,13 +18,12 @@ use sequoia_openpgp::packet::{OnePassSig, Signature, Tag};
 use sequoia_openpgp::parse::Parse as _;
 use sequoia_openpgp::policy::{HashAlgoSecurity, Policy as _, StandardPolicy};
 use sequoia_openpgp::serialize::MarshalInto as _;
-
 use sequoia_openpgp::types::{HashAlgorithm, RevocationStatus, SignatureType};
 use sequoia_openpgp::{Cert, KeyHandle, Packet, PacketPile};
+use veritar_core::code::{self, Code};
+use veritar_core::escaped_short;
 
 use super::packet::tag;
-use crate::code::{self, Code};
-use crate::text::escaped_short;
 
 /// If a message has more signatures, none of them is verified.
 const MAX_SIGNATURES: usize = 16;

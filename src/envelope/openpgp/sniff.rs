@@ -9,7 +9,7 @@ use super::packet::{BodyLength, ParsedHeader, parse_header, tag};
 
 /// How a message is encoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Encoding {
+pub enum MessageEncoding {
     /// Binary packets.
     Binary,
     /// ASCII armor.
@@ -17,21 +17,21 @@ pub enum Encoding {
 }
 
 /// The encoding of the OpenPGP message that starts with `head`, at least 64 bytes or the whole stream; `None` for other data.
-pub fn detect_message(head: &[u8]) -> Option<Encoding> {
+pub fn detect_message(head: &[u8]) -> Option<MessageEncoding> {
     if starts_message(head) {
-        return Some(Encoding::Binary);
+        return Some(MessageEncoding::Binary);
     }
-    armor::is_armored_message(head).then_some(Encoding::Armored)
+    armor::is_armored_message(head).then_some(MessageEncoding::Armored)
 }
 
 /// Whether a message with an encrypted session key starts with `head`. Other data looks like this less than once in 10^6 times.
-pub fn is_encrypted_message(head: &[u8]) -> bool {
+pub(crate) fn is_encrypted_message(head: &[u8]) -> bool {
     let ParsedHeader::Complete { header, used } = parse_header(head) else { return false };
     matches!((header.tag, head.get(used)), (tag::SKESK, Some(4)) | (tag::PKESK, Some(3))) && starts_message(head)
 }
 
 /// Describes OpenPGP data that is no message, such as a key or a detached signature; `None` for other data.
-pub fn describe_non_message(head: &[u8]) -> Option<&'static str> {
+pub(crate) fn describe_non_message(head: &[u8]) -> Option<&'static str> {
     if let Some(label) = armor::label(head) {
         return match label {
             b"SIGNED MESSAGE" => Some("a cleartext signed message"),
@@ -188,7 +188,7 @@ mod tests {
             format!("\u{feff}{begin}\n"),
             format!("hello\r\n\r\n {begin} \n"),
         ] {
-            assert_eq!(detect_message(text.as_bytes()), Some(Encoding::Armored), "{text:?}");
+            assert_eq!(detect_message(text.as_bytes()), Some(MessageEncoding::Armored), "{text:?}");
         }
         assert_eq!(detect_message(format!("a\0b\n{begin}\n").as_bytes()), None);
         assert_eq!(detect_message(format!("quoted {begin}\n").as_bytes()), None);
@@ -199,7 +199,7 @@ mod tests {
         let signature = [&[0xc2, 20, 4, 0, 1, 8][..], &[0; 16]].concat();
         let literal = b"\xcb\x08b\0\0\0\0\0hi";
         let message = [&signature[..], &signature, literal].concat();
-        assert_eq!((detect_message(&message), describe_non_message(&message)), (Some(Encoding::Binary), None));
+        assert_eq!((detect_message(&message), describe_non_message(&message)), (Some(MessageEncoding::Binary), None));
         for alone in [&signature[..], &[&signature[..], &signature].concat(), &[&signature[..], b"text"].concat()] {
             assert_eq!((detect_message(alone), describe_non_message(alone)), (None, Some("a detached signature")));
         }

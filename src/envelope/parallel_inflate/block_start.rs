@@ -1,6 +1,6 @@
 //! Searches deflate data for places where a block may begin (RFC 1951, section 3.2).
 
-use crate::integer::{bytes_at, le_u16, to_u64, to_usize};
+use veritar_core::{bytes_at, le_u16, to_u64, to_usize};
 
 /// A stored block is not longer, so that data without a header of one in this range begins in another kind of block.
 const STORED_SEARCH_BYTES: usize = (64 << 10) + 8;

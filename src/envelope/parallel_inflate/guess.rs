@@ -6,11 +6,11 @@
 use std::collections::VecDeque;
 use std::sync::{LazyLock, Mutex, PoisonError};
 
+use veritar_core::{to_u64, to_usize};
+use veritar_io::{BufferPool, CHUNK_BYTES, PooledBuffer};
 use zlib_rs::{Inflate, InflateFlush, Status};
 
 use super::block_start::{BlockStart, candidates};
-use crate::integer::{to_u64, to_usize};
-use crate::source::{BufferPool, CHUNK_BYTES, PooledBuffer};
 
 /// How far a copy can reach back.
 pub(super) const WINDOW_BYTES: usize = 32 << 10;

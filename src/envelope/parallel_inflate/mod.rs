@@ -13,19 +13,19 @@ mod sections;
 use std::io;
 
 use flate2::Crc;
+use veritar_core::{le_u16, to_u64, to_usize};
+use veritar_io::{CHUNK_BYTES, PooledBuffer};
 use zlib_rs::{Inflate, InflateFlush, Status};
 
-use super::Layer;
-use super::codec::DecoderContext;
-use super::inflater::{DeflateDecoder, Inflated};
-use crate::integer::{le_u16, to_u64, to_usize};
-use crate::source::{CHUNK_BYTES, PooledBuffer};
+use crate::codec::DecoderContext;
+use crate::inflater::{DeflateDecoder, Inflated};
+use crate::layer::Layer;
 use block_start::BlockStart;
 use guess::{Adopted, Guess, WINDOW_BYTES};
 use sections::Guesses;
 
 /// Guesses take up to three times the work, so fewer threads gain next to nothing (`benches/README.md`).
-pub(super) const MIN_THREADS: usize = 6;
+pub(crate) const MIN_THREADS: usize = 6;
 
 /// More threads would wait for the one that adopts their guesses. Each can hold 17 MiB.
 const MAX_THREADS: usize = 8;
@@ -33,7 +33,7 @@ const MAX_THREADS: usize = 8;
 /// The bytes that the header of a stored block adds to those before it: its length, the complement, and perhaps its type.
 const STORED_HEADER_BYTES: std::ops::RangeInclusive<usize> = 4..=5;
 
-pub(super) struct ParallelInflater {
+pub(crate) struct ParallelInflater {
     inflate: Inflate,
     crc: Crc,
     length: u64,
@@ -52,7 +52,7 @@ pub(super) struct ParallelInflater {
 
 impl ParallelInflater {
     /// The inflater, and the layer from which it must read `input`.
-    pub(super) fn new(input: Box<dyn Layer>, threads: usize) -> (Self, Box<dyn Layer>) {
+    pub(crate) fn new(input: Box<dyn Layer>, threads: usize) -> (Self, Box<dyn Layer>) {
         let (guesses, input) = sections::read_ahead(input, threads.min(MAX_THREADS));
         let inflater = Self {
             inflate: guess::raw_inflate(),

@@ -6,10 +6,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use veritar_io::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream};
 
 use super::guess::Guess;
-use crate::envelope::{Decoder, Layer, LayerReport};
-use crate::source::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream};
+use crate::layer::{Decoder, Layer};
+use crate::layer_report::LayerReport;
 
 /// Twenty to forty usual blocks. Half a block of each section is searched, and decoded in order.
 pub(super) const SECTION_BYTES: usize = 1 << 20;

@@ -6,12 +6,13 @@ use std::io::Write as _;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use veritar_core::{Depth, Limits};
+use veritar_io::{BufferPool, CHUNK_BYTES, MemorySource, Source, SplitSource};
 
 use super::sections::SECTION_BYTES;
-use crate::envelope::{Integrity, Layer, LayerReport, gzip};
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::source::{MemorySource, Source, SplitSource};
+use crate::gzip;
+use crate::layer::Layer;
+use crate::layer_report::{Integrity, LayerReport};
 
 thread_local! {
     /// Guesses that this thread has written.
@@ -60,7 +61,7 @@ fn read(mut layer: Box<dyn Layer>) -> (Vec<u8>, LayerReport) {
 /// Compares with one thread. Returns the report, and the number of adopted guesses.
 fn compare_from(source: Box<dyn Source>, file: &[u8], limits: &Limits) -> (LayerReport, usize) {
     let whole: Box<dyn Source> = Box::new(MemorySource::new(file.to_vec()));
-    let (expected_content, expected) = read(gzip::open(Box::new(whole), Depth::default(), limits));
+    let (expected_content, expected) = read(gzip::open_gzip(Box::new(whole), Depth::default(), limits));
     ADOPTED.set(0);
     let (content, report) = read(gzip::open_in_parallel(Box::new(source), |layer| layer, Depth::default(), limits, 4));
     assert_eq!(report, expected);
@@ -102,7 +103,7 @@ fn all_sections_but_the_first_and_the_last_are_adopted() {
 #[test]
 fn a_guess_can_begin_at_each_bit_of_a_byte() {
     let (file, mut bits) = (usual(), [false; 8]);
-    let pool = crate::source::BufferPool::new(crate::source::CHUNK_BYTES);
+    let pool = BufferPool::new(CHUNK_BYTES);
     for section in file.chunks_exact(100_000) {
         let guess = super::Guess::of(section, 0, &pool).unwrap();
         let (_, bit) = super::block_start::candidates(section, 0).find(|(start, _)| *start == guess.start).unwrap();
@@ -166,21 +167,28 @@ fn a_copy_from_before_the_member_is_corrupt() {
 fn limits_stop_at_the_same_offset() {
     let file = usual();
     for (output_bytes, expected) in [(3_000_000, 0), (5_000_000, 1)] {
-        let (report, adopted) = compare(&file, &Limits { output_bytes, ..Limits::default() });
+        let (report, adopted) =
+            compare(&file, &Limits::default().adjusted(|limits| limits.output_bytes = output_bytes));
         assert_eq!((report.findings[0].code.id, adopted), ("limit/reached", expected));
     }
     // Blocks end where buffers do.
     let aligned = member(text(6, 600_000).chunks(128 << 10), 2);
-    let (report, _) = compare(&aligned, &Limits { output_bytes: 1, ..Limits::default() });
+    let (report, _) = compare(&aligned, &Limits::default().adjusted(|limits| limits.output_bytes = 1));
     assert_eq!(report.findings[0].code.id, "limit/reached");
-    let (report, _) = compare(&file, &Limits { ratio: 1, ratio_after_bytes: 2 << 20, ..Limits::default() });
+    let (report, _) = compare(
+        &file,
+        &Limits::default().adjusted(|limits| {
+            limits.ratio = 1;
+            limits.ratio_after_bytes = 2 << 20;
+        }),
+    );
     assert_eq!(report.findings[0].code.id, "limit/reached");
 }
 
 #[test]
 fn a_bomb_after_a_guess_stops_at_the_same_offset() {
     // It uses up the allowance with the 3 % by which it exceeds the ratio.
-    let limits = Limits { ratio_after_bytes: 1 << 20, ..Limits::default() };
+    let limits = Limits::default().adjusted(|limits| limits.ratio_after_bytes = 1 << 20);
     let bomb = member([&b"ab".repeat(30 << 20)[..]], 9);
     let (header, bomb) = bomb.split_at(10);
     // Its first 150 bytes fill an output buffer before the guess ends, the first 40 do not.

@@ -4,11 +4,10 @@ use std::io;
 
 use bzip2::{Decompress, Status};
 use crc_fast::{CrcAlgorithm, checksum};
+use veritar_core::{Condition, bytes_at, to_u64, to_usize};
 
-use super::{Context, Salvage};
-use crate::condition::Condition;
-use crate::envelope::salvaged::{Collector, Salvaged};
-use crate::integer::{bytes_at, to_u64, to_usize};
+use super::{Salvage, SalvageContext};
+use crate::salvaged::{Collector, Salvaged};
 
 /// Pi and its square root, which begin a block and end a stream.
 const BLOCK: u64 = 0x3141_5926_5359;
@@ -34,7 +33,7 @@ impl Salvage for Bzip2 {
         input.last_chunk::<11>().is_some_and(|end| magics(end).any(|(_, is_block)| !is_block))
     }
 
-    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+    fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let mut content = Collector::new(&input.bytes, context.limits);
         salvage(&input.bytes, &mut content)?;
         content.finish()

@@ -4,11 +4,10 @@ use std::hash::Hasher as _;
 use std::io;
 
 use twox_hash::XxHash32;
+use veritar_core::{Condition, bytes_at, to_usize};
 
-use super::{Context, Salvage};
-use crate::condition::Condition;
-use crate::envelope::salvaged::{Collector, Salvaged};
-use crate::integer::{bytes_at, to_usize};
+use super::{Salvage, SalvageContext};
+use crate::salvaged::{Collector, Salvaged};
 
 const MAGIC: [u8; 4] = [0x04, 0x22, 0x4D, 0x18];
 const OLD_MAGIC: [u8; 4] = [0x02, 0x21, 0x4C, 0x18];
@@ -22,7 +21,7 @@ const FOLLOWING_BLOCKS: u32 = 3;
 pub(super) struct Lz4;
 
 impl Salvage for Lz4 {
-    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+    fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let mut content = Collector::new(&input.bytes, context.limits);
         let mut rest = &*input.bytes;
         while let Some((frame, skipped)) = Frame::find(rest) {

@@ -5,13 +5,11 @@ use std::io;
 use flate2::Crc;
 use lzma_rust2::{Action, LzmaStream, Status};
 use memchr::memmem;
+use veritar_core::{Condition, Limits, bytes_at, to_usize};
 
-use super::{Context, Salvage};
-use crate::condition::Condition;
-use crate::envelope::lzip::{HEADER_BYTES, PROPERTIES, dictionary_size};
-use crate::envelope::salvaged::{Collector, Salvaged};
-use crate::integer::{bytes_at, to_usize};
-use crate::limits::Limits;
+use super::{Salvage, SalvageContext};
+use crate::lzip::{HEADER_BYTES, PROPERTIES, dictionary_size};
+use crate::salvaged::{Collector, Salvaged};
 
 /// The decoder drops the output of a step that meets damage, so steps are short.
 pub(super) const STEP_BYTES: usize = 512;
@@ -29,7 +27,7 @@ impl Salvage for Lzip {
         start.and_then(|start| bytes_at(input, start)) == Some(*b"LZIP")
     }
 
-    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+    fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let mut content = Collector::new(&input.bytes, context.limits);
         let mut end = 0;
         for (start, dictionary) in members(&input.bytes) {

@@ -7,7 +7,7 @@
 //! Every format finds its next place in another way, and implements [`Salvage`] in a file of its own.
 
 mod bzip2;
-pub mod deflate;
+pub(crate) mod deflate;
 mod lz4;
 mod lzip;
 mod openpgp;
@@ -17,20 +17,19 @@ mod zstd;
 use std::io;
 
 use bytes::Bytes;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Finding, Limits, Location, SecretProvider, to_u64, to_usize};
+use veritar_io::{CHUNK_BYTES, Chunk, MemorySource, Source, whole_content};
+
+use crate::layer::{Layer, OpenedLayer};
+use crate::layer_report::{Format, Integrity, LayerReport};
+use crate::mangled::{IsHeader, find_headers};
+use crate::salvaged::{Collector, Salvaged, TooMuchContent};
+use crate::sniff::sniff;
+use crate::stack::{LayerStack, Unwrapped, open_layer};
+use crate::trust::TrustPolicy;
 
 pub use openpgp::message_key;
-
-use super::mangled::{IsHeader, find_headers};
-use super::salvaged::{Collector, Salvaged, TooMuchContent};
-use super::stack::open_layer;
-use super::{Format, Integrity, Layer, LayerReport, LayerStack, OpenedLayer, TrustPolicy, Unwrapped, sniff};
-use crate::code;
-use crate::finding::{Finding, Severity};
-use crate::integer::{to_u64, to_usize};
-use crate::limits::Limits;
-use crate::location::{Depth, Location};
-use crate::secret::SecretProvider;
-use crate::source::{CHUNK_BYTES, Chunk, MemorySource, Source, whole};
 
 /// Bytes that show the format of a layer.
 const HEAD_BYTES: usize = 4096;
@@ -48,7 +47,7 @@ trait Salvage {
     }
 
     /// Everything that can be decoded of `input`.
-    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged>;
+    fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged>;
 }
 
 const FORMATS: [(Format, &dyn Salvage); 7] = [
@@ -62,7 +61,7 @@ const FORMATS: [(Format, &dyn Salvage); 7] = [
 ];
 
 /// What all layers are read with.
-pub struct Context<'a> {
+pub struct SalvageContext<'a> {
     /// What the archive may demand.
     pub limits: &'a Limits,
     /// Whether content that fails its authentication is kept.
@@ -99,8 +98,8 @@ pub struct SalvagedLayer {
 ///
 /// # Errors
 /// The input could not be read, a secret could not be fetched, or there is no space for the content.
-pub fn open(mut source: Box<dyn Source>, context: &mut Context<'_>) -> io::Result<Unwrapped> {
-    let mut archive = SalvagedArchive { content: whole(&mut *source)?.into(), ..SalvagedArchive::default() };
+pub fn open_salvaged(mut source: Box<dyn Source>, context: &mut SalvageContext<'_>) -> io::Result<Unwrapped> {
+    let mut archive = SalvagedArchive { content: whole_content(&mut *source)?.into(), ..SalvagedArchive::default() };
     source.check_unchanged()?;
     let (mut reports, mut depth) = (Vec::<LayerReport>::new(), Depth::default());
     while u64::from(depth.0) < context.limits.layers
@@ -139,7 +138,7 @@ fn is_outside_message(finding: &Finding) -> bool {
         && [&code::OPENPGP_TRAILING, &code::OPENPGP_ARMOR_CHECKSUM].contains(&finding.code)
 }
 
-impl Context<'_> {
+impl SalvageContext<'_> {
     /// The format of the next layer, also if its beginning is lost.
     fn format_of(&self, archive: &SalvagedArchive) -> Option<Format> {
         let input = &*archive.content.bytes;

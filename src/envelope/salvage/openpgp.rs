@@ -3,22 +3,21 @@
 use std::io;
 
 use bytes::Bytes;
+use veritar_core::{Secret, SecretProvider, to_usize};
 
 use super::bzip2::{self, Bzip2};
 use super::deflate::{self, Gzip};
-use super::{Context, Salvage, same_bytes};
-use crate::envelope::mangled::find_headers;
-use crate::envelope::openpgp::parts::{self, Content};
-use crate::envelope::openpgp::{MessageKey, without_armor};
-use crate::envelope::salvaged::{Collector, Salvaged};
-use crate::envelope::sniff;
-use crate::integer::to_usize;
-use crate::secret::{Secret, SecretProvider};
+use super::{Salvage, SalvageContext, same_bytes};
+use crate::mangled::find_headers;
+use crate::openpgp::parts::{self, Content};
+use crate::openpgp::{MessageKey, without_armor};
+use crate::salvaged::{Collector, Salvaged};
+use crate::sniff::sniff;
 
 pub(super) struct OpenPgp;
 
 impl Salvage for OpenPgp {
-    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+    fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let mut packets = without_armor(input)?;
         if parts::find_content(&packets.bytes).is_none() {
             let Some(key) = find_key(&packets.bytes, context)? else { return Ok(Salvaged::default()) };
@@ -75,11 +74,11 @@ fn prove_start(content: &mut Salvaged, compressed: &Salvaged) {
 ///
 /// # Errors
 /// A secret could not be fetched, or there is no space for a temporary file.
-pub fn message_key(message: &Bytes, context: &mut Context<'_>) -> io::Result<Option<MessageKey>> {
+pub fn message_key(message: &Bytes, context: &mut SalvageContext<'_>) -> io::Result<Option<MessageKey>> {
     find_key(&without_armor(&message.clone().into())?.bytes, context)
 }
 
-fn find_key(message: &Bytes, context: &mut Context<'_>) -> io::Result<Option<MessageKey>> {
+fn find_key(message: &Bytes, context: &mut SalvageContext<'_>) -> io::Result<Option<MessageKey>> {
     let is_header = context.is_header;
     // With a wrong key, all bytes are random.
     let is_decrypted = |packets: &Salvaged| {

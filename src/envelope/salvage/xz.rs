@@ -3,16 +3,15 @@
 use std::io;
 
 use memchr::memmem;
+use veritar_core::{Condition, bytes_at, le_u32, to_usize};
 
 use super::lzip::STEP_BYTES;
-use super::{Context, Salvage};
-use crate::condition::Condition;
-use crate::envelope::salvaged::{Collector, Salvaged};
-use crate::envelope::xz::block::{Block, Progress};
-use crate::envelope::xz::check::CheckType;
-use crate::envelope::xz::header::{BlockHeader, StreamFlags};
-use crate::envelope::xz::{HEADER_BYTES, MAGIC};
-use crate::integer::{bytes_at, le_u32, to_usize};
+use super::{Salvage, SalvageContext};
+use crate::salvaged::{Collector, Salvaged};
+use crate::xz::block::{Block, Progress};
+use crate::xz::check::CheckType;
+use crate::xz::header::{BlockHeader, StreamFlags};
+use crate::xz::{HEADER_BYTES, MAGIC};
 
 /// With all sizes and filters, a block header is no longer.
 const MAX_HEADER_BYTES: usize = 64;
@@ -31,7 +30,7 @@ impl Salvage for Xz {
         footer(input).is_some()
     }
 
-    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+    fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let input = &*input.bytes;
         let mut content = Collector::new(input, context.limits);
         // The default of xz. A wrong guess proves nothing.

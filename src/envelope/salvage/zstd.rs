@@ -3,13 +3,13 @@
 use std::io;
 
 use memchr::memmem;
+use veritar_core::{Depth, to_usize};
+use veritar_io::{MemorySource, Source, leading_zeros};
 
-use super::{Context, Salvage, is_whole};
-use crate::envelope::salvaged::{Collector, Salvaged};
-use crate::envelope::{Integrity, zstd};
-use crate::integer::to_usize;
-use crate::location::Depth;
-use crate::source::{MemorySource, Source, leading_zeros};
+use super::{Salvage, SalvageContext, is_whole};
+use crate::layer_report::Integrity;
+use crate::salvaged::{Collector, Salvaged};
+use crate::zstd;
 
 const MAGIC: &[u8] = b"\x28\xB5\x2F\xFD";
 
@@ -33,7 +33,7 @@ impl Salvage for Zstd {
             .any(|start| frame_end(input, start) == Some(input.len()))
     }
 
-    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+    fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let input = &input.bytes;
         let mut content = Collector::new(input, context.limits);
         let (mut at, mut known_until, mut is_searching) = (0_usize, 0, false);
@@ -57,7 +57,7 @@ impl Salvage for Zstd {
             let bytes = zstd_safe::find_frame_compressed_size(&rest).unwrap_or(usize::MAX).min(rest.len());
             let frame: Box<dyn Source> = Box::new(MemorySource::new(rest.slice(..bytes)));
             let start = content.bytes();
-            let reports = content.add_layer(zstd::open(Box::new(frame), Depth::default(), context.limits))?;
+            let reports = content.add_layer(zstd::open_zstd(Box::new(frame), Depth::default(), context.limits))?;
             let Some(report) = reports.last() else { break };
             is_searching = !is_whole(report);
             if !is_searching {

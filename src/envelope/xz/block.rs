@@ -3,15 +3,14 @@
 use std::io;
 
 use lzma_rust2::{Action, Lzma2Stream, Status};
+use veritar_core::{code, to_u64, to_usize};
+use veritar_io::PooledBuffer;
 
 use super::State;
 use super::check::{CheckType, ContentCheck};
 use super::filters::Filters;
 use super::header::BlockHeader;
-use crate::code;
-use crate::envelope::codec::DecoderContext;
-use crate::integer::{to_u64, to_usize};
-use crate::source::PooledBuffer;
+use crate::codec::DecoderContext;
 
 pub(crate) struct Block {
     pub(crate) number: u64,

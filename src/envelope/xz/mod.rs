@@ -4,29 +4,27 @@
 //! The container is parsed here, so that every check, size and filter is verified; a library decodes LZMA2. The result
 //! is "verified" only if every block has a known check that passes, and header, blocks, index and footer agree.
 
-pub(super) mod block;
-pub(super) mod check;
+pub(crate) mod block;
+pub(crate) mod check;
 mod filters;
-pub(super) mod header;
+pub(crate) mod header;
 mod parallel;
 
 use std::io;
 
 use flate2::Crc;
-
-use self::block::Block;
-use self::check::CheckType;
-use self::header::{BlockHeader, HeaderError, StreamFlags, multibyte_integer};
-use self::parallel::{ParallelBlock, ParallelBlocks};
-use super::codec::{self, Codec, DecoderContext, MemberFormat};
-use super::{Format, Integrity, Layer};
-use crate::code;
-use crate::finding::Severity;
-use crate::integer::to_u64;
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::source::PooledBuffer;
 use sha2::{Digest as _, Sha256};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Limits, to_u64};
+use veritar_io::PooledBuffer;
+
+use crate::codec::{self, Codec, DecoderContext, MemberFormat};
+use crate::layer::Layer;
+use crate::layer_report::{Format, Integrity};
+use block::Block;
+use check::CheckType;
+use header::{BlockHeader, HeaderError, StreamFlags, multibyte_integer};
+use parallel::{ParallelBlock, ParallelBlocks};
 
 /// Padding is only a note, because the format allows it in multiples of four bytes.
 const STREAM: MemberFormat = MemberFormat {
@@ -37,13 +35,13 @@ const STREAM: MemberFormat = MemberFormat {
     trailing: &code::COMPRESSED_TRAILING,
 };
 
-pub(super) const MAGIC: [u8; 6] = [0xFD, b'7', b'z', b'X', b'Z', 0];
+pub(crate) const MAGIC: [u8; 6] = [0xFD, b'7', b'z', b'X', b'Z', 0];
 
 /// The size of a stream header, and of a stream footer.
-pub(super) const HEADER_BYTES: usize = 12;
+pub(crate) const HEADER_BYTES: usize = 12;
 
 /// Opens an xz layer on `inner`; `depth` is the new layer's. Blocks are decoded on up to `threads` threads.
-pub fn open(inner: Box<dyn Layer>, depth: Depth, limits: &Limits, threads: usize) -> Box<dyn Layer> {
+pub fn open_xz(inner: Box<dyn Layer>, depth: Depth, limits: &Limits, threads: usize) -> Box<dyn Layer> {
     let xz = Xz {
         max_window_bytes: limits.decoder_memory,
         state: State::BetweenStreams,

@@ -14,13 +14,14 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
+use veritar_core::{to_u64, to_usize};
+use veritar_io::{CHUNK_BYTES, PooledBuffer};
+
 use super::State;
 use super::block::{Block, DecodeStep, Progress};
 use super::check::CheckType;
 use super::header::BlockHeader;
-use crate::envelope::codec::{DecoderContext, WINDOW_BYTES};
-use crate::integer::{to_u64, to_usize};
-use crate::source::{CHUNK_BYTES, PooledBuffer};
+use crate::codec::{DecoderContext, WINDOW_BYTES};
 
 /// Memory for the blocks of all threads: for each, its dictionary and the larger of its compressed and decompressed
 /// data, because one shrinks while the other grows. If the input is not in memory, the data before the blocks counts as

@@ -13,7 +13,7 @@ pub(super) fn key_hash(key: &[u8]) -> u32 {
 }
 
 /// 64-bit FNV-1a.
-pub(in crate::probe) fn fnv1a<'a>(bytes: impl IntoIterator<Item = &'a u8>) -> u64 {
+pub(crate) fn fnv1a<'a>(bytes: impl IntoIterator<Item = &'a u8>) -> u64 {
     let hash = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01B3);
     bytes.into_iter().fold(0xCBF2_9CE4_8422_2325, hash)
 }

@@ -1,9 +1,9 @@
 //! Reads the freelist: the numbers of all unused pages, in ascending order.
 
 use thiserror::Error;
+use veritar_core::{le_u64, to_u64, to_usize};
 
 use super::page::{FREELIST, HEADER_BYTES, PageHeader};
-use crate::integer::{le_u64, to_u64, to_usize};
 
 /// A count in the header that is too small for the real one, which is the first number of the list.
 const COUNT_FOLLOWS: u16 = 0xFFFF;

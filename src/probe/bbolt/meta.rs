@@ -1,9 +1,9 @@
 //! Parses a meta page. bbolt keeps two, written in turn, and opens the file by the newer one that is valid.
 
 use thiserror::Error;
+use veritar_core::{le_u32, le_u64, to_u64};
 
 use super::bytes::fnv1a;
-use crate::integer::{le_u32, le_u64, to_u64};
 
 /// Bytes of a page header and the meta data after it.
 pub(super) const BYTES: usize = 80;

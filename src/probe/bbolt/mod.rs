@@ -13,16 +13,17 @@ mod page;
 mod reader;
 mod tree;
 
-pub(super) use bytes::fnv1a;
-pub(super) use reader::DatabaseReader;
+pub(crate) use bytes::fnv1a;
+pub(crate) use reader::DatabaseReader;
+use veritar_core::code;
+
+use crate::kind::{Probe, ProbeInput, ProbeKind};
+use crate::result::ProbeResult;
+use crate::settings::has_word;
 use reader::PageType;
 use tree::{PageUse, TreeCheck};
 
-use super::settings::has_word;
-use super::{Probe, ProbeInput, ProbeKind, ProbeResult};
-use crate::code;
-
-pub(super) const KIND: ProbeKind = ProbeKind {
+pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "bbolt",
     about: "checks a bbolt database: its length, its meta pages, its freelist, and every page in use",
     settings: &[("empty", "`allowed` accepts an empty file, in which bbolt creates a new database")],
@@ -75,11 +76,11 @@ impl Probe for BboltProbe {
 
 /// Names of buckets and keys that the caller wants details of.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct TrackedNames {
+pub(crate) struct TrackedNames {
     /// Buckets of the root.
-    pub(super) buckets: &'static [&'static [u8]],
+    pub(crate) buckets: &'static [&'static [u8]],
     /// Keys whose values are kept if they are small and in one of these buckets.
-    pub(super) keys: &'static [&'static [u8]],
+    pub(crate) keys: &'static [&'static [u8]],
 }
 
 impl TrackedNames {
@@ -94,7 +95,7 @@ impl TrackedNames {
 }
 
 /// Summarises the keys of a page while it is parsed. One summary is kept for each page, so it must be small.
-pub(super) trait KeySummary: Copy + Default + std::fmt::Debug + Send {
+pub(crate) trait KeySummary: Copy + Default + std::fmt::Debug + Send {
     /// How much of each value [`Self::add`] needs, in bytes; 0 if it is not needed at all.
     const VALUE_BYTES: u64;
 
@@ -115,74 +116,74 @@ impl KeySummary for () {
 }
 
 #[derive(Debug)]
-pub(super) struct Database<'a, S: KeySummary> {
-    pub(super) page_size: u64,
+pub(crate) struct Database<'a, S: KeySummary> {
+    pub(crate) page_size: u64,
     /// The high-water mark.
-    pub(super) page_count: u64,
-    pub(super) txid: u64,
+    pub(crate) page_count: u64,
+    pub(crate) txid: u64,
     /// `None` without a freelist.
-    pub(super) free_pages: Option<u64>,
-    pub(super) buckets: u64,
+    pub(crate) free_pages: Option<u64>,
+    pub(crate) buckets: u64,
     /// Keys in all buckets, not counting the names of buckets.
-    pub(super) keys: u64,
+    pub(crate) keys: u64,
     /// Keys in the buckets of the root, not counting nested buckets.
-    pub(super) root_bucket_keys: u64,
+    pub(crate) root_bucket_keys: u64,
     tracked_buckets: Vec<TrackedBucket<S>>,
     /// Bucket ID, index of the key, and value.
     values: Vec<(u8, usize, Vec<u8>)>,
     /// Whether every page in use was read and has no error.
-    pub(super) is_complete: bool,
+    pub(crate) is_complete: bool,
     reader: &'a DatabaseReader<S>,
     /// The use of each page, by page number.
     uses: Vec<PageUse>,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct TrackedBucket<S> {
+pub(crate) struct TrackedBucket<S> {
     id: u8,
-    pub(super) keys: u64,
+    pub(crate) keys: u64,
     /// Summary of all keys in the bucket.
-    pub(super) summary: S,
+    pub(crate) summary: S,
 }
 
 impl<S: KeySummary> Database<'_, S> {
     /// The bucket with this [`TrackedNames::bucket_id`].
-    pub(super) fn bucket(&self, id: u8) -> Option<TrackedBucket<S>> {
+    pub(crate) fn bucket(&self, id: u8) -> Option<TrackedBucket<S>> {
         self.tracked_buckets.iter().find(|bucket| bucket.id == id).copied()
     }
 
     /// The value of the key at index `key` of [`TrackedNames::keys`].
-    pub(super) fn value(&self, bucket: u8, key: usize) -> Option<&[u8]> {
+    pub(crate) fn value(&self, bucket: u8, key: usize) -> Option<&[u8]> {
         let mut values = self.values.iter().filter(|(in_bucket, index, _)| (*in_bucket, *index) == (bucket, key));
         values.next().map(|(.., value)| value.as_slice())
     }
 
     /// What was kept of single keys, for each page in use.
-    pub(super) fn records(&self) -> impl Iterator<Item = &[u8]> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = &[u8]> {
         let pages = self.reader.pages.iter().zip(&self.uses).filter(|(_, page_use)| **page_use == PageUse::Tree);
         pages.filter(|(page, _)| page.page_type == PageType::Leaf).map(|(page, _)| self.reader.records_of(*page))
     }
 
     /// Whether single keys were left out because there were too many.
-    pub(super) fn has_dropped_records(&self) -> bool {
+    pub(crate) fn has_dropped_records(&self) -> bool {
         self.reader.has_dropped_records
     }
 
     /// Whether tracked values were left out because there were too many old copies of them. Those in the root page are
     /// always kept.
-    pub(super) fn has_dropped_values(&self) -> bool {
+    pub(crate) fn has_dropped_values(&self) -> bool {
         self.reader.has_dropped_values
     }
 
     /// Whether both meta pages describe the same state, as in a copy that bbolt writes. True if one is invalid.
-    pub(super) fn has_equal_metas(&self) -> bool {
+    pub(crate) fn has_equal_metas(&self) -> bool {
         let [Some(Ok(first)), Some(Ok(second))] = &self.reader.metas else { return true };
         (first.root, first.freelist, first.page_count) == (second.root, second.freelist, second.page_count)
     }
 }
 
 /// Checks a database that was read to its end. `None` where it has no valid meta page.
-pub(super) fn check_database<'a, S: KeySummary>(
+pub(crate) fn check_database<'a, S: KeySummary>(
     reader: &'a DatabaseReader<S>,
     result: &mut ProbeResult,
 ) -> Option<Database<'a, S>> {

@@ -4,10 +4,10 @@
 //! ascending order, so a flipped bit in the structure shows as an error.
 
 use thiserror::Error;
+use veritar_core::{le_u16, le_u32, le_u64, to_u64, to_usize};
 
 use super::bytes::{key_hash, key_prefix};
 use super::{KeySummary, TrackedNames};
-use crate::integer::{le_u16, le_u32, le_u64, to_u64, to_usize};
 
 /// Bytes of a page header and of a bucket header.
 pub(super) const HEADER_BYTES: usize = 16;

@@ -5,14 +5,14 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::{Limits, to_u64, to_usize};
+
 use super::freelist::Freelist;
 use super::meta::{self, Meta, MetaError};
 use super::page::{
     BRANCH, Bucket, Child, FREELIST, HEADER_BYTES, LEAF, META, PageError, PageHeader, PageParser, TrackedValue,
 };
 use super::{KeySummary, TrackedNames};
-use crate::integer::{to_u64, to_usize};
-use crate::limits::Limits;
 
 /// References kept for each page that the limit allows: a branch of 4096 bytes may have 250.
 const REFERENCES_PER_PAGE: u64 = 8;
@@ -76,7 +76,7 @@ struct OpenPage<S: KeySummary> {
 }
 
 #[derive(Debug)]
-pub(in crate::probe) struct DatabaseReader<S: KeySummary = ()> {
+pub(crate) struct DatabaseReader<S: KeySummary = ()> {
     tracked: TrackedNames,
     max_pages: u64,
     max_overlaps: usize,
@@ -114,7 +114,7 @@ pub(in crate::probe) struct DatabaseReader<S: KeySummary = ()> {
 }
 
 impl<S: KeySummary> DatabaseReader<S> {
-    pub(in crate::probe) fn new(tracked: TrackedNames, limits: &Limits) -> Self {
+    pub(crate) fn new(tracked: TrackedNames, limits: &Limits) -> Self {
         Self {
             tracked,
             max_pages: limits.bbolt_pages.min(MAX_PAGES),
@@ -143,7 +143,7 @@ impl<S: KeySummary> DatabaseReader<S> {
         }
     }
 
-    pub(in crate::probe) fn feed(&mut self, bytes: &[u8]) {
+    pub(crate) fn feed(&mut self, bytes: &[u8]) {
         let mut rest = bytes;
         while !rest.is_empty() {
             let taken = match self.stage {
@@ -213,7 +213,7 @@ impl<S: KeySummary> DatabaseReader<S> {
     }
 
     /// Bytes read so far.
-    pub(in crate::probe) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
 

@@ -4,14 +4,15 @@
 
 use std::collections::VecDeque;
 
+use veritar_core::code::{self, Code};
+use veritar_core::{to_u64, to_usize};
+
 use super::freelist::FreelistError;
 use super::meta::Meta;
 use super::page::{Bucket, PageError};
 use super::reader::{DatabaseReader, PageInfo, PageType};
 use super::{Database, KeySummary, TrackedBucket};
-use crate::code::{self, Code};
-use crate::integer::{to_u64, to_usize};
-use crate::probe::ProbeResult;
+use crate::result::ProbeResult;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum PageUse {

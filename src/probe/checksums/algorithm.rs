@@ -3,8 +3,7 @@
 use md5::{Digest as _, Md5};
 use sha1::Sha1;
 use sha2::{Sha224, Sha256, Sha384, Sha512};
-
-use crate::checksum::ChecksumAlgorithm;
+use veritar_core::ChecksumAlgorithm;
 
 /// A set of algorithms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -58,7 +57,7 @@ fn bit(algorithm: ChecksumAlgorithm) -> u8 {
 }
 
 /// Computes several digests of the same content.
-pub(crate) struct ChecksumHasher(Vec<State>);
+pub struct ChecksumHasher(Vec<State>);
 
 enum State {
     Crc32c(u32),
@@ -71,7 +70,8 @@ enum State {
 }
 
 impl ChecksumHasher {
-    pub(crate) fn new(algorithms: ChecksumAlgorithms) -> Self {
+    /// Starts one hasher for each of the algorithms.
+    pub fn new(algorithms: ChecksumAlgorithms) -> Self {
         let state = |algorithm| match algorithm {
             ChecksumAlgorithm::Crc32c => State::Crc32c(0),
             ChecksumAlgorithm::Md5 => State::Md5(Md5::default()),
@@ -84,7 +84,8 @@ impl ChecksumHasher {
         Self(algorithms.iter().map(state).collect())
     }
 
-    pub(crate) fn update(&mut self, bytes: &[u8]) {
+    /// Hashes the next piece of the content.
+    pub fn update(&mut self, bytes: &[u8]) {
         for state in &mut self.0 {
             match state {
                 State::Crc32c(checksum) => *checksum = crc32c::crc32c_append(*checksum, bytes),
@@ -114,7 +115,7 @@ impl ChecksumHasher {
     }
 
     /// The digest of a hasher with one algorithm.
-    pub(crate) fn finish_one(self) -> Vec<u8> {
+    pub fn finish_one(self) -> Vec<u8> {
         self.finish().pop().map(|(_, digest)| digest).unwrap_or_default()
     }
 }

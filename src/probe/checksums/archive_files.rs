@@ -1,10 +1,10 @@
 //! All files of an archive with their digests, to compare them with lists that may come later.
 
+use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits};
+
 use super::{BackupPart, Content, FileTable, folder_of, resolve};
-use crate::checksum::ChecksumAlgorithm;
-use crate::entry::{Entry, EntryKind};
-use crate::limits::Limits;
-use crate::probe::{Evidence, ProbeResult};
+use crate::evidence::Evidence;
+use crate::result::ProbeResult;
 
 /// Memory for the files of an archive that no rule set recognises yet. Few archives have checksums.
 const MAX_EARLY_BYTES: usize = 16 << 20;

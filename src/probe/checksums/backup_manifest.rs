@@ -4,10 +4,7 @@
 
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
-
-use super::from_hex;
-use crate::checksum::ChecksumAlgorithm;
-use crate::text::hex;
+use veritar_core::{ChecksumAlgorithm, bytes_from_hex as from_hex, hex};
 
 /// Maximum size of one file's object. Paths have at most 4 KiB.
 const MAX_OBJECT_BYTES: usize = 64 << 10;
@@ -154,7 +151,7 @@ fn item(object: &[u8]) -> Option<Item> {
 }
 
 /// A position in the WAL, such as `0/3000028`.
-pub(in crate::probe) fn parse_lsn(text: &str) -> Option<u64> {
+pub(crate) fn parse_lsn(text: &str) -> Option<u64> {
     let (high, low) = text.split_once('/')?;
     let (high, low) = (u32::from_str_radix(high, 16).ok()?, u32::from_str_radix(low, 16).ok()?);
     Some(u64::from(high) << 32 | u64::from(low))

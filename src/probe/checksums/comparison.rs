@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Limits, escaped_short, hex, normalized};
+
 use super::data_directory::DataDirectories;
 use super::disk::{Disk, Found};
 use super::relocation::{below, relocated};
 use super::{ArchiveFiles, ChecksumList, Content, DigestNeed, File, FileTable, folder_of, resolve};
-use crate::code::{self, Code, Severity};
-use crate::entry::normalized;
-use crate::limits::Limits;
-use crate::probe::postgres::{self, WalSegment, check_wal};
-use crate::probe::restored::no_rows;
-use crate::probe::{ComparedFault, Evidence, MemberEvidence, ProbeResult};
-use crate::text::{escaped_short, hex};
+use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
+use crate::postgres::{self, WalSegment, check_wal};
+use crate::restored::no_rows;
+use crate::result::ProbeResult;
 
 /// Faults of one code that are kept. More say nothing new.
 const MAX_FAULTS: usize = 1_000;

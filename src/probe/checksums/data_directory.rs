@@ -3,14 +3,15 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::code::{self, Severity};
+use veritar_core::escaped_short;
+
 use super::comparison::Faults;
 use super::databases::{CatalogCheck, Catalogs, PAGE_BYTES, Tablespaces};
 use super::disk::{Disk, inside};
 use super::{ArchiveFiles, Content, WalRange, folder_of};
-use crate::code::{self, Severity};
-use crate::probe::postgres::{DataFile, StartWal, check_wal};
-use crate::probe::{Evidence, MemberEvidence};
-use crate::text::escaped_short;
+use crate::evidence::{Evidence, MemberEvidence};
+use crate::postgres::{DataFile, StartWal, check_wal};
 
 /// Tablespaces that are checked, and folders above one that the archive may begin with. No server has as many.
 const MAX_TABLESPACES: usize = 1_000;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use veritar_core::{code, escaped_short};
+
 use super::comparison::Faults;
 use super::disk::{Disk, inside};
-use crate::code;
-use crate::probe::MemberEvidence;
-use crate::probe::postgres::CatalogRow;
-use crate::text::escaped_short;
+use crate::evidence::MemberEvidence;
+use crate::postgres::CatalogRow;
 
 pub(super) const PAGE_BYTES: u64 = 8_192;
 

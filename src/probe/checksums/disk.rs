@@ -5,11 +5,11 @@ use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
 use std::collections::{HashMap, HashSet};
 
+use veritar_core::{composed, escaped_short, normalized};
+
 use super::{ArchiveFiles, Content, File, FileTable, folder_of};
-use crate::entry::normalized;
-use crate::probe::postgres::WalSegment;
-use crate::probe::{Evidence, MemberEvidence};
-use crate::text::{composed, escaped_short};
+use crate::evidence::{Evidence, MemberEvidence};
+use crate::postgres::WalSegment;
 
 /// Symbolic links that are followed for one file.
 const MAX_LINKS: usize = 40;

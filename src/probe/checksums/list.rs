@@ -2,19 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use veritar_core::code::{self, Severity};
+use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, Limits, TextDecoder, to_usize};
+
 use super::backup_manifest::{Item, ManifestReader};
 use super::mtree::Mtree;
 use super::{ChecksumAlgorithms, Content, File, FileTable, WalRange, resolve};
-use crate::checksum::ChecksumAlgorithm;
-use crate::checksum::{ChecksumLine, ChecksumLines};
-use crate::code::{self, Severity};
-use crate::integer::to_usize;
-use crate::limits::Limits;
-use crate::probe::settings::has_word;
-use crate::probe::{ContentFault, Evidence, Probe, ProbeInput, ProbeKind, ProbeResult};
-use crate::text::TextDecoder;
+use crate::evidence::Evidence;
+use crate::kind::{Probe, ProbeInput, ProbeKind};
+use crate::result::{ContentFault, ProbeResult};
+use crate::settings::has_word;
 
-pub(in crate::probe) static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "checksums",
     about: "a list of the checksums of other members, which a [[checksums]] rule compares: by `sha256sum`, `md5sum` and their \
             relatives, `shasum --tag`, PowerShell's `Get-FileHash`, dpkg (`md5sums`), mtree, BagIt (`manifest-*.txt`) or PostgreSQL \
@@ -76,8 +75,11 @@ pub enum DigestNeed {
 /// A file that `pg_basebackup --format tar` writes beside the manifest.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BackupPart {
-    /// `base.tar`, with everything but tablespaces. If there is a `pg_wal.tar`, the WAL is there.
-    Base { has_wal: bool },
+    /// `base.tar`, with everything but tablespaces.
+    Base {
+        /// Whether it contains the WAL. If there is a `pg_wal.tar`, the WAL is in that file.
+        has_wal: bool,
+    },
     /// `16384.tar`, with the tablespace of this number.
     Tablespace(String),
     /// `pg_wal.tar`.
@@ -86,7 +88,7 @@ pub enum BackupPart {
 
 impl BackupPart {
     /// The name of its archive up to the first dot.
-    pub(crate) fn stem(&self) -> &str {
+    pub fn stem(&self) -> &str {
         match self {
             Self::Base { .. } => "base",
             Self::Tablespace(number) => number,
@@ -257,7 +259,7 @@ impl ChecksumList {
     }
 
     /// The archives that the files of a backup's manifest are in.
-    pub(crate) fn parts(&self) -> BTreeSet<BackupPart> {
+    pub fn parts(&self) -> BTreeSet<BackupPart> {
         let part = |file: File<'_>| match file.path.strip_prefix(b"pg_tblspc/") {
             None => BackupPart::Base { has_wal: true },
             Some(path) => {

@@ -2,10 +2,14 @@
 
 use std::sync::Arc;
 
+use veritar_core::ChecksumAlgorithm;
+
 use super::algorithm::ChecksumHasher;
 use super::{ChecksumAlgorithms, FileTable};
-use crate::checksum::ChecksumAlgorithm;
-use crate::probe::{DigestScope, Evidence, Probe, ProbeKind, ProbeResult, ProbeSettings, ProbeSpec};
+use crate::evidence::Evidence;
+use crate::kind::{DigestScope, Probe, ProbeKind, ProbeSettings};
+use crate::result::ProbeResult;
+use crate::runner::ProbeSpec;
 
 /// Not in the catalogue: a `[[checksums]]` rule requests it for every member.
 static KIND: ProbeKind = ProbeKind {

@@ -24,19 +24,17 @@ mod relocation;
 mod table;
 
 pub use algorithm::ChecksumAlgorithms;
-pub(crate) use algorithm::ChecksumHasher;
+pub use algorithm::ChecksumHasher;
 pub use archive_files::ArchiveFiles;
-pub use backup_manifest::WalRange;
-pub(super) use backup_manifest::parse_lsn;
+pub(crate) use backup_manifest::WalRange;
+pub(crate) use backup_manifest::parse_lsn;
 pub use comparison::ChecksumComparison;
-pub(super) use list::KIND;
-pub use list::{BackupPart, ChecksumList, DigestNeed};
+pub use list::BackupPart;
+pub(crate) use list::KIND;
+pub(crate) use list::{ChecksumList, DigestNeed};
 pub use member::member_probe;
-pub(super) use packed::PackedFiles;
-pub use table::{Content, File, FileTable};
-
-pub use crate::checksum::ChecksumAlgorithm;
-pub(super) use crate::checksum::bytes_from_hex as from_hex;
+pub(crate) use packed::PackedFiles;
+pub(crate) use table::{Content, File, FileTable};
 
 /// The folder that the file `path` is in.
 fn folder_of(path: &[u8]) -> &[u8] {
@@ -44,7 +42,7 @@ fn folder_of(path: &[u8]) -> &[u8] {
 }
 
 /// The path of `name`, which is relative to `folder` unless it begins with a slash. `None` if it leads out of the archive.
-pub(super) fn resolve(folder: &[u8], name: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn resolve(folder: &[u8], name: &[u8]) -> Option<Vec<u8>> {
     let folder = if name.starts_with(b"/") { &[] } else { folder };
     let mut parts: Vec<&[u8]> = Vec::new();
     for part in folder.split(|byte| *byte == b'/').chain(name.split(|byte| *byte == b'/')) {

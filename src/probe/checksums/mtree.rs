@@ -1,7 +1,6 @@
 //! Specifications of `mtree`, as NetBSD's program and libarchive write them.
 
-use super::from_hex;
-use crate::checksum::ChecksumAlgorithm;
+use veritar_core::{ChecksumAlgorithm, bytes_from_hex as from_hex};
 
 /// Folders below which a specification may descend.
 const MAX_DEPTH: usize = 1_024;

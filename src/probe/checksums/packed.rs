@@ -2,12 +2,13 @@
 
 use std::sync::{Arc, OnceLock};
 
+use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, normalized};
+
 use super::algorithm::ChecksumHasher;
 use super::{ChecksumAlgorithms, FileTable, folder_of, resolve};
-use crate::checksum::ChecksumAlgorithm;
-use crate::entry::{Entry, EntryKind, normalized};
-use crate::probe::postgres::{WalReader, WalSegment, is_data_file, read_data_file};
-use crate::probe::{Evidence, ProbeInput};
+use crate::evidence::Evidence;
+use crate::kind::ProbeInput;
+use crate::postgres::{WalReader, WalSegment, is_data_file, read_data_file};
 
 /// Digests that are computed if no list has been read yet. PostgreSQL uses the first by default.
 const DEFAULT: [ChecksumAlgorithm; 2] = [ChecksumAlgorithm::Crc32c, ChecksumAlgorithm::Sha256];
@@ -17,7 +18,7 @@ const MAX_DATA_FILE_BYTES: usize = 1 << 20;
 
 /// Collects the digests of all files of an inner archive, and what PostgreSQL needs to start from them.
 #[derive(Default)]
-pub(in crate::probe) struct PackedFiles {
+pub(crate) struct PackedFiles {
     folder: Vec<u8>,
     /// Those of all lists so far, if there was one.
     known: Arc<OnceLock<ChecksumAlgorithms>>,
@@ -43,7 +44,7 @@ struct CurrentFile {
 impl PackedFiles {
     /// `into` is the folder that the archive is extracted to, relative to its own. `{name}` in it is the archive's name up to the
     /// first dot.
-    pub(in crate::probe) fn new(input: &ProbeInput<'_>, into: &str, known: Arc<OnceLock<ChecksumAlgorithms>>) -> Self {
+    pub(crate) fn new(input: &ProbeInput<'_>, into: &str, known: Arc<OnceLock<ChecksumAlgorithms>>) -> Self {
         let name = input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
         let stem = String::from_utf8_lossy(name.split(|byte| *byte == b'.').next().unwrap_or_default());
         let own = input.path.strip_suffix(name).unwrap_or_default();
@@ -56,7 +57,7 @@ impl PackedFiles {
         }
     }
 
-    pub(in crate::probe) fn entry(&mut self, entry: &Entry<'_>) {
+    pub(crate) fn entry(&mut self, entry: &Entry<'_>) {
         self.current = None;
         self.wal = None;
         // Programs remove slashes at the start of a name.
@@ -77,7 +78,7 @@ impl PackedFiles {
         self.files.add_other(&path, entry, target.as_deref());
     }
 
-    pub(in crate::probe) fn data(&mut self, bytes: &[u8]) {
+    pub(crate) fn data(&mut self, bytes: &[u8]) {
         if let Some(current) = &mut self.current {
             current.hasher.update(bytes);
             if let Some(data) = current.data.as_mut().filter(|data| data.len() < MAX_DATA_FILE_BYTES) {
@@ -89,7 +90,7 @@ impl PackedFiles {
         }
     }
 
-    pub(in crate::probe) fn end(&mut self, is_complete: bool) {
+    pub(crate) fn end(&mut self, is_complete: bool) {
         let Some(CurrentFile { path, size, offset, hasher, data }) = self.current.take().filter(|_| is_complete) else {
             return;
         };
@@ -107,7 +108,7 @@ impl PackedFiles {
     }
 
     /// What was found; `None` if there are too many files.
-    pub(in crate::probe) fn into_evidence(self) -> Option<Vec<Evidence>> {
+    pub(crate) fn into_evidence(self) -> Option<Vec<Evidence>> {
         let segments = self.segments.into_iter().map(|segment| Evidence::WalSegment(Box::new(segment)));
         let others = segments.chain(self.data_files);
         (!self.is_truncated).then(|| std::iter::once(Evidence::Files(self.files)).chain(others).collect())

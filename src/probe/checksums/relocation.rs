@@ -3,9 +3,10 @@
 
 use std::borrow::Cow;
 
+use veritar_core::unix_name;
+
 use super::disk::Disk;
 use super::{ChecksumList, Content, FileTable, folder_of};
-use crate::checksum::unix_name;
 
 /// Folders above that of a list in which its files are looked for.
 const MAX_FOLDERS: usize = 16;

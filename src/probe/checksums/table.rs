@@ -1,7 +1,6 @@
 //! Files with their sizes and digests, in little memory: a cluster of databases may have a million files.
 
-use crate::checksum::ChecksumAlgorithm;
-use crate::entry::{Entry, EntryKind};
+use veritar_core::{ChecksumAlgorithm, Entry, EntryKind};
 
 /// A list of files. It stops growing at its limit.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

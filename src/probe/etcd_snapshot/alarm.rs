@@ -1,11 +1,12 @@
 //! Active alarms. They stay active after a restore.
 
+use veritar_core::code::{self, Severity};
+
 use super::ALARM;
 use super::revisions::Revisions;
-use crate::code::{self, Severity};
-use crate::probe::bbolt::Database;
-use crate::probe::protobuf::{FieldValue, Fields};
-use crate::probe::{ContentFault, ProbeResult};
+use crate::bbolt::Database;
+use crate::protobuf::{FieldValue, Fields};
+use crate::result::{ContentFault, ProbeResult};
 
 /// Numbers in an `AlarmMember` message of etcd.
 const ALARM_FIELD: u64 = 2;

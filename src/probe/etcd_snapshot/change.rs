@@ -1,9 +1,10 @@
 //! One record of the bucket `key`: a change of a key, which is a put or a deletion.
 
+use veritar_core::{to_u64, to_usize};
+
 use super::kubernetes::Namespaces;
-use crate::integer::{to_u64, to_usize};
-use crate::probe::bbolt::fnv1a;
-use crate::probe::protobuf::{Fields, push_varint};
+use crate::bbolt::fnv1a;
+use crate::protobuf::{Fields, push_varint};
 
 /// Bytes of a revision: two numbers with `_` in between.
 const REVISION_BYTES: usize = 17;

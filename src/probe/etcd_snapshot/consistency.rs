@@ -1,12 +1,12 @@
 //! Checks that the buckets of a snapshot are consistent with each other.
 
-use super::alarm;
+use veritar_core::code;
+
 use super::history::check_versions;
 use super::revisions::{Revisions, main_revision};
-use super::{BUCKETS, CLUSTER, CONSISTENT_INDEX, FINISHED_COMPACTION, KEY, META, SCHEDULED_COMPACTION};
-use crate::code;
-use crate::probe::ProbeResult;
-use crate::probe::bbolt::Database;
+use super::{BUCKETS, CLUSTER, CONSISTENT_INDEX, FINISHED_COMPACTION, KEY, META, SCHEDULED_COMPACTION, alarm};
+use crate::bbolt::Database;
+use crate::result::ProbeResult;
 
 /// Needs a database without errors. `is_snapshot` is false for a file that was copied from a data directory.
 pub(super) fn check(database: &Database<'_, Revisions>, is_snapshot: bool, result: &mut ProbeResult) {

@@ -1,12 +1,12 @@
 //! Finds missing changes that leave no gap in the revisions, because a compaction may have removed them.
 
+use veritar_core::{code, to_u64};
+
 use super::change::{Change, Revision};
 use super::kubernetes::Namespaces;
 use super::revisions::Revisions;
-use crate::code;
-use crate::integer::to_u64;
-use crate::probe::ProbeResult;
-use crate::probe::bbolt::Database;
+use crate::bbolt::Database;
+use crate::result::ProbeResult;
 
 /// Bytes of the records whose changes are compared at once. They take twice as much then, whatever the size of the database.
 const BYTES_AT_ONCE: u64 = 2 << 20;

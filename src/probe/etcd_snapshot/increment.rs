@@ -1,11 +1,14 @@
 //! Probe `etcd-increment`: the snapshots of etcd-backup-restore, `Full-0-LAST-TIME` and `Incr-FIRST-LAST-TIME`, with the first and last
 //! revision in them. A restore takes the latest full one, and then all incremental ones.
 
-use super::{DIGEST_BYTES, LastBytes};
-use crate::code;
-use crate::probe::{Definition, DigestScope, Evidence, Probe, ProbeKind, ProbeResult, Reference};
+use veritar_core::code;
 
-pub(in crate::probe) const KIND: ProbeKind = ProbeKind {
+use super::{DIGEST_BYTES, LastBytes};
+use crate::evidence::{Definition, Evidence, Reference};
+use crate::kind::{DigestScope, Probe, ProbeKind};
+use crate::result::ProbeResult;
+
+pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "etcd-increment",
     about: "a snapshot by etcd-backup-restore, named `Full-…` or `Incr-…`. An incremental one that is not compressed must match the SHA-256 \
             at its end. A `[[reference]]` from these members to themselves checks that none is missing after the latest full one",

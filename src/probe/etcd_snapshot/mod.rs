@@ -11,15 +11,15 @@ mod increment;
 mod kubernetes;
 mod revisions;
 
+use veritar_core::code;
+
+use crate::bbolt::{Database, DatabaseReader, TrackedNames, check_database};
+use crate::evidence::Evidence;
+use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
+use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
+use crate::settings::{has_word, value};
 use history::History;
 use revisions::Revisions;
-
-use super::bbolt::{Database, DatabaseReader, TrackedNames, check_database};
-use super::settings::{has_word, value};
-use super::{
-    ContentFault, DigestScope, Evidence, ExpectedDigest, Probe, ProbeInput, ProbeKind, ProbeResult, ProbeSettings,
-};
-use crate::code;
 
 /// Bytes of the SHA-256 at the end.
 const DIGEST_BYTES: u64 = 32;
@@ -65,9 +65,9 @@ const TRACKED: TrackedNames = TrackedNames {
     ],
 };
 
-pub(super) const INCREMENT: ProbeKind = increment::KIND;
+pub(crate) const INCREMENT: ProbeKind = increment::KIND;
 
-pub(super) const KIND: ProbeKind = ProbeKind {
+pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "etcd-snapshot",
     about: "checks an etcd snapshot: the bbolt database, and the SHA-256 at its end",
     settings: &[

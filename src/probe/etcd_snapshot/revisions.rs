@@ -3,7 +3,7 @@
 
 use super::alarm::Alarms;
 use super::change::{Change, Revision};
-use crate::probe::bbolt::KeySummary;
+use crate::bbolt::KeySummary;
 
 /// The main revision in a value of the bucket `meta`.
 pub(super) fn main_revision(value: &[u8]) -> Option<u64> {

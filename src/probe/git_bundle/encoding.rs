@@ -1,6 +1,6 @@
 //! How packs store objects: headers, numbers and deltas (gitformat-pack(5)).
 
-use crate::integer::to_usize;
+use veritar_core::to_usize;
 
 /// How an object is stored.
 pub(super) enum ObjectKind {

@@ -2,13 +2,10 @@
 
 use std::collections::HashMap;
 
+use veritar_core::{ChecksumAlgorithm, bytes_from_hex as from_hex, code, escaped_short, to_u64};
+
 use super::damaged;
-use crate::checksum::ChecksumAlgorithm;
-use crate::code;
-use crate::integer::to_u64;
-use crate::probe::ContentFault;
-use crate::probe::checksums::from_hex;
-use crate::text::escaped_short;
+use crate::result::ContentFault;
 
 /// Bytes that are kept of a line. Git stores references in files, whose paths have at most 4 KiB; the subject of a prerequisite may be longer.
 const MAX_LINE_BYTES: usize = 16 << 10;

@@ -14,15 +14,17 @@ mod header;
 mod objects;
 mod pack;
 
+use veritar_core::code::{self, Severity};
+use veritar_core::hex;
+
+use crate::evidence::{Definition, Evidence, Reference};
+use crate::kind::{Probe, ProbeKind};
+use crate::result::{ContentFault, ProbeResult};
 use header::{Header, HeaderReader};
 use objects::Searched;
 use pack::PackReader;
 
-use super::{ContentFault, Definition, Evidence, Probe, ProbeKind, ProbeResult, Reference};
-use crate::code::{self, Severity};
-use crate::text::hex;
-
-pub(super) const KIND: ProbeKind = ProbeKind {
+pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "git-bundle",
     about: "a Git bundle: its header, the checksum of its pack, and whether git can clone from it. A `[[reference]]` from these members to \
             themselves checks that incremental bundles, which Gitaly names REPOSITORY/BACKUP/002.bundle and so on, have the one before them",

@@ -7,12 +7,11 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 
 use flate2::{Decompress, FlushDecompress, Status};
+use veritar_core::{ChecksumAlgorithm, to_u64, to_usize};
 
 use super::encoding::{ObjectHeader, ObjectKind, apply_delta, read_number};
 use super::header::Tip;
-use crate::checksum::ChecksumAlgorithm;
-use crate::integer::{to_u64, to_usize};
-use crate::probe::checksums::{ChecksumAlgorithms, ChecksumHasher};
+use crate::checksums::{ChecksumAlgorithms, ChecksumHasher};
 
 /// Bytes of objects that are kept, once for commits and tag objects, and once for files and directories.
 const MAX_KEPT_BYTES: usize = 32 << 20;

@@ -1,12 +1,12 @@
 //! The pack of a bundle: a header, compressed objects, and a checksum of both (gitformat-pack(5)).
 
+use veritar_core::{ChecksumAlgorithm, to_u64};
+
 use super::damaged;
 use super::header::Header;
 use super::objects::{ObjectSearch, Searched};
-use crate::checksum::ChecksumAlgorithm;
-use crate::integer::to_u64;
-use crate::probe::ContentFault;
-use crate::probe::checksums::{ChecksumAlgorithms, ChecksumHasher};
+use crate::checksums::{ChecksumAlgorithms, ChecksumHasher};
+use crate::result::ContentFault;
 
 const HEADER_BYTES: usize = 12;
 

@@ -11,22 +11,18 @@ use std::sync::{Arc, Condvar, Mutex, OnceLock, PoisonError};
 
 use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
+use veritar_archive::{MemberAction, Sink, WalkOptions, detect_non_tar, walk_tar};
+use veritar_core::code::{self, Code, OnError, Severity};
+use veritar_core::{Depth, Entry, EntryKind, Finding, HashIndex, KnownSecrets, Limits, escaped_short, normalized};
+use veritar_envelope::{Layer, LayerReport, TrustPolicy, Unwrapped, is_complete, open_in_parallel};
+use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, Source as _};
 
 use super::{ImagePart, ImagePartKind};
-use crate::code::{self, Code, OnError, Severity};
-use crate::entry::{Entry, EntryKind, normalized};
-use crate::envelope::{self, Layer, LayerReport, TrustPolicy, Unwrapped};
-use crate::finding::Finding;
-use crate::hash_index::HashIndex;
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::probe::{Evidence, Probe, ProbeInput, ProbeKind, ProbeResult};
-use crate::secret::KnownSecrets;
-use crate::source::{BufferedSource, CHUNK_BYTES, ChunkStream, Source as _};
-use crate::text::escaped_short;
-use crate::walk::{MemberAction, Sink, WalkOptions, detect_non_tar, walk_tar};
+use crate::evidence::Evidence;
+use crate::kind::{Probe, ProbeInput, ProbeKind};
+use crate::result::ProbeResult;
 
-pub(in crate::probe) const KIND: ProbeKind = ProbeKind {
+pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "image-layer",
     about: "the layer of an image, compressed or not: it must be a tar that engines can unpack, with the content that the configuration of the \
             image names",
@@ -111,7 +107,7 @@ impl Probe for LayerProbe {
 }
 
 /// Takes the content of a layer. A small one is unpacked at its end, a larger one by a thread of its own.
-pub(in crate::probe) struct LayerReader {
+pub(crate) struct LayerReader {
     limits: Limits,
     size: u64,
     threads: usize,
@@ -121,18 +117,18 @@ pub(in crate::probe) struct LayerReader {
 }
 
 impl LayerReader {
-    pub(in crate::probe) fn new(input: &ProbeInput<'_>) -> Self {
+    pub(crate) fn new(input: &ProbeInput<'_>) -> Self {
         let (limits, size) = (input.limits.clone(), input.size);
         Self { limits, size, threads: 1, start: Vec::new(), queue: None, layer: Arc::default() }
     }
 
-    pub(in crate::probe) fn use_threads(&mut self, threads: usize) {
+    pub(crate) fn use_threads(&mut self, threads: usize) {
         if self.size > LARGE_BYTES {
             self.threads = threads;
         }
     }
 
-    pub(in crate::probe) fn update(&mut self, bytes: &[u8]) {
+    pub(crate) fn update(&mut self, bytes: &[u8]) {
         if self.queue.is_none() && self.start.len().saturating_add(bytes.len()) > CHUNK_BYTES {
             self.start_thread();
         }
@@ -159,7 +155,7 @@ impl LayerReader {
         self.queue = Some(sender);
     }
 
-    pub(in crate::probe) fn finish(self) -> Arc<UnpackedLayer> {
+    pub(crate) fn finish(self) -> Arc<UnpackedLayer> {
         if self.queue.is_none() {
             let _ = self.layer.0.set(unpack(Queue(once(self.start)), &self.limits, 1));
         }
@@ -254,7 +250,7 @@ fn unpack(queue: Queue, limits: &Limits, threads: usize) -> LayerContent {
         (code, finding.message.clone())
     });
     let fault = fault.or(contents.damage.map(|message| (&code::IMAGE_LAYERS, message)));
-    let digest = if envelope::is_complete(&layers) { digest } else { TarDigest::Unknown };
+    let digest = if is_complete(&layers) { digest } else { TarDigest::Unknown };
     LayerContent { digest, fault, doubt: contents.doubt }
 }
 
@@ -267,7 +263,7 @@ fn read(
 ) -> io::Result<(TarDigest, Vec<LayerReport>)> {
     let source = Box::new(BufferedSource::new(queue));
     let (trust, mut secrets) = (TrustPolicy::default(), KnownSecrets::default());
-    let stack = match envelope::open_in_parallel(source, limits, &trust, &mut secrets, threads)? {
+    let stack = match open_in_parallel(source, limits, &trust, &mut secrets, threads)? {
         Unwrapped::Readable(stack) => stack,
         Unwrapped::Unreadable(layers) => return Ok((TarDigest::Unknown, layers)),
     };

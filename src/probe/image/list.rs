@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use super::{ImagePart, ImagePartKind, NeededBy};
-use crate::code;
-use crate::probe::json::{JsonPointer, JsonValue, read_values};
-use crate::probe::registry::{container_image, digest_bytes, parse_digest};
-use crate::probe::{Evidence, ProbeKind, ProbeResult, check_whole};
-use crate::text::escaped_short;
+use veritar_core::{code, escaped_short};
 
-pub(in crate::probe) const KIND: ProbeKind = ProbeKind {
+use super::{ImagePart, ImagePartKind, NeededBy};
+use crate::content_buffer::check_whole;
+use crate::evidence::Evidence;
+use crate::json::{JsonPointer, JsonValue, read_values};
+use crate::kind::ProbeKind;
+use crate::registry::{container_image, digest_bytes, parse_digest};
+use crate::result::ProbeResult;
+
+pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "image",
     about: "`manifest.json`, the list of images for `docker load`, or the manifest or configuration of an image: its layers must be those that \
             the configuration names, and its name one that engines accept",
@@ -68,7 +71,7 @@ fn read(content: &[u8], pointers: &[&str], on_value: &mut dyn FnMut(usize, &[usi
 }
 
 /// The SHA-256 of each unpacked layer, if this is the configuration of a container image.
-pub(in crate::probe) fn diff_ids(content: &[u8]) -> Option<Vec<[u8; 32]>> {
+pub(crate) fn diff_ids(content: &[u8]) -> Option<Vec<[u8; 32]>> {
     let (mut diff_ids, mut is_image) = (Vec::new(), false);
     read(content, &["/rootfs/type", "/rootfs/diff_ids/*"], &mut |index, _, value| match (index, value) {
         (0, JsonValue::String("layers")) => is_image = true,

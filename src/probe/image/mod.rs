@@ -8,16 +8,16 @@
 mod layer;
 mod list;
 
-pub(super) use layer::{KIND as LAYER, LayerReader};
-pub use layer::{LayerContent, TarDigest, UnpackedLayer};
-pub(super) use list::{KIND as LIST, diff_ids};
+pub(crate) use layer::{KIND as LAYER, LayerReader};
+pub(crate) use layer::{LayerContent, TarDigest, UnpackedLayer};
+pub(crate) use list::{KIND as LIST, diff_ids};
 
 use std::sync::Arc;
 
 /// What a member says about a container image. Names are those of definitions.
 #[derive(Debug, Clone)]
 pub struct ImagePart {
-    /// Where the names are valid, as in [`Definition`](super::Definition).
+    /// Where the names are valid, as in [`Definition`](crate::evidence::Definition).
     pub namespace: Vec<u8>,
     /// The name of the manifest, configuration or layer; `None` if it is the SHA-256 of the content.
     pub name: Option<String>,

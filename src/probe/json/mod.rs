@@ -10,10 +10,13 @@ pub(crate) use read::{JsonValue, read_values};
 
 use std::collections::BTreeMap;
 
-use super::settings::has_word;
-use super::{Definition, Evidence, ProbeKind, ProbeResult, ProbeSettings, Reference, check_whole};
-use crate::code;
-use crate::text::escaped_short;
+use veritar_core::{code, escaped_short};
+
+use crate::content_buffer::check_whole;
+use crate::evidence::{Definition, Evidence, Reference};
+use crate::kind::{ProbeKind, ProbeSettings};
+use crate::result::ProbeResult;
+use crate::settings::has_word;
 
 /// Maximum number of references in one document. They take more memory here than in the reference graph.
 const MAX_REFERENCES: u64 = 1_000_000;
@@ -21,7 +24,7 @@ const MAX_REFERENCES: u64 = 1_000_000;
 /// Longer strings are neither names nor facts.
 const MAX_TEXT_BYTES: usize = 4 << 10;
 
-pub(super) const KIND: ProbeKind = ProbeKind {
+pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "json",
     about: "a JSON or YAML document: it must be well-formed, contain the required values, and refer only to members that exist",
     settings: &[

@@ -5,11 +5,10 @@ use std::fmt::{self, Write as _};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
+use veritar_core::{code, escaped_short};
 
 use super::pointer::{JsonPointer, push_step};
-use crate::code;
-use crate::probe::ProbeResult;
-use crate::text::escaped_short;
+use crate::result::ProbeResult;
 
 /// A JSON value, without the values inside it.
 #[derive(Debug, Clone, Copy, PartialEq)]

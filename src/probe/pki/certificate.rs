@@ -6,13 +6,13 @@ use std::sync::{Mutex, PoisonError};
 
 use const_oid::ObjectIdentifier as Oid;
 use sha2::{Digest as _, Sha256};
+use veritar_core::{escaped_short, hex};
 
 use super::der::{BIT_STRING, BOOLEAN, DerError, DerReader, DerValue, INTEGER, OCTET_STRING, OID, SEQUENCE};
 use super::pem::{PemItem, PemReader};
 use super::public_key::PublicKey;
 use super::signature::{SignatureAlgorithm, SignatureCheck};
 use super::{name, oid};
-use crate::text::{escaped_short, hex};
 
 /// By the fingerprints of the certificate and of the issuer's public key.
 type KnownSignatures = BTreeMap<([u8; 32], [u8; 32]), SignatureCheck>;

@@ -1,18 +1,22 @@
 //! The probe `certificate`: a file with one or more certificates.
 
-use super::super::{ContentFault, Evidence, ProbeKind, ProbeResult, ProbeSettings, check_whole};
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::hex;
+
 use super::certificate::Certificate;
 use super::content_type::{self, ContentType};
 use super::der::{DerReader, SEQUENCE};
 use super::name::format_time;
 use super::pem::{PemItem, PemReader};
 use super::signature::SignatureCheck;
-use crate::code::{self, Code, Severity};
-use crate::probe::settings::{has_word, value};
-use crate::text::hex;
+use crate::content_buffer::check_whole;
+use crate::evidence::Evidence;
+use crate::kind::{ProbeKind, ProbeSettings};
+use crate::result::{ContentFault, ProbeResult};
+use crate::settings::{has_word, value};
 
 /// The catalog entry of the probe `certificate`.
-pub static CERTIFICATE: ProbeKind = ProbeKind {
+pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
     name: "certificate",
     about: "a file with X.509 certificates in PEM or DER: each must parse, be valid on the restore date, and have a \
             valid signature if its issuer is in the same file",

@@ -1,8 +1,9 @@
 //! Recognises what a file or PEM block contains by its first values, so that a misplaced file is named in the finding.
 
+use veritar_core::escaped_short;
+
 use super::der::{BIT_STRING, DerReader, GENERALIZED_TIME, INTEGER, OCTET_STRING, OID, SEQUENCE, UTC_TIME};
 use super::oid;
-use crate::text::escaped_short;
 
 /// What a DER value contains, judged by its structure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -36,7 +36,7 @@ pub enum DecryptionError {
 ///
 /// # Errors
 /// See [`DecryptionError`].
-pub fn decrypt_pkcs8(der: &[u8], password: &[u8]) -> Result<Zeroizing<Vec<u8>>, DecryptionError> {
+pub(crate) fn decrypt_pkcs8(der: &[u8], password: &[u8]) -> Result<Zeroizing<Vec<u8>>, DecryptionError> {
     let Pbes2 { salt, iterations, iv, ciphertext } =
         Pbes2::parse(der).map_err(|_| DecryptionError::Damaged)?.ok_or(DecryptionError::Unsupported)?;
     let mut key = Zeroizing::new([0; AES_256_KEY_BYTES]);
@@ -48,7 +48,7 @@ pub fn decrypt_pkcs8(der: &[u8], password: &[u8]) -> Result<Zeroizing<Vec<u8>>, 
 ///
 /// # Errors
 /// See [`DecryptionError`].
-pub fn decrypt_traditional(
+pub(crate) fn decrypt_traditional(
     dek_info: &str,
     ciphertext: &[u8],
     password: &[u8],

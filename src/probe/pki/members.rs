@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{escaped_short, normalized, parent_path};
+
 use super::{Certificate, MAX_SIGNATURE_CHECKS, PairCheck, PublicHalf, check_issuer, check_key};
-use crate::code::{self, Code, Severity};
-use crate::entry::{folder, normalized};
-use crate::probe::{ComparedFault, Evidence, MemberEvidence};
-use crate::text::escaped_short;
+use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
 
 /// Members that match the rules of a relation.
 type Members<'m> = Vec<&'m MemberEvidence>;
@@ -41,7 +41,7 @@ pub fn check_folders(
         [keys.unwrap_or_default(), certificates, issuers.unwrap_or_default()].into_iter().enumerate()
     {
         for member in members {
-            let folder = folders.entry(folder(&normalized(&member.path)).to_vec()).or_default();
+            let folder = folders.entry(parent_path(&normalized(&member.path)).to_vec()).or_default();
             folder.get_mut(place).into_iter().for_each(|group| group.push(member));
         }
     }
@@ -159,12 +159,12 @@ fn fault(
 }
 
 /// The private keys that a probe found, by their public halves.
-pub fn public_keys(evidence: &[Evidence]) -> impl Iterator<Item = &PublicHalf> {
+pub(crate) fn public_keys(evidence: &[Evidence]) -> impl Iterator<Item = &PublicHalf> {
     evidence.iter().filter_map(|evidence| if let Evidence::PrivateKey(key) = evidence { Some(key) } else { None })
 }
 
 /// The certificates that a probe found.
-pub fn certificates_in(evidence: &[Evidence]) -> &[Certificate] {
+pub(crate) fn certificates_in(evidence: &[Evidence]) -> &[Certificate] {
     let certificates = evidence.iter().find_map(|evidence| match evidence {
         Evidence::Certificates(certificates) => Some(certificates.as_slice()),
         _ => None,

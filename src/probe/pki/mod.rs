@@ -24,10 +24,11 @@ mod rsa_numbers;
 mod signature;
 
 pub use certificate::Certificate;
-pub use certificate_probe::CERTIFICATE;
-pub use decryption::{DecryptionError, decrypt_pkcs8, decrypt_traditional};
-pub use members::{certificates_in, check_folders, check_issued, public_keys};
-pub use pair::{MAX_SIGNATURE_CHECKS, PairCheck, check_issuer, check_key};
-pub use private_key::{PublicHalf, is_intact_private_key};
-pub use private_key_probe::PRIVATE_KEY;
-pub use public_key::{Curve, PublicKey};
+pub(crate) use certificate_probe::CERTIFICATE;
+pub(crate) use decryption::{DecryptionError, decrypt_pkcs8, decrypt_traditional};
+pub use members::{check_folders, check_issued};
+pub(crate) use pair::MAX_SIGNATURE_CHECKS;
+pub use pair::{PairCheck, check_issuer, check_key};
+pub use private_key::PublicHalf;
+pub(crate) use private_key::is_intact_private_key;
+pub(crate) use private_key_probe::PRIVATE_KEY;

@@ -2,10 +2,10 @@
 
 use jiff::civil::DateTime;
 use sha2::{Digest as _, Sha256};
+use veritar_core::escaped_short;
 
 use super::der::{DerError, DerReader, DerValue, GENERALIZED_TIME, OID, SEQUENCE, SET, UTC_TIME};
 use super::oid;
-use crate::text::escaped_short;
 
 /// Real names have a few hundred bytes.
 const MAX_NAME_BYTES: usize = 64 << 10;

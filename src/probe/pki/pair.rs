@@ -6,7 +6,7 @@ use super::public_key::PublicKey;
 use super::signature::SignatureCheck;
 
 /// The most signatures that [`check_issuer`] computes.
-pub const MAX_SIGNATURE_CHECKS: usize = 64;
+pub(crate) const MAX_SIGNATURE_CHECKS: usize = 64;
 const MAX_CHAIN_LENGTH: usize = 16;
 
 /// Whether two files belong together.

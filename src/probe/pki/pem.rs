@@ -3,9 +3,8 @@
 //! It accepts what OpenSSL and Go accept. What they refuse or skip is damaged; what they ignore but no program writes
 //! is irregular.
 
+use veritar_core::escaped_short;
 use zeroize::Zeroizing;
-
-use crate::text::escaped_short;
 
 /// One item of a PEM file.
 pub(super) enum PemItem<'a> {

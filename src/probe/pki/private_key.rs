@@ -3,13 +3,13 @@
 //! Only the public half is kept. Errors quote nothing of the key.
 
 use const_oid::ObjectIdentifier as Oid;
+use veritar_core::escaped_short;
 use zeroize::Zeroizing;
 
 use super::content_type::ContentType;
 use super::der::{BIT_STRING, DerError, DerReader, DerValue, INTEGER, NULL, OCTET_STRING, OID, SEQUENCE};
 use super::public_key::{Curve, MAX_RSA_BITS, PublicKey};
 use super::{oid, rsa_numbers};
-use crate::text::escaped_short;
 
 /// The public half of a private key, as far as it is available.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -270,7 +270,7 @@ fn parse_sec1(
 }
 
 /// Whether `der` is a private key that fits the public key in it.
-pub fn is_intact_private_key(der: &[u8]) -> bool {
+pub(crate) fn is_intact_private_key(der: &[u8]) -> bool {
     PrivateKey::parse(ContentType::detect(der), der).is_ok_and(|key| key.inconsistencies.is_empty())
 }
 

@@ -1,15 +1,19 @@
 //! The probe `private-key`: a file with a private key.
 
-use super::super::{ContentFault, Evidence, ProbeKind, ProbeResult, check_whole};
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{escaped_short, hex};
+
 use super::content_type::{self, ContentType};
 use super::der::{DerError, DerReader, SEQUENCE};
 use super::pem::{PemBlock, PemItem, PemReader};
 use super::private_key::{PrivateKey, PublicHalf, parse_openssh};
-use crate::code::{self, Code, Severity};
-use crate::text::{escaped_short, hex};
+use crate::content_buffer::check_whole;
+use crate::evidence::Evidence;
+use crate::kind::ProbeKind;
+use crate::result::{ContentFault, ProbeResult};
 
 /// The catalog entry of the probe `private-key`.
-pub static PRIVATE_KEY: ProbeKind = ProbeKind {
+pub(crate) static PRIVATE_KEY: ProbeKind = ProbeKind {
     name: "private-key",
     about: "a file with a private key in DER or PEM (PKCS#8, PKCS#1 or SEC 1, encrypted or not, with header fields): \
             it must parse, be strong enough, and be consistent",

@@ -2,7 +2,7 @@
 //!
 //! Any file may have them: `VACUUM FULL` gives them new ones, and `pg_filenode.map` has the numbers of these.
 
-use crate::integer::{bytes_at, le_u16, to_usize};
+use veritar_core::{bytes_at, le_u16, to_usize};
 
 const PAGE_BYTES: usize = 8_192;
 

@@ -1,13 +1,16 @@
 //! The probe `postgres-control`: the file `global/pg_control` (`src/include/catalog/pg_control.h`).
 
+use veritar_core::{bytes_at, code};
+
 use super::data_file::{DataFile, StartWal};
 use super::segment_name;
-use crate::code;
-use crate::integer::bytes_at;
-use crate::probe::checksums::WalRange;
-use crate::probe::{Evidence, ProbeKind, ProbeResult, check_whole};
+use crate::checksums::WalRange;
+use crate::content_buffer::check_whole;
+use crate::evidence::Evidence;
+use crate::kind::ProbeKind;
+use crate::result::ProbeResult;
 
-pub(in crate::probe) static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-control",
     about: "the control file of PostgreSQL: its checksum must match. If the server was stopped, [[checksums]] requires the WAL that it \
             starts from",

@@ -4,7 +4,7 @@ use memchr::memchr_iter;
 
 /// Rows that come in pieces. Tabs and line ends in values are escaped, so that each line is a row.
 #[derive(Debug, Default)]
-pub(in crate::probe) struct CopyRows {
+pub(crate) struct CopyRows {
     /// Whether the current line ends the statement, and is no row.
     is_statement: bool,
     /// Columns of each row; if the statement does not name them, those of the first row.
@@ -20,11 +20,11 @@ pub(in crate::probe) struct CopyRows {
 
 /// A row with more or fewer columns than its table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::probe) struct WrongRow {
+pub(crate) struct WrongRow {
     /// Number of the row, from 1.
-    pub(in crate::probe) row: u64,
-    pub(in crate::probe) columns: u64,
-    pub(in crate::probe) expected: u64,
+    pub(crate) row: u64,
+    pub(crate) columns: u64,
+    pub(crate) expected: u64,
 }
 
 /// The line after the last row.
@@ -32,11 +32,11 @@ const END: &[u8] = b"\\.";
 
 impl CopyRows {
     /// The rows after a statement that ends on the current line.
-    pub(in crate::probe) fn after_statement(columns: Option<u64>) -> Self {
+    pub(crate) fn after_statement(columns: Option<u64>) -> Self {
         Self { is_statement: true, columns, ..Self::default() }
     }
 
-    pub(in crate::probe) fn update(&mut self, bytes: &[u8]) {
+    pub(crate) fn update(&mut self, bytes: &[u8]) {
         if self.is_ended {
             return;
         }
@@ -73,7 +73,7 @@ impl CopyRows {
     }
 
     /// The first row with a wrong number of columns.
-    pub(in crate::probe) fn wrong(&self) -> Option<WrongRow> {
+    pub(crate) fn wrong(&self) -> Option<WrongRow> {
         self.wrong
     }
 }

@@ -10,19 +10,19 @@
 use std::collections::BTreeMap;
 
 use memchr::memmem;
+use veritar_core::code::{self, Severity};
+use veritar_core::{escaped_short, to_u64, to_usize};
+use veritar_envelope::LineEndingCounts;
 
 use super::dump_head::{FORMAT_CUSTOM, Fields, Header, TocEntry};
 use super::rows::RowsProbe;
 use super::rows_decoder::RowsDecoder;
-use crate::code::{self, Severity};
-use crate::envelope::mangled::LineEndingCounts;
-use crate::integer::{to_u64, to_usize};
-use crate::probe::restored::Restored;
-use crate::probe::sql_dump::Utf8Check;
-use crate::probe::{ContentFault, Probe, ProbeInput, ProbeKind, ProbeResult};
-use crate::text::escaped_short;
+use crate::kind::{Probe, ProbeInput, ProbeKind};
+use crate::restored::Restored;
+use crate::result::{ContentFault, ProbeResult};
+use crate::sql_dump::Utf8Check;
 
-pub(in crate::probe) static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-custom-dump",
     about: "a dump by `pg_dump --format custom`: its table of contents, and that the rows of each table are there, complete, and \
             decompress to as many columns in each row",

@@ -1,13 +1,16 @@
 //! The probe `postgres-data-file`: files in a data directory that tell what else a server needs to start there.
 
+use veritar_core::{bytes_at, code};
+
 use super::catalog::CatalogRow;
 use super::control::ControlFile;
-use crate::code;
-use crate::integer::bytes_at;
-use crate::probe::checksums::{WalRange, parse_lsn};
-use crate::probe::{Evidence, ProbeKind, ProbeResult, check_whole};
+use crate::checksums::{WalRange, parse_lsn};
+use crate::content_buffer::check_whole;
+use crate::evidence::Evidence;
+use crate::kind::ProbeKind;
+use crate::result::ProbeResult;
 
-pub(in crate::probe) static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-data-file",
     about: "a file in a data directory of PostgreSQL that tells what a server needs to start there, which [[checksums]] requires: \
             `backup_label`, `tablespace_map`, `postgresql.conf`, `postgresql.auto.conf` or `pg_filenode.map`",
@@ -57,7 +60,7 @@ pub enum DataFile {
 
 impl DataFile {
     /// Memory that it uses besides its own size.
-    pub(in crate::probe) fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         let Self::Catalog { rows, .. } = self else { return 0 };
         rows.iter().map(|row| size_of::<CatalogRow>().saturating_add(row.name.len())).fold(0, usize::saturating_add)
     }
@@ -91,12 +94,12 @@ fn split(path: &[u8]) -> Option<(&[u8], &'static str)> {
 }
 
 /// Whether the file says something about its data directory.
-pub(in crate::probe) fn is_data_file(path: &[u8]) -> bool {
+pub(crate) fn is_data_file(path: &[u8]) -> bool {
     split(path).is_some()
 }
 
 /// What a file of this path and content says. The error is a lower-case fragment.
-pub(in crate::probe) fn read(path: &[u8], content: &[u8]) -> Result<Option<DataFile>, &'static str> {
+pub(crate) fn read(path: &[u8], content: &[u8]) -> Result<Option<DataFile>, &'static str> {
     let text = || String::from_utf8_lossy(content);
     Ok(match split(path) {
         Some((_, "global/pg_control")) => ControlFile::parse(content).map(ControlFile::into_data_file),
@@ -118,7 +121,7 @@ pub(in crate::probe) fn read(path: &[u8], content: &[u8]) -> Result<Option<DataF
 
 impl Evidence {
     /// What the file `path` says about its data directory.
-    pub(in crate::probe) fn of_data_file(path: &[u8], file: DataFile) -> Option<Self> {
+    pub(crate) fn of_data_file(path: &[u8], file: DataFile) -> Option<Self> {
         split(path).map(|(folder, _)| Self::DataFile { folder: folder.to_vec(), file: Box::new(file) })
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! Everything is read by functions that return `None` where the bytes end too early.
 
-use crate::probe::ProbeResult;
-use crate::probe::restored::Restored;
+use crate::restored::Restored;
+use crate::result::ProbeResult;
 
 /// The format in the header.
 pub(super) const FORMAT_CUSTOM: u8 = 1;

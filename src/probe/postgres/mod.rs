@@ -14,17 +14,17 @@ mod wal;
 mod wal_chain;
 mod wal_range;
 
-pub(super) use catalog::CatalogRow;
-pub(super) use control::KIND as CONTROL;
-pub(super) use copy_rows::{CopyRows, WrongRow};
-pub(super) use custom_dump::KIND as CUSTOM_DUMP;
-pub(super) use data_file::{DataFile, StartWal};
-pub(super) use data_file::{KIND as DATA_FILE, is_data_file, read as read_data_file};
-pub(super) use pages::KIND as PAGES;
-pub(super) use rows::{KIND as ROWS, RowsProbe, has_rows};
-pub(super) use toc::{KIND as TOC, LARGE_OBJECTS};
-pub(super) use wal::{KIND as WAL, WalReader, WalSegment};
-pub(super) use wal_range::check_wal;
+pub(crate) use catalog::CatalogRow;
+pub(crate) use control::KIND as CONTROL;
+pub(crate) use copy_rows::{CopyRows, WrongRow};
+pub(crate) use custom_dump::KIND as CUSTOM_DUMP;
+pub(crate) use data_file::{DataFile, StartWal};
+pub(crate) use data_file::{KIND as DATA_FILE, is_data_file, read as read_data_file};
+pub(crate) use pages::KIND as PAGES;
+pub(crate) use rows::{KIND as ROWS, RowsProbe, has_rows};
+pub(crate) use toc::{KIND as TOC, LARGE_OBJECTS};
+pub(crate) use wal::{KIND as WAL, WalReader, WalSegment};
+pub(crate) use wal_range::check_wal;
 
 /// The name of the WAL segment with this position.
 fn segment_name(timeline: u32, position: u64, segment_bytes: u32) -> String {

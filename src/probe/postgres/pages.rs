@@ -1,19 +1,20 @@
 //! The probe `postgres-pages`: the checksums of the pages of tables and indexes (`src/include/storage/checksum_impl.h`).
 
+use veritar_core::{bytes_at, code, parent_path};
+
 use super::catalog::CatalogReader;
 use super::data_file::DataFile;
-use crate::code;
-use crate::entry::folder;
-use crate::integer::bytes_at;
-use crate::probe::{Evidence, Probe, ProbeInput, ProbeKind, ProbeResult};
+use crate::evidence::Evidence;
+use crate::kind::{Probe, ProbeInput, ProbeKind};
+use crate::result::ProbeResult;
 
-pub(in crate::probe) static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-pages",
     about: "the pages of a table or index of a PostgreSQL server that was stopped and has data checksums: each must match its \
             checksum. Files with other names than `16384` or `16384.1` are ignored. [[checksums]] finds out from them which files there must be",
     ..ProbeKind::new(|input: &ProbeInput<'_>| {
         let name = |path: &[u8]| path.rsplit(|byte| *byte == b'/').next().unwrap_or_default().to_vec();
-        let folder = folder(input.path).to_vec();
+        let folder = parent_path(input.path).to_vec();
         Box::new(PagesProbe {
             file: file(&name(input.path)),
             catalog: CatalogReader::in_folder(&name(&folder)),

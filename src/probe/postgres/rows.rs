@@ -1,11 +1,13 @@
 //! The probe `postgres-rows`: the rows of a table in a dump by `pg_dump --format tar` or `directory` (`src/bin/pg_dump/pg_dump.c`).
 
-use super::CopyRows;
-use crate::code::{self, Code};
-use crate::integer::to_u64;
-use crate::probe::{Probe, ProbeKind, ProbeResult};
+use veritar_core::code::{self, Code};
+use veritar_core::to_u64;
 
-pub(in crate::probe) static KIND: ProbeKind = ProbeKind {
+use super::CopyRows;
+use crate::kind::{Probe, ProbeKind};
+use crate::result::ProbeResult;
+
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-rows",
     about: "the rows of a table in a dump by `pg_dump --format tar` or `directory`: they must be complete up to the line `\\.` or, with \
             `--inserts`, the last statement, and have the same number of columns",
@@ -23,14 +25,14 @@ const NO_INSERTS: &[u8] = b"\n\n";
 const EMPTY_FILES: [(&[u8], u64); 4] = [(b".dat", 5), (b".dat.gz", 25), (b".dat.zst", 14), (b".dat.lz4", 20)];
 
 /// Whether this data file has the rows of a table, and whether there are any.
-pub(in crate::probe) fn has_rows(name: &[u8], size: u64) -> Option<bool> {
+pub(crate) fn has_rows(name: &[u8], size: u64) -> Option<bool> {
     let digits = name.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let (_, empty) = EMPTY_FILES.iter().find(|(suffix, _)| digits > 0 && name.get(digits..) == Some(suffix))?;
     Some(size > *empty)
 }
 
 /// Keeps the start and the end of the file.
-pub(in crate::probe) struct RowsProbe {
+pub(crate) struct RowsProbe {
     start: Vec<u8>,
     end: Vec<u8>,
     bytes: u64,

@@ -2,9 +2,8 @@
 
 use flate2::{Decompress, FlushDecompress, Status};
 use lz4_flex::block::decompress_into_with_dict;
+use veritar_core::{bytes_at, to_u64, to_usize};
 use zstd_safe::{DCtx, InBuffer, OutBuffer, ResetDirective};
-
-use crate::integer::{bytes_at, to_u64, to_usize};
 
 /// Bytes of the output that are decompressed at once.
 const OUTPUT_BYTES: usize = 32 << 10;

@@ -3,13 +3,17 @@
 
 use std::borrow::Cow;
 
-use super::dump_head::{FORMAT_TAR, Fields, Header, TocEntry};
-use crate::code;
-use crate::probe::checksums::{ChecksumList, FileTable};
-use crate::probe::restored::Restored;
-use crate::probe::{Evidence, ProbeKind, ProbeResult, check_whole};
+use veritar_core::code;
 
-pub(in crate::probe) static KIND: ProbeKind = ProbeKind {
+use super::dump_head::{FORMAT_TAR, Fields, Header, TocEntry};
+use crate::checksums::{ChecksumList, FileTable};
+use crate::content_buffer::check_whole;
+use crate::evidence::Evidence;
+use crate::kind::ProbeKind;
+use crate::restored::Restored;
+use crate::result::ProbeResult;
+
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-toc",
     about: "the table of contents of `pg_dump --format tar`; [[checksums]] requires the data files that it names",
     facts: &[
@@ -44,7 +48,7 @@ fn check(folder: &[u8], bytes: &[u8], result: &mut ProbeResult) {
 }
 
 /// A list of large objects: the number and the file of each.
-pub(in crate::probe) static LARGE_OBJECTS: ProbeKind = ProbeKind {
+pub(crate) static LARGE_OBJECTS: ProbeKind = ProbeKind {
     name: "postgres-large-objects",
     about: "a list of large objects in a dump by `pg_dump --format tar`; [[checksums]] requires the files that it names",
     ..ProbeKind::new(|input| {

@@ -6,14 +6,15 @@
 //! Old segments are used again, so their rest may be anything. A segment reports how far it is valid, and the manifest of the backup
 //! says how far it must be.
 
+use veritar_core::{bytes_at, code, escaped_short, le_u32, to_u64, to_usize};
+
 use super::wal_chain::{OpenRecord, RecordChain, RecordTail};
 use super::{lsn, segment_name};
-use crate::code;
-use crate::integer::{bytes_at, le_u32, to_u64, to_usize};
-use crate::probe::{Evidence, Probe, ProbeKind, ProbeResult};
-use crate::text::escaped_short;
+use crate::evidence::Evidence;
+use crate::kind::{Probe, ProbeKind};
+use crate::result::ProbeResult;
 
-pub(in crate::probe) static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-wal",
     about: "a WAL segment of PostgreSQL; [[checksums]] requires those that a `backup_manifest` names to be valid",
     facts: &[
@@ -50,9 +51,9 @@ fn is_magic(magic: u16) -> bool {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct WalSegment {
     /// The file's name.
-    pub(in crate::probe) name: String,
+    pub(crate) name: String,
     /// Offset of the file in the inner archive that it is in.
-    pub(in crate::probe) offset: u64,
+    pub(crate) offset: u64,
     pub(super) timeline: u32,
     /// Position of its first byte, and its size.
     pub(super) start: u64,
@@ -72,13 +73,13 @@ pub struct WalSegment {
 
 impl WalSegment {
     /// Whether the backup that starts at `start` ends here. The record of its end may continue in the next segment.
-    pub(in crate::probe) fn ends_backup(&self, start: u64) -> bool {
+    pub(crate) fn ends_backup(&self, start: u64) -> bool {
         self.ended_backups.contains(&start) || self.open.as_ref().is_some_and(OpenRecord::is_backup_end)
     }
 }
 
 /// Reads a WAL segment.
-pub(in crate::probe) struct WalReader {
+pub(crate) struct WalReader {
     segment: WalSegment,
     /// Whether there were only zeros so far: the server creates segments in advance.
     is_unused: bool,
@@ -109,14 +110,14 @@ impl WalReader {
     }
 
     /// A reader for the segments in `pg_wal`, which are named with 24 hexadecimal digits.
-    pub(in crate::probe) fn for_path(path: &[u8]) -> Option<Self> {
+    pub(crate) fn for_path(path: &[u8]) -> Option<Self> {
         let mut parts = path.rsplit(|byte| *byte == b'/');
         let name = parts.next().filter(|name| name.len() == 24 && name.iter().all(u8::is_ascii_hexdigit))?;
         (parts.next() == Some(b"pg_wal")).then(|| Self::new(name))
     }
 
     /// Takes the next piece of the content.
-    pub(in crate::probe) fn update(&mut self, bytes: &[u8]) {
+    pub(crate) fn update(&mut self, bytes: &[u8]) {
         self.is_unused = self.is_unused && bytes.iter().all(|byte| *byte == 0);
         let mut rest = bytes;
         while !rest.is_empty() && !self.chain.is_ended() {
@@ -201,7 +202,7 @@ impl WalReader {
     }
 
     /// What was read.
-    pub(in crate::probe) fn finish(self) -> WalSegment {
+    pub(crate) fn finish(self) -> WalSegment {
         let Self { mut segment, chain, position, .. } = self;
         let end = segment.start.saturating_add(segment.bytes);
         let is_whole = position >= end && segment.bytes > 0;

@@ -1,7 +1,8 @@
 //! The records of a WAL segment: each has its length, the position of the one before it, and a CRC.
 
+use veritar_core::{bytes_at, to_u64, to_usize};
+
 use super::lsn;
-use crate::integer::{bytes_at, to_u64, to_usize};
 
 /// Length, transaction, previous record, type and CRC (`XLogRecord`).
 const HEADER_BYTES: usize = 24;

@@ -1,9 +1,10 @@
 //! Checks that the WAL that a backup needs is there, and valid from its start to its end.
 
+use veritar_core::code::{self, Code};
+
 use super::lsn;
 use super::wal::WalSegment;
-use crate::code::{self, Code};
-use crate::probe::checksums::WalRange;
+use crate::checksums::WalRange;
 
 /// Size of the largest segments.
 const MAX_SEGMENT_BYTES: u64 = 1 << 30;
@@ -11,7 +12,7 @@ const MAX_SEGMENT_BYTES: u64 = 1 << 30;
 const MAX_RANGES: usize = 100;
 
 /// Findings for ranges that `segments` do not cover. The order of the segments does not matter.
-pub(in crate::probe) fn check_wal(ranges: &[WalRange], mut segments: Vec<&WalSegment>) -> Vec<(&'static Code, String)> {
+pub(crate) fn check_wal(ranges: &[WalRange], mut segments: Vec<&WalSegment>) -> Vec<(&'static Code, String)> {
     segments.sort_by_key(|segment| (segment.start, segment.timeline));
     if ranges.len() > MAX_RANGES {
         return vec![(&code::LIMIT_REACHED, format!("WAL not checked: more than {MAX_RANGES} timelines"))];

@@ -2,23 +2,22 @@
 
 use std::sync::MutexGuard;
 
+use veritar_core::{Secret, code};
 use zeroize::Zeroizing;
 
 use super::encryption::MaybeEncrypted;
-use super::key_file::KeyFile;
+use super::key_file::SwarmKeyFile;
 use super::lock;
 use super::node::NodeFaults;
-use super::snapshot::{Snapshot, SnapshotContent};
+use super::snapshot::{RaftSnapshot, SnapshotContent};
 use super::unlock::{UnlockError, unlock_key_file};
 use super::unlock_key::UnlockKey;
 use super::wal_file::{EncryptedEntries, EncryptedEntry, WalFile};
-use crate::code;
-use crate::secret::Secret;
 
 /// Checks that the node's keys decrypt what the engine reads.
 pub(super) struct DecryptionCheck<'a, M> {
     /// The newest snapshot.
-    pub(super) snapshot: Option<(M, &'a Snapshot)>,
+    pub(super) snapshot: Option<(M, &'a RaftSnapshot)>,
     /// Index of the last entry in the snapshot. Only later entries are needed.
     pub(super) snapshot_index: u64,
     pub(super) faults: &'a mut NodeFaults<M>,
@@ -30,12 +29,12 @@ impl<M: Copy> DecryptionCheck<'_, M> {
     pub(super) fn run(
         mut self,
         files: &[(M, &WalFile)],
-        key_files: &[(M, &KeyFile)],
+        key_files: &[(M, &SwarmKeyFile)],
         unlock_keys: &[Secret],
     ) -> Option<u64> {
         self.report_plain(files);
         let encrypted_snapshot = match self.snapshot {
-            Some((member, Snapshot { content: SnapshotContent::Encrypted(record), .. })) => Some((member, record)),
+            Some((member, RaftSnapshot { content: SnapshotContent::Encrypted(record), .. })) => Some((member, record)),
             _ => None,
         };
         let entries: Vec<(M, MutexGuard<'_, EncryptedEntries>)> =
@@ -83,7 +82,7 @@ impl<M: Copy> DecryptionCheck<'_, M> {
 
     /// Reports records that are not encrypted, but must be.
     fn report_plain(&mut self, files: &[(M, &WalFile)]) {
-        if let Some((member, Snapshot { content: SnapshotContent::UnexpectedPlain, .. })) = self.snapshot {
+        if let Some((member, RaftSnapshot { content: SnapshotContent::UnexpectedPlain, .. })) = self.snapshot {
             let message = "snapshot is not encrypted, so Docker refuses it".to_owned();
             self.faults.add(member, &code::RAFT_NOT_AUTHENTIC, message);
         }
@@ -96,7 +95,11 @@ impl<M: Copy> DecryptionCheck<'_, M> {
     }
 
     /// Returns the keys of the log, or reports why they cannot be used. A missing key file is left to other rules.
-    fn decrypt_keys(&mut self, key_files: &[(M, &KeyFile)], unlock_keys: &[Secret]) -> Option<Vec<Zeroizing<Vec<u8>>>> {
+    fn decrypt_keys(
+        &mut self,
+        key_files: &[(M, &SwarmKeyFile)],
+        unlock_keys: &[Secret],
+    ) -> Option<Vec<Zeroizing<Vec<u8>>>> {
         let has_key = key_files.iter().find(|(_, key_file)| key_file.current.is_some());
         let (member, key_file) = has_key.or(key_files.first()).copied()?;
         if key_file.current.is_none() {

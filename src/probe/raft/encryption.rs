@@ -9,10 +9,10 @@ use crypto_secretbox::XSalsa20Poly1305;
 use crypto_secretbox::aead::{Aead as _, KeyInit as OlderKeyInit};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;
+use veritar_core::Secret;
 use zeroize::Zeroizing;
 
 use super::protobuf::{FieldValue, Fields};
-use crate::secret::Secret;
 
 /// Length of the data-encryption key (DEK) and of the key-encryption key (KEK).
 pub(super) const KEY_BYTES: usize = 32;

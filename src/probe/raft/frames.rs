@@ -7,14 +7,15 @@
 //! file starts with the last checksum of the file before. A length of zero ends the log; the preallocated rest of the
 //! file is zeros. Reading stops at the first damaged record, because nothing after it can be verified.
 
+use veritar_core::code::{self, Code};
+use veritar_core::{to_u64, to_usize};
 use zeroize::Zeroizing;
 
 use super::extend;
 use super::hidden_records::HiddenRecords;
 use super::protobuf::{FieldValue, Fields};
-use crate::code::{self, Code};
-use crate::integer::{to_u64, to_usize};
-use crate::probe::{ContentFault, ProbeInput};
+use crate::kind::ProbeInput;
+use crate::result::ContentFault;
 
 /// Disks write whole sectors, so a partly written record has a sector of zeros.
 const SECTOR_BYTES: u64 = 512;

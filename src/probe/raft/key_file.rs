@@ -2,16 +2,18 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use veritar_core::{Secret, code};
 use zeroize::Zeroizing;
 
 use super::encryption::{KEY_BYTES, MaybeEncrypted};
 use super::unlock_key::UnlockKey;
-use crate::code;
-use crate::probe::{Evidence, ProbeKind, ProbeResult, check_whole};
-use crate::secret::Secret;
+use crate::content_buffer::check_whole;
+use crate::evidence::Evidence;
+use crate::kind::ProbeKind;
+use crate::result::ProbeResult;
 
 /// The catalog entry.
-pub static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "swarm-key",
     about: "checks a Swarm node's key file (`swarm-node.key`), which holds the keys of the Raft log",
     facts: &[
@@ -25,7 +27,7 @@ pub static KIND: ProbeKind = ProbeKind {
 
 /// The data-encryption keys (DEKs) of a Raft log, as the key file stores them.
 #[derive(Debug)]
-pub struct KeyFile {
+pub struct SwarmKeyFile {
     /// `None` on a worker node.
     pub(super) current: Option<MaybeEncrypted>,
     /// The next key, during a rotation.
@@ -34,7 +36,7 @@ pub struct KeyFile {
     pub(super) locked_file: Option<Secret>,
 }
 
-impl KeyFile {
+impl SwarmKeyFile {
     /// Parses a key file. `None` where it is invalid.
     pub fn parse(bytes: &[u8]) -> Option<Self> {
         PemFile::parse(bytes).and_then(|file| file.check(&mut ProbeResult::default())).ok()
@@ -130,13 +132,13 @@ impl<'a> PemFile<'a> {
         }
     }
 
-    pub(super) fn check(&self, result: &mut ProbeResult) -> Result<KeyFile, &'static str> {
+    pub(super) fn check(&self, result: &mut ProbeResult) -> Result<SwarmKeyFile, &'static str> {
         let current = self.current.map(parse_key).transpose()?;
         let pending = self.pending.map(parse_key).transpose()?;
         if current.is_none() && pending.is_some() {
             return Err("header raft-dek-pending without raft-dek, which Docker refuses");
         }
-        let key_file = KeyFile { current, pending, locked_file: None };
+        let key_file = SwarmKeyFile { current, pending, locked_file: None };
         let is_plain = key_file.keys().any(|key| matches!(key, MaybeEncrypted::Plain(_)));
         if is_plain && self.is_encrypted {
             return Err("private key is encrypted, but the Raft log's key is not; Docker needs both or neither");

@@ -1,7 +1,9 @@
 //! Recognises files that the engine leaves beside the WAL files. They show whether it stopped normally.
 
 use super::file_name::{self, WalName};
-use crate::probe::{Evidence, Probe, ProbeResult};
+use crate::evidence::Evidence;
+use crate::kind::Probe;
+use crate::result::ProbeResult;
 
 /// A file beside the WAL files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -24,21 +24,24 @@ mod unlock;
 mod unlock_key;
 mod wal_file;
 
-pub use key_file::{KIND as SWARM_KEY, KeyFile};
+pub(crate) use key_file::KIND as SWARM_KEY;
+pub use key_file::SwarmKeyFile;
 pub use leftover::Leftover;
 pub use node::{NodeFiles, NodeReport, check_node};
 pub use nodes::check_nodes;
-pub use snapshot::{KIND as RAFT_SNAPSHOT, Snapshot};
+pub(crate) use snapshot::KIND as RAFT_SNAPSHOT;
+pub use snapshot::RaftSnapshot;
 pub use store::{SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore};
 pub use unlock::{UnlockError, unlock_key_file};
 pub use unlock_key::UnlockKey;
-pub use wal_file::{KIND as RAFT_LOG, WalFile};
+pub(crate) use wal_file::KIND as RAFT_LOG;
+pub use wal_file::WalFile;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use zeroize::Zeroizing;
 
-use super::protobuf;
+use crate::protobuf;
 
 /// Grows the buffer by hand: `Vec` would leave the old allocation behind without zeroing it.
 fn extend(buffer: &mut Zeroizing<Vec<u8>>, bytes: &[u8]) {

@@ -3,15 +3,16 @@
 //! Docker loads the newest snapshot and applies the entries after it, so only those must be complete. The order of the
 //! members does not matter.
 
+use veritar_core::Secret;
+use veritar_core::code::{self, Code, Severity};
+
 use super::decryption::DecryptionCheck;
 use super::frames::FileEnd;
-use super::key_file::KeyFile;
+use super::key_file::SwarmKeyFile;
 use super::leftover::Leftover;
-use super::snapshot::{Snapshot, SnapshotContent};
+use super::snapshot::{RaftSnapshot, SnapshotContent};
 use super::wal_file::WalFile;
-use crate::code::{self, Code, Severity};
-use crate::probe::ContentFault;
-use crate::secret::Secret;
+use crate::result::ContentFault;
 
 /// etcd preallocates WAL files of this size and cuts off the rest when it starts the next one.
 const WAL_FILE_BYTES: u64 = 64_000_000;
@@ -22,9 +23,9 @@ pub struct NodeFiles<'a, M> {
     /// Its WAL files.
     pub logs: Vec<(M, &'a WalFile)>,
     /// Its snapshots.
-    pub snapshots: Vec<(M, &'a Snapshot)>,
+    pub snapshots: Vec<(M, &'a RaftSnapshot)>,
     /// Its key file.
-    pub keys: Vec<(M, &'a KeyFile)>,
+    pub keys: Vec<(M, &'a SwarmKeyFile)>,
     /// Other files in the folder of the log. `None` if they are unknown.
     pub leftovers: Option<Vec<Leftover>>,
     /// Only for etcd: its database, and the last entry that this has.
@@ -45,7 +46,7 @@ pub fn check_node<M: Copy>(files: &NodeFiles<'_, M>, unlock_keys: &[Secret]) -> 
     let mut sorted: Vec<(M, &WalFile)> = files.logs.iter().filter(|(_, file)| file.name.is_some()).copied().collect();
     sorted.sort_by_key(|(_, file)| file.name);
     // etcd writes a snapshot before the log records it, and reads only those that are recorded. SwarmKit does the reverse.
-    let is_read = |snapshot: &Snapshot| {
+    let is_read = |snapshot: &RaftSnapshot| {
         let record = (snapshot.name.index, snapshot.name.term);
         !matches!(snapshot.content, SnapshotContent::Plain)
             || sorted.iter().any(|(_, file)| file.snapshots.contains(&record))
@@ -109,7 +110,7 @@ impl<M> NodeFaults<M> {
 
 struct NodeCheck<'a, M> {
     /// The newest snapshot.
-    snapshot: Option<(M, &'a Snapshot)>,
+    snapshot: Option<(M, &'a RaftSnapshot)>,
     /// Index of its last entry. Only later entries are needed.
     snapshot_index: u64,
     /// Whether a WAL file that is needed is missing.

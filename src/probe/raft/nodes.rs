@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::{Secret, parent_path};
+
 use super::node::{NodeFiles, check_node};
-use crate::entry::folder;
-use crate::probe::{ComparedFault, Evidence, MemberEvidence};
-use crate::secret::Secret;
+use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
 
 /// A file of a node: the member that it is, the generation of its folder, and what its probe reports.
 type NodeFile<'m> = (&'m MemberEvidence, usize, &'m Evidence);
@@ -24,8 +24,8 @@ pub fn check_nodes<'m>(
                 Evidence::RaftLog(_)
                 | Evidence::RaftSnapshot(_)
                 | Evidence::RaftLeftover(_)
-                | Evidence::RaftApplied(_) => folder(folder(folder(path))),
-                Evidence::SwarmKey(_) => folder(folder(path)),
+                | Evidence::RaftApplied(_) => parent_path(parent_path(parent_path(path))),
+                Evidence::SwarmKey(_) => parent_path(parent_path(path)),
                 _ => continue,
             };
             nodes.entry(node).or_default().push((member, generation(path), evidence));

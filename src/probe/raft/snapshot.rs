@@ -2,6 +2,7 @@
 
 use std::sync::Mutex;
 
+use veritar_core::{code, to_u64};
 use zeroize::Zeroizing;
 
 use super::encryption::MaybeEncrypted;
@@ -9,12 +10,12 @@ use super::file_name::{self, SnapshotName};
 use super::lock;
 use super::protobuf::{FieldValue, Fields};
 use super::snapshot_content::{ContentCollector, Message};
-use crate::code;
-use crate::integer::to_u64;
-use crate::probe::{Evidence, Probe, ProbeInput, ProbeKind, ProbeResult};
+use crate::evidence::Evidence;
+use crate::kind::{Probe, ProbeInput, ProbeKind};
+use crate::result::ProbeResult;
 
 /// The catalog entry.
-pub static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "raft-snapshot",
     about: "checks a snapshot of a Raft log (`<term>-<index>.snap`): its checksum, and whether its name is right",
     facts: &[
@@ -30,7 +31,7 @@ const MAX_HEADER_BYTES: usize = 17;
 
 /// A valid snapshot, as [`check_node`](super::check_node) needs it.
 #[derive(Debug)]
-pub struct Snapshot {
+pub struct RaftSnapshot {
     pub(super) name: SnapshotName,
     /// Number of voting members.
     pub(super) voters: u64,
@@ -47,7 +48,7 @@ pub(super) enum SnapshotContent {
     Encrypted(Mutex<MaybeEncrypted>),
 }
 
-impl Snapshot {
+impl RaftSnapshot {
     /// Memory used for the encrypted content.
     pub fn held_bytes(&self) -> u64 {
         match &self.content {
@@ -143,7 +144,7 @@ impl SnapshotProbe {
             None | Some(MaybeEncrypted::Plain(_)) => SnapshotContent::UnexpectedPlain,
             Some(record) => SnapshotContent::Encrypted(Mutex::new(record)),
         };
-        let snapshot = Snapshot { name, voters: message.voters, content };
+        let snapshot = RaftSnapshot { name, voters: message.voters, content };
         result.evidence.push(Evidence::RaftSnapshot(Box::new(snapshot)));
     }
 }

@@ -1,11 +1,11 @@
 //! Collects the content of a snapshot. Only the start and the end of a large one are kept, because the rest is ciphertext.
 
+use veritar_core::{to_u64, to_usize};
 use zeroize::Zeroizing;
 
 use super::encryption::MaybeEncrypted;
 use super::extend;
 use super::protobuf::{FieldValue, Fields};
-use crate::integer::{to_u64, to_usize};
 
 /// Enough for the fields before the ciphertext and its start, and for the nonce and the metadata after it.
 const EXCERPT_BYTES: usize = 16 << 10;

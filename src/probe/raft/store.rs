@@ -6,15 +6,14 @@
 use std::collections::BTreeMap;
 
 use sha2::{Digest as _, Sha256};
+use veritar_core::{Limits, to_u64};
 use zeroize::Zeroizing;
 
 use super::encryption::MaybeEncrypted;
 use super::frames::{ENTRY, FileEnd, FrameReader, Record, RecordHandler, SNAPSHOT, STATE};
-use super::key_file::KeyFile;
+use super::key_file::SwarmKeyFile;
 use super::protobuf::{FieldValue, Fields, Malformed};
-use crate::integer::to_u64;
-use crate::limits::Limits;
-use crate::probe::{ProbeInput, ProbeSettings};
+use crate::kind::{ProbeInput, ProbeSettings};
 
 /// The label of networks that the engine makes on every node and does not list.
 const PREDEFINED_LABEL: &[u8] = b"com.docker.swarm.predefined";
@@ -109,7 +108,7 @@ pub struct SwarmStore {
 impl SwarmStore {
     /// Takes the content of `swarm-node.key`. `None` if it has no keys of the log, or is locked.
     pub fn new(key_file: &[u8]) -> Option<Self> {
-        let keys = KeyFile::parse(key_file)?.decrypt(None).filter(|keys| !keys.is_empty())?;
+        let keys = SwarmKeyFile::parse(key_file)?.decrypt(None).filter(|keys| !keys.is_empty())?;
         Some(Self { keys, objects: BTreeMap::new(), snapshot_index: 0, changes: BTreeMap::new(), commit: 0, last: 0 })
     }
 

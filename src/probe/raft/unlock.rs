@@ -3,14 +3,14 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use veritar_core::Secret;
 use zeroize::Zeroizing;
 
 use super::encryption::{KEY_BYTES, MaybeEncrypted};
-use super::key_file::{KeyFile, PemFile};
+use super::key_file::{PemFile, SwarmKeyFile};
 use super::unlock_key::UnlockKey;
-use crate::probe::ProbeResult;
-use crate::probe::pki::{DecryptionError, decrypt_pkcs8, decrypt_traditional, is_intact_private_key};
-use crate::secret::Secret;
+use crate::pki::{DecryptionError, decrypt_pkcs8, decrypt_traditional, is_intact_private_key};
+use crate::result::ProbeResult;
 
 /// Go's `encoding/pem` writes lines of this length.
 const LINE_BYTES: usize = 64;
@@ -60,7 +60,7 @@ pub fn unlock_key_file(key_file: &[u8], unlock_keys: &[UnlockKey]) -> Result<Opt
 }
 
 /// Decrypts all keys in the file, and writes it again.
-fn decrypt(file: &PemFile<'_>, keys: &KeyFile, unlock_key: &UnlockKey) -> Result<Secret, UnlockError> {
+fn decrypt(file: &PemFile<'_>, keys: &SwarmKeyFile, unlock_key: &UnlockKey) -> Result<Secret, UnlockError> {
     // These are authenticated, so a wrong unlock key is certain before the private key is tried.
     let current = keys.current.as_ref().map(|key| decrypt_log_key(key, unlock_key)).transpose()?;
     let pending = keys.pending.as_ref().map(|key| decrypt_log_key(key, unlock_key)).transpose()?;

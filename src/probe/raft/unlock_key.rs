@@ -2,10 +2,10 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use veritar_core::Secret;
 use zeroize::Zeroizing;
 
 use super::encryption::KEY_BYTES;
-use crate::secret::Secret;
 
 const PREFIX: &[u8] = b"SWMKEY-1-";
 

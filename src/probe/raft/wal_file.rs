@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
 
 use sha2::{Digest as _, Sha256};
+use veritar_core::{code, to_u64};
 
 use super::encryption::MaybeEncrypted;
 use super::file_name::{self, WalName};
@@ -12,12 +13,12 @@ use super::hidden_records::HiddenRecords;
 use super::leftover::Leftover;
 use super::lock;
 use super::protobuf::{FieldValue, Fields};
-use crate::code;
-use crate::integer::to_u64;
-use crate::probe::{Evidence, Probe, ProbeInput, ProbeKind, ProbeResult};
+use crate::evidence::Evidence;
+use crate::kind::{Probe, ProbeInput, ProbeKind};
+use crate::result::ProbeResult;
 
 /// The catalog entry.
-pub static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "raft-log",
     about: "checks a WAL file of a Raft log (`<sequence>-<index>.wal`): checksums, missing entries, and its end",
     facts: &[

@@ -3,10 +3,11 @@
 use std::collections::{HashMap, HashSet};
 use std::mem::{Discriminant, discriminant};
 
+use veritar_core::code::Severity;
+use veritar_core::{to_u64, to_usize};
+
 use super::ReferenceGraph;
 use super::search::{BrokenEdge, Problem};
-use crate::code::Severity;
-use crate::integer::{to_u64, to_usize};
 
 /// Problems that are reported as one finding.
 pub(super) struct Found {

@@ -221,14 +221,14 @@ fn items_take_little_memory() {
 
 #[test]
 fn nothing_is_missing_past_the_limit() {
-    let limits = Limits { references: 2, ..Limits::default() };
+    let limits = Limits::default().adjusted(|limits| limits.references = 2);
     let mut graph = ReferenceGraph::new(&limits);
     graph.refer(b"a", &Reference { name: "b".to_owned(), ..Reference::default() });
     graph.define(b"c", &Definition { name: "b".to_owned(), ..Definition::default() }, false);
     graph.define(b"c", &Definition { name: "d".to_owned(), ..Definition::default() }, false);
     assert_eq!(graph.finish(1).unwrap_err().code.id, "limit/reached");
     // 400 references fit, but not the 40,000 steps to follow them.
-    let limits = Limits { references: 1_000, ..Limits::default() };
+    let limits = Limits::default().adjusted(|limits| limits.references = 1_000);
     let mut graph = ReferenceGraph::new(&limits);
     for number in 0..200 {
         let (name, scope) = ("m".to_owned(), Some(format!("scope-{number}")));

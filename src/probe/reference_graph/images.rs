@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{hex, to_usize};
+
 use super::texts::TextId;
 use super::{BrokenReference, NONE, NameId, ReferenceGraph, ReferenceProblem};
-use crate::code::{self, Code, Severity};
-use crate::integer::to_usize;
-use crate::probe::{ImagePart, ImagePartKind, LayerContent, NeededBy, TarDigest, UnpackedLayer};
-use crate::text::hex;
+use crate::image::{ImagePart, ImagePartKind, LayerContent, NeededBy, TarDigest, UnpackedLayer};
 
 /// The parts of all images. Names are interned, because an image shares most of its layers with others.
 #[derive(Default)]

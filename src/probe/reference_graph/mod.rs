@@ -16,12 +16,12 @@ mod texts;
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use super::{ContentFault, Definition, Need, Reference, registry};
-use crate::code::{self, Code, Severity};
-use crate::hash_index::HashIndex;
-use crate::integer::{to_u64, to_usize};
-use crate::limits::Limits;
-use crate::text::escaped;
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{HashIndex, Limits, escaped, to_u64, to_usize};
+
+use crate::evidence::{Definition, Need, Reference};
+use crate::registry;
+use crate::result::ContentFault;
 use first_problems::Found;
 use images::Images;
 use search::{EdgeId, Problem, Search};

@@ -7,11 +7,12 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
+use veritar_core::code::Severity;
+use veritar_core::{to_u64, to_usize};
+
 use super::first_problems::FirstProblems;
 use super::{Edge, EdgeKind, NO_SIZE, NONE, NameId, ReferenceGraph, link};
-use crate::code::Severity;
-use crate::integer::{to_u64, to_usize};
-use crate::probe::Need;
+use crate::evidence::Need;
 
 /// Steps allowed for each item of the limit: a manifest is followed once for each repository that has it.
 const STEPS_PER_REFERENCE: u64 = 16;

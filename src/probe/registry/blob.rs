@@ -1,13 +1,14 @@
 //! Probes `registry-blob` and `oci-blob`: check a blob that is stored under its SHA-256, and collect the references of manifests.
 
+use veritar_core::code::{self, Severity};
+use veritar_core::escaped_short;
+
 use super::content::BlobContent;
 use super::path::{BlobPath, digest_bytes, layout_root, parse_digest, storage_root};
-use crate::code::{self, Severity};
-use crate::probe::{
-    ContentFault, Definition, DigestScope, Evidence, ExpectedDigest, ImagePart, NeededBy, Probe, ProbeInput, ProbeKind,
-    ProbeResult, Reference,
-};
-use crate::text::escaped_short;
+use crate::evidence::{Definition, Evidence, Reference};
+use crate::image::{ImagePart, NeededBy};
+use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind};
+use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "registry-blob",

@@ -1,9 +1,13 @@
 //! What a blob is by its content: a manifest, a configuration or a layer.
 
+use veritar_core::to_u64;
+
 use super::manifest::{JsonKind, parse_manifest};
-use crate::integer::to_u64;
-use crate::probe::image::{LayerReader, diff_ids};
-use crate::probe::{ContentBuffer, ImagePartKind, NeededBy, ProbeInput, ProbeResult, Reference};
+use crate::content_buffer::ContentBuffer;
+use crate::evidence::Reference;
+use crate::image::{ImagePartKind, LayerReader, NeededBy, diff_ids};
+use crate::kind::ProbeInput;
+use crate::result::ProbeResult;
 
 /// Registries refuse larger manifests.
 const MAX_MANIFEST_BYTES: u64 = 4 << 20;

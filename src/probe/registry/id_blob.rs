@@ -3,13 +3,15 @@
 //! Only the metadata backup names the digest of such a blob, so its content cannot be verified here, except that the layers of an image must fit
 //! its configuration.
 
+use veritar_core::code::{self, Severity};
+use veritar_core::escaped_short;
+
 use super::content::BlobContent;
 use super::path::BlobPath;
-use crate::code::{self, Severity};
-use crate::probe::{
-    ContentFault, Definition, DigestScope, Evidence, ImagePart, NeededBy, Probe, ProbeInput, ProbeKind, ProbeResult,
-};
-use crate::text::escaped_short;
+use crate::evidence::{Definition, Evidence};
+use crate::image::{ImagePart, NeededBy};
+use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind};
+use crate::result::{ContentFault, ProbeResult};
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "registry-id-blob",

@@ -1,8 +1,13 @@
 //! Probe `oci-index`: reads `index.json` of an OCI image layout, which lists its images.
 
+use veritar_core::code;
+
 use super::manifest::{JsonKind, parse_manifest};
-use crate::code;
-use crate::probe::{Evidence, Need, NeededBy, ProbeKind, ProbeResult, Reference, check_whole};
+use crate::content_buffer::check_whole;
+use crate::evidence::{Evidence, Need, Reference};
+use crate::image::NeededBy;
+use crate::kind::ProbeKind;
+use crate::result::ProbeResult;
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "oci-index",

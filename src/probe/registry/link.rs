@@ -1,9 +1,12 @@
 //! Probe `registry-link`: checks a link file, which holds the digest of a manifest or blob.
 
+use veritar_core::code::{self, Severity};
+use veritar_core::escaped;
+
 use super::path::{LinkKind, LinkPath, parse_digest, storage_root};
-use crate::code::{self, Severity};
-use crate::probe::{Definition, Evidence, Probe, ProbeInput, ProbeKind, ProbeResult, Reference};
-use crate::text::escaped;
+use crate::evidence::{Definition, Evidence, Reference};
+use crate::kind::{Probe, ProbeInput, ProbeKind};
+use crate::result::ProbeResult;
 
 const PREFIX: &[u8] = b"sha256:";
 /// Size of a link file: the prefix and 64 digits.

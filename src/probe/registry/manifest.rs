@@ -6,11 +6,14 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use veritar_core::code::{self, Severity};
+use veritar_core::escaped_short;
+
 use super::path::parse_digest;
-use crate::code::{self, Severity};
-use crate::probe::json::{JsonPointer, JsonValue, read_values};
-use crate::probe::{ImagePartKind, Need, NeededBy, ProbeResult, Reference};
-use crate::text::escaped_short;
+use crate::evidence::{Need, Reference};
+use crate::image::{ImagePartKind, NeededBy};
+use crate::json::{JsonPointer, JsonValue, read_values};
+use crate::result::ProbeResult;
 
 /// What a blob is that starts like a JSON object.
 #[derive(Debug, PartialEq)]

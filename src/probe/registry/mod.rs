@@ -16,17 +16,18 @@ mod link;
 mod manifest;
 mod path;
 
-pub(in crate::probe) use path::{digest_bytes, parse_digest, tagged_image};
+pub(crate) use path::{digest_bytes, parse_digest, tagged_image};
 
-use super::{ImagePartKind, NeededBy, ProbeResult};
+use crate::image::{ImagePartKind, NeededBy};
+use crate::result::ProbeResult;
 
 /// The layers of a container image, if this is its manifest.
-pub(in crate::probe) fn container_image(content: &[u8]) -> Option<ImagePartKind> {
+pub(crate) fn container_image(content: &[u8]) -> Option<ImagePartKind> {
     manifest::parse_manifest(content, "", NeededBy::Always, &mut ProbeResult::default(), &mut Vec::new()).1
 }
 
-pub(super) const BLOB: super::ProbeKind = blob::KIND;
-pub(super) const OCI_BLOB: super::ProbeKind = blob::OCI_KIND;
-pub(super) const OCI_INDEX: super::ProbeKind = index::KIND;
-pub(super) const ID_BLOB: super::ProbeKind = id_blob::KIND;
-pub(super) const LINK: super::ProbeKind = link::KIND;
+pub(crate) const BLOB: crate::kind::ProbeKind = blob::KIND;
+pub(crate) const OCI_BLOB: crate::kind::ProbeKind = blob::OCI_KIND;
+pub(crate) const OCI_INDEX: crate::kind::ProbeKind = index::KIND;
+pub(crate) const ID_BLOB: crate::kind::ProbeKind = id_blob::KIND;
+pub(crate) const LINK: crate::kind::ProbeKind = link::KIND;

@@ -1,16 +1,15 @@
 //! Parses the paths of a registry's storage, and the digests in them.
 
-use crate::entry::{folder, normalized};
-use crate::text::escaped;
+use veritar_core::{escaped, normalized, parent_path};
 
 /// Checks that `text` is a SHA-256 as registries write it: 64 lower-case hexadecimal digits.
-pub(in crate::probe) fn parse_digest(text: &[u8]) -> Option<&str> {
+pub(crate) fn parse_digest(text: &[u8]) -> Option<&str> {
     let is_digest = text.len() == 64 && text.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
     std::str::from_utf8(text).ok().filter(|_| is_digest)
 }
 
 /// Decodes a digest that [`parse_digest`] returned.
-pub(in crate::probe) fn digest_bytes(digest: &str) -> [u8; 32] {
+pub(crate) fn digest_bytes(digest: &str) -> [u8; 32] {
     let mut bytes = [0; 32];
     let value = |digit: u8| char::from(digit).to_digit(16).and_then(|digit| u8::try_from(digit).ok()).unwrap_or(0);
     for (byte, pair) in bytes.iter_mut().zip(digest.as_bytes().chunks_exact(2)) {
@@ -39,7 +38,7 @@ impl<'a> BlobPath<'a> {
     /// Parses the path of a blob in an OCI image layout, `…/blobs/sha256/<name>`, or in a folder of skopeo, `…/<name>`.
     pub(super) fn parse_in_layout(path: &'a [u8]) -> Option<Self> {
         let name = path.rsplit(|byte| *byte == b'/').next()?;
-        let is_blob = folder(path).ends_with(b"blobs/sha256") || parse_digest(name).is_some();
+        let is_blob = parent_path(path).ends_with(b"blobs/sha256") || parse_digest(name).is_some();
         is_blob.then_some(Self { folder: name.get(..2)?, name })
     }
 
@@ -51,12 +50,12 @@ impl<'a> BlobPath<'a> {
 
 /// The root folder of the OCI image layout, or the folder of skopeo, that holds the blob at `path`.
 pub(super) fn layout_root(path: &[u8]) -> Vec<u8> {
-    let folder = folder(path);
+    let folder = parent_path(path);
     folder.strip_suffix(b"blobs/sha256").map_or(folder, |root| root.strip_suffix(b"/").unwrap_or(root)).to_vec()
 }
 
 /// The image whose tag the link file at `path` is, such as `team/app:1`.
-pub(in crate::probe) fn tagged_image(path: &[u8]) -> Option<String> {
+pub(crate) fn tagged_image(path: &[u8]) -> Option<String> {
     let link = LinkPath::parse(path);
     let tag = link.tag.filter(|_| link.kind == LinkKind::CurrentTag)?;
     Some(escaped(&[link.repository, b":", tag].concat()).to_string())

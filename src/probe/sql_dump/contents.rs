@@ -1,16 +1,16 @@
 //! What the comments and statements of a dump say: where it begins and ends, and facts about it.
 
 use memchr::memmem;
+use veritar_archive::SqlProgram;
+use veritar_core::code::{self, Severity};
+use veritar_core::escaped_short;
 
 use super::quoted;
 use super::statements::Part;
 use super::syntax::SyntaxCheck;
 use super::values::Flaw;
-use crate::code::{self, Severity};
-use crate::detect::SqlProgram;
-use crate::probe::ProbeResult;
-use crate::probe::restored::Restored;
-use crate::text::escaped_short;
+use crate::restored::Restored;
+use crate::result::ProbeResult;
 
 /// What a program writes last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

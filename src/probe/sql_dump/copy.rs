@@ -4,7 +4,7 @@ use memchr::memchr_iter;
 
 use super::lines::to_u64;
 use super::stream_finder::StreamFinder;
-use crate::probe::postgres::{CopyRows, WrongRow};
+use crate::postgres::{CopyRows, WrongRow};
 
 /// What ends the column list of a `COPY` with rows.
 const FROM_STDIN: &[u8] = b"from stdin";

@@ -1,6 +1,6 @@
 //! The dialects of SQL that dumps are in, and the characters that matter in them.
 
-use crate::detect::SqlProgram;
+use veritar_archive::SqlProgram;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {

@@ -20,19 +20,21 @@ mod syntax;
 mod utf8;
 mod values;
 
+use veritar_archive::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump};
+use veritar_core::code::{self, Severity};
+use veritar_core::escaped;
+
+use crate::kind::{Probe, ProbeKind};
+use crate::result::{ContentFault, ProbeResult};
+use crate::settings::has_word;
 use contents::Contents;
 use lines::{LineReader, to_u64};
 use statements::StatementReader;
 use stream_finder::StreamFinder;
-pub(super) use utf8::Utf8Check;
 
-use super::settings::has_word;
-use super::{ContentFault, Probe, ProbeKind, ProbeResult};
-use crate::code::{self, Severity};
-use crate::detect::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump};
-use crate::text::escaped;
+pub(crate) use utf8::Utf8Check;
 
-pub(super) static KIND: ProbeKind = ProbeKind {
+pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "sql-dump",
     about: "a database dump as SQL by pg_dump, pg_dumpall, mysqldump, mariadb-dump, mysqlpump, phpMyAdmin or sqlite3: it must be \
             complete up to the end marker of the program, and the rows of a table must have the same number of columns. SQL has no \
@@ -63,7 +65,7 @@ const TAIL_BYTES: usize = 512;
 const MAX_QUOTED_BYTES: usize = 100;
 
 #[derive(Default)]
-pub(super) struct SqlDumpProbe {
+pub(crate) struct SqlDumpProbe {
     /// Whether the file is one of those of a dump, which have no end marker.
     is_part: bool,
     bytes: u64,
@@ -106,7 +108,7 @@ struct Messages {
 }
 
 impl SqlDumpProbe {
-    pub(super) fn of_part() -> Self {
+    pub(crate) fn of_part() -> Self {
         Self { is_part: true, ..Self::default() }
     }
 

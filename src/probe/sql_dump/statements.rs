@@ -2,6 +2,7 @@
 //! may look like any of them.
 
 use memchr::{memchr, memchr2, memchr3};
+use veritar_archive::SqlProgram;
 
 use super::comments::Comment;
 use super::copy::{CopyReader, RowsEnd};
@@ -11,8 +12,7 @@ use super::dollar_quotes::{DollarQuote, is_in_name};
 use super::lines::to_u64;
 use super::stream_finder::StreamFinder;
 use super::values::{Flaw, StatementValues};
-use crate::detect::SqlProgram;
-use crate::probe::postgres::WrongRow;
+use crate::postgres::WrongRow;
 
 /// Bytes of a statement that are kept: enough to recognise it.
 const MAX_START_BYTES: usize = 96;

@@ -1,14 +1,14 @@
 //! The first place where a restore stops with a syntax error: a message of another program, or the edge of a lost part.
 
 use memchr::{memchr, memmem};
+use veritar_archive::SqlProgram;
+use veritar_core::code::{self, Severity};
+use veritar_core::escaped;
 
 use super::lines::to_u64;
 use super::quoted;
 use super::values::Flaw;
-use crate::code::{self, Severity};
-use crate::detect::SqlProgram;
-use crate::probe::{ContentFault, ProbeResult};
-use crate::text::escaped;
+use crate::result::{ContentFault, ProbeResult};
 
 #[derive(Default)]
 pub(super) struct SyntaxCheck {

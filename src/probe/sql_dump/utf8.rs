@@ -3,7 +3,7 @@
 use super::to_u64;
 
 #[derive(Debug, Default)]
-pub(in crate::probe) struct Utf8Check {
+pub(crate) struct Utf8Check {
     /// Offset of the next byte to check.
     offset: u64,
     /// The start of a character whose end is in the next piece.
@@ -16,7 +16,7 @@ impl Utf8Check {
         Self { offset, ..Self::default() }
     }
 
-    pub(in crate::probe) fn update(&mut self, bytes: &[u8]) {
+    pub(crate) fn update(&mut self, bytes: &[u8]) {
         if self.invalid.is_some() {
             return;
         }
@@ -42,7 +42,7 @@ impl Utf8Check {
     }
 
     /// Offset of the first invalid byte. A character that is cut at the end is no such: the dump is truncated.
-    pub(in crate::probe) fn invalid(&self) -> Option<u64> {
+    pub(crate) fn invalid(&self) -> Option<u64> {
         self.invalid
     }
 }

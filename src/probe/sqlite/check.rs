@@ -4,15 +4,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use veritar_core::code::{self, Code};
+use veritar_core::{escaped_short, to_u64, to_usize};
+
 use super::header::Header;
 use super::order::KeyOrder;
 use super::page::{PageInfo, PageType};
 use super::reader::DatabaseReader;
 use super::record::{ObjectType, SchemaRow};
-use crate::code::{self, Code};
-use crate::integer::{to_u64, to_usize};
-use crate::probe::ProbeResult;
-use crate::text::escaped_short;
+use crate::result::ProbeResult;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum PageUse {

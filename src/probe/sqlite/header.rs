@@ -1,9 +1,8 @@
 //! Parses the database header, the first 100 bytes of the file.
 
 use thiserror::Error;
-
-use crate::detect::is_sqlite;
-use crate::integer::{be_u16, be_u32};
+use veritar_archive::is_sqlite;
+use veritar_core::{be_u16, be_u32};
 
 pub(super) const BYTES: usize = 100;
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::{bytes_at, to_u64, to_usize};
+
 use super::log::{DatabaseLog, LogKind, LogTooLarge};
-use crate::integer::{bytes_at, to_u64, to_usize};
 
 pub(super) const MAGIC: &[u8] = b"\xd9\xd5\x05\xf9\x20\xa1\x63\xd7";
 /// The number of pages in a part whose header was never completed.

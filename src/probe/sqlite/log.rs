@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::{Limits, to_u64};
+
 use super::header;
 use super::journal::JournalReader;
 use super::wal::WalReader;
-use crate::integer::to_u64;
-use crate::limits::Limits;
 
 /// The two kinds of log, in the order in which SQLite applies them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,10 +18,11 @@ pub enum LogKind {
 }
 
 impl LogKind {
-    pub(crate) const ALL: [Self; 2] = [Self::Journal, Self::WriteAhead];
+    /// Both kinds of logs.
+    pub const ALL: [Self; 2] = [Self::Journal, Self::WriteAhead];
 
     /// The suffix that SQLite appends to the name of the database.
-    pub(crate) fn suffix(self) -> &'static str {
+    pub fn suffix(self) -> &'static str {
         match self {
             Self::Journal => "-journal",
             Self::WriteAhead => "-wal",

@@ -1,12 +1,12 @@
 //! Parses single pages. Their use is known only at the end, so each is parsed as what it looks like.
 
 use thiserror::Error;
+use veritar_core::{be_u16, be_u32, to_u64, to_usize};
 
 use super::bytes::varint;
 use super::header::{self, Header};
 use super::order::KeyOrder;
 use super::record::{self, SchemaRow};
-use crate::integer::{be_u16, be_u32, to_u64, to_usize};
 
 /// The largest value that SQLite can store.
 const MAX_PAYLOAD_BYTES: u64 = 0x7FFF_FFFF;
@@ -212,7 +212,7 @@ impl PageContents {
         if gaps == usize::from(stated) { Ok(()) } else { Err(PageError::Gap) }
     }
 
-    /// Numbers that are kept, in relation to [`Limits::sqlite_pages`](crate::limits::Limits::sqlite_pages).
+    /// Numbers that are kept, in relation to [`Limits::sqlite_pages`](veritar_core::Limits::sqlite_pages).
     pub(super) fn len(&self) -> usize {
         self.references.len().saturating_add(self.free_pages.len())
     }

@@ -1,9 +1,12 @@
 //! Retains parts of a database and of its log, so that both can be checked together.
 
+use veritar_core::Limits;
+
 use super::SqliteProbe;
 use super::log::{DatabaseLog, LogKind, LogReader, LogTooLarge};
-use crate::limits::Limits;
-use crate::probe::{Evidence, Probe, ProbeResult};
+use crate::evidence::Evidence;
+use crate::kind::Probe;
+use crate::result::ProbeResult;
 
 /// A database or one of its logs.
 pub enum DatabasePart {

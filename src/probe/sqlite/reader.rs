@@ -1,10 +1,10 @@
 //! Reads a database as it streams by, and keeps a few dozen bytes for each page.
 
+use veritar_core::{Limits, be_u32, to_u64, to_usize};
+
 use super::header::{self, Header, HeaderError};
 use super::log::DatabaseLog;
 use super::page::{PageContents, PageInfo};
-use crate::integer::{be_u32, to_u64, to_usize};
-use crate::limits::Limits;
 
 /// Keeps the numbers of references within `u32`.
 const MAX_PAGES: u64 = 1 << 30;

@@ -1,8 +1,9 @@
 //! Parses records: the rows of tables and indexes. Only those of the schema are kept.
 
+use veritar_core::{to_u64, to_usize};
+
 use super::bytes::varint;
 use super::header::Encoding;
-use crate::integer::{to_u64, to_usize};
 
 /// Whether the header of a record accounts for all `payload_bytes`. SQLite makes the same check while it reads a row. `local` is the
 /// part before the overflow pages; true if the header continues there.

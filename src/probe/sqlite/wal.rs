@@ -4,8 +4,9 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::{be_u32, to_u64, to_usize};
+
 use super::log::{DatabaseLog, LogKind, LogTooLarge};
-use crate::integer::{be_u32, to_u64, to_usize};
 
 const HEADER_BYTES: usize = 32;
 const FRAME_HEADER_BYTES: usize = 24;

@@ -9,8 +9,9 @@ use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
+use veritar_verify::document::Overall;
 
-use super::{Overall, json};
+use crate::json;
 
 const TEMPLATE: &str = include_str!("page.html");
 const STYLE: &str = include_str!("style.css");
@@ -58,7 +59,7 @@ impl From<Overall> for Headline {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn html(
+pub fn write_html(
     out: &mut dyn Write,
     headline: Headline,
     written: Timestamp,
@@ -94,8 +95,8 @@ fn digest(content: &str) -> String {
     format!("sha256-{}", BASE64_STANDARD.encode(Sha256::digest(content)))
 }
 
-/// Whether `input` is a complete page by [`html`], of any version.
-pub(super) fn is_html(mut input: impl BufRead) -> io::Result<bool> {
+/// Whether `input` is a complete page by [`write_html`], of any version.
+pub(crate) fn is_html(mut input: impl BufRead) -> io::Result<bool> {
     if !input.fill_buf()?.starts_with(START.as_bytes()) {
         return Ok(false);
     }
@@ -117,7 +118,7 @@ mod tests {
         let mut page = Vec::new();
         let name = "</script><script>alert(1)</script><!-- &amp; \u{2028}\u{202e}";
         let document = serde_json::json!({"tool": {"name": "veritar"}, "verdict": "pass", "archives": [name]});
-        html(&mut page, Overall::Pass.into(), Timestamp::UNIX_EPOCH, &document, text).unwrap();
+        write_html(&mut page, Overall::Pass.into(), Timestamp::UNIX_EPOCH, &document, text).unwrap();
         String::from_utf8(page).unwrap()
     }
 

@@ -12,22 +12,25 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-
-use crate::document::{
+use veritar_core::hex;
+use veritar_rule::AppliedRuleSet;
+use veritar_verify::ByteCounts;
+use veritar_verify::document::{
     Accounts, ArchiveRecord, Compared, Coverage, Inventory, Layer, Report, Rule, SecretMember, Secrets, TextOrBytes,
     Tool,
 };
-use crate::report::{ArchiveReport, Summary};
-use crate::text::hex;
-use crate::verify::{ByteCounts, Outcome};
+use veritar_verify::{Comparison, MemberCounts, Outcome};
+
+use crate::archive_report::ArchiveReport;
+use crate::summary::Summary;
 
 /// The document on `reports`.
-pub fn document(reports: &[ArchiveReport]) -> Report<Vec<ArchiveRecord>> {
-    Report::new(Summary::of(reports).overall(), reports.iter().map(|report| archive(report, None)).collect())
+pub fn report_document(reports: &[ArchiveReport]) -> Report<Vec<ArchiveRecord>> {
+    Report::new(Summary::of(reports).overall(), reports.iter().map(|report| archive_record(report, None)).collect())
 }
 
-/// The object that [`document`] has for the archive of `report`, with the time that the verification took.
-pub fn archive(report: &ArchiveReport, time: Option<Duration>) -> ArchiveRecord {
+/// The object that [`report_document`] has for the archive of `report`, with the time that the verification took.
+pub fn archive_record(report: &ArchiveReport, time: Option<Duration>) -> ArchiveRecord {
     let record = match report {
         ArchiveReport::Outcome(outcome) => of_outcome(outcome),
         _ => ArchiveRecord {
@@ -41,7 +44,7 @@ pub fn archive(report: &ArchiveReport, time: Option<Duration>) -> ArchiveRecord 
 }
 
 /// Whether `input` is a complete report by veritar on archives or on the state of backups, of any version.
-pub fn is_document(input: impl io::Read) -> bool {
+pub(crate) fn is_document(input: impl io::Read) -> bool {
     #[derive(Deserialize)]
     struct AnyDocument {
         tool: Tool,
@@ -79,11 +82,11 @@ fn of_outcome(outcome: &Outcome) -> ArchiveRecord {
     }
 }
 
-fn compared(comparison: &crate::compare::Comparison) -> Compared {
+fn compared(comparison: &Comparison) -> Compared {
     Compared { with: comparison.with.clone(), agrees: comparison.agrees, meaning: Cow::Borrowed(comparison.meaning) }
 }
 
-fn layer(layer: &crate::verify::Layer) -> Layer {
+fn layer(layer: &veritar_verify::Layer) -> Layer {
     Layer {
         format: Cow::Borrowed(layer.format),
         integrity: layer.integrity.map(|integrity| Cow::Borrowed(integrity.as_str())),
@@ -92,16 +95,16 @@ fn layer(layer: &crate::verify::Layer) -> Layer {
 }
 
 fn inventory(outcome: &Outcome) -> Inventory {
-    let crate::verify::MemberCounts { files, directories, links, others, content_bytes, .. } = outcome.inventory;
+    let MemberCounts { files, directories, links, others, content_bytes, .. } = outcome.inventory;
     Inventory { files, directories, links, others, content_bytes }
 }
 
 fn secrets(outcome: &Outcome) -> Secrets {
-    let member = |member: &crate::verify::SecretMember| SecretMember {
+    let member = |member: &veritar_verify::SecretMember| SecretMember {
         entry: TextOrBytes::of(&member.path).into_owned(),
         what: member.what.iter().copied().map(Cow::Borrowed).collect(),
     };
-    let crate::verify::Secrets { members, encrypted, list } = &outcome.secrets;
+    let veritar_verify::Secrets { members, encrypted, list } = &outcome.secrets;
     Secrets { members: *members, encrypted: *encrypted, list: list.iter().map(member).collect() }
 }
 
@@ -111,7 +114,7 @@ pub(super) fn accounts(counts: ByteCounts) -> Accounts {
     Accounts { header_bytes, payload_bytes, padding_bytes, end_marker_bytes, trailer_bytes, lost_bytes }
 }
 
-fn rule(applied: &crate::rule::AppliedRuleSet) -> Rule {
+fn rule(applied: &AppliedRuleSet) -> Rule {
     let captures: BTreeMap<String, String> = applied.captures.iter().cloned().collect();
     Rule {
         id: applied.id.clone(),
@@ -125,7 +128,7 @@ fn rule(applied: &crate::rule::AppliedRuleSet) -> Rule {
     }
 }
 
-fn coverage(line: &crate::rule::Coverage) -> Coverage {
+fn coverage(line: &veritar_rule::Coverage) -> Coverage {
     Coverage {
         data: line.data.clone(),
         status: Cow::Borrowed(line.status.as_str()),

@@ -4,16 +4,16 @@ use std::io::{self, Write};
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
+use veritar_verify::document::Tool;
+use veritar_verify::{Difference, DifferenceCounts, Differences, Property};
 
 use super::member::MemberObject;
-use super::write_pretty;
-use crate::compare::members::{Counts, Difference, Differences, Property};
-use crate::document::Tool;
-use crate::report::{Compared, ComparedSides};
+use super::write_json_pretty;
+use crate::diff::{Compared, ComparedSides};
 
 /// The differences between two archives, listings or receipts.
 #[derive(Debug, Serialize, JsonSchema)]
-pub struct DiffDocument<'a> {
+pub(crate) struct DiffDocument<'a> {
     schema: u32,
     tool: Tool,
     /// `same`, `different`, or `undecided` if no difference was found, but not everything could be compared.
@@ -61,7 +61,7 @@ struct DifferenceObject<'a> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn diff(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<()> {
+pub fn diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<()> {
     let differences = if let Compared::Members(differences) = sides.compared { Some(differences) } else { None };
     let document = DiffDocument {
         schema: 1,
@@ -73,13 +73,13 @@ pub fn diff(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<()> {
         counts: differences.map(|differences| CountsObject::of(differences.counts())),
         differences,
     };
-    write_pretty(out, &document)?;
+    write_json_pretty(out, &document)?;
     out.write_all(b"\n")
 }
 
 impl CountsObject {
-    fn of(counts: &Counts) -> Self {
-        let Counts { added, removed, moved, changed, same, undecided } = *counts;
+    fn of(counts: &DifferenceCounts) -> Self {
+        let DifferenceCounts { added, removed, moved, changed, same, undecided } = *counts;
         Self { added, removed, moved, changed, same, undecided }
     }
 }

@@ -5,9 +5,9 @@ use std::io::{self, Write};
 use serde::Serialize;
 
 use super::member::MemberObject;
-use super::write;
-use crate::report::FoundMember;
-use crate::report::listing::DecodedNames;
+use super::write_json;
+use crate::found::FoundMember;
+use crate::listing::DecodedNames;
 
 #[derive(Serialize)]
 struct FoundObject<'a> {
@@ -24,8 +24,8 @@ struct FoundObject<'a> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn found_line(out: &mut dyn Write, found: &FoundMember, change: &'static str) -> io::Result<()> {
-    write(
+pub(crate) fn write_found_line(out: &mut dyn Write, found: &FoundMember, change: &'static str) -> io::Result<()> {
+    write_json(
         out,
         &FoundObject {
             archive: &found.archive,

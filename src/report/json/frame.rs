@@ -1,11 +1,11 @@
 //! A frame of an archive as a JSON object.
 
 use serde::Serialize;
+use veritar_verify::document::TextOrBytes;
 
-use crate::document::TextOrBytes;
-use crate::report::Frame;
+use crate::frame::ListedFrame;
 
-/// See [`frame`].
+/// See [`frame_object`].
 #[derive(Debug, Serialize)]
 pub struct FrameObject<'a> {
     offset: u64,
@@ -16,7 +16,7 @@ pub struct FrameObject<'a> {
 }
 
 /// The JSON object of `frame`.
-pub fn frame<'a>(frame: &Frame<'a>) -> FrameObject<'a> {
+pub fn frame_object<'a>(frame: &ListedFrame<'a>) -> FrameObject<'a> {
     let path = (!frame.path.is_empty()).then(|| TextOrBytes::of(frame.path));
     FrameObject { offset: frame.offset, bytes: frame.bytes, what: frame.what, path }
 }

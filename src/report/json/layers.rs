@@ -9,15 +9,18 @@
 //! ```
 //! If the last layer is no archive format, the archive was not reached.
 
-use serde::Serialize;
 use std::collections::BTreeMap;
 
-use super::archive::accounts;
-use crate::document::{Accounts, Finding, Tool};
-use crate::report::listing::ArchiveFile;
-use crate::verify::{LayerReport, ReadOutcome, WalkSummary};
+use serde::Serialize;
+use veritar_verify::LayerReport;
+use veritar_verify::ReadOutcome;
+use veritar_verify::WalkSummary;
+use veritar_verify::document::{Accounts, Finding, Tool};
 
-/// See [`layers`].
+use super::archive::accounts;
+use crate::listing::ArchiveFile;
+
+/// See [`layers_document`].
 #[derive(Debug, Serialize)]
 pub struct LayersDocument<'a> {
     schema: u32,
@@ -40,7 +43,7 @@ struct File<'a> {
 }
 
 /// The document on the layers of an archive that was read, with further digests of its `files`.
-pub fn layers<'a>(outcome: &'a ReadOutcome, files: &'a [ArchiveFile]) -> LayersDocument<'a> {
+pub fn layers_document<'a>(outcome: &'a ReadOutcome, files: &'a [ArchiveFile]) -> LayersDocument<'a> {
     let (own, others): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.source == outcome.archive);
     let file = |file: &'a ArchiveFile| File {
         source: &file.source,

@@ -9,16 +9,16 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
 /// The array of the archives in `lines`, of which only one is in memory at a time. It can be written once.
-pub struct Lines<I>(Cell<Option<I>>);
+pub struct JsonLines<I>(Cell<Option<I>>);
 
-impl<I: Iterator<Item = io::Result<String>>> Lines<I> {
+impl<I: Iterator<Item = io::Result<String>>> JsonLines<I> {
     /// The archives in `lines`.
     pub fn new(lines: I) -> Self {
         Self(Cell::new(Some(lines)))
     }
 }
 
-impl<I: Iterator<Item = io::Result<String>>> Serialize for Lines<I> {
+impl<I: Iterator<Item = io::Result<String>>> Serialize for JsonLines<I> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut archives = serializer.serialize_seq(None)?;
         for line in self.0.take().into_iter().flatten() {
@@ -30,7 +30,7 @@ impl<I: Iterator<Item = io::Result<String>>> Serialize for Lines<I> {
 }
 
 /// Whether each line of `input` is an archive, as `archive` writes it.
-pub(in crate::report) fn is_lines(input: impl io::BufRead) -> io::Result<bool> {
+pub(crate) fn is_lines(input: impl io::BufRead) -> io::Result<bool> {
     #[derive(Deserialize)]
     struct AnyArchive {
         #[serde(rename = "source")]

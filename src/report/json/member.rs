@@ -2,12 +2,11 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use veritar_core::{hex, known_size};
+use veritar_verify::ComparedMember;
+use veritar_verify::document::TextOrBytes;
 
-use crate::compare::members::Member;
-use crate::document::TextOrBytes;
-use crate::entry::known_size;
-use crate::report::listing::rfc3339;
-use crate::text::hex;
+use crate::listing::rfc3339;
 
 /// A member of an archive or listing.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -32,7 +31,7 @@ pub(crate) struct MemberObject<'a> {
 }
 
 impl<'a> MemberObject<'a> {
-    pub(crate) fn of(member: &'a Member<'a>) -> Self {
+    pub(crate) fn of(member: &'a ComparedMember<'a>) -> Self {
         Self {
             path: TextOrBytes::of(&member.path),
             kind: member.kind.as_str(),

@@ -1,5 +1,5 @@
 //! JSON documents for programs. Within a version, fields are added, never changed or removed. Those that are read again have their types in
-//! [`document`](crate::document).
+//! [`report_document`](veritar_verify::document).
 
 mod archive;
 mod diff;
@@ -10,11 +10,14 @@ mod lines;
 mod member;
 mod writer;
 
-pub use archive::{archive, document, is_document};
-pub use diff::{DiffDocument, diff};
-pub use found::found_line;
-pub use frame::{FrameObject, frame};
-pub use layers::{LayersDocument, layers};
-pub use lines::Lines;
-pub(super) use lines::is_lines;
-pub use writer::{write, write_for_html, write_pretty};
+pub(crate) use archive::is_document;
+pub use archive::{archive_record, report_document};
+pub(crate) use diff::DiffDocument;
+pub use diff::diff_document;
+pub(crate) use found::write_found_line;
+pub use frame::frame_object;
+pub use layers::layers_document;
+pub use lines::JsonLines;
+pub(crate) use lines::is_lines;
+pub(crate) use writer::write_for_html;
+pub use writer::{write_json, write_json_pretty};

@@ -5,14 +5,13 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 use serde_json::ser::{CompactFormatter, Formatter, PrettyFormatter, Serializer};
-
-use crate::text::is_plain;
+use veritar_core::is_plain;
 
 /// Writes `value` on one line.
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
+pub fn write_json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
     value
         .serialize(&mut Serializer::with_formatter(out, Escaping { formatter: CompactFormatter, markup: false }))
         .map_err(io::Error::from)
@@ -22,7 +21,7 @@ pub fn write(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_pretty(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
+pub fn write_json_pretty(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
     value
         .serialize(&mut Serializer::with_formatter(out, Escaping { formatter: PrettyFormatter::new(), markup: false }))
         .map_err(io::Error::from)
@@ -32,7 +31,7 @@ pub fn write_pretty(out: &mut dyn Write, value: &impl Serialize) -> io::Result<(
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_for_html(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
+pub(crate) fn write_for_html(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
     let formatter = Escaping { formatter: CompactFormatter, markup: true };
     value.serialize(&mut Serializer::with_formatter(out, formatter)).map_err(io::Error::from)
 }
@@ -105,7 +104,7 @@ mod tests {
     fn control_characters_are_escaped() {
         let value = "a\u{7f}b\u{9b}c\u{202e}d\u{e0001}e\n\"\\ö";
         let mut out = Vec::new();
-        write(&mut out, &value).unwrap();
+        write_json(&mut out, &value).unwrap();
         let text = String::from_utf8(out).unwrap();
         assert_eq!(text, "\"a\\u007fb\\u009bc\\u202ed\\udb40\\udc01e\\n\\\"\\\\ö\"");
         assert_eq!(serde_json::from_str::<String>(&text).unwrap(), value);

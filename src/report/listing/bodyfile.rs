@@ -6,14 +6,14 @@
 
 use std::io::{self, Write};
 
-use super::{EntryResult, Line, ListingWriter, has_file_content, permissions};
-use crate::entry::{Entry, EntryKind, known_size};
-use crate::text::escaped;
+use veritar_core::{Entry, EntryKind, escaped, known_size};
+
+use super::{EntryResult, ListingLine, ListingWriter, has_file_content, permissions};
 
 pub(super) struct BodyfileWriter;
 
 impl ListingWriter for BodyfileWriter {
-    fn line(&mut self, entry: &Entry<'_>) -> Line {
+    fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut head = Vec::new();
         let mut name = escape_field(entry.path);
         match entry.kind {
@@ -32,10 +32,10 @@ impl ListingWriter for BodyfileWriter {
             known_size(entry.size).unwrap_or_default(),
             entry.mtime.seconds
         );
-        Line { head, has_file_content: has_file_content(entry), ..Line::default() }
+        ListingLine { head, has_file_content: has_file_content(entry), ..ListingLine::default() }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
         let md5 = result.legacy.iter().find(|(name, _)| *name == "md5" && line.has_file_content);
         out.write_all(md5.map_or("0", |(_, digest)| digest).as_bytes())?;
         out.write_all(&line.head)?;

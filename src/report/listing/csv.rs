@@ -7,10 +7,9 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
-use super::{ArchiveFile, Columns, EntryResult, Extras, Line, ListingWriter, rfc3339};
-use crate::condition::Condition;
-use crate::entry::{Entry, known_size};
-use crate::text::escaped;
+use veritar_core::{Condition, Entry, escaped, known_size};
+
+use super::{ArchiveFile, Columns, EntryResult, Extras, ListingLine, ListingWriter, rfc3339};
 
 pub(super) struct CsvWriter {
     pub(super) columns: Columns,
@@ -67,7 +66,7 @@ impl ListingWriter for CsvWriter {
         write!(out, ",salvage,anomalies{names}{file}{condition}\r\n")
     }
 
-    fn line(&mut self, entry: &Entry<'_>) -> Line {
+    fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut head = Vec::new();
         let (major, minor) = match entry.device {
             Some((major, minor)) => (major.to_string(), minor.to_string()),
@@ -92,14 +91,14 @@ impl ListingWriter for CsvWriter {
             entry.offset,
             entry.archive.saturating_add(1)
         );
-        Line { head, salvaged: entry.salvaged, ..Line::default() }
+        ListingLine { head, salvaged: entry.salvaged, ..ListingLine::default() }
     }
 
-    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> Line {
-        Line { name: self.extra_cells(extras).into_bytes(), ..self.line(entry) }
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
+        ListingLine { name: self.extra_cells(extras).into_bytes(), ..self.line(entry) }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.head)?;
         self.write_digests(out, &result.named_digests().collect::<Vec<_>>())?;
         let salvage = match (line.salvaged, result.is_partial()) {

@@ -3,10 +3,8 @@
 use std::io::{self, Write};
 
 use serde::Serialize;
-
-use crate::digest::{HashAlgorithms, LegacyAlgorithms};
-use crate::entry::Entry;
-use crate::text::{Charset, escaped};
+use veritar_core::{Charset, Entry, escaped};
+use veritar_verify::{HashAlgorithms, LegacyAlgorithms};
 
 /// The optional columns of a table.
 #[derive(Debug, Clone, Copy, Default)]
@@ -56,12 +54,12 @@ impl Extras<'_> {
 /// Those names of a member that a character set changes.
 #[derive(Debug, Clone, Serialize)]
 pub struct DecodedNames {
-    pub(in crate::report) charset: &'static str,
-    pub(in crate::report) guessed: bool,
+    pub(crate) charset: &'static str,
+    pub(crate) guessed: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::report) path: Option<String>,
+    pub(crate) path: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::report) link: Option<String>,
+    pub(crate) link: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     uname: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -78,7 +76,7 @@ impl DecodedNames {
     }
 
     /// What follows a name in text: the mark of a guess.
-    pub(in crate::report) fn mark(&self) -> String {
+    pub(crate) fn mark(&self) -> String {
         if self.guessed { format!("  (guessed as {})", self.charset) } else { String::new() }
     }
 }

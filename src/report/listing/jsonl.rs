@@ -5,41 +5,39 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use serde::Serialize;
+use veritar_core::{Condition, Entry, Finding, known_size};
+use veritar_verify::document::{self, TextOrBytes};
 
-use super::{ArchiveFile, EntryResult, Extras, Line, ListingWriter, rfc3339};
-use crate::condition::Condition;
-use crate::document::{self, TextOrBytes};
-use crate::entry::{Entry, known_size};
-use crate::finding::Finding;
-use crate::report::json;
+use super::{ArchiveFile, EntryResult, Extras, ListingLine, ListingWriter, rfc3339};
+use crate::json;
 
 pub(super) struct JsonlWriter;
 
 impl ListingWriter for JsonlWriter {
-    fn line(&mut self, entry: &Entry<'_>) -> Line {
+    fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut head = Vec::new();
         // Writing to memory cannot fail. `write` adds more fields and the closing brace.
-        let _ = json::write(&mut head, &Member::of(entry)).inspect(|()| {
+        let _ = json::write_json(&mut head, &Member::of(entry)).inspect(|()| {
             head.pop();
         });
-        Line { head, salvaged: entry.salvaged, ..Line::default() }
+        ListingLine { head, salvaged: entry.salvaged, ..ListingLine::default() }
     }
 
-    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> Line {
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
         let mut line = self.line(entry);
         // Writing to memory cannot fail.
         if let Some(names) = &extras.decoded {
             line.head.extend_from_slice(b",\"decoded\":");
-            let _ = json::write(&mut line.head, names);
+            let _ = json::write_json(&mut line.head, names);
         }
         if let Some(position) = &extras.file {
             line.head.extend_from_slice(b",\"file\":");
-            let _ = json::write(&mut line.head, position);
+            let _ = json::write_json(&mut line.head, position);
         }
         line
     }
 
-    fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.head)?;
         if result.digests.is_some() || !result.legacy.is_empty() {
             let digests: BTreeMap<_, _> = result.named_digests().collect();
@@ -60,14 +58,14 @@ impl ListingWriter for JsonlWriter {
     }
 
     fn finding(&self, out: &mut dyn Write, finding: &Finding) -> io::Result<()> {
-        json::write(out, &FindingLine { finding: finding.into() })?;
+        json::write_json(out, &FindingLine { finding: finding.into() })?;
         out.write_all(b"\n")
     }
 
     fn archive_file(&self, out: &mut dyn Write, file: &ArchiveFile) -> io::Result<()> {
         let digests: BTreeMap<_, _> = file.digests.iter().cloned().collect();
         let file = serde_json::json!({"source": file.source, "bytes": file.bytes, "digests": digests});
-        json::write(out, &serde_json::json!({"archive_file": file}))?;
+        json::write_json(out, &serde_json::json!({"archive_file": file}))?;
         out.write_all(b"\n")
     }
 }
@@ -134,10 +132,10 @@ impl<'a> Member<'a> {
 mod tests {
     use std::ops::ControlFlow;
 
-    use crate::compare::{is_jsonl, read_jsonl};
-    use crate::digest::{Digests, HashAlgorithms};
-    use crate::entry::{Attribute, Entry, EntryKind, Timestamp};
-    use crate::report::listing::{EntryResult, ListingFormat};
+    use crate::listing::{EntryResult, ListingFormat};
+    use veritar_core::{Attribute, Entry, EntryKind, Timestamp};
+    use veritar_verify::{Digests, HashAlgorithms};
+    use veritar_verify::{is_jsonl, read_jsonl};
 
     #[test]
     fn written_members_are_read_again() {

@@ -13,16 +13,13 @@ mod sha256sum;
 mod text;
 
 pub use extras::{ArchiveFile, Columns, DecodedNames, Extras, FilePosition, Precision};
-pub(super) use text::format_minute;
+pub(crate) use text::format_minute;
 
 use std::borrow::Cow;
 use std::io::{self, Write};
 
-use crate::code;
-use crate::condition::Condition;
-use crate::digest::{Digests, LegacyDigests};
-use crate::entry::{Entry, EntryKind, Timestamp, normalized};
-use crate::finding::Finding;
+use veritar_core::{Condition, Entry, EntryKind, Finding, Timestamp, code, normalized};
+use veritar_verify::{Digests, LegacyDigests};
 
 /// The format of a listing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,10 +69,10 @@ pub trait ListingWriter {
     }
 
     /// Begins the line of `entry`.
-    fn line(&mut self, entry: &Entry<'_>) -> Line;
+    fn line(&mut self, entry: &Entry<'_>) -> ListingLine;
 
     /// The same with what options add. Formats without a place for it show the decoded names.
-    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> Line {
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
         self.line(&extras.shown(entry))
     }
 
@@ -83,10 +80,10 @@ pub trait ListingWriter {
     ///
     /// # Errors
     /// The output could not be written.
-    fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()>;
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()>;
 
     /// Takes back a written line to reuse its memory.
-    fn reuse(&mut self, _line: Line) {}
+    fn reuse(&mut self, _line: ListingLine) {}
 
     /// Writes a finding: below the line of its member, or after all lines if it concerns no member.
     ///
@@ -139,7 +136,7 @@ impl EntryResult {
 
 /// A line that is not written yet.
 #[derive(Debug, Clone, Default)]
-pub struct Line {
+pub struct ListingLine {
     /// The text before the digests.
     head: Vec<u8>,
     /// The text after the digests.
@@ -150,7 +147,7 @@ pub struct Line {
     salvaged: bool,
 }
 
-impl Line {
+impl ListingLine {
     /// The memory it uses, in bytes.
     pub fn weight(&self) -> usize {
         self.head.len().saturating_add(self.name.len())
@@ -182,7 +179,7 @@ fn extracted_path<'a>(entry: &Entry<'a>) -> Option<Cow<'a, [u8]>> {
 }
 
 /// The permission bits like `ls -l` shows them, with setuid, setgid and sticky.
-pub(super) fn permissions(mode: u32) -> String {
+pub(crate) fn permissions(mode: u32) -> String {
     let mut text = String::with_capacity(9);
     // User, group, others: each with its special bit and the letters for it.
     for (shift, special, letters) in [(6, 0o4000, ('s', 'S')), (3, 0o2000, ('s', 'S')), (0, 0o1000, ('t', 'T'))] {
@@ -200,7 +197,7 @@ pub(super) fn permissions(mode: u32) -> String {
 }
 
 /// RFC 3339 in UTC, or `@` and the seconds if the year does not have four digits.
-pub(super) fn rfc3339(time: Timestamp) -> String {
+pub(crate) fn rfc3339(time: Timestamp) -> String {
     match jiff::Timestamp::new(time.seconds, i32::try_from(time.nanoseconds).unwrap_or(0)) {
         Ok(at) => at.to_string(),
         Err(_) => format!("@{}", time.seconds),

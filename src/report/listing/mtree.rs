@@ -8,9 +8,9 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{self, Write};
 
-use super::{EntryResult, Line, ListingWriter, extracted_path, has_file_content};
-use crate::entry::{Entry, EntryKind, known_size};
-use crate::location::{MAX_PATH_BYTES, clipped_path};
+use veritar_core::{Entry, EntryKind, MAX_PATH_BYTES, clipped_path, known_size};
+
+use super::{EntryResult, ListingLine, ListingWriter, extracted_path, has_file_content};
 
 /// Listed directories to remember. After more, some may be listed again.
 const MAX_DIRECTORIES: usize = 1 << 18;
@@ -87,7 +87,7 @@ impl ListingWriter for MtreeWriter {
         out.write_all(b"#mtree\n")
     }
 
-    fn line(&mut self, entry: &Entry<'_>) -> Line {
+    fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut head = Vec::new();
         // Writing to memory cannot fail. The root must be the first entry.
         let _ = if self.add_directory(b"") && !extracted_path(entry).is_some_and(|path| path.is_empty()) {
@@ -95,10 +95,10 @@ impl ListingWriter for MtreeWriter {
         } else {
             self.write_entry(&mut head, entry)
         };
-        Line { head, has_file_content: has_file_content(entry), ..Line::default() }
+        ListingLine { head, has_file_content: has_file_content(entry), ..ListingLine::default() }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.head)?;
         for (name, digest) in result.named_digests().filter(|(name, _)| *name != "blake3" && line.has_file_content) {
             write!(out, " {name}digest={digest}")?;

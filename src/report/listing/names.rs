@@ -2,9 +2,9 @@
 
 use std::io::{self, Write};
 
-use super::{EntryResult, Line, ListingWriter};
-use crate::entry::Entry;
-use crate::text::escaped;
+use veritar_core::{Entry, escaped};
+
+use super::{EntryResult, ListingLine, ListingWriter};
 
 #[derive(Default)]
 pub(super) struct NamesWriter {
@@ -13,19 +13,19 @@ pub(super) struct NamesWriter {
 }
 
 impl ListingWriter for NamesWriter {
-    fn line(&mut self, entry: &Entry<'_>) -> Line {
+    fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut name = std::mem::take(&mut self.spare);
         name.clear();
         escaped(entry.path).append_to(&mut name);
         name.push(b'\n');
-        Line { name, ..Line::default() }
+        ListingLine { name, ..ListingLine::default() }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &Line, _result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, _result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.name)
     }
 
-    fn reuse(&mut self, line: Line) {
+    fn reuse(&mut self, line: ListingLine) {
         self.spare = line.name;
     }
 }

@@ -6,9 +6,9 @@
 
 use std::io::{self, Write};
 
-use super::{EntryResult, Line, ListingWriter, extracted_path, has_file_content};
-use crate::entry::Entry;
-use crate::text::{escaped, hex};
+use veritar_core::{Entry, escaped, hex};
+
+use super::{EntryResult, ListingLine, ListingWriter, extracted_path, has_file_content};
 
 pub(super) struct Sha256sumWriter {
     /// Whether to escape names for a terminal.
@@ -16,9 +16,9 @@ pub(super) struct Sha256sumWriter {
 }
 
 impl ListingWriter for Sha256sumWriter {
-    fn line(&mut self, entry: &Entry<'_>) -> Line {
+    fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         if !has_file_content(entry) {
-            return Line::default();
+            return ListingLine::default();
         }
         let (mut head, mut name) = (Vec::new(), Vec::new());
         match extracted_path(entry).filter(|path| !path.is_empty()) {
@@ -46,10 +46,10 @@ impl ListingWriter for Sha256sumWriter {
                 }
             }
         }
-        Line { head, name, has_file_content: true, ..Line::default() }
+        ListingLine { head, name, has_file_content: true, ..ListingLine::default() }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
         let Some(digest) = result.digests.and_then(|digests| digests.sha256).filter(|_| line.has_file_content) else {
             return Ok(());
         };
@@ -64,8 +64,8 @@ impl ListingWriter for Sha256sumWriter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::digest::Digests;
-    use crate::entry::EntryKind;
+    use veritar_core::EntryKind;
+    use veritar_verify::Digests;
 
     fn list(path: &[u8], escape_names: bool) -> Vec<u8> {
         let entry = Entry::new(path, EntryKind::File);

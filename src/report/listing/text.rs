@@ -2,11 +2,9 @@
 
 use std::io::{self, Write};
 
-use super::{ArchiveFile, EntryResult, Extras, FilePosition, Line, ListingWriter, permissions};
-use crate::condition::Condition;
-use crate::entry::{Entry, EntryKind, Timestamp, UNKNOWN_SIZE};
-use crate::finding::Finding;
-use crate::text::{escaped, escaped_message};
+use veritar_core::{Condition, Entry, EntryKind, Finding, Timestamp, UNKNOWN_SIZE, escaped, escaped_message};
+
+use super::{ArchiveFile, EntryResult, Extras, FilePosition, ListingLine, ListingWriter, permissions};
 
 #[derive(Default)]
 pub(super) struct TextWriter {
@@ -15,17 +13,17 @@ pub(super) struct TextWriter {
 }
 
 impl ListingWriter for TextWriter {
-    fn line(&mut self, entry: &Entry<'_>) -> Line {
+    fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         self.line_at(entry, None)
     }
 
-    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> Line {
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
         let mut line = self.line_at(&extras.shown(entry), extras.file.as_ref());
         line.name.extend(extras.decoded.iter().flat_map(|names| names.mark().into_bytes()));
         line
     }
 
-    fn write(&self, out: &mut dyn Write, line: &Line, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.head)?;
         for (_, digest) in result.named_digests() {
             write!(out, "{digest} ")?;
@@ -54,7 +52,7 @@ impl ListingWriter for TextWriter {
 }
 
 impl TextWriter {
-    fn line_at(&mut self, entry: &Entry<'_>, position: Option<&FilePosition<'_>>) -> Line {
+    fn line_at(&mut self, entry: &Entry<'_>, position: Option<&FilePosition<'_>>) -> ListingLine {
         let (mut head, mut name) = (Vec::new(), Vec::new());
         // Writing to memory cannot fail.
         let _ = self
@@ -62,7 +60,7 @@ impl TextWriter {
             .and_then(|()| position.map_or(Ok(()), |position| write_offsets(&mut head, entry, position)))
             .and_then(|()| write_columns(&mut head, entry))
             .and_then(|()| write_name(&mut name, entry));
-        Line { head, name, salvaged: entry.salvaged, ..Line::default() }
+        ListingLine { head, name, salvaged: entry.salvaged, ..ListingLine::default() }
     }
 
     /// Writes a heading before the first member of each further archive in the file.
@@ -119,7 +117,7 @@ fn kind_letter(kind: EntryKind) -> char {
     }
 }
 
-pub(in crate::report) fn format_minute(time: Timestamp) -> String {
+pub(crate) fn format_minute(time: Timestamp) -> String {
     match jiff::Timestamp::new(time.seconds, 0) {
         Ok(at) => at.strftime("%Y-%m-%d %H:%M").to_string(),
         Err(_) => format!("@{}", time.seconds),

@@ -1,11 +1,11 @@
 //! `[archive]`, and `[severity]`, which can override the severity of its policies.
 
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{DURATION_HELP, parse_duration};
+
 use super::Checker;
-use crate::code::{self, Code};
-use crate::finding::Severity;
-use crate::rule::set::{FindingOverrides, MaxAge, MinEntries};
-use crate::rule::table::{Spanned, TableReader, WordOrTable};
-use crate::text::{DURATION_HELP, parse_duration};
+use crate::set::{FindingOverrides, MaxAge, MinEntries};
+use crate::table::{Spanned, TableReader, WordOrTable};
 
 /// The severity for each word of a policy. `None` switches the check off.
 type PolicyWords = &'static [(&'static str, Option<Severity>)];

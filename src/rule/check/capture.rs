@@ -3,9 +3,9 @@
 use regex::bytes::RegexBuilder;
 
 use super::Checker;
-use crate::rule::kind::{Capture, CaptureSource, Expression, RuleKind, SequenceRule};
-use crate::rule::set::is_group_name;
-use crate::rule::table::{Spanned, TableReader, values};
+use crate::kind::{Capture, CaptureSource, Expression, RuleKind, SequenceRule};
+use crate::set::is_group_name;
+use crate::table::{Spanned, TableReader, values};
 
 /// Size limit of a compiled regular expression, a tenth of the crate's default. Captures are one line of text.
 const MAX_REGEX_BYTES: usize = 1 << 20;

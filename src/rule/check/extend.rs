@@ -8,10 +8,10 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::{Checker, RULES, RuleTable, unused};
-use crate::rule::RuleSetResolver;
-use crate::rule::kind::RuleKind;
-use crate::rule::set::{RootRule, RuleSetContent};
-use crate::rule::table::TableReader;
+use crate::kind::RuleKind;
+use crate::parse::RuleSetResolver;
+use crate::set::{RootRule, RuleSetContent};
+use crate::table::TableReader;
 
 /// Rules that built-in sets no longer have. `without` accepts them, because files of users name them.
 const RETIRED: &[&str] = &["one-directory", "state-in-one-directory"];

@@ -1,9 +1,10 @@
 //! `[[pair]]`, `[[issued]]`, `[[reference]]`, `[[raft]]`, `[[together]]` and `[[checksums]]`: relations between `[[entry]]` rules.
 
+use veritar_probe::member_probe;
+
 use super::Checker;
-use crate::probe::checksums::member_probe;
-use crate::rule::kind::{EntryRule, Relation, RuleKind};
-use crate::rule::table::{Spanned, TableReader, values};
+use crate::kind::{EntryRule, Relation, RuleKind};
+use crate::table::{Spanned, TableReader, values};
 
 impl Checker<'_> {
     pub(super) fn relation(&self, kind: &'static str, table: &mut TableReader<'_>) -> Option<RuleKind> {

@@ -6,10 +6,10 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use crate::rule::first_of;
-use crate::rule::kind::Rule;
-use crate::rule::problem::Problems;
-use crate::rule::set::RuleSetContent;
+use crate::evaluation::first_of;
+use crate::kind::Rule;
+use crate::problem::Problems;
+use crate::set::RuleSetContent;
 
 /// Tables, the probes and the settings whose results they use, a warning and its help.
 type Use<'u> = (&'u [&'u str], &'u [&'u str], &'u [&'u str], &'u str, &'u str);

@@ -2,12 +2,13 @@
 
 use std::ops::Range;
 
+use veritar_core::code::Severity;
+
 use super::Checker;
-use crate::code::Severity;
-use crate::rule::condition::{Condition, Conditions};
-use crate::rule::problem::line_number;
-use crate::rule::set::{Bounds, FindingOverrides, placeholders};
-use crate::rule::table::{Spanned, TableReader, closest, suggestion};
+use crate::condition::{Condition, Conditions};
+use crate::problem::line_number;
+use crate::set::{Bounds, FindingOverrides, placeholders};
+use crate::table::{Spanned, TableReader, closest, suggestion};
 
 impl Checker<'_> {
     /// Reads `severity`, `why` and `fix`.

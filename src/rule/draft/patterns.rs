@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::LazyLock;
 
 use regex::bytes::Regex;
+use veritar_core::is_plain;
 
 use super::Member;
-use crate::text::is_plain;
 
 /// Patterns of a draft, after which whole folders become one pattern.
 const MAX_PATTERNS: usize = 300;

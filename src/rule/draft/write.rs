@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::{DraftInfo, Proposal, Rule, least};
+use super::{DraftInfo, Proposal, Rule, expected_minimum};
 
 /// The rule file. `detect` has the patterns for `[detect]`.
 pub(super) fn text(info: &DraftInfo, archives: usize, detect: &[String], rules: &[Rule]) -> String {
@@ -100,7 +100,7 @@ fn write_rule(out: &mut String, rule: &Rule, ids: &mut BTreeSet<String>) {
         out.push_str("# Too many different names for a rule each. Add rules for those that matter.\n");
     }
     let _ = writeln!(out, "path = {}", quoted(&rule.pattern));
-    let min = least(&rule.counts);
+    let min = expected_minimum(&rule.counts);
     if min != 1 {
         let _ = writeln!(out, "count.min = {min}");
     }

@@ -1,15 +1,14 @@
 //! Recognises the blobs of a registry, and the database rows about them, among the members of an archive.
 
 use serde_json::Value;
+use veritar_core::{Entry, EntryKind, Limits, from_hex, normalized};
+use veritar_probe::ContentBuffer;
 
 use super::tables::{ImageTables, Table};
 use crate::document::{Blob, RegistryBlobs, first};
-use crate::entry::{Entry, EntryKind, normalized};
-use crate::limits::Limits;
-use crate::probe::ContentBuffer;
 
 /// Lists the blobs of a registry while an archive is verified.
-pub(in crate::verify) struct BlobLister {
+pub(crate) struct BlobLister {
     stored: Vec<Blob>,
     tables: ImageTables,
     /// The row that is being read.
@@ -21,7 +20,7 @@ pub(in crate::verify) struct BlobLister {
 }
 
 impl BlobLister {
-    pub(in crate::verify) fn new(limits: &Limits) -> Self {
+    pub(crate) fn new(limits: &Limits) -> Self {
         Self {
             stored: Vec::new(),
             tables: ImageTables::default(),
@@ -33,7 +32,7 @@ impl BlobLister {
     }
 
     /// Takes the next member. If it is a blob, returns what is known before its content is hashed.
-    pub(in crate::verify) fn begin(&mut self, entry: &Entry<'_>) -> Option<Blob> {
+    pub(crate) fn begin(&mut self, entry: &Entry<'_>) -> Option<Blob> {
         self.row = None;
         let path = normalized(entry.path);
         let components: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
@@ -62,28 +61,28 @@ impl BlobLister {
     }
 
     /// Takes content of the current member.
-    pub(in crate::verify) fn data(&mut self, bytes: &[u8]) {
+    pub(crate) fn data(&mut self, bytes: &[u8]) {
         if let Some((_, row)) = &mut self.row {
             row.extend(bytes);
         }
     }
 
     /// Ends the current member. An invalid row is left out: other checks report it.
-    pub(in crate::verify) fn end(&mut self, is_complete: bool) {
+    pub(crate) fn end(&mut self, is_complete: bool) {
         let Some((table, row)) = self.row.take().filter(|_| is_complete && !self.is_full()) else { return };
         let row = row.into_bytes().ok().and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
         row.and_then(|row| self.tables.add(table, &row));
     }
 
     /// Adds a blob that [`Self::begin`] returned, in the order of the archive.
-    pub(in crate::verify) fn add_stored(&mut self, blob: Blob, sha256: Option<[u8; 32]>) {
+    pub(crate) fn add_stored(&mut self, blob: Blob, sha256: Option<[u8; 32]>) {
         if !self.is_full() {
             self.stored.push(Blob { sha256: sha256.map_or(Blob::UNKNOWN, |sha256| first(&sha256)), ..blob });
         }
     }
 
     /// The blobs; `None` if the archive is no backup of a registry, or has more than `--limit references`.
-    pub(in crate::verify) fn finish(self) -> Option<RegistryBlobs> {
+    pub(crate) fn finish(self) -> Option<RegistryBlobs> {
         let is_complete = self.is_registry && !self.is_full();
         is_complete.then(|| RegistryBlobs { stored: self.stored, ..self.tables.finish() })
     }
@@ -95,5 +94,5 @@ impl BlobLister {
 
 /// The first half of a SHA-256 in hexadecimal.
 pub(super) fn digest(digits: &str) -> Option<[u8; 16]> {
-    Some(first(&crate::text::from_hex(digits.as_bytes())?))
+    Some(first(&from_hex(digits.as_bytes())?))
 }

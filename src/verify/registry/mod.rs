@@ -5,4 +5,4 @@
 mod members;
 mod tables;
 
-pub(super) use members::BlobLister;
+pub(crate) use members::BlobLister;

@@ -11,10 +11,10 @@ use std::collections::{HashMap, HashSet};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
+use veritar_core::escaped_short;
 
 use super::members::digest;
 use crate::document::{Blob, RegistryBlobs, TaggedImage, first};
-use crate::text::escaped_short;
 
 /// Registries accept repositories of up to 255 characters.
 const MAX_KEY_BYTES: usize = 1024;

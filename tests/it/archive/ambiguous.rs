@@ -2,8 +2,8 @@
 //!
 //! The differences were observed with GNU tar 1.34, bsdtar 3.6, Python 3.11 and Go's `archive/tar`.
 
-use veritar::code::{self, Code};
-use veritar::finding::{Finding, Severity};
+use veritar_core::Finding;
+use veritar_core::code::{self, Code, Severity};
 
 use crate::build::cases::with_checksum;
 use crate::build::depth::gnu_sparse;

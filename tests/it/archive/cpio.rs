@@ -3,6 +3,8 @@
 use std::ops::ControlFlow;
 
 use veritar::{Archive, Chunk, Entry, KnownSecrets, MemberAction, ReadOptions, Sink, Source};
+use veritar_archive::{WalkOptions, walk_cpio};
+use veritar_envelope::Layer;
 
 use crate::support::shell::Shell;
 use crate::support::{by_tier, pieces, program, whole};
@@ -167,9 +169,9 @@ impl Sink for Events {
 
 /// Reading the start of a stream joins its pieces, so this begins with the walk.
 fn walk(source: Box<dyn Source>, salvage: bool) -> (Events, veritar::WalkSummary) {
-    let options = veritar::walk::WalkOptions { limits: &veritar::Limits::default(), depth: veritar::Depth(0), salvage };
-    let (mut layer, mut events): (Box<dyn veritar::envelope::Layer>, _) = (Box::new(source), Events::default());
-    let summary = veritar::walk::walk_cpio(&mut layer, options, &mut events).unwrap();
+    let options = WalkOptions { limits: &veritar::Limits::default(), depth: veritar::Depth(0), salvage };
+    let (mut layer, mut events): (Box<dyn Layer>, _) = (Box::new(source), Events::default());
+    let summary = walk_cpio(&mut layer, options, &mut events).unwrap();
     (events, summary)
 }
 
@@ -191,7 +193,8 @@ fn damage_anywhere_is_read_the_same_in_any_pieces() {
                 }
             }
             let cut = Archive::from_source("cut", whole(&archive[..at]));
-            let read = veritar::walk(cut, Events::default(), &ReadOptions::default(), &mut KnownSecrets::default());
+            let read =
+                veritar_verify::walk(cut, Events::default(), &ReadOptions::default(), &mut KnownSecrets::default());
             assert!(read.unwrap().settle().intact().is_err(), "{variant} cut at {at}");
         }
     }

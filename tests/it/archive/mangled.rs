@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use veritar::verify::{Outcome, Verdict};
+use veritar_verify::{Outcome, Verdict};
 
 use crate::build::mangled::{crlf, frames, lines, random};
 use crate::build::tarball::Tarball;

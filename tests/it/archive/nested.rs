@@ -2,9 +2,9 @@
 
 use std::process::{Command, Stdio};
 
-use veritar::code;
-use veritar::source::Source;
-use veritar::verify::{Archive, Outcome, Verdict, verify, verify_inside};
+use veritar_core::code;
+use veritar_io::Source;
+use veritar_verify::{Archive, Digests, Outcome, Verdict, verify, verify_inside};
 
 use crate::build::extraction::{self, Spec};
 use crate::build::mangled::random;
@@ -204,7 +204,7 @@ fn damage_of_the_outer_archive_is_reported() {
             let mut forged = message.clone();
             forged[at] ^= 0x20;
             let mut outcomes = verify_members(whole(&forged), &["backup"], 2);
-            outcomes.iter_mut().for_each(|outcome| outcome.digests = veritar::digest::Digests::default());
+            outcomes.iter_mut().for_each(|outcome| outcome.digests = Digests::default());
             outcomes
         })
         .collect();

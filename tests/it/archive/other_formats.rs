@@ -1,6 +1,6 @@
 //! For files in other formats than tar, the verdict names the format. The programs of each format write the files.
 
-use veritar::verify::Verdict;
+use veritar_verify::Verdict;
 
 use crate::support::{program, run_with_paths, verify_file};
 

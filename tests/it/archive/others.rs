@@ -6,12 +6,11 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use veritar::digest::HashAlgorithms;
-use veritar::entry::Entry;
-use veritar::finding::Severity;
-use veritar::source::Source;
-use veritar::verify::{Archive, ReadOptions, ReadOutcome, walk};
-use veritar::walk::{MemberAction, Sink};
+use veritar_archive::{MemberAction, Sink};
+use veritar_core::Entry;
+use veritar_core::code::Severity;
+use veritar_io::Source;
+use veritar_verify::{Archive, HashAlgorithms, ReadOptions, ReadOutcome, walk};
 
 use crate::support::{corpora, pieces, secrets, whole};
 

@@ -1,7 +1,7 @@
 //! Healthy archives of programs that write many members, or an index beside the data, pass without a warning.
 
-use veritar::finding::Severity;
-use veritar::verify::Verdict;
+use veritar_core::code::Severity;
+use veritar_verify::{Outcome, Verdict};
 use zstd_safe::{CCtx, CParameter, compress_bound};
 
 use crate::build::gzip;
@@ -31,7 +31,7 @@ const PACKERS: &[(&str, &str)] = &[
 ];
 
 #[track_caller]
-fn assert_clean(name: &str, outcome: &veritar::verify::Outcome) {
+fn assert_clean(name: &str, outcome: &Outcome) {
     let problems = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
     let problems: Vec<_> = problems.filter(|finding| finding.code.id != "rule/not-encrypted").collect();
     assert!(problems.is_empty() && outcome.verdict == Verdict::Pass, "{name}: {:?}, {problems:#?}", outcome.verdict);

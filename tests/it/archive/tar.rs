@@ -5,15 +5,10 @@ use std::path::Path;
 use std::process::Command;
 
 use sha2::{Digest as _, Sha256};
-use veritar::code;
-use veritar::entry::Entry;
-use veritar::finding::Finding;
-use veritar::limits::Limits;
-use veritar::location::Depth;
-use veritar::source::{BufferedSource, ReaderStream, Source};
-use veritar::tar::{AnomalyKind, Frame, Parser, Step};
-use veritar::text::hex;
-use veritar::walk::{MemberAction, Segment, Sink, WalkOptions, walk_tar};
+use veritar_archive::tar::{AnomalyKind, Frame, Parser, Step};
+use veritar_archive::{MemberAction, Segment, Sink, WalkOptions, walk_tar};
+use veritar_core::{Depth, Entry, Finding, Limits, code, hex};
+use veritar_io::{BufferedSource, ReaderStream, Source};
 
 use crate::build::depth::gnu_sparse;
 use crate::build::tarball::{GNU, Header, Tarball, V7, octal};

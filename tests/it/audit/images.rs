@@ -5,13 +5,12 @@ use base64::prelude::BASE64_STANDARD;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use veritar::audit::{AuditOptions, PartKind, audit};
-use veritar::digest::HashAlgorithms;
-use veritar::document::ArchiveRecord;
-use veritar::report::{self, ArchiveReport};
-use veritar::secret::KnownSecrets;
-use veritar::source::Source;
-use veritar::verify::{Archive, Outcome, VerifyOptions, verify};
+use veritar_audit::{AuditOptions, PartKind, audit};
+use veritar_core::KnownSecrets;
+use veritar_io::Source;
+use veritar_report::{ArchiveReport, archive_record};
+use veritar_verify::document::ArchiveRecord;
+use veritar_verify::{Archive, HashAlgorithms, Outcome, VerifyOptions, verify};
 
 use crate::build::products::images::{self, Blob, VOLUME, by_id, classic};
 use crate::build::products::{Member, TIME, dtr, pack};
@@ -32,7 +31,7 @@ fn verified(name: &str, source: Box<dyn Source>, options: VerifyOptions) -> Outc
 fn record(name: &str, members: &[Member]) -> Value {
     let outcome = verified(name, whole(&pack(members)), options(2));
     assert_eq!(outcome.verdict.to_string(), "pass", "{name}: {:?}", outcome.findings);
-    serde_json::to_value(report::json::archive(&ArchiveReport::Outcome(Box::new(outcome)), None)).unwrap()
+    serde_json::to_value(archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None)).unwrap()
 }
 
 /// The findings of an audit about images: severity, code and message.
@@ -140,7 +139,7 @@ fn changed_blobs_are_an_error() {
     options.read.hashes = HashAlgorithms::NONE;
     let outcome = verified(IMAGES, whole(&pack(&storage)), options);
     assert_eq!(outcome.content, None);
-    let report = serde_json::to_value(report::json::archive(&ArchiveReport::Outcome(Box::new(outcome)), None)).unwrap();
+    let report = serde_json::to_value(archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None)).unwrap();
     assert_eq!(audited(&[record(METADATA, &dtr::full()), report]), [expected]);
 }
 

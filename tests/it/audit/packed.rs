@@ -3,10 +3,12 @@
 use std::process::Stdio;
 
 use serde_json::Value;
-use veritar::audit::{AuditOptions, PackedRecords, audit};
-use veritar::document::{ArchiveRecord, Blob, Finding, Overall, RegistryBlobs};
-use veritar::report::{ArchiveReport, json};
-use veritar::{Severity, code};
+use veritar::Severity;
+use veritar_audit::{AuditOptions, PackedRecords, audit, audit_document, summarize};
+use veritar_core::code;
+use veritar_report::{ArchiveReport, archive_record};
+use veritar_verify::document::{ArchiveRecord, Blob, Finding, Overall, RegistryBlobs};
+use veritar_verify::verify;
 
 use crate::support::launch::{VERITAR, wrapper};
 use crate::support::{corpus, options, program, secrets};
@@ -14,8 +16,8 @@ use crate::support::{corpus, options, program, secrets};
 fn record(name: &str) -> ArchiveRecord {
     let mut options = options(1);
     options.read.blobs = true;
-    let outcome = veritar::verify(corpus().join(name), &options, &mut secrets()).unwrap();
-    json::archive(&ArchiveReport::Outcome(Box::new(outcome)), None)
+    let outcome = verify(corpus().join(name), &options, &mut secrets()).unwrap();
+    archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None)
 }
 
 fn finding(code: &'static str, severity: Severity, number: usize) -> Finding {
@@ -26,19 +28,14 @@ fn finding(code: &'static str, severity: Severity, number: usize) -> Finding {
 /// The JSON report, which must not depend on packing.
 fn report(records: &[ArchiveRecord]) -> Value {
     let options = AuditOptions::at("2026-11-21T00:00:00Z".parse().unwrap());
-    let expected =
-        serde_json::to_value(veritar::audit::render::audit_document(&audit(records, &options), records, true)).unwrap();
+    let expected = serde_json::to_value(audit_document(&audit(records, &options), records, true)).unwrap();
     let mut packed = PackedRecords::default();
     // They may come in any order.
     let places: Vec<_> = records.iter().rev().map(|record| packed.pack(record.clone())).collect();
-    let mut summaries: Vec<_> =
-        places.into_iter().rev().map(|one| veritar::audit::summarize(packed.push(one).unwrap())).collect();
+    let mut summaries: Vec<_> = places.into_iter().rev().map(|one| summarize(packed.push(one).unwrap())).collect();
     let judged = audit(&summaries, &options);
     packed.unpack_selected(&judged, &mut summaries).unwrap();
-    let actual = serde_json::to_value(
-        veritar::audit::render::audit_document(&judged, &summaries, true).with_whole_records(&packed),
-    )
-    .unwrap();
+    let actual = serde_json::to_value(audit_document(&judged, &summaries, true).with_whole_records(&packed)).unwrap();
     assert_eq!(actual, expected);
     actual
 }

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use veritar::text::hex;
+use veritar_core::hex;
 
 use crate::support::launch::veritar;
 use crate::support::{at, program, scratch};

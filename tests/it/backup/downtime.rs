@@ -6,9 +6,7 @@ use std::process::{Output, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar::backup::run::Command;
-use veritar::backup::swarm::{Options, Swarm};
-use veritar::backup::{Context, Product as _};
+use veritar_backup::{BackupContext, Command, Product as _, Swarm, SwarmOptions};
 
 use super::swarm::{Machine, NODE};
 use crate::support::launch::VERITAR;
@@ -297,14 +295,14 @@ fn the_engine_runs_again_before_the_target_is_written() {
     }
     let machine = Machine::new();
     let command = |name: &str| Command::new(machine.root().join("bin").join(name));
-    let mut swarm = Swarm::new(Options {
+    let mut swarm = Swarm::new(SwarmOptions {
         docker: command("docker"),
         stop: command("stop"),
         start: command("start"),
         restart_helper: Command::new(VERITAR).args(["backup", "restart-engine"]),
-        ..Options::default()
+        ..SwarmOptions::default()
     });
-    let context = Context::new(Arc::default(), jiff::ZonedDateTime::now(), Arc::new(|_| {}));
+    let context = BackupContext::new(Arc::default(), jiff::ZonedDateTime::now(), Arc::new(|_| {}));
     swarm.inspect(&context).unwrap();
     let mut target = Target(&machine, 0);
     swarm.write_archive(&context, &mut target).unwrap();

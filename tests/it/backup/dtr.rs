@@ -3,11 +3,9 @@
 use std::fs;
 use std::path::PathBuf;
 
-use veritar::backup::BackupError;
-use veritar::backup::dtr::{Dtr, Options, UcpTrust};
-use veritar::backup::run::Command;
-use veritar::secret::Secret;
-use veritar::verify::Verdict;
+use veritar_backup::{BackupError, Command, Dtr, DtrOptions, UcpTrust};
+use veritar_core::Secret;
+use veritar_verify::Verdict;
 
 use super::fixture::{FakeProgram, Fixture, error_text};
 use crate::support::corpus;
@@ -48,8 +46,8 @@ fn msr_node() -> FakeProgram {
     program
 }
 
-fn options(program: &FakeProgram) -> Options {
-    Options {
+fn options(program: &FakeProgram) -> DtrOptions {
+    DtrOptions {
         docker: Command::new(program.path()),
         image: None,
         version: None,
@@ -117,14 +115,14 @@ fn options_are_passed_if_the_version_supports_them() {
         &["--offline-backup", "--ignore-scan-data"],
     );
     docker.on(&wanted, &format!("gunzip < '{}'", corpus().join("good/msr-2.9.18-metadata.tar.gz").display()));
-    let given = Options { trust: UcpTrust::Insecure, offline: true, ignore_scan_data: true, ..options(&docker) };
+    let given = DtrOptions { trust: UcpTrust::Insecure, offline: true, ignore_scan_data: true, ..options(&docker) };
     let backup = fixture.back_up(&mut Dtr::new(given.clone()));
     assert!(backup.errors.is_empty(), "{}", error_text(&backup));
     let warnings = backup.receipt.warnings.join("\n");
     assert!(warnings.contains("certificate is not verified") && warnings.contains("database is stopped"), "{warnings}");
     // An earlier version rejects the option.
     let older = msr_node();
-    let given = Options { docker: Command::new(older.path()), ..given };
+    let given = DtrOptions { docker: Command::new(older.path()), ..given };
     assert!(fixture.preview(&mut Dtr::new(given)).unwrap_err().contains("requires 2.9.18"));
 }
 
@@ -134,23 +132,23 @@ fn known_problems_of_versions_are_reported() {
         let (mut docker, fixture) = (FakeProgram::new("docker"), Fixture::new());
         names(&mut docker, "");
         let given =
-            Options { version: Some(version.to_owned()), replica: Some(REPLICA.to_owned()), ..options(&docker) };
+            DtrOptions { version: Some(version.to_owned()), replica: Some(REPLICA.to_owned()), ..options(&docker) };
         let preview = fixture.preview(&mut Dtr::new(given)).unwrap();
         let warnings = preview.inspection.warnings.join("\n");
         assert!(warnings.contains(warning), "{warnings}");
     }
     let (mut docker, fixture) = (FakeProgram::new("docker"), Fixture::new());
     names(&mut docker, "");
-    let given = Options { version: Some("3.1.5".to_owned()), replica: Some(REPLICA.to_owned()), ..options(&docker) };
+    let given = DtrOptions { version: Some("3.1.5".to_owned()), replica: Some(REPLICA.to_owned()), ..options(&docker) };
     assert!(fixture.preview(&mut Dtr::new(given)).unwrap_err().contains("backup msr"));
     assert!(fixture.preview(&mut Dtr::new(options(&docker))).unwrap_err().contains("replica, image and version"));
-    let given = Options { replica: Some(REPLICA.to_owned()), ..options(&docker) };
+    let given = DtrOptions { replica: Some(REPLICA.to_owned()), ..options(&docker) };
     assert!(fixture.preview(&mut Dtr::new(given)).unwrap_err().contains("give image and version"));
 }
 
 #[test]
 fn invalid_options_run_nothing() {
-    type Change = fn(&mut Options);
+    type Change = fn(&mut DtrOptions);
     let cases: [(&str, Change); 12] = [
         ("a URL with a password", |options| options.ucp_url = "https://admin:geheim123@ucp.example".to_owned()),
         ("a URL without TLS", |options| options.ucp_url = "http://ucp.example".to_owned()),
@@ -227,11 +225,11 @@ fn a_different_replica_than_last_time_is_reported() {
     let mut first = msr_node();
     first.on(&backup_arguments("mirantis/dtr:2.9.4", REPLICA, &trust(), &[]), &script);
     let backup =
-        fixture.back_up(&mut Dtr::new(Options { earlier_backups: earlier_backups.clone(), ..options(&first) }));
+        fixture.back_up(&mut Dtr::new(DtrOptions { earlier_backups: earlier_backups.clone(), ..options(&first) }));
     assert_eq!((error_text(&backup).as_str(), backup.receipt.warnings.len()), ("", 0));
     // The same replica again: no warning.
     let backup = fixture
-        .back_up_after(&mut Dtr::new(Options { earlier_backups: earlier_backups.clone(), ..options(&first) }), 60);
+        .back_up_after(&mut Dtr::new(DtrOptions { earlier_backups: earlier_backups.clone(), ..options(&first) }), 60);
     assert_eq!((error_text(&backup).as_str(), backup.receipt.warnings.len()), ("", 0));
     // Two replicas: the last one is used again.
     let mut both = FakeProgram::new("docker");
@@ -239,7 +237,7 @@ fn a_different_replica_than_last_time_is_reported() {
     inspect(&mut both, "dtr-registry-5eb9459a7832", "mirantis/dtr-registry:2.9.4", "2.9.4");
     both.on(&backup_arguments("mirantis/dtr:2.9.4", REPLICA, &trust(), &[]), &script);
     let backup = fixture
-        .back_up_after(&mut Dtr::new(Options { earlier_backups: earlier_backups.clone(), ..options(&both) }), 120);
+        .back_up_after(&mut Dtr::new(DtrOptions { earlier_backups: earlier_backups.clone(), ..options(&both) }), 120);
     assert_eq!((error_text(&backup).as_str(), backup.receipt.warnings.len()), ("", 0));
     // Without an earlier backup, the choice is ambiguous.
     let message = fixture.preview(&mut Dtr::new(options(&both))).unwrap_err();
@@ -250,7 +248,7 @@ fn a_different_replica_than_last_time_is_reported() {
     inspect(&mut other, "dtr-registry-0123456789ab", "mirantis/dtr-registry:2.9.4", "2.9.4");
     other.on(&backup_arguments("mirantis/dtr:2.9.4", OTHER, &trust(), &[]), &script);
     let backup = fixture
-        .back_up_after(&mut Dtr::new(Options { earlier_backups: earlier_backups.clone(), ..options(&other) }), 180);
+        .back_up_after(&mut Dtr::new(DtrOptions { earlier_backups: earlier_backups.clone(), ..options(&other) }), 180);
     assert!(backup.published.is_some(), "{}", error_text(&backup));
     let [warning] = &backup.receipt.warnings[..] else { panic!("{:?}", backup.receipt.warnings) };
     assert!(
@@ -259,7 +257,7 @@ fn a_different_replica_than_last_time_is_reported() {
         "{warning}"
     );
     // Backups of a DTR with another UCP do not count.
-    let given = Options { earlier_backups, ucp_url: "ucp.elsewhere.example".to_owned(), ..options(&other) };
+    let given = DtrOptions { earlier_backups, ucp_url: "ucp.elsewhere.example".to_owned(), ..options(&other) };
     assert_eq!(fixture.preview(&mut Dtr::new(given)).unwrap().inspection.warnings, [""; 0]);
 }
 
@@ -273,7 +271,7 @@ fn a_pinned_ca_is_downloaded_once() {
     let fetch = ["--silent", "--show-error", "--fail", "--insecure", "--max-time", "60", "https://ucp.example:443/ca"];
     curl.on_print(&fetch, &format!("{}\r\n", ca().replace('\n', "\r\n")));
     let pin = docker.folder().join("ucp-ca.pem");
-    let given = Options { trust: UcpTrust::PinnedCa(pin.clone()), curl: curl.path().into(), ..options(&docker) };
+    let given = DtrOptions { trust: UcpTrust::PinnedCa(pin.clone()), curl: curl.path().into(), ..options(&docker) };
     // A preview does not save the CA.
     let preview = fixture.preview(&mut Dtr::new(given.clone())).unwrap();
     assert_eq!(preview.steps.len(), 2);
@@ -297,7 +295,7 @@ fn a_pinned_ca_is_downloaded_once() {
         let (docker, mut curl, fixture) = (msr_node(), FakeProgram::new("curl"), Fixture::new());
         curl.on(&fetch, script);
         let pin = docker.folder().join("ucp-ca.pem");
-        let given = Options { trust: UcpTrust::PinnedCa(pin.clone()), curl: curl.path().into(), ..options(&docker) };
+        let given = DtrOptions { trust: UcpTrust::PinnedCa(pin.clone()), curl: curl.path().into(), ..options(&docker) };
         let backup = fixture.back_up(&mut Dtr::new(given));
         assert!(error_text(&backup).contains(expected), "{}", error_text(&backup));
         assert!(!docker.was_run(" backup ") && !pin.exists() && fixture.names().is_empty());

@@ -4,10 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use veritar::backup::Context;
-use veritar::backup::encrypt::ArchiveEncoding;
-use veritar::backup::pipeline::{BackupOptions, OnFailure};
-use veritar::backup::publish::Retention;
+use veritar_backup::{ArchiveEncoding, BackupContext, BackupOptions, OnFailure, Retention};
 
 use crate::support::{executable, options};
 
@@ -33,10 +30,10 @@ pub fn calls(directory: &Path, name: &str) -> Vec<String> {
 }
 
 /// A context at 2021-09-13 16:11:50 UTC, in a time zone two hours ahead.
-pub fn context() -> Context {
+pub fn context() -> BackupContext {
     let now = jiff::Timestamp::new(1_631_549_510, 0).unwrap();
     let now = now.to_zoned_datetime(jiff::tz::TimeZone::fixed(jiff::tz::offset(2)));
-    Context::new(Arc::default(), now, Arc::new(|_| {}))
+    BackupContext::new(Arc::default(), now, Arc::new(|_| {}))
 }
 
 /// An unencrypted archive in `folder`, verified with the matching rules.

@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use veritar::backup::encrypt::ArchiveEncoding;
-use veritar::backup::pipeline::{BackupOptions, BackupResult, OnFailure, Preview, back_up, preview};
-use veritar::backup::publish::Retention;
-use veritar::backup::{Context, Product, rules_for};
-use veritar::rule::catalog;
+use veritar_backup::{
+    ArchiveEncoding, BackupContext, BackupOptions, BackupResult, OnFailure, Preview, Product, Retention, back_up,
+    preview, rules_for,
+};
+use veritar_rule::built_in_rules;
 
 use crate::support::{executable, options, secrets};
 
@@ -110,11 +110,11 @@ impl Fixture {
         Self { target, stop: Arc::default(), encoding: ArchiveEncoding::default(), messages: Arc::default() }
     }
 
-    fn context(&self, after: i64) -> Context {
+    fn context(&self, after: i64) -> BackupContext {
         let now = jiff::Timestamp::from_second(NOW + after).unwrap().to_zoned_datetime(jiff::tz::TimeZone::UTC);
         let messages = Arc::clone(&self.messages);
         let stop = Arc::clone(&self.stop);
-        Context::new(
+        BackupContext::new(
             Arc::clone(&self.stop),
             now,
             Arc::new(move |event| {
@@ -129,7 +129,7 @@ impl Fixture {
 
     fn options(&self, product: &str) -> BackupOptions {
         let mut options = options(2);
-        options.rules = catalog::all().iter().filter(|set| rules_for(product, set.id())).cloned().collect();
+        options.rules = built_in_rules().iter().filter(|set| rules_for(product, set.id())).cloned().collect();
         assert!(!options.rules.is_empty());
         BackupOptions {
             target: self.target.path().into(),

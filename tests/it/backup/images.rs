@@ -8,14 +8,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use veritar::backup::images::{ImageSource, Images, Options};
-use veritar::backup::kubernetes::Cluster;
-use veritar::backup::pipeline::{BackupResult, back_up, preview};
-use veritar::backup::run::Command as Run;
-use veritar::backup::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport};
-use veritar::digest::{HashAlgorithms, Hasher};
-use veritar::secret::KnownSecrets;
-use veritar::text::hex;
+use veritar_backup::{
+    BackupContext, BackupError, BackupResult, Command as Run, ImageSource, Images, ImagesOptions, Inspection,
+    KubernetesCluster, PlannedStep, Product, ProductReport, back_up, preview,
+};
+use veritar_core::{KnownSecrets, hex};
+use veritar_verify::{DigestHasher, HashAlgorithms};
 
 use super::fake_client::{backup_options, calls, context, fake_program, file_names};
 use crate::build::products::images::{by_id, classic};
@@ -100,7 +98,7 @@ impl Setup {
     }
 
     fn images(&self, source: ImageSource) -> Images {
-        Images::new(Options { source, target: Some(self.target()) })
+        Images::new(ImagesOptions { source, target: Some(self.target()) })
     }
 
     fn back_up(&self, mut images: Images) -> BackupResult {
@@ -215,7 +213,7 @@ impl<F: Fn() + Send> Product for WithAction<F> {
         self.images.name()
     }
 
-    fn inspect(&mut self, context: &Context) -> Result<Inspection, BackupError> {
+    fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
         self.images.inspect(context)
     }
 
@@ -223,7 +221,7 @@ impl<F: Fn() + Send> Product for WithAction<F> {
         self.images.plan()
     }
 
-    fn write_archive(&mut self, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         self.images.write_archive(context, &mut ActionWriter { out, action: Some(&self.action) })
     }
 }
@@ -385,7 +383,7 @@ fn preconditions_are_checked_before_anything_is_written() {
     symlink(setup.data(&volume), setup.path().join("link")).unwrap();
     for target in [setup.data(&volume).join("docker"), setup.path().join("link")] {
         let source = ImageSource::Directory { path: setup.data(&volume), volume: None };
-        let mut images = Images::new(Options { source, target: Some(target) });
+        let mut images = Images::new(ImagesOptions { source, target: Some(target) });
         let text = images.inspect(&context()).unwrap_err().to_string();
         assert!(text.contains("which is backed up"), "{text}");
     }
@@ -432,7 +430,8 @@ fn the_volume_of_a_claim_is_packed_if_it_is_accessible() {
     };
     let images = || {
         let kubectl = setup.path().join("kubectl");
-        let cluster = Cluster { kubectl: Run::new(kubectl), context: None, namespace: Some("myns".to_owned()) };
+        let cluster =
+            KubernetesCluster { kubectl: Run::new(kubectl), context: None, namespace: Some("myns".to_owned()) };
         setup.images(ImageSource::Claim { cluster, claim: "msr".to_owned() })
     };
     kubectl("/veritar/nowhere\\n\\n\\n\\n\\nnode-7\\n");
@@ -609,7 +608,7 @@ fn is_root() -> bool {
 fn inspect_as_another_user() {
     let Some(path) = std::env::var_os("VERITAR_TEST_IMAGES") else { return };
     let source = ImageSource::Directory { path: path.into(), volume: None };
-    let result = Images::new(Options { source, target: None }).inspect(&context());
+    let result = Images::new(ImagesOptions { source, target: None }).inspect(&context());
     println!("{}", result.map_or_else(|error| error.to_string(), |_| "no error".to_owned()));
 }
 
@@ -663,7 +662,7 @@ fn a_disk_error_while_writing_is_reported() {
     }
     let setup = Setup::new("images", "");
     let big = crate::support::openpgp::noise(1 << 20).repeat(80);
-    let hash = hex(&Hasher::of(HashAlgorithms::SHA256, &big).sha256.unwrap());
+    let hash = hex(&DigestHasher::of(HashAlgorithms::SHA256, &big).sha256.unwrap());
     let folder = setup.data("images").join(format!("docker/registry/v2/blobs/sha256/{}/{hash}", &hash[..2]));
     fs::create_dir_all(&folder).unwrap();
     fs::write(folder.join("data"), &big).unwrap();

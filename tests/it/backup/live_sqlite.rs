@@ -6,7 +6,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use veritar::pack::{self, DatabaseLimits, PackError};
+use veritar_archive::{DatabaseLimits, PackError, PackOptions, pack};
 
 use crate::support::launch::veritar;
 use crate::support::{by_tier, program};
@@ -204,9 +204,9 @@ fn a_database_that_is_too_large_for_memory_is_refused_if_its_log_does_not_cover_
         writer.run(TRANSACTION);
 
         let limits = DatabaseLimits { memory_bytes: 0, ..DatabaseLimits::default() };
-        let options = pack::Options { databases: Some(limits), ..pack::Options::default() };
+        let options = PackOptions { databases: Some(limits), ..PackOptions::default() };
         let mut out = Interfering { archive: Vec::new(), writer: &mut writer, statements: &statements };
-        let transactions = match pack::pack(&directory.path().join("site"), &options, &mut out) {
+        let transactions = match pack(&directory.path().join("site"), &options, &mut out) {
             Ok(_) => {
                 tar::Archive::new(&out.archive[..]).unpack(directory.path().join("restored")).unwrap();
                 Some(check_restored(&directory.path().join("restored/app.db")))

@@ -7,13 +7,11 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use veritar::backup::encrypt::{ArchiveEncoding, Encryption};
-use veritar::backup::kubernetes::{Cluster, VolumeSource};
-use veritar::backup::msr::{Msr, Options};
-use veritar::backup::pipeline::{BackupOptions, BackupResult, back_up, preview};
-use veritar::backup::run::Command as Run;
-use veritar::backup::{BackupError, Product as _};
-use veritar::secret::{KnownSecrets, Secret};
+use veritar_backup::{
+    ArchiveEncoding, BackupError, BackupOptions, BackupResult, Command as Run, Encryption, KubernetesCluster, Msr,
+    MsrOptions, Product as _, VolumeSource, back_up, preview,
+};
+use veritar_core::{KnownSecrets, Secret};
 
 use super::fake_client::{backup_options, calls, context, fake_program, file_names};
 use crate::build::products::{dtr, pack};
@@ -70,19 +68,20 @@ impl Setup {
         self.path().join("target")
     }
 
-    fn options(&self) -> Options {
+    fn options(&self) -> MsrOptions {
         let kubectl = self.path().join("kubectl");
-        let cluster = Cluster { kubectl: Run::new(kubectl), context: None, namespace: Some("myns".to_owned()) };
-        Options { cluster, name: "mymsr".to_owned(), ..Options::default() }
+        let cluster =
+            KubernetesCluster { kubectl: Run::new(kubectl), context: None, namespace: Some("myns".to_owned()) };
+        MsrOptions { cluster, name: "mymsr".to_owned(), ..MsrOptions::default() }
     }
 
-    fn back_up(&self, options: Options) -> BackupResult {
+    fn back_up(&self, options: MsrOptions) -> BackupResult {
         self.back_up_with(options, &backup_options(&self.target()), KnownSecrets::default())
     }
 
     fn back_up_with(
         &self,
-        options: Options,
+        options: MsrOptions,
         backup_options: &BackupOptions,
         mut secrets: KnownSecrets,
     ) -> BackupResult {
@@ -216,7 +215,7 @@ fn errors_of_kubectl_get_a_next_step() {
     }
     let setup = Setup::good();
     for name in ["-x", "my msr", "--all", ""] {
-        let backup = setup.back_up(Options { name: name.to_owned(), ..setup.options() });
+        let backup = setup.back_up(MsrOptions { name: name.to_owned(), ..setup.options() });
         assert!(matches!(backup.errors[..], [BackupError::Usage(_)]), "{name}: {}", error_text(&backup));
     }
     assert_eq!(calls(setup.path(), "kubectl"), [""; 0]);

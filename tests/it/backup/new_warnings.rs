@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use veritar::digest::{HashAlgorithms, Hasher};
-use veritar::text::hex;
+use veritar_core::hex;
+use veritar_verify::{DigestHasher, HashAlgorithms};
 
 use crate::build::products::images::classic;
 use crate::support::launch::veritar;
@@ -41,7 +41,7 @@ impl Machine {
     /// Adds a layer of this size, and returns its folder.
     fn add_blob(&self, bytes: usize) -> PathBuf {
         let blob = crate::support::openpgp::noise(bytes);
-        let hash = hex(&Hasher::of(HashAlgorithms::SHA256, &blob).sha256.unwrap());
+        let hash = hex(&DigestHasher::of(HashAlgorithms::SHA256, &blob).sha256.unwrap());
         let folder = self.at("registry").join(format!("docker/registry/v2/blobs/sha256/{}/{hash}", &hash[..2]));
         fs::create_dir_all(&folder).unwrap();
         fs::write(folder.join("data"), blob).unwrap();

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use veritar_io::tls_provider;
 
 use super::swarm::Machine;
 use super::ucp_api::fake_ucp::Identity;
@@ -46,7 +47,7 @@ impl Monitor {
         let url = format!("{scheme}://{}/{UUID}", listener.local_addr().unwrap());
         let Identity { ca, certificate, key } = Identity::issued(&["127.0.0.1"], "monitor");
         let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-        let provider = Arc::new(veritar::tls::provider());
+        let provider = Arc::new(tls_provider());
         let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
         let config = Arc::new(config.with_no_client_auth().with_single_cert(vec![certificate], key).unwrap());
         let requests = Arc::new(Mutex::new(Vec::new()));

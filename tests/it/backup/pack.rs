@@ -1,23 +1,22 @@
 //! Packs directories, compares the archives with GNU tar and bsdtar, and changes files while they are packed.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
+use std::{fs, thread};
 
 use rustix::fs::{
     AtFlags, CWD, FallocateFlags, FileType, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags, fallocate, lgetxattr,
     llistxattr, lsetxattr, makedev, mknodat, utimensat,
 };
-use veritar::entry::{Attribute, EntryKind};
-use veritar::finding::Severity;
-use veritar::pack::{Change, Options, PackError, PackSummary, SkipReason, SkippedFile, pack};
-use veritar::tar::AnomalyKind;
+use veritar_archive::tar::AnomalyKind;
+use veritar_archive::{FileChange, PackError, PackOptions, PackSummary, SkipReason, SkippedFile, pack};
+use veritar_core::code::Severity;
+use veritar_core::{Attribute, EntryKind, hex};
 
 use super::write::parsed;
 use crate::support::rows::read;
@@ -27,7 +26,7 @@ fn is_root() -> bool {
     tempfile::tempfile().unwrap().metadata().unwrap().uid() == 0
 }
 
-fn packed(root: &Path, options: &Options<'_>) -> (Vec<u8>, PackSummary) {
+fn packed(root: &Path, options: &PackOptions<'_>) -> (Vec<u8>, PackSummary) {
     let mut bytes = Vec::new();
     let packed = pack(root, options, &mut bytes).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(packed.bytes, bytes.len() as u64);
@@ -199,7 +198,7 @@ fn assert_same(expected: &BTreeMap<PathBuf, String>, found: &BTreeMap<PathBuf, S
 
 fn sha256(bytes: &[u8]) -> String {
     use sha2::Digest as _;
-    veritar::text::hex(&<[u8; 32]>::from(sha2::Sha256::digest(bytes)))
+    hex(&<[u8; 32]>::from(sha2::Sha256::digest(bytes)))
 }
 
 /// Runs a program that must succeed, and returns its stderr.
@@ -217,7 +216,7 @@ fn check_restored(test: &str) {
     fs::create_dir(&root).unwrap();
     tree(&root);
     let expected = states(&root, true);
-    let (bytes, packed) = packed(&root, &Options::default());
+    let (bytes, packed) = packed(&root, &PackOptions::default());
     assert_eq!((packed.skipped, packed.changed), (Vec::new(), Vec::new()));
     assert_eq!(packed.members, expected.len() as u64);
     // 83 MB with the holes.
@@ -290,7 +289,7 @@ fn an_unreadable_file_is_an_error() {
     mode(folder.path(), 0o755);
     mode(&folder.path().join("secret"), 0o600);
     as_nobody("an_unreadable_file_is_an_error", || {
-        let error = pack(folder.path(), &Options::default(), &mut io::sink()).unwrap_err();
+        let error = pack(folder.path(), &PackOptions::default(), &mut io::sink()).unwrap_err();
         let message = error.to_string();
         assert!(message.starts_with("failed to open ./secret: Permission denied"), "{message}");
         assert!(message.ends_with("such as root"), "{message}");
@@ -301,8 +300,8 @@ fn an_unreadable_file_is_an_error() {
 fn packing_is_reproducible_and_sorted_by_name() {
     let folder = tempfile::tempdir().unwrap();
     tree(folder.path());
-    let (first, _) = packed(folder.path(), &Options::default());
-    let (second, _) = packed(folder.path(), &Options::default());
+    let (first, _) = packed(folder.path(), &PackOptions::default());
+    let (second, _) = packed(folder.path(), &PackOptions::default());
     assert!(first == second);
     let (members, _) = parsed(&first, 1 << 20);
     let top: Vec<_> = members.iter().filter(|member| !member.path[2..].contains(&b'/')).map(|m| &m.path).collect();
@@ -324,19 +323,19 @@ fn the_prefix_replaces_the_root() {
     std::os::unix::fs::symlink(folder.path(), link.path().join("swarm")).unwrap();
     for (prefix, first) in [("", "./"), ("swarm", "swarm/"), ("swarm/", "swarm/"), ("var/lib/swarm", "var/lib/swarm/")]
     {
-        let options = Options { prefix: prefix.into(), ..Options::default() };
+        let options = PackOptions { prefix: prefix.into(), ..PackOptions::default() };
         let (bytes, _) = packed(&link.path().join("swarm"), &options);
         let names: Vec<_> = parsed(&bytes, 1 << 20).0.into_iter().map(|member| member.path).collect();
         let expected = ["", "raft/", "state.json"].map(|name| format!("{first}{name}").into_bytes());
         assert_eq!(names, expected);
     }
     for prefix in ["/", "/swarm", "..", "a/../b", "a\0b"] {
-        let options = Options { prefix: prefix.into(), ..Options::default() };
+        let options = PackOptions { prefix: prefix.into(), ..PackOptions::default() };
         let error = pack(folder.path(), &options, &mut io::sink());
         assert!(matches!(error, Err(PackError::Prefix(_))), "{prefix:?}: {error:?}");
     }
     for root in [folder.path().join("state.json"), folder.path().join("none")] {
-        let error = pack(&root, &Options::default(), &mut io::sink());
+        let error = pack(&root, &PackOptions::default(), &mut io::sink());
         assert!(matches!(error, Err(PackError::Root { .. })), "{error:?}");
     }
 }
@@ -344,11 +343,11 @@ fn the_prefix_replaces_the_root() {
 #[test]
 fn numeric_owner_omits_names() {
     let folder = tempfile::tempdir().unwrap();
-    let first = |options: &Options<'_>| parsed(&packed(folder.path(), options).0, 1 << 20).0.remove(0);
-    let numeric = first(&Options { numeric_owner: true, ..Options::default() });
+    let first = |options: &PackOptions<'_>| parsed(&packed(folder.path(), options).0, 1 << 20).0.remove(0);
+    let numeric = first(&PackOptions { numeric_owner: true, ..PackOptions::default() });
     assert_eq!((numeric.uname, numeric.gname), (Vec::new(), Vec::new()));
     if is_root() {
-        let named = first(&Options::default());
+        let named = first(&PackOptions::default());
         assert_eq!((&*named.uname, &*named.gname), (&b"root"[..], &b"root"[..]));
     }
 }
@@ -368,7 +367,7 @@ fn attributes_are_stored_in_pax_headers() {
     attribute(&path, "user.empty", b"");
     attribute(&path, "user.a=b", b"1");
     let has_trusted = attribute(&folder.path().join("link"), "trusted.link", b"of the link itself");
-    let (bytes, found) = packed(folder.path(), &Options::default());
+    let (bytes, found) = packed(folder.path(), &PackOptions::default());
     let members = parsed(&bytes, 1 << 20).0;
     let expected = |name: &str, value: &str| Attribute { name: name.into(), value: value.into() };
     let list = "user::rw-,user:1000:rw-,group::r--,mask::rw-,other::---";
@@ -384,7 +383,7 @@ fn attributes_are_stored_in_pax_headers() {
     assert_eq!(skipped.len(), 2, "{skipped:?}");
     assert!(skipped[0].starts_with("attribute user.a=b not stored"), "{skipped:?}");
     assert!(skipped[1].starts_with("attribute user.empty not stored"), "{skipped:?}");
-    let (bytes, found) = packed(folder.path(), &Options { attributes: false, ..Options::default() });
+    let (bytes, found) = packed(folder.path(), &PackOptions { attributes: false, ..PackOptions::default() });
     assert!(parsed(&bytes, 1 << 20).0.iter().all(|member| member.attributes.is_empty()));
     assert_eq!(found.skipped, []);
 }
@@ -396,7 +395,7 @@ fn skipped_files_are_reported() {
     let own = folder.path().join("own.tar");
     fs::write(&own, "the archive itself").unwrap();
     let found = fs::metadata(&own).unwrap();
-    let options = Options { exclude: vec![(found.dev(), found.ino())], ..Options::default() };
+    let options = PackOptions { exclude: vec![(found.dev(), found.ino())], ..PackOptions::default() };
     let (bytes, packed) = packed(folder.path(), &options);
     let skipped = |path: &str, reason| SkippedFile { path: path.into(), reason };
     assert_eq!(packed.skipped, [skipped("./own.tar", SkipReason::Excluded), skipped("./socket", SkipReason::Socket)]);
@@ -413,7 +412,7 @@ fn one_file_system_skips_mount_points() {
     }
     let shm = tempfile::tempdir_in("/dev/shm").unwrap();
     let mut bytes = Vec::new();
-    let options = Options { one_file_system: true, prefix: b"dev".to_vec(), ..Options::default() };
+    let options = PackOptions { one_file_system: true, prefix: b"dev".to_vec(), ..PackOptions::default() };
     let packed = pack(Path::new("/dev"), &options, &mut bytes).unwrap();
     let expected = SkippedFile { path: b"dev/shm/".to_vec(), reason: SkipReason::OtherFileSystem };
     assert!(packed.skipped.contains(&expected), "{:?}", packed.skipped);
@@ -433,7 +432,7 @@ fn the_number_of_regions_is_limited() {
     }
     // One large hole at the end, so that a sparse member is worth it.
     file.set_len(200 << 20).unwrap();
-    let (bytes, _) = packed(folder.path(), &Options::default());
+    let (bytes, _) = packed(folder.path(), &PackOptions::default());
     let (members, odd) = parsed(&bytes, 1 << 20);
     assert!(odd.iter().all(|odd| matches!(odd.kind, AnomalyKind::Sparse { .. })), "{odd:?}");
     assert!(members[1].content == fs::read(folder.path().join("holes")).unwrap());
@@ -467,7 +466,7 @@ fn pack_while(change: impl FnOnce(&Path)) -> Result<(Vec<u8>, PackSummary), Pack
     fs::write(folder.path().join("b/inside"), "b").unwrap();
     fs::write(folder.path().join("c"), "c").unwrap();
     let mut out = CallOnWrite { first: Some(|| change(folder.path())), bytes: Vec::new() };
-    let options = Options { prefix: b"x".to_vec(), ..Options::default() };
+    let options = PackOptions { prefix: b"x".to_vec(), ..PackOptions::default() };
     let packed = pack(folder.path(), &options, &mut out)?;
     let (_, odd) = parsed(&out.bytes, 1 << 20);
     assert!(odd.is_empty(), "{odd:?}");
@@ -475,7 +474,7 @@ fn pack_while(change: impl FnOnce(&Path)) -> Result<(Vec<u8>, PackSummary), Pack
 }
 
 /// The reported changes, by path.
-fn changes(packed: &PackSummary) -> Vec<(&str, Change)> {
+fn changes(packed: &PackSummary) -> Vec<(&str, FileChange)> {
     packed.changed.iter().map(|changed| (std::str::from_utf8(&changed.path).unwrap(), changed.change)).collect()
 }
 
@@ -493,15 +492,18 @@ fn other_changes_are_reported() {
         fs::File::options().append(true).open(root.join("a")).unwrap().write_all(b"more").unwrap();
     };
     let (bytes, packed) = pack_while(grow).unwrap();
-    assert_eq!(changes(&packed), [("x/a", Change::Size { before: 2 << 20, after: (2 << 20) + 4 })]);
+    assert_eq!(changes(&packed), [("x/a", FileChange::Size { before: 2 << 20, after: (2 << 20) + 4 })]);
     assert!(parsed(&bytes, 1 << 20).0[1].content == vec![b'a'; 2 << 20]);
 
     let touch = |root: &Path| fs::File::options().write(true).open(root.join("a")).unwrap().write_all(b"A").unwrap();
-    assert_eq!(changes(&pack_while(touch).unwrap().1), [("x/a", Change::Modified)]);
+    assert_eq!(changes(&pack_while(touch).unwrap().1), [("x/a", FileChange::Modified)]);
 
     let remove = |root: &Path| ["a", "c"].iter().for_each(|name| fs::remove_file(root.join(name)).unwrap());
     let (bytes, packed) = pack_while(remove).unwrap();
-    assert_eq!(changes(&packed), [("x/a", Change::Removed), ("x/c", Change::Gone), ("x/", Change::Entries)]);
+    assert_eq!(
+        changes(&packed),
+        [("x/a", FileChange::Removed), ("x/c", FileChange::Gone), ("x/", FileChange::Entries)]
+    );
     assert!(parsed(&bytes, 1 << 20).0.iter().all(|member| member.path != b"x/c"));
 }
 
@@ -519,7 +521,7 @@ fn replaced_files_do_not_lead_out_of_the_tree() {
     let text = |text: &str| text.as_bytes().to_vec();
     assert_eq!(members[2], (text("x/b"), EntryKind::Symlink, text("/etc")));
     assert_eq!(members[3], (text("x/c"), EntryKind::Fifo, Vec::new()));
-    assert_eq!(changes(&packed), [("x/", Change::Entries)]);
+    assert_eq!(changes(&packed), [("x/", FileChange::Entries)]);
     let swap = |root: &Path| {
         fs::remove_file(root.join("c")).unwrap();
         fs::create_dir(root.join("c")).unwrap();
@@ -538,7 +540,7 @@ fn a_stop_request_ends_packing() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("a"), vec![b'a'; 2 << 20]).unwrap();
     let mut out = CallOnWrite { first: Some(|| stop.store(true, Ordering::Relaxed)), bytes: Vec::new() };
-    let options = Options { stop: Some(&stop), ..Options::default() };
+    let options = PackOptions { stop: Some(&stop), ..PackOptions::default() };
     assert!(matches!(pack(folder.path(), &options, &mut out), Err(PackError::Stopped)));
     assert_eq!(out.bytes.len(), 256 << 10, "one buffer");
 }
@@ -558,7 +560,7 @@ impl Write for FullDisk {
 #[test]
 fn a_write_error_is_returned() {
     let folder = tempfile::tempdir().unwrap();
-    let error = pack(folder.path(), &Options::default(), &mut FullDisk).unwrap_err();
+    let error = pack(folder.path(), &PackOptions::default(), &mut FullDisk).unwrap_err();
     let PackError::Write(cause) = &error else { panic!("{error}") };
     assert_eq!(cause.kind(), io::ErrorKind::StorageFull);
     assert_eq!(error.to_string(), "failed to write the archive: no storage space");
@@ -569,7 +571,7 @@ fn a_write_error_is_returned() {
 fn a_small_file_is_packed_when_its_writer_is_done() {
     let folder = tempfile::tempdir().unwrap();
     let (link, busy) = (folder.path().join("link"), folder.path().join("busy"));
-    let options = Options { wait_for_writers: true, ..Options::default() };
+    let options = PackOptions { wait_for_writers: true, ..PackOptions::default() };
     fs::write(&link, "").unwrap();
     let (bytes, summary) = thread::scope(|scope| {
         scope.spawn(|| {
@@ -618,8 +620,8 @@ fn a_directory_can_disappear_before_it_is_listed() {
             fs::remove_dir(&upload).unwrap();
         });
         let mut out = CallOnWrite { first: Some(|| is_root_listed.store(true, Ordering::Relaxed)), bytes: Vec::new() };
-        pack(folder.path(), &Options { wait_for_writers: true, ..Options::default() }, &mut out).unwrap()
+        pack(folder.path(), &PackOptions { wait_for_writers: true, ..PackOptions::default() }, &mut out).unwrap()
     });
     let change = packed.changed.first().map(|changed| changed.change);
-    assert!(matches!(change, Some(Change::Removed | Change::Gone)), "{packed:?}");
+    assert!(matches!(change, Some(FileChange::Removed | FileChange::Gone)), "{packed:?}");
 }

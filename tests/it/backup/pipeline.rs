@@ -7,13 +7,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar::backup::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
-use veritar::backup::pipeline::{BackupOptions, BackupResult, OnFailure, back_up, preview};
-use veritar::backup::publish::{Retention, TargetFolder};
-use veritar::backup::{BackupError, Context, Inspection, PlannedStep, Product, ProductReport};
-use veritar::pack::PackError;
-use veritar::rule::{RuleSelection, parse};
-use veritar::verify::Verdict;
+use veritar_archive::PackError;
+use veritar_backup::{
+    ArchiveEncoding, BackupContext, BackupError, BackupOptions, BackupResult, Compression, Inspection, OnFailure,
+    PlannedStep, Product, ProductReport, Retention, SeipdVersion, TargetFolder, back_up, preview,
+};
+use veritar_rule::{RuleSelection, parse_rules};
+use veritar_verify::Verdict;
 
 use super::encrypt::{by_certificates, new_certificate};
 use super::fake_client::file_names;
@@ -49,7 +49,7 @@ impl Product for TestProduct {
         "product"
     }
 
-    fn inspect(&mut self, _: &Context) -> Result<Inspection, BackupError> {
+    fn inspect(&mut self, _: &BackupContext) -> Result<Inspection, BackupError> {
         let (family, expected_bytes) = (self.family.clone(), self.expected_bytes);
         let facts = vec![("host", "manager1".to_owned())];
         Ok(Inspection { name: "product".to_owned(), family, facts, expected_bytes, ..Inspection::default() })
@@ -59,7 +59,7 @@ impl Product for TestProduct {
         Vec::new()
     }
 
-    fn write_archive(&mut self, context: &Context, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         if self.is_interrupted {
             context.stop.store(true, std::sync::atomic::Ordering::Relaxed);
             out.write_all(&self.bytes).map_err(PackError::Write)?;
@@ -81,7 +81,7 @@ pub fn archive(bytes: usize) -> Vec<u8> {
 /// Options for an unencrypted archive that is verified with `rules`.
 pub fn options(folder: &Path, name: &str, rules: &str) -> BackupOptions {
     let mut verify = crate::support::options(1);
-    verify.rules = vec![Arc::new(parse("rules.toml", rules, &verify.read.limits).unwrap())];
+    verify.rules = vec![Arc::new(parse_rules("rules.toml", rules, &verify.read.limits).unwrap())];
     verify.selection = RuleSelection::Named;
     BackupOptions {
         target: folder.into(),
@@ -101,9 +101,9 @@ pub fn options(folder: &Path, name: &str, rules: &str) -> BackupOptions {
     }
 }
 
-pub fn context(second: i64) -> Context {
+pub fn context(second: i64) -> BackupContext {
     let now = jiff::Timestamp::from_second(NOW + second).unwrap().to_zoned_datetime(jiff::tz::TimeZone::UTC);
-    Context::new(Arc::default(), now, Arc::new(|_| {}))
+    BackupContext::new(Arc::default(), now, Arc::new(|_| {}))
 }
 
 fn back_up_with(mut product: TestProduct, options: &BackupOptions, second: i64) -> BackupResult {
@@ -267,7 +267,7 @@ fn an_interrupted_run_reports_no_other_error() {
 #[test]
 fn a_run_waits_for_the_lock_until_its_time_is_over_or_it_is_stopped() {
     let target = tempfile::tempdir().unwrap();
-    let run = |seconds: u64, context: &Context| {
+    let run = |seconds: u64, context: &BackupContext| {
         let options =
             BackupOptions { lock_timeout: Duration::from_secs(seconds), ..options(target.path(), "a", RULES) };
         back_up(&mut TestProduct::succeeding(archive(0)), &options, context, &mut secrets())

@@ -8,12 +8,12 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use veritar::backup::publish::{
+use veritar_backup::{
     ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, RESERVE_BYTES, ReadBack, Retention,
     TargetFolder, WrittenArchive,
 };
-use veritar::digest::{Digests, HashAlgorithms, Hasher};
-use veritar::text::hex;
+use veritar_core::hex;
+use veritar_verify::{DigestHasher, Digests, HashAlgorithms};
 
 pub const NAME: &str = "swarm-24.0.7-host-1700000000Z.tar";
 pub const LOCK: &str = ".veritar.lock";
@@ -25,7 +25,7 @@ pub fn content() -> Vec<u8> {
 
 /// A receipt with the required fields.
 pub fn manifest(name: &str, family: &str, sequence: u64, created: &str, bytes: &[u8]) -> Vec<u8> {
-    let sha256 = Hasher::of(HashAlgorithms::SHA256, bytes).sha256.unwrap();
+    let sha256 = DigestHasher::of(HashAlgorithms::SHA256, bytes).sha256.unwrap();
     format!(
         "{{\"archive\":\"{name}\",\"family\":\"{family}\",\"sequence\":{sequence},\"created\":\"{created}\",\
          \"bytes\":{},\"digests\":{{\"sha256\":\"{}\"}},\"verdict\":\"pass\"}}\n",
@@ -144,7 +144,7 @@ fn archive_and_sidecar_are_published_with_mode_0600() {
     assert_eq!(read, content());
     assert_eq!(published.archive, target.path().join(NAME));
     assert_eq!(published.bytes, content().len() as u64);
-    assert_eq!(published.digests, Hasher::of(HashAlgorithms::SHA256, &content()));
+    assert_eq!(published.digests, DigestHasher::of(HashAlgorithms::SHA256, &content()));
     assert_eq!(fs::read(&published.archive).unwrap(), content());
     assert_eq!(fs::read(&published.receipt).unwrap(), receipt());
     for file in [&published.archive, &published.receipt] {

@@ -5,8 +5,8 @@ use std::io::Write as _;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use veritar::backup::publish::{Expired, TargetFolder, expired_failed};
-use veritar::digest::HashAlgorithms;
+use veritar_backup::{Expired, TargetFolder, expired_failed};
+use veritar_verify::HashAlgorithms;
 
 use super::publish::{LOCK, names};
 

@@ -8,8 +8,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use veritar::backup::publish::{PublishError, ReadBack, TargetFolder};
-use veritar::digest::HashAlgorithms;
+use veritar_backup::{PublishError, ReadBack, TargetFolder};
+use veritar_verify::HashAlgorithms;
 
 use super::publish::{LOCK, NAME, content, names, receipt, run};
 use crate::support::{by_tier, is_nightly, program};

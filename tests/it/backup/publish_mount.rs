@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use veritar::backup::publish::check_mounted;
+use veritar_backup::check_mounted;
 
 use super::publish::Mounted;
 use super::swarm::Machine;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use veritar::backup::publish::{Expired, KeepReason, Pruner, Retention, TargetFolder};
+use veritar_backup::{Expired, KeepReason, Pruner, Retention, TargetFolder};
 
 use super::publish::{LOCK, manifest, names, prune, run, with_content};
 

@@ -5,8 +5,8 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
-use veritar::backup::publish::{History, Retention, TargetFolder};
-use veritar::digest::HashAlgorithms;
+use veritar_backup::{History, Retention, TargetFolder};
+use veritar_verify::HashAlgorithms;
 
 use super::publish::{LOCK, manifest, names};
 use crate::support::program;

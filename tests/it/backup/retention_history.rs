@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use proptest::prelude::*;
-use veritar::backup::publish::{Retention, TargetFolder};
+use veritar_backup::{Retention, TargetFolder};
 
 use super::publish::{manifest, names, prune, with_content};
 

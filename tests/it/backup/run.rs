@@ -6,10 +6,10 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use veritar::backup::run::{
-    Command, CommandError, CommandFailure, CommandRun, ExitStatus, MAX_STDERR_BYTES, REDACTED, run,
+use veritar_backup::{
+    Command, CommandError, CommandFailure, CommandRun, ExitStatus, MAX_STDERR_BYTES, REDACTED, run_command,
 };
-use veritar::secret::Secret;
+use veritar_core::Secret;
 
 const PASSPHRASE: &str = "correct horse battery staple";
 
@@ -24,7 +24,7 @@ fn sh(script: &str) -> Command {
 
 fn run_and_check(command: &Command) -> (Vec<u8>, Result<CommandRun, CommandError>) {
     let mut out = Vec::new();
-    let result = run(command, &mut out, &AtomicBool::new(false), &mut |_| {});
+    let result = run_command(command, &mut out, &AtomicBool::new(false), &mut |_| {});
     assert_no_processes_left(&result);
     (out, result)
 }
@@ -151,7 +151,7 @@ fn a_slow_writer_does_not_cause_a_stall_timeout() {
         }
     }
     let command = sh("echo a; sleep 0.2; echo b; sleep 0.2").stall_timeout(Duration::from_millis(500));
-    run(&command, &mut Slow, &AtomicBool::new(false), &mut |_| {}).unwrap();
+    run_command(&command, &mut Slow, &AtomicBool::new(false), &mut |_| {}).unwrap();
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn stderr_is_read_while_the_writer_blocks() {
     let mark = folder.path().join("mark");
     let script = "echo first; head -c 1000000 /dev/zero >&2; touch \"$MARK\"";
     let command = sh(script).env("MARK", &mark);
-    run(&command, &mut Waits(mark.clone()), &AtomicBool::new(false), &mut |_| {}).unwrap();
+    run_command(&command, &mut Waits(mark.clone()), &AtomicBool::new(false), &mut |_| {}).unwrap();
 }
 
 #[test]
@@ -198,7 +198,8 @@ fn secrets_on_stderr_are_redacted() {
         .stdin(Secret::new(format!("{PASSPHRASE}\n").into_bytes()))
         .secret_env("UCP_PASS", Secret::new(b"tr0ub4dor&3".to_vec()));
     let mut lines = Vec::new();
-    let result = run(&command, &mut io::sink(), &AtomicBool::new(false), &mut |line| lines.push(line.to_owned()));
+    let result =
+        run_command(&command, &mut io::sink(), &AtomicBool::new(false), &mut |line| lines.push(line.to_owned()));
     let (error, text) = failure(result);
     let tail = String::from_utf8(error.run.as_ref().unwrap().stderr_tail.clone()).unwrap();
     let errors = error.run.as_ref().unwrap().stderr_lines();
@@ -274,7 +275,7 @@ fn a_write_error_terminates_the_program() {
             Ok(())
         }
     }
-    let result = run(&sh("yes"), &mut Full(10_000_000), &AtomicBool::new(false), &mut |_| {});
+    let result = run_command(&sh("yes"), &mut Full(10_000_000), &AtomicBool::new(false), &mut |_| {});
     assert_no_processes_left(&result);
     let (error, text) = failure(result);
     let CommandFailure::Output(cause) = &error.cause else { panic!("{error:?}") };
@@ -298,7 +299,7 @@ fn a_panic_of_the_writer_terminates_the_program() {
     }
     static PANICKED: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
     let caught = std::panic::catch_unwind(|| {
-        run(&sh("echo $$; sleep 60 & sleep 60"), &mut Panics(0), &AtomicBool::new(false), &mut |_| {})
+        run_command(&sh("echo $$; sleep 60 & sleep 60"), &mut Panics(0), &AtomicBool::new(false), &mut |_| {})
     });
     assert!(caught.is_err());
     let group = PANICKED.load(Ordering::Relaxed);
@@ -321,7 +322,7 @@ fn background_processes_do_not_delay_the_result() {
     let clock = Instant::now();
     let command = sh("echo said >&2; sleep 20 >/dev/null & echo $!");
     let mut out = Vec::new();
-    let result = run(&command, &mut out, &AtomicBool::new(false), &mut |_| {});
+    let result = run_command(&command, &mut out, &AtomicBool::new(false), &mut |_| {});
     assert_eq!(result.unwrap().stderr_tail, b"said\n");
     assert!(clock.elapsed() < Duration::from_millis(1500), "{:?}", clock.elapsed());
     kill(String::from_utf8(out).unwrap().trim());
@@ -357,7 +358,7 @@ fn output_before_the_exit_is_complete_with_a_slow_writer() {
     }
     let mut out = Slow(0);
     let command = sh("sleep 20 & head -c 1000000 /dev/zero; echo $! >&2");
-    let result = run(&command, &mut out, &AtomicBool::new(false), &mut |_| {}).unwrap();
+    let result = run_command(&command, &mut out, &AtomicBool::new(false), &mut |_| {}).unwrap();
     kill(String::from_utf8(result.stderr_tail).unwrap().trim());
     assert_eq!(out.0, 1_000_000);
 }
@@ -367,7 +368,7 @@ fn output_before_the_exit_is_complete_with_a_slow_writer() {
 fn what_a_program_started_can_survive_its_timeout() {
     let command = sh("sleep 20 & echo $!; sleep 20").stall_timeout(Duration::from_millis(300)).keeping_descendants();
     let mut out = Vec::new();
-    let error = run(&command, &mut out, &AtomicBool::new(false), &mut |_| {}).unwrap_err();
+    let error = run_command(&command, &mut out, &AtomicBool::new(false), &mut |_| {}).unwrap_err();
     assert!(matches!(error.cause, CommandFailure::TimedOut(_)), "{error:?}");
     let started = String::from_utf8(out).unwrap();
     assert!(Path::new("/proc").join(started.trim()).exists());
@@ -425,7 +426,7 @@ fn a_stop_request_terminates_the_whole_group() {
                         std::thread::sleep(Duration::from_millis(400));
                         stop.store(true, Ordering::Relaxed);
                     });
-                    run(&sh(script), &mut io::sink(), &stop, &mut |_| {})
+                    run_command(&sh(script), &mut io::sink(), &stop, &mut |_| {})
                 });
                 assert!(clock.elapsed() < Duration::from_secs(15), "{script}: {:?}", clock.elapsed());
                 assert_no_processes_left(&result);
@@ -437,7 +438,7 @@ fn a_stop_request_terminates_the_whole_group() {
         }
     });
     // If the flag is set before the start, the program is not started.
-    let result = run(&Command::new("yes"), &mut io::sink(), &AtomicBool::new(true), &mut |_| {});
+    let result = run_command(&Command::new("yes"), &mut io::sink(), &AtomicBool::new(true), &mut |_| {});
     assert!(matches!(result.unwrap_err(), CommandError { cause: CommandFailure::Stopped, run: None, .. }));
 }
 
@@ -462,7 +463,7 @@ fn stderr_lines_are_reported_at_once() {
     let script = "printf '10%%\\r20%%\\r' >&2; sleep 0.5; printf 'tab\\there\\nhalf' >&2";
     let started = Instant::now();
     let mut progress = |line: &str| lines.push((started.elapsed(), line.to_owned()));
-    run(&sh(script), &mut io::sink(), &AtomicBool::new(false), &mut progress).unwrap();
+    run_command(&sh(script), &mut io::sink(), &AtomicBool::new(false), &mut progress).unwrap();
     let texts: Vec<&str> = lines.iter().map(|(_, line)| line.as_str()).collect();
     assert_eq!(texts, ["10%", "20%", "tab\\there", "half"]);
     assert!(lines[3].0 - lines[1].0 > Duration::from_millis(200), "{lines:?}");

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use veritar::backup::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
-use veritar::backup::pipeline::{BackupOptions, BackupResult, back_up};
-use veritar::backup::publish::{History, Retention};
-use veritar::document::{Boot, Machine, Receipt};
-use veritar::secret::{KnownSecrets, Secret};
+use veritar_backup::{
+    ArchiveEncoding, BackupOptions, BackupResult, Compression, History, Retention, SeipdVersion, back_up,
+};
+use veritar_core::{KnownSecrets, Secret};
+use veritar_verify::document::{Boot, Machine, Receipt};
 
 use super::encrypt::{by_certificates, by_passphrase, new_certificate};
 use super::pipeline::{RULES, TestProduct, archive, context, options};

@@ -5,11 +5,9 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use veritar::backup::run::Command;
-use veritar::backup::ucp::{Options, Ucp};
-use veritar::backup::{BackupError, ProductFormat};
-use veritar::secret::Secret;
-use veritar::verify::Verdict;
+use veritar_backup::{BackupError, Command, ProductFormat, Ucp, UcpOptions};
+use veritar_core::Secret;
+use veritar_verify::Verdict;
 
 use super::fixture::{FakeProgram, Fixture, NOW, error_text};
 use crate::support::corpus;
@@ -48,8 +46,8 @@ fn mke_node() -> FakeProgram {
     program
 }
 
-fn options(program: &FakeProgram) -> Options {
-    Options { docker: Command::new(program.path()), ..Options::default() }
+fn options(program: &FakeProgram) -> UcpOptions {
+    UcpOptions { docker: Command::new(program.path()), ..UcpOptions::default() }
 }
 
 const RUN: [&str; 9] = ["container", "run", "--rm", "--log-driver", "none", "--name", "ucp", "-v", SOCKET];
@@ -178,7 +176,7 @@ fn the_passphrase_is_passed_in_the_environment() {
     let value = docker.folder().join("value");
     let script = format!("printf %s \"$UCP_PASSPHRASE\" > '{}'; cat '{}'", value.display(), archive.display());
     docker.on(&run(&["--env", "UCP_PASSPHRASE", "mirantis/ucp:3.4.5", "backup"]), &script);
-    let given = Options { passphrase: Some(Secret::new(passphrase.clone())), ..options(&docker) };
+    let given = UcpOptions { passphrase: Some(Secret::new(passphrase.clone())), ..options(&docker) };
     let preview = fixture.preview(&mut Ucp::new(given.clone())).unwrap();
     assert_eq!(preview.inspection.format, ProductFormat::OpenPgp);
     assert!(preview.steps[0].command.as_ref().unwrap().starts_with("UCP_PASSPHRASE='[secret]' "));
@@ -205,7 +203,7 @@ fn an_archive_that_ucp_does_not_encrypt_is_encrypted_here() {
         docker.on(&run(&["--env", "UCP_PASSPHRASE", "mirantis/ucp:3.4.5", "backup"]), with_variable);
         docker.on(&run(&["mirantis/ucp:3.4.5", "backup", "--no-passphrase"]), without);
         let passphrase = crate::build::passphrase();
-        let given = Options { passphrase: Some(Secret::new(passphrase.clone())), ..options(&docker) };
+        let given = UcpOptions { passphrase: Some(Secret::new(passphrase.clone())), ..options(&docker) };
         let backup = fixture.back_up(&mut Ucp::new(given));
         assert!(backup.errors.is_empty(), "{what}: {}", error_text(&backup));
         let published = backup.published.as_ref().unwrap_or_else(|| panic!("{what}: {:#?}", backup.outcome));
@@ -226,7 +224,7 @@ fn secrets_in_output_are_redacted() {
         "head -c 5000000 /dev/zero; echo \"level=fatal msg=\\\"bad passphrase $UCP_PASSPHRASE\\\"\" >&2; exit 1";
     docker.on(&run(&["--env", "UCP_PASSPHRASE", "mirantis/ucp:3.4.5", "backup"]), script);
     let passphrase = b"twelve or more, by all means";
-    let given = Options { passphrase: Some(Secret::new(passphrase.to_vec())), ..options(&docker) };
+    let given = UcpOptions { passphrase: Some(Secret::new(passphrase.to_vec())), ..options(&docker) };
     let backup = fixture.back_up(&mut Ucp::new(given));
     assert!(error_text(&backup).contains("[secret]"), "{}", error_text(&backup));
     // What UCP did not encrypt is not written in plaintext.
@@ -354,7 +352,7 @@ fn preconditions_are_checked_before_anything_runs() {
         assert!(!docker.was_run("backup") && fixture.names().is_empty(), "{what}");
     }
     let (docker, fixture) = (FakeProgram::new("docker"), Fixture::new());
-    let missing = Options { docker: Command::new(docker.folder().join("none")), ..Options::default() };
+    let missing = UcpOptions { docker: Command::new(docker.folder().join("none")), ..UcpOptions::default() };
     assert!(error_text(&fixture.back_up(&mut Ucp::new(missing))).contains("program not found"));
 }
 
@@ -378,7 +376,7 @@ fn an_output_file_is_read_and_removed() {
     let (docker, fixture, output_dir, path) = with_output_file(|path| {
         format!("test ! -e '{path}' && cat '{}' > '{path}'; echo not the archive", good_archive().display())
     });
-    let given = Options { output_dir: Some(output_dir.path().to_owned()), ..options(&docker) };
+    let given = UcpOptions { output_dir: Some(output_dir.path().to_owned()), ..options(&docker) };
     // A file of a killed run, and one with another name.
     let leftover = output_dir.path().join("veritar-1631549000000000000.tar");
     fs::write(&leftover, "whole").unwrap();
@@ -401,7 +399,7 @@ fn an_existing_file_is_left_unchanged() {
     let (docker, fixture, output_dir, path) =
         with_output_file(|path| format!("cat '{}' >> '{path}'", good_archive().display()));
     fs::write(&path, "somebody else's").unwrap();
-    let given = Options { output_dir: Some(output_dir.path().to_owned()), ..options(&docker) };
+    let given = UcpOptions { output_dir: Some(output_dir.path().to_owned()), ..options(&docker) };
     let backup = fixture.back_up(&mut Ucp::new(given.clone()));
     assert!(error_text(&backup).contains("already exists"), "{}", error_text(&backup));
     assert_eq!(fs::read(&path).unwrap(), b"somebody else's");
@@ -432,7 +430,7 @@ fn a_bad_output_file_is_removed_and_not_published() {
     ] {
         let (docker, fixture, output_dir, path) =
             with_output_file(|path| script.replace("GOOD", good_archive().to_str().unwrap()).replace("PATH", path));
-        let given = Options { output_dir: Some(output_dir.path().to_owned()), ..options(&docker) };
+        let given = UcpOptions { output_dir: Some(output_dir.path().to_owned()), ..options(&docker) };
         let backup = fixture.back_up(&mut Ucp::new(given));
         assert!(
             backup.published.is_none() && error_text(&backup).contains(expected),
@@ -454,7 +452,7 @@ fn unusable_output_directories_are_reported() {
         (docker.path(), "is not a directory"),
         (colon, "contains a colon"),
     ] {
-        let given = Options { output_dir: Some(folder), ..options(&docker) };
+        let given = UcpOptions { output_dir: Some(folder), ..options(&docker) };
         let message = fixture.preview(&mut Ucp::new(given)).unwrap_err();
         assert!(message.contains(expected), "{message}");
     }
@@ -462,7 +460,7 @@ fn unusable_output_directories_are_reported() {
     info(&mut docker, "", true);
     names(&mut docker, NAMES);
     inspect(&mut docker, "ucp-proxy", "docker/ucp-agent:3.1.5", "3.1.5");
-    let given = Options { output_dir: Some(output_dir.path().to_owned()), ..options(&docker) };
+    let given = UcpOptions { output_dir: Some(output_dir.path().to_owned()), ..options(&docker) };
     assert!(fixture.preview(&mut Ucp::new(given)).unwrap_err().contains("--file requires 3.2"));
 }
 
@@ -506,7 +504,7 @@ fn a_timeout_ends_client_and_container() {
         docker.on(&["container", "rm", "--force", "--volumes", "ucp"], "exit 1");
         let program =
             Command::new(docker.path()).stall_timeout(Duration::from_secs(2)).grace_period(Duration::from_millis(500));
-        let backup = fixture.back_up(&mut Ucp::new(Options { docker: program, ..Options::default() }));
+        let backup = fixture.back_up(&mut Ucp::new(UcpOptions { docker: program, ..UcpOptions::default() }));
         assert!(error_text(&backup).contains("no output for 2 seconds"), "{}", error_text(&backup));
         assert!(docker.was_run("container stop ucp"), "{}", docker.command_lines());
         assert_eq!(fixture.messages().contains("may still exist"), !is_removed, "{}", fixture.messages());

@@ -8,21 +8,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use veritar::backup::encrypt::ArchiveEncoding;
-use veritar::backup::pipeline::{BackupOptions, BackupResult, OnFailure, back_up, preview};
-use veritar::backup::publish::Retention;
-use veritar::backup::run::Progress;
-use veritar::backup::ucp_api::{Options, Timing, TrustedCas, UcpApi};
-use veritar::backup::{BackupError, Context, Product as _};
-use veritar::secret::{KnownSecrets, Secret};
+use veritar_backup::{
+    ArchiveEncoding, BackupContext, BackupError, BackupOptions, BackupResult, CommandProgress, OnFailure, Product as _,
+    Retention, TrustedCas, UcpApi, UcpApiOptions, UcpApiTiming, back_up, preview,
+};
+use veritar_core::{KnownSecrets, Secret};
 
 use crate::support::launch::veritar;
 use crate::support::{by_tier, corpus, options, program};
+use fake_ucp::{FakeServer, Hook, ID, Identity, NODE, Reply, TOKEN, Ucp};
 
 pub mod fake_ucp;
 mod own_copy;
-
-use fake_ucp::{FakeServer, Hook, ID, Identity, NODE, Reply, TOKEN, Ucp};
 
 const CA: &str = "UCP Cluster Root CA";
 const LIST: &str = "/api/ucp/backups";
@@ -35,14 +32,14 @@ struct Setup {
     ucp_dir: PathBuf,
     target: PathBuf,
     ucp: FakeServer,
-    options: Options,
+    options: UcpApiOptions,
     stop: Arc<AtomicBool>,
     messages: Arc<Mutex<String>>,
     now: jiff::ZonedDateTime,
 }
 
 /// Short enough for tests, long enough for a machine under load.
-const TIMING: Timing = Timing {
+const TIMING: UcpApiTiming = UcpApiTiming {
     connect: Duration::from_secs(10),
     idle: Duration::from_secs(20),
     request: Duration::from_secs(30),
@@ -80,7 +77,7 @@ impl Setup {
         std::fs::create_dir(&ucp_dir).unwrap();
         std::fs::create_dir(&target).unwrap();
         let ucp = FakeServer::start(identity, &ucp_dir, archive, hook);
-        let options = Options {
+        let options = UcpApiOptions {
             url: ucp.url.clone(),
             token: Secret::new(format!("{TOKEN}\n").into_bytes()),
             trusted_cas: TrustedCas::File { name: "ca.pem".to_owned(), pem: ucp.ca.clone() },
@@ -97,12 +94,12 @@ impl Setup {
         Self { root, ucp_dir, target, ucp, options, stop: Arc::default(), messages: Arc::default(), now }
     }
 
-    fn context(&self) -> Context {
+    fn context(&self) -> BackupContext {
         let messages = Arc::clone(&self.messages);
-        let handler = Arc::new(move |progress: &Progress<'_>| {
+        let handler = Arc::new(move |progress: &CommandProgress<'_>| {
             writeln!(messages.lock().unwrap(), "{progress}").unwrap();
         });
-        Context::new(Arc::clone(&self.stop), self.now.clone(), handler)
+        BackupContext::new(Arc::clone(&self.stop), self.now.clone(), handler)
     }
 
     fn backup_options(&self) -> BackupOptions {
@@ -724,7 +721,7 @@ fn unknown_version_is_only_a_warning() {
 
 #[test]
 fn invalid_options_are_reported_before_any_request() {
-    type Change = fn(&mut Options);
+    type Change = fn(&mut UcpApiOptions);
     let cases: [(Change, &str); 9] = [
         (|options| options.url = "http://ucp".to_owned(), "does not begin with https://"),
         (|options| options.token = Secret::new(b"a b".to_vec()), "auth_token"),

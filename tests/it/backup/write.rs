@@ -4,10 +4,9 @@ use std::path::Path;
 use std::process::Command;
 
 use proptest::prelude::*;
-use veritar::entry::{Attribute, Entry, EntryKind, Timestamp};
-use veritar::limits::Limits;
-use veritar::tar::write::{HeaderError, end_marker_bytes, padding_bytes, write_header, write_sparse_header};
-use veritar::tar::{Anomaly, AnomalyKind, EndMarker, Frame, Parser, Region, Step};
+use veritar_archive::tar::write::{HeaderError, end_marker_bytes, padding_bytes, write_header, write_sparse_header};
+use veritar_archive::tar::{Anomaly, AnomalyKind, EndMarker, Frame, Parser, Region, Step};
+use veritar_core::{Attribute, Entry, EntryKind, Limits, Timestamp, hex};
 
 use crate::support::program;
 
@@ -603,7 +602,7 @@ fn unescaped(text: &str) -> Vec<u8> {
 
 fn sha256(bytes: &[u8]) -> String {
     use sha2::Digest as _;
-    veritar::text::hex(&<[u8; 32]>::from(sha2::Sha256::digest(bytes)))
+    hex(&<[u8; 32]>::from(sha2::Sha256::digest(bytes)))
 }
 
 fn stored(folder: &Path, members: &[(Member, Vec<Region>)]) -> std::path::PathBuf {

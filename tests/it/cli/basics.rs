@@ -6,10 +6,11 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
+use veritar_core::code::ALL;
+use veritar_core::hex;
 
 use crate::support::launch::{exit_and_output, run, veritar};
 use crate::support::{at, passphrase, program, scratch};
-use veritar::text::hex;
 
 #[test]
 fn archive_hash_is_independent_of_member_hashes() {
@@ -519,7 +520,7 @@ fn rules_and_finding_codes_are_printed() {
     let (code, out, _) = run(&["explain", "tar/end-marker-missing"]);
     assert_eq!(code, 0);
     assert!(out.contains("why") && out.contains("truncated exactly between two members"), "{out}");
-    assert_eq!(run(&["explain"]).1.lines().count(), veritar::code::ALL.len());
+    assert_eq!(run(&["explain"]).1.lines().count(), ALL.len());
     assert_eq!(run(&["--help"]).0, 0);
     assert_eq!(run(&["--version"]).1, format!("veritar {}\n", env!("CARGO_PKG_VERSION")));
 }

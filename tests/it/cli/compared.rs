@@ -8,6 +8,7 @@ use std::process::Stdio;
 
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
+use veritar_core::hex;
 
 use crate::backup::swarm::Machine;
 use crate::support::launch::{run, veritar};
@@ -67,7 +68,7 @@ fn verify(archive: &Path, options: &[&str]) -> (i32, Value) {
 }
 
 fn digest(bytes: &[u8]) -> String {
-    veritar::text::hex(&Sha256::digest(bytes))
+    hex(&Sha256::digest(bytes))
 }
 
 fn has(report: &Value, code: &str) -> bool {
@@ -190,7 +191,7 @@ fn lists_that_may_have_the_archive_are_reported() {
 #[test]
 fn correct_lists_of_other_algorithms_cause_no_warning() {
     let folder = Folder::new();
-    let list = |digest: &[u8]| format!("{}  backup.tar\n", veritar::text::hex(digest));
+    let list = |digest: &[u8]| format!("{}  backup.tar\n", hex(digest));
     for (name, content) in [
         ("backup.tar.md5", list(&<md5::Md5 as md5::Digest>::digest(&folder.bytes))),
         ("backup.tar.sha1", list(&sha1::Sha1::digest(&folder.bytes))),

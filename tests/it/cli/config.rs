@@ -4,9 +4,10 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
-use veritar::code::{self, Severity};
-use veritar::limits::Limits;
-use veritar::verify::SeverityOverrides;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, Limits};
+use veritar_rule::find_built_in;
+use veritar_verify::SeverityOverrides;
 
 use crate::support::launch::{run, veritar};
 use crate::support::{at, by_tier, scratch};
@@ -166,8 +167,7 @@ fn lowered_severities_do_not_pass_damaged_archives() {
             continue;
         }
         let outcome = crate::support::verify_file(&path, 1);
-        let fixed =
-            |finding: &veritar::finding::Finding| finding.severity == Severity::Error && finding.code.is_fixed();
+        let fixed = |finding: &Finding| finding.severity == Severity::Error && finding.code.is_fixed();
         if outcome.findings.iter().any(fixed) {
             let mut command = veritar();
             let file = crate::support::passphrase();
@@ -255,8 +255,7 @@ fn files_set_limits_threads_hashes_rules_and_secrets() {
     assert_eq!(dirs.run(&["verify", &plain]).0, 1, "the rule set of another product is applied");
     assert_eq!(dirs.run(&["verify", &plain, "--rules", "auto"]).0, 0);
     let dirs = ConfigDirs::new();
-    std::fs::write(dirs.user.path().join("mine.toml"), veritar::rule::catalog::find("ucp-3.2").unwrap().text())
-        .unwrap();
+    std::fs::write(dirs.user.path().join("mine.toml"), find_built_in("ucp-3.2").unwrap().text()).unwrap();
     let dirs = dirs.with_user("rules = \"../mine.toml\"\n");
     assert_eq!(dirs.run(&["verify", &plain]).0, 0);
 }
@@ -374,7 +373,7 @@ fn age_is_relative_to_the_restore_time() {
 
 /// Writes the rule set `ucp-3.2` with one more setting in its `[archive]` table, and returns the path.
 fn rules_with(folder: &Path, setting: &str) -> String {
-    let text = veritar::rule::catalog::find("ucp-3.2").unwrap().text();
+    let text = find_built_in("ucp-3.2").unwrap().text();
     let text = text.replacen("[archive]\n", &format!("[archive]\n{setting}\n"), 1);
     assert!(text.contains(setting));
     let path = folder.join("rules.toml");
@@ -450,7 +449,7 @@ fn every_setting_that_relaxes_checks_is_shown() {
     let archive = at("good/ucp-mke-3.4.5.tar");
     let folder = scratch();
     let own = folder.path().join("own.toml");
-    let text = veritar::rule::catalog::find("ucp-3.2").unwrap().text();
+    let text = find_built_in("ucp-3.2").unwrap().text();
     assert!(!text.contains("[severity]"));
     std::fs::write(&own, format!("{text}\n[severity]\n\"certificate/expired\" = \"info\"\n")).unwrap();
     let own = own.to_str().unwrap();

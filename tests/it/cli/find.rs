@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
+use veritar_core::hex;
 
 use crate::build::tarball::Tarball;
 use crate::support::launch::{run, veritar};
@@ -62,7 +63,7 @@ fn what_is_the_same_as_before_has_blank_columns() {
     let (code, out, _) = run(&["find", "etc/docker/*", path]);
     let digest = |text: &str| {
         use sha2::Digest as _;
-        veritar::text::hex(&sha2::Sha256::digest(text))[..12].to_owned()
+        hex(&sha2::Sha256::digest(text))[..12].to_owned()
     };
     let lines: Vec<&str> = out.lines().collect();
     assert_eq!((code, lines[0], lines.len()), (0, "etc/docker/daemon.json", 6), "{out}");

@@ -6,6 +6,8 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
+use veritar_rule::find_built_in;
+
 use crate::support::launch::{VERITAR, run, veritar, wrapper};
 use crate::support::{at, passphrase, scratch};
 
@@ -38,7 +40,7 @@ fn reports_replace_no_input() {
     {
         fs::write(file(name), content).unwrap();
     }
-    let rules = veritar::rule::catalog::find("ucp-3.2").unwrap().text();
+    let rules = find_built_in("ucp-3.2").unwrap().text();
     fs::write(file("rules.toml"), rules).unwrap();
     // A JSON report is both the previous one and an input.
     let previous = file("previous.json");

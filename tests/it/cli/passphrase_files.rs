@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use veritar::secret::{Secret, SecretProvider};
-use veritar::verify::{Archive, VerifyOptions, verify};
+use veritar_core::{Secret, SecretProvider};
+use veritar_verify::{Archive, VerifyOptions, verify};
 
 use crate::support::launch::{run, veritar};
 use crate::support::{at, program, scratch};

@@ -6,14 +6,14 @@ use std::process::Command;
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use veritar::entry::{Entry, EntryKind, folder, normalized};
-use veritar::finding::Severity;
-use veritar::limits::Limits;
-use veritar::location::Depth;
-use veritar::rule::draft::{Draft, DraftError, DraftInfo};
-use veritar::rule::{ArchiveFacts, EndMarker, Evaluation, RuleEvaluator, RuleSelection, RuleSet, parse};
-use veritar::verify::{Archive, Outcome, Verdict, verify, walk};
-use veritar::walk::{MemberAction, Sink};
+use veritar_archive::{MemberAction, Sink};
+use veritar_core::code::Severity;
+use veritar_core::{Depth, Entry, EntryKind, Limits, normalized, parent_path};
+use veritar_rule::{
+    ArchiveFacts, Draft, DraftError, DraftInfo, EndMarker, Evaluation, RuleEvaluator, RuleSelection, RuleSet,
+    parse_rules,
+};
+use veritar_verify::{Archive, Outcome, Verdict, verify, walk};
 
 use crate::rule::files::{Member, directory, entry, file};
 use crate::support::launch::run;
@@ -44,7 +44,7 @@ fn drafted(archive: &Path) -> String {
 }
 
 fn set(text: &str) -> Arc<RuleSet> {
-    Arc::new(parse("draft.toml", text, &Limits::default()).unwrap_or_else(|errors| panic!("{errors}\n{text}")))
+    Arc::new(parse_rules("draft.toml", text, &Limits::default()).unwrap_or_else(|errors| panic!("{errors}\n{text}")))
 }
 
 fn verified(archive: Archive, rules: &Arc<RuleSet>, selection: RuleSelection) -> Outcome {
@@ -112,7 +112,7 @@ fn is_root(member: &Member) -> bool {
 /// Checks that the complete listing breaks no rule, and that each listing without one file or empty folder does.
 fn check_every_member_is_required(rules: &Arc<RuleSet>, members: &[Member], selection: RuleSelection, text: &str) {
     assert_eq!(broken(&evaluated(rules, selection, members.iter())), Vec::<String>::new(), "{text}");
-    let full: HashSet<Vec<u8>> = members.iter().map(|member| folder(&normalized(&member.path)).to_vec()).collect();
+    let full: HashSet<Vec<u8>> = members.iter().map(|member| parent_path(&normalized(&member.path)).to_vec()).collect();
     let is_full = |member: &Member| member.kind == EntryKind::Directory && full.contains(&*normalized(&member.path));
     // Without its only member, nothing is left to recognise.
     let others = members.iter().enumerate().filter(|(_, member)| members.len() > 1 && !is_root(member));

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use veritar_rule::find_built_in;
+
 use crate::support::launch::{run, veritar};
 use crate::support::{at, scratch};
 
@@ -66,7 +68,7 @@ fn expected_results_are_ok() {
     ]);
     assert_eq!(command.output().unwrap().status.code(), Some(0));
     // A rule file.
-    let rules = write(folder.path(), "mine.toml", veritar::rule::catalog::find("ucp-3.2").unwrap().text());
+    let rules = write(folder.path(), "mine.toml", find_built_in("ucp-3.2").unwrap().text());
     assert_eq!(run(&["rules", "test", "--rules", &rules, &file]).0, 0);
 }
 

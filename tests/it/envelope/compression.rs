@@ -5,19 +5,18 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use veritar::code;
-use veritar::envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open};
-use veritar::finding::Severity;
-use veritar::limits::Limits;
-use veritar::source::Source;
-use veritar::verify::{Outcome, Verdict};
+use veritar_core::Limits;
+use veritar_core::code::{self, Severity};
+use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_layers};
+use veritar_io::Source;
+use veritar_verify::{Outcome, Verdict};
 
 use crate::build::products::{self, pack};
 use crate::support::{by_tier, corpora, corpus, pieces, program, secrets, whole};
 
 /// The content inside all layers, and their reports.
 fn read_layers(source: Box<dyn Source>, threads: usize, limits: &Limits) -> (Vec<u8>, Vec<LayerReport>) {
-    match open(source, limits, &TrustPolicy::default(), &mut secrets(), threads).unwrap() {
+    match open_layers(source, limits, &TrustPolicy::default(), &mut secrets(), threads).unwrap() {
         Unwrapped::Unreadable(reports) => (Vec::new(), reports),
         Unwrapped::Readable(mut stack) => {
             let mut content = Vec::new();

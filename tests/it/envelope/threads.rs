@@ -1,21 +1,17 @@
 //! Layers decoded on several threads must give the same result as on one thread.
 
 use std::fmt::Write as _;
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use flate2::Crc;
-use veritar::code;
-use veritar::digest::{ArchiveHasher, HashAlgorithms, hash_source};
-use veritar::entry::Entry;
-use veritar::envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open};
-use veritar::limits::Limits;
-use veritar::location::Depth;
-use veritar::source::{Chunk, MemorySource, Source};
-use veritar::walk::{MemberAction, Sink, WalkOptions, walk_tar};
+use veritar_archive::{MemberAction, Sink, WalkOptions, walk_tar};
+use veritar_core::{Depth, Entry, Limits, code};
+use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_layers};
+use veritar_io::{Chunk, MemorySource, Source};
+use veritar_verify::{ArchiveHasher, HashAlgorithms, hash_source};
 
 use crate::build::openpgp_encrypted::{AeadFormat, AeadMessage, literal};
 use crate::build::tarball::Tarball;
@@ -23,7 +19,7 @@ use crate::support::{by_tier, corpora, corpus, is_nightly, pieces, program, secr
 
 /// The decoded bytes and the reports of all layers.
 fn unwrap(source: Box<dyn Source>, threads: usize, limits: &Limits) -> (Vec<u8>, Vec<LayerReport>) {
-    match open(source, limits, &TrustPolicy::default(), &mut secrets(), threads).unwrap() {
+    match open_layers(source, limits, &TrustPolicy::default(), &mut secrets(), threads).unwrap() {
         Unwrapped::Unreadable(reports) => (Vec::new(), reports),
         Unwrapped::Readable(mut stack) => {
             let mut output = Vec::new();

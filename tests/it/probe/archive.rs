@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::io::Read as _;
 use std::process::Command;
 
-use veritar::finding::Severity;
-use veritar::limits::Limits;
-use veritar::probe::{self, ProbeInput, ProbeResult, ProbeSettings};
-use veritar::rule::RuleSelection;
-use veritar::secret::KnownSecrets;
-use veritar::verify::{Archive, verify};
+use veritar_core::code::Severity;
+use veritar_core::{KnownSecrets, Limits};
+use veritar_probe::{Probe, ProbeInput, ProbeResult, ProbeSettings, find_probe};
+use veritar_rule::RuleSelection;
+use veritar_verify::{Archive, verify};
 
 use super::{codes, run_probe};
 use crate::build::products::{self, pack};
@@ -184,8 +183,8 @@ fn encrypted_archives_are_not_opened() {
     assert_eq!(result.facts(), []);
 }
 
-fn start(limits: &Limits, settings: &ProbeSettings, size: u64) -> Box<dyn probe::Probe> {
-    (probe::find("archive").unwrap().start)(&ProbeInput { path: b"x", size, settings, limits, restore_time: None })
+fn start(limits: &Limits, settings: &ProbeSettings, size: u64) -> Box<dyn Probe> {
+    (find_probe("archive").unwrap().start)(&ProbeInput { path: b"x", size, settings, limits, restore_time: None })
 }
 
 #[test]
@@ -212,7 +211,7 @@ fn dropping_the_probe_does_not_block() {
 
 #[test]
 fn settings_are_checked() {
-    let check = probe::find("archive").unwrap().check_settings;
+    let check = find_probe("archive").unwrap().check_settings;
     assert_eq!(check(&set(&[("entries", &["27"]), ("required", &["./a", "b/c"])])), Ok(()));
     for wrong in [set(&[("entries", &["many"])]), set(&[("entries", &["1", "2"])]), set(&[("required", &["./"])])] {
         assert!(check(&wrong).is_err(), "{wrong:?}");

@@ -2,8 +2,8 @@
 
 use std::io::Read as _;
 
-use veritar::limits::Limits;
-use veritar::probe::{self, ProbeInput, ProbeResult, ProbeSettings};
+use veritar_core::Limits;
+use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, run_probe};
 use crate::build::bbolt::{
@@ -16,7 +16,7 @@ use crate::support::{corpus, root};
 fn probe_once(content: &[u8], limits: &Limits) -> ProbeResult {
     let settings = ProbeSettings::default();
     let input = ProbeInput { path: b"db", size: content.len() as u64, settings: &settings, limits, restore_time: None };
-    let mut probe = (probe::find("bbolt").unwrap().start)(&input);
+    let mut probe = (find_probe("bbolt").unwrap().start)(&input);
     probe.update(content);
     probe.finish()
 }

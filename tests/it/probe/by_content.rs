@@ -1,6 +1,6 @@
 //! Databases, dumps and archives get the same verdict in any archive as alone, whether or not a rule set describes it.
 
-use veritar::verify::Verdict;
+use veritar_verify::Verdict;
 
 use crate::build::gzip;
 use crate::build::products::{Member, containers, databases, pack};

@@ -2,9 +2,11 @@
 
 use std::io::Read as _;
 
-use veritar::code::Severity;
-use veritar::probe::pki::{PairCheck, check_issuer, check_key};
-use veritar::probe::{ProbeResult, ProbeSettings};
+use veritar_core::Limits;
+use veritar_core::code::Severity;
+use veritar_probe::{
+    ContentFault, PairCheck, ProbeInput, ProbeResult, ProbeSettings, check_issuer, check_key, find_probe,
+};
 
 use super::openssl::{
     Openssl, bit_flips, certificate, chain, decode_pem, fact, facts, fixture, key, public_half, sha256,
@@ -227,7 +229,7 @@ fn validity_agrees_with_openssl() {
 
 #[test]
 fn settings_are_checked() {
-    let kind = veritar::probe::find("certificate").unwrap();
+    let kind = find_probe("certificate").unwrap();
     let check = |name: &str, values: &[&str]| {
         (kind.check_settings)(&ProbeSettings::from([(
             name.to_owned(),
@@ -505,8 +507,7 @@ fn public_cas_are_valid() {
         return;
     };
     let result = check_once(&content);
-    let is_warning =
-        |fault: &&veritar::probe::ContentFault| fault.severity.unwrap_or(fault.code.severity) >= Severity::Warning;
+    let is_warning = |fault: &&ContentFault| fault.severity.unwrap_or(fault.code.severity) >= Severity::Warning;
     let faults: Vec<_> = result.faults().iter().filter(is_warning).collect();
     assert!(faults.is_empty(), "{faults:?}");
     let count = String::from_utf8_lossy(&content).matches("BEGIN CERTIFICATE").count();
@@ -522,11 +523,10 @@ fn public_cas_are_valid() {
 }
 
 fn check_once(content: &[u8]) -> ProbeResult {
-    let (limits, settings) = (veritar::limits::Limits::default(), ProbeSettings::new());
-    let kind = veritar::probe::find("certificate").unwrap();
+    let (limits, settings) = (Limits::default(), ProbeSettings::new());
+    let kind = find_probe("certificate").unwrap();
     let size = content.len() as u64;
-    let input =
-        veritar::probe::ProbeInput { path: b"cert", size, settings: &settings, limits: &limits, restore_time: None };
+    let input = ProbeInput { path: b"cert", size, settings: &settings, limits: &limits, restore_time: None };
     let mut probe = (kind.start)(&input);
     probe.update(content);
     probe.finish()
@@ -568,15 +568,14 @@ fn every_bit_flip_is_found() {
 #[test]
 fn certificates_are_limited() {
     let pem = fixture("ucp-cluster-root-ca/cert.pem");
-    let mut limits = veritar::limits::Limits::default();
+    let mut limits = Limits::default();
     limits.set("certificates", 2).unwrap();
     let settings = ProbeSettings::new();
     for (count, expected) in [(2, &[][..]), (3, &["certificate/too-many"]), (9, &["certificate/too-many"])] {
         let content = pem.repeat(count);
         let size = content.len() as u64;
-        let input =
-            veritar::probe::ProbeInput { path: b"c", size, settings: &settings, limits: &limits, restore_time: None };
-        let mut probe = (veritar::probe::find("certificate").unwrap().start)(&input);
+        let input = ProbeInput { path: b"c", size, settings: &settings, limits: &limits, restore_time: None };
+        let mut probe = (find_probe("certificate").unwrap().start)(&input);
         probe.update(&content);
         let result = probe.finish();
         assert_eq!(codes(&result), expected);

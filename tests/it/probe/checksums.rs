@@ -4,12 +4,11 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
-use veritar::finding::Severity;
-use veritar::limits::Limits;
-use veritar::probe::ProbeSettings;
-use veritar::rule::{RuleSelection, parse};
-use veritar::secret::KnownSecrets;
-use veritar::verify::{Archive, Outcome, verify};
+use veritar_core::code::Severity;
+use veritar_core::{KnownSecrets, Limits};
+use veritar_probe::{ProbeInput, ProbeSettings, find_probe};
+use veritar_rule::{RuleSelection, parse_rules};
+use veritar_verify::{Archive, Outcome, verify};
 
 use super::{codes, fact, run_probe};
 use crate::build::tarball::{Header, Tarball};
@@ -27,7 +26,7 @@ fn compare(path: &str, archive: &[u8]) -> Outcome {
          algorithms = [\"crc32c\", \"md5\", \"sha1\", \"sha224\", \"sha384\", \"sha512\"]\n"
     );
     let mut options = options(2);
-    options.rules = vec![Arc::new(parse("sums.toml", &rules, &Limits::default()).unwrap())];
+    options.rules = vec![Arc::new(parse_rules("sums.toml", &rules, &Limits::default()).unwrap())];
     options.selection = RuleSelection::Named;
     verify(Archive::from_source("archive", whole(archive)), &options, &mut KnownSecrets::default()).unwrap()
 }
@@ -288,10 +287,9 @@ fn damaged_lists_are_reported() {
 fn long_lists_stop_at_the_limit() {
     let mut limits = Limits::default();
     limits.set("checksum-bytes", 100_000).unwrap();
-    let kind = veritar::probe::find("checksums").unwrap();
+    let kind = find_probe("checksums").unwrap();
     let settings = ProbeSettings::new();
-    let input =
-        veritar::probe::ProbeInput { path: b"x", size: 0, settings: &settings, limits: &limits, restore_time: None };
+    let input = ProbeInput { path: b"x", size: 0, settings: &settings, limits: &limits, restore_time: None };
     let mut probe = (kind.start)(&input);
     for number in 0..100_000 {
         probe.update(format!("{ABC}  file-{number}\n").as_bytes());

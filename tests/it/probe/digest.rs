@@ -1,9 +1,9 @@
 //! The probe `digest`, in an archive whose members refer to each other by path and by SHA-256.
 
 use sha2::{Digest as _, Sha256};
-use veritar::limits::Limits;
-use veritar::rule::{RuleSelection, parse};
-use veritar::verify::{Archive, Outcome, verify};
+use veritar_core::Limits;
+use veritar_rule::{RuleSelection, parse_rules};
+use veritar_verify::{Archive, Outcome, verify};
 
 use crate::build::products::images::hex;
 use crate::support::{options, secrets, whole};
@@ -50,7 +50,7 @@ fn judge(files: &[&str], members: &[(&str, &[u8])], links: &[(&str, &str)]) -> O
         tar.append_link(&mut header, name, target).unwrap();
     }
     let mut options = options(1);
-    options.rules = vec![parse("test.toml", RULES, &Limits::default()).unwrap().into()];
+    options.rules = vec![parse_rules("test.toml", RULES, &Limits::default()).unwrap().into()];
     options.selection = RuleSelection::Named;
     let archive = Archive::from_source("digest", whole(&tar.into_inner().unwrap()));
     verify(archive, &options, &mut secrets()).unwrap()

@@ -1,6 +1,6 @@
 //! The probe `docker-inspect`.
 
-use veritar::probe::{ProbeResult, ProbeSettings};
+use veritar_probe::{ProbeResult, ProbeSettings};
 
 use super::{codes, run_probe};
 

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use veritar::finding::Severity;
-use veritar::verify::Verdict;
+use veritar_core::code::Severity;
+use veritar_verify::Verdict;
 
 use super::etcd_snapshot::{Server, etcdctl, probe_once, with_digest};
 use crate::build::bbolt::{Element, PAGE, branch, inline_bucket, leaf, pair};

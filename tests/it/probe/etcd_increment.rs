@@ -1,6 +1,6 @@
 //! The probe `etcd-increment`, in folders of etcd-backup-restore.
 
-use veritar::finding::Severity;
+use veritar_core::code::Severity;
 
 use crate::build::gzip;
 use crate::build::products::containers;

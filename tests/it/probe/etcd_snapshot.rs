@@ -7,8 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use sha2::{Digest as _, Sha256};
-use veritar::limits::Limits;
-use veritar::probe::{self, ProbeInput, ProbeResult, ProbeSettings};
+use veritar_core::Limits;
+use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, run_probe};
 use crate::build::bbolt::{Element, PAGE, branch, bucket, database, freelist, inline_bucket, leaf, pair, sample};
@@ -19,7 +19,7 @@ pub fn probe_once(content: &[u8]) -> ProbeResult {
     let (settings, limits) = (ProbeSettings::default(), Limits::default());
     let size = content.len() as u64;
     let input = ProbeInput { path: b"db", size, settings: &settings, limits: &limits, restore_time: None };
-    let mut probe = (probe::find("etcd-snapshot").unwrap().start)(&input);
+    let mut probe = (find_probe("etcd-snapshot").unwrap().start)(&input);
     probe.update(content);
     probe.finish()
 }
@@ -297,7 +297,7 @@ impl Server {
         let limits = Limits::default();
         let settings = ProbeSettings::default();
         let input = ProbeInput { path: b"db", size: 0, settings: &settings, limits: &limits, restore_time: None };
-        let mut probe = (probe::find("etcd-snapshot").unwrap().start)(&input);
+        let mut probe = (find_probe("etcd-snapshot").unwrap().start)(&input);
         bytes.chunks(4099).for_each(|piece| probe.update(piece));
         let pieces = probe.finish();
         assert_eq!((pieces.facts(), &pieces.expected_digest), (result.facts(), &result.expected_digest), "{name}");

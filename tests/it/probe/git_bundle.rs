@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use veritar::finding::Severity;
-use veritar::probe::{ProbeResult, ProbeSettings};
+use veritar_core::code::Severity;
+use veritar_probe::{ProbeResult, ProbeSettings};
 
 use super::{codes, fact, run_probe};
 use crate::build::products::containers::git_bundle;

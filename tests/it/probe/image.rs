@@ -2,7 +2,7 @@
 
 use sha2::{Digest as _, Sha256};
 use veritar::Severity;
-use veritar::verify::{Outcome, Verdict, VerifyOptions};
+use veritar_verify::{Outcome, Verdict, VerifyOptions};
 
 use crate::archive::packers::zstd;
 use crate::build::gzip;
@@ -14,7 +14,7 @@ use crate::support::{engine, options, program, secrets, whole};
 
 fn verify(members: &[Member], options: &VerifyOptions) -> Outcome {
     let archive = veritar::Archive::from_source("image", whole(&pack(members)));
-    veritar::verify(archive, options, &mut secrets()).unwrap()
+    veritar_verify::verify(archive, options, &mut secrets()).unwrap()
 }
 
 fn codes(outcome: &Outcome) -> Vec<&str> {

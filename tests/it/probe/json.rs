@@ -3,8 +3,8 @@
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use veritar::limits::Limits;
-use veritar::probe::{self, Evidence, ProbeInput, ProbeResult, ProbeSettings};
+use veritar_core::Limits;
+use veritar_probe::{Evidence, ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, run_probe};
 use crate::support::program;
@@ -285,7 +285,7 @@ fn a_row_must_be_an_object_with_members() {
 
 #[test]
 fn settings_are_checked() {
-    let check = |of: &[(&str, &[&str])]| (probe::find("json").unwrap().check_settings)(&settings(of));
+    let check = |of: &[(&str, &[&str])]| (find_probe("json").unwrap().check_settings)(&settings(of));
     assert_eq!(check(&[("required", &["", "/a/~0~1"]), ("facts", &["version=/a/*"]), ("refers", &["/a/*/b"])]), Ok(()));
     for (of, message) in [
         (&[("required", &["a"][..])][..], "slash"),
@@ -321,7 +321,7 @@ fn limits_are_reported() {
             limits: &limits,
             restore_time: None,
         };
-        let mut probe = (probe::find("json").unwrap().start)(&input);
+        let mut probe = (find_probe("json").unwrap().start)(&input);
         content.chunks(7).for_each(|piece| probe.update(piece));
         probe.finish()
     };

@@ -37,8 +37,8 @@ mod swarm_state;
 mod swarm_state_live;
 mod text;
 
-use veritar::limits::Limits;
-use veritar::probe::{self, ProbeInput, ProbeResult, ProbeSettings};
+use veritar_core::Limits;
+use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 /// Runs the probe `name` on `content`, whole and cut into pieces, which must give the same result.
 pub fn run_probe(
@@ -49,7 +49,7 @@ pub fn run_probe(
     restore_time: Option<i64>,
 ) -> ProbeResult {
     let limits = Limits::default();
-    let kind = probe::find(name).unwrap();
+    let kind = find_probe(name).unwrap();
     let run = |piece_bytes: usize| {
         let size = content.len() as u64;
         let input = ProbeInput { path: path.as_bytes(), size, settings, limits: &limits, restore_time };

@@ -1,7 +1,7 @@
 //! The probes `oci-blob` and `oci-index`, on layouts with several platforms. `saved_images` compares them with skopeo.
 
-use veritar::finding::Severity;
-use veritar::verify::Outcome;
+use veritar_core::code::Severity;
+use veritar_verify::Outcome;
 
 use crate::build::products::{Member, containers, images};
 use crate::support::members::{add, put, verify, without};

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use veritar::probe::pki::{Certificate, PublicHalf};
-use veritar::probe::{Evidence, ProbeResult, ProbeSettings};
+use veritar_probe::{Certificate, Evidence, ProbeResult, ProbeSettings, PublicHalf};
 
-pub use super::fact as facts;
 use super::run_probe;
 use crate::support::{program, root};
+
+pub use super::fact as facts;
 
 /// `openssl` with a temporary working folder.
 pub struct Openssl(tempfile::TempDir);

@@ -1,9 +1,9 @@
 //! Keys, certificates and issuers in one folder, compared by a `[[pair]]` rule.
 
-use veritar::finding::Severity;
-use veritar::rule::RuleSelection;
-use veritar::source::MemorySource;
-use veritar::verify::{Archive, Outcome, verify};
+use veritar_core::code::Severity;
+use veritar_io::MemorySource;
+use veritar_rule::RuleSelection;
+use veritar_verify::{Archive, Outcome, verify};
 
 use super::openssl::fixture;
 use crate::build::tarball::Tarball;

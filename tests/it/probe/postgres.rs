@@ -4,8 +4,8 @@ use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use veritar::finding::Severity;
-use veritar::verify::{Archive, Outcome, Verdict, verify};
+use veritar_core::code::Severity;
+use veritar_verify::{Archive, Outcome, Verdict, verify};
 
 use crate::build::gzip;
 use crate::build::products::{Member, databases, pack};

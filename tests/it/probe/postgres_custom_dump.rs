@@ -1,6 +1,7 @@
 //! Dumps by `pg_dump --format custom`. `pg_restore` decides which are good.
 
-use veritar::verify::Verdict;
+use veritar_probe::ProbeSettings;
+use veritar_verify::Verdict;
 
 use super::postgres::Server;
 use super::{codes, fact, run_probe};
@@ -8,7 +9,7 @@ use crate::support::{corpus, verify_file, verify_source, whole};
 
 /// Veritar's codes for `dump`, whole and in pieces.
 fn faults(dump: &[u8]) -> Vec<&'static str> {
-    codes(&run_probe("postgres-custom-dump", "x.dump", dump, &veritar::probe::ProbeSettings::new(), None))
+    codes(&run_probe("postgres-custom-dump", "x.dump", dump, &ProbeSettings::new(), None))
 }
 
 fn kept() -> Vec<u8> {
@@ -18,7 +19,7 @@ fn kept() -> Vec<u8> {
 #[test]
 fn truncated_dumps_fail_at_every_length() {
     let dump = kept();
-    let result = run_probe("postgres-custom-dump", "x", &dump, &veritar::probe::ProbeSettings::new(), None);
+    let result = run_probe("postgres-custom-dump", "x", &dump, &ProbeSettings::new(), None);
     assert_eq!(result.faults(), []);
     assert_eq!((fact(&result, "database"), fact(&result, "data-blocks")), (vec!["shop"], vec!["2"]));
     for length in (0..dump.len()).step_by(7).chain(dump.len() - 20..dump.len()) {

@@ -1,8 +1,10 @@
 //! The probe `private-key`: formats, weak keys and damage, tested against openssl.
 
-use veritar::code::Severity;
-use veritar::probe::ProbeSettings;
-use veritar::probe::pki::{PairCheck, PublicHalf, check_key};
+use veritar_core::Limits;
+use veritar_core::code::Severity;
+use veritar_probe::{
+    ContentFault, PairCheck, ProbeInput, ProbeResult, ProbeSettings, PublicHalf, check_key, find_probe,
+};
 
 use super::openssl::{
     Openssl, bit_flips, certificate, chain, decode_pem, fact, facts, fixture, key, public_half, sha256,
@@ -293,23 +295,18 @@ fn results_contain_no_private_key() {
     }
 }
 
-fn has_warning(result: &veritar::probe::ProbeResult) -> bool {
-    let severity = |fault: &veritar::probe::ContentFault| fault.severity.unwrap_or(fault.code.severity);
+fn has_warning(result: &ProbeResult) -> bool {
+    let severity = |fault: &ContentFault| fault.severity.unwrap_or(fault.code.severity);
     result.faults().iter().any(|fault| severity(fault) >= Severity::Warning)
 }
 
-pub fn check_once(content: &[u8]) -> veritar::probe::ProbeResult {
-    let limits = veritar::limits::Limits::default();
-    let kind = veritar::probe::find("private-key").unwrap();
+pub fn check_once(content: &[u8]) -> ProbeResult {
+    let limits = Limits::default();
+    let kind = find_probe("private-key").unwrap();
     let settings = ProbeSettings::new();
     let size = content.len() as u64;
-    let mut probe = (kind.start)(&veritar::probe::ProbeInput {
-        path: b"key",
-        size,
-        settings: &settings,
-        limits: &limits,
-        restore_time: None,
-    });
+    let mut probe =
+        (kind.start)(&ProbeInput { path: b"key", size, settings: &settings, limits: &limits, restore_time: None });
     probe.update(content);
     probe.finish()
 }

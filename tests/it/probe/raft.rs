@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::io::Read as _;
 
-use veritar::limits::Limits;
-use veritar::probe::raft::{KeyFile, Leftover, NodeFiles, NodeReport, Snapshot, WalFile, check_node};
-use veritar::probe::{ContentFault, Evidence, ProbeInput, ProbeSettings, find};
-use veritar::secret::Secret;
+use veritar_core::{Limits, Secret};
+use veritar_probe::{
+    ContentFault, Evidence, Leftover, NodeFiles, NodeReport, ProbeInput, ProbeSettings, RaftSnapshot, SwarmKeyFile,
+    WalFile, check_node, find_probe,
+};
 
 use crate::build::raft::{Wal, bytes, clear, key_file, number, sealed, snapshot};
 use crate::support::{by_tier, corpus, used_bytes};
@@ -41,8 +42,8 @@ pub fn swarm_files(name: &str) -> Files {
 #[derive(Debug, Default)]
 pub struct Node {
     wal_files: Vec<(usize, WalFile)>,
-    snapshots: Vec<(usize, Snapshot)>,
-    key_files: Vec<(usize, KeyFile)>,
+    snapshots: Vec<(usize, RaftSnapshot)>,
+    key_files: Vec<(usize, SwarmKeyFile)>,
     leftovers: Vec<Leftover>,
     /// Codes of the faults that the probes reported.
     pub probe_faults: Vec<String>,
@@ -75,7 +76,7 @@ impl Node {
         };
         let settings = ProbeSettings::new();
         let input = ProbeInput { path: path.as_bytes(), size, settings: &settings, limits, restore_time: None };
-        let mut probe = (find(probe).unwrap().start)(&input);
+        let mut probe = (find_probe(probe).unwrap().start)(&input);
         probe.update(content);
         let result = probe.finish();
         self.probe_faults.extend(result.faults().iter().map(|fault| fault.code.id.to_owned()));

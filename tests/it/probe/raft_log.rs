@@ -2,8 +2,8 @@
 
 use std::process::{Command, Stdio};
 
-use veritar::limits::Limits;
-use veritar::probe::{self, ProbeInput, ProbeResult, ProbeSettings};
+use veritar_core::Limits;
+use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, fact, run_probe};
 use crate::build::raft::{FILE_BYTES, Wal, clear, crc32c, sealed};
@@ -19,7 +19,7 @@ fn read(path: &str, content: &[u8]) -> ProbeResult {
 
 /// Like [`read`], but in one piece only, for files of 64 MB.
 fn read_once(path: &str, content: &[u8]) -> ProbeResult {
-    let kind = probe::find("raft-log").unwrap();
+    let kind = find_probe("raft-log").unwrap();
     let (settings, limits) = (ProbeSettings::new(), Limits::default());
     let size = content.len() as u64;
     let input = ProbeInput { path: path.as_bytes(), size, settings: &settings, limits: &limits, restore_time: None };

@@ -1,6 +1,6 @@
 //! Probe `raft-snapshot`: snapshots built by etcd's definition, and every kind of damage.
 
-use veritar::probe::{ProbeResult, ProbeSettings};
+use veritar_probe::{ProbeResult, ProbeSettings};
 
 use super::{codes, fact, run_probe};
 use crate::build::raft::{clear, sealed, snapshot};

@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use sha2::Digest as _;
-use veritar::digest::HashAlgorithms;
-use veritar::finding::Severity;
-use veritar::limits::Limits;
-use veritar::probe::{Evidence, ProbeResult, ProbeSettings};
-use veritar::rule::{RuleSelection, parse};
-use veritar::verify::{Archive, Outcome};
+use veritar_core::Limits;
+use veritar_core::code::Severity;
+use veritar_io::MemorySource;
+use veritar_probe::{Evidence, ProbeInput, ProbeResult, ProbeSettings, find_probe};
+use veritar_rule::{RuleSelection, parse_rules};
+use veritar_verify::{Archive, HashAlgorithms, Outcome};
 
 use super::{codes, run_probe};
 use crate::build::gzip;
@@ -203,10 +203,11 @@ pub fn storage(test: &str) -> Option<&'static Path> {
 /// Verifies an archive of a storage with [`RULES`].
 fn verify(tar: Vec<u8>) -> Outcome {
     let mut options = options(1);
-    options.rules = vec![Arc::new(parse("own.toml", RULES, &Limits::default()).unwrap_or_else(|e| panic!("{e}")))];
+    options.rules =
+        vec![Arc::new(parse_rules("own.toml", RULES, &Limits::default()).unwrap_or_else(|e| panic!("{e}")))];
     options.selection = RuleSelection::Named;
-    let archive = Archive::from_source("storage", Box::new(veritar::source::MemorySource::new(tar)));
-    veritar::verify::verify(archive, &options, &mut secrets()).unwrap()
+    let archive = Archive::from_source("storage", Box::new(MemorySource::new(tar)));
+    veritar_verify::verify(archive, &options, &mut secrets()).unwrap()
 }
 
 fn packed(storage: &Path) -> Vec<u8> {
@@ -318,7 +319,7 @@ fn problems_are_in_the_order_of_the_archive() {
         let mut options = options(threads);
         options.read.hashes = hashes;
         let archive = Archive::from_source("registry", whole(&archive));
-        veritar::verify::verify(archive, &options, &mut secrets()).unwrap().findings
+        veritar_verify::verify(archive, &options, &mut secrets()).unwrap().findings
     };
     let expected = findings(1, HashAlgorithms::SHA256);
     assert!(expected.len() > 200);
@@ -649,8 +650,8 @@ fn only_possible_manifests_are_buffered() {
         let (hex, settings) = (hex(content), ProbeSettings::new());
         let path = format!("blobs/sha256/{}/{hex}/data", &hex[..2]);
         let (path, size) = (path.as_bytes(), content.len() as u64);
-        let input = veritar::probe::ProbeInput { path, size, settings: &settings, limits: &limits, restore_time: None };
-        let mut probe = (veritar::probe::find("registry-blob").unwrap().start)(&input);
+        let input = ProbeInput { path, size, settings: &settings, limits: &limits, restore_time: None };
+        let mut probe = (find_probe("registry-blob").unwrap().start)(&input);
         content.chunks(3).for_each(|piece| probe.update(piece));
         probe.finish()
     };

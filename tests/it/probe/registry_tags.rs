@@ -10,8 +10,9 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use sha2::Digest as _;
-use veritar::finding::{Finding, Severity};
-use veritar::verify::{Outcome, Verdict};
+use veritar_core::Finding;
+use veritar_core::code::Severity;
+use veritar_verify::{Outcome, Verdict};
 
 use super::registry::Registry;
 use crate::build::products::{Member, images, pack};

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use veritar::verify::{Outcome, Verdict};
+use veritar_verify::{Outcome, Verdict};
 
 use crate::build::products::{containers, pack};
 use crate::support::{engine, program, verify_file};

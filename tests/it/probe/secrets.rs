@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use veritar::probe::{ProbeSettings, SCANNED_BYTES};
-use veritar::report;
-use veritar::verify::{Outcome, Verdict};
+use veritar_probe::{ProbeSettings, SCANNED_BYTES};
+use veritar_report::{ArchiveReport, report_document, write_json, write_text};
+use veritar_verify::{Outcome, Verdict};
 
 use super::run_probe;
 use crate::build::mangled::random;
@@ -156,17 +156,17 @@ fn reports_list_members_but_no_secrets() {
     let outcome = verify_source("keys", whole(&bytes), 1);
     assert_eq!((outcome.secrets.members, outcome.secrets.list.len()), (151, 100));
     assert_eq!(outcome, verify_source("keys", pieces(&bytes, &[513, 7]), 3));
-    let results = [report::ArchiveReport::Outcome(Box::new(outcome))];
+    let results = [ArchiveReport::Outcome(Box::new(outcome))];
     let text = |verbose: bool| {
         let mut out = Vec::new();
-        report::text(&mut out, &results, verbose).unwrap();
+        write_text(&mut out, &results, verbose).unwrap();
         String::from_utf8(out).unwrap()
     };
     let line = "secrets   151 members hold private keys or tokens; the archive is not encrypted";
     assert!(text(false).contains(line) && !text(false).contains("keys/7"), "{}", text(false));
     assert!(text(true).contains("- keys/7\\x1b[m: ") && text(true).contains("- 51 more"), "{}", text(true));
     let mut json = Vec::new();
-    report::json::write(&mut json, &report::json::document(&results)).unwrap();
+    write_json(&mut json, &report_document(&results)).unwrap();
     let json = String::from_utf8(json).unwrap();
     let document: serde_json::Value = serde_json::from_str(&json).unwrap();
     let secrets = &document["archives"][0]["secrets"];

@@ -3,9 +3,10 @@
 use std::path::Path;
 use std::process::Command;
 
-use veritar::limits::Limits;
-use veritar::probe::{self, ProbeInput, ProbeResult, ProbeSettings};
-use veritar::verify::Verdict;
+use veritar_core::Limits;
+use veritar_core::code::Severity;
+use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
+use veritar_verify::{Archive, Verdict};
 
 use super::postgres::Server;
 use super::{codes, fact, run_probe};
@@ -22,7 +23,7 @@ fn run(content: &[u8]) -> ProbeResult {
 fn run_once(content: &[u8]) -> ProbeResult {
     let (settings, limits) = (ProbeSettings::new(), Limits::default());
     let input = ProbeInput { path: b"x", size: 0, settings: &settings, limits: &limits, restore_time: None };
-    let mut probe = (probe::find("sql-dump").unwrap().start)(&input);
+    let mut probe = (find_probe("sql-dump").unwrap().start)(&input);
     probe.update(content);
     probe.finish()
 }
@@ -322,8 +323,8 @@ fn dumps_are_judged_inside_their_layers() {
     // The limit of the layer explains why the dump ends early.
     let mut options = crate::support::options(1);
     options.read.limits.output_bytes = 1_000;
-    let archive = veritar::verify::Archive::from_source("limited", whole(&gzip(long.as_bytes())));
-    let outcome = veritar::verify::verify(archive, &options, &mut crate::support::secrets()).unwrap();
+    let archive = Archive::from_source("limited", whole(&gzip(long.as_bytes())));
+    let outcome = veritar_verify::verify(archive, &options, &mut crate::support::secrets()).unwrap();
     assert_eq!(outcome.verdict, Verdict::Inconclusive, "{:#?}", outcome.findings);
 }
 
@@ -397,7 +398,7 @@ fn foreign_text_fails() {
     for dump in [SQL_DUMP, &mysql] {
         let result = run(format!("{dump}{message}").as_bytes());
         assert_eq!(codes(&result), ["sql/syntax-error"], "{dump}");
-        assert_eq!(result.faults()[0].severity, Some(veritar::finding::Severity::Warning), "{dump}");
+        assert_eq!(result.faults()[0].severity, Some(Severity::Warning), "{dump}");
     }
 }
 

@@ -4,9 +4,9 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use veritar::limits::Limits;
-use veritar::probe::{self, ProbeInput, ProbeResult, ProbeSettings};
-use veritar::verify::Verdict;
+use veritar_core::Limits;
+use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
+use veritar_verify::Verdict;
 
 use super::{codes, fact, run_probe};
 use crate::build::gzip;
@@ -64,7 +64,7 @@ pub(super) fn sqlite3(folder: &Path, commands: &str) -> String {
 fn run_once(content: &[u8]) -> ProbeResult {
     let (settings, limits) = (ProbeSettings::new(), Limits::default());
     let input = ProbeInput { path: b"x", size: 0, settings: &settings, limits: &limits, restore_time: None };
-    let mut probe = (probe::find("sqlite").unwrap().start)(&input);
+    let mut probe = (find_probe("sqlite").unwrap().start)(&input);
     probe.update(content);
     probe.finish()
 }
@@ -413,7 +413,7 @@ fn too_many_pages_are_inconclusive() {
     let mut limits = Limits::default();
     limits.set("sqlite-pages", 1).unwrap();
     let input = ProbeInput { path: b"x", size: 0, settings: &settings, limits: &limits, restore_time: None };
-    let mut probe = (probe::find("sqlite").unwrap().start)(&input);
+    let mut probe = (find_probe("sqlite").unwrap().start)(&input);
     probe.update(&sqlite("goods", &["bread"]));
     assert_eq!(codes(&probe.finish()), ["limit/reached"]);
 }

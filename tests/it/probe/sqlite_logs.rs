@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use veritar::rule::catalog;
-use veritar::verify::{Outcome, Verdict, VerifyOptions};
 use veritar::{Archive, KnownSecrets, RuleSelection};
+use veritar_rule::{ARCHIVE_ONLY, find_built_in};
+use veritar_verify::{Outcome, Verdict, VerifyOptions};
 
 use super::sqlite::{CONTENT_ONLY, sqlite3};
 use crate::build::mangled::random;
@@ -25,11 +25,11 @@ fn verify(members: &[(&str, &[u8])], options: &VerifyOptions) -> Outcome {
     }
     let file = tempfile::NamedTempFile::with_suffix(".tar").unwrap();
     std::fs::write(&file, builder.into_inner().unwrap()).unwrap();
-    veritar::verify(Archive::at(file.path()), options, &mut KnownSecrets::default()).unwrap()
+    veritar_verify::verify(Archive::at(file.path()), options, &mut KnownSecrets::default()).unwrap()
 }
 
 fn without_rules() -> VerifyOptions {
-    let rules = catalog::find(catalog::ARCHIVE_ONLY).into_iter().cloned().collect();
+    let rules = find_built_in(ARCHIVE_ONLY).into_iter().cloned().collect();
     VerifyOptions { rules, selection: RuleSelection::Named, ..VerifyOptions::default() }
 }
 

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use veritar::probe::ProbeSettings;
-use veritar::verify::{Archive, Outcome, Verdict, verify};
+use veritar_probe::ProbeSettings;
+use veritar_verify::{Archive, Outcome, Verdict, verify};
 
 use super::raft::{Node, UNLOCKED, swarm_files};
 use super::swarm_live::create_secrets;

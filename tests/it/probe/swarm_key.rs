@@ -1,9 +1,8 @@
 //! Probe `swarm-key`: key files of Docker, with and without autolock, and damaged ones.
 
-use veritar::finding::Severity;
-use veritar::probe::raft::UnlockKey;
-use veritar::probe::{ProbeResult, ProbeSettings};
-use veritar::secret::Secret;
+use veritar_core::Secret;
+use veritar_core::code::Severity;
+use veritar_probe::{ProbeResult, ProbeSettings, UnlockKey};
 
 use super::raft::{AUTOLOCK, UNLOCK_KEY, UNLOCKED, swarm_files};
 use super::{codes, fact, run_probe};

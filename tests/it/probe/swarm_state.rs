@@ -1,7 +1,7 @@
 //! Probe `swarm-state`: the files of a real node, and damaged ones.
 
-use veritar::finding::Severity;
-use veritar::probe::{ProbeResult, ProbeSettings};
+use veritar_core::code::Severity;
+use veritar_probe::{ProbeResult, ProbeSettings};
 
 use super::{codes, fact, run_probe};
 

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use veritar::finding::Severity;
-use veritar::probe::ProbeSettings;
+use veritar_core::code::Severity;
+use veritar_probe::ProbeSettings;
 
 use super::raft::{UNLOCKED, swarm_files};
 use super::run_probe;

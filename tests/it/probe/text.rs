@@ -1,7 +1,7 @@
 //! The probe `text`, compared with the UTF-8 decoder of the standard library.
 
 use proptest::prelude::*;
-use veritar::probe::{self, ProbeResult, ProbeSettings};
+use veritar_probe::{ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, run_probe};
 
@@ -73,7 +73,7 @@ fn reports_line_ends_and_lines() {
 
 #[test]
 fn settings_are_checked() {
-    let check = probe::find("text").unwrap().check_settings;
+    let check = find_probe("text").unwrap().check_settings;
     assert_eq!(check(&set("encoding", "utf-8")), Ok(()));
     assert_eq!(check(&set("encoding", "utf-16")), Err("`encoding` must be \"utf-8\" or \"ascii\"".to_owned()));
     assert!(check(&set("empty", "yes")).is_err());

@@ -5,10 +5,11 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
-use veritar::backup::status::Status;
-use veritar::limits::Limits;
-use veritar::report::schema;
-use veritar::rule::{catalog, parse};
+use veritar_audit::audit_schema;
+use veritar_backup::Status;
+use veritar_core::Limits;
+use veritar_report::{diff_schema, receipt_schema, report_schema, rules_schema};
+use veritar_rule::{RULE_TEMPLATE, built_in_rules, parse_rules};
 
 use crate::backup::status::StatusFolder;
 use crate::backup::swarm::Machine;
@@ -202,9 +203,9 @@ when = { version = "1" }
 
 #[test]
 fn rule_files_are_valid() {
-    let schema = schema::rules().unwrap();
-    let mut texts: Vec<String> = catalog::all().iter().map(|set| set.text().to_owned()).collect();
-    texts.extend([catalog::TEMPLATE.to_owned(), ALL_FEATURES.to_owned()]);
+    let schema = rules_schema().unwrap();
+    let mut texts: Vec<String> = built_in_rules().iter().map(|set| set.text().to_owned()).collect();
+    texts.extend([RULE_TEMPLATE.to_owned(), ALL_FEATURES.to_owned()]);
     let values: Vec<Value> = texts.iter().map(|text| toml(text)).collect();
     for (value, error) in values.iter().zip(validate_all("rule_files_are_valid", &schema, &values)) {
         assert_eq!(error, None, "{}", value["id"]);
@@ -213,8 +214,8 @@ fn rule_files_are_valid() {
 
 #[test]
 fn schema_and_program_reject_the_same_mistakes() {
-    let schema = schema::rules().unwrap();
-    let good = catalog::TEMPLATE;
+    let schema = rules_schema().unwrap();
+    let good = RULE_TEMPLATE;
     let mistakes = [
         ("schema = 1", "schema = 2"),
         ("id = \"example\"", "id = \"Example!\""),
@@ -238,7 +239,7 @@ fn schema_and_program_reject_the_same_mistakes() {
     for (from, to) in mistakes {
         let text = good.replacen(from, to, 1);
         assert_ne!(text, good, "{from} is not in the template");
-        assert!(parse("mistake.toml", &text, &Limits::default()).is_err(), "{to}");
+        assert!(parse_rules("mistake.toml", &text, &Limits::default()).is_err(), "{to}");
         values.push(toml(&text));
     }
     let errors = validate_all("schema_and_program_reject_the_same_mistakes", &schema, &values);
@@ -267,14 +268,14 @@ fn collect_properties(schema: &Value, names: &mut BTreeSet<String>) {
 #[test]
 fn schema_has_exactly_the_keys_that_the_parser_reads() {
     let mut known = BTreeSet::new();
-    collect_properties(&schema::rules().unwrap(), &mut known);
+    collect_properties(&rules_schema().unwrap(), &mut known);
     // For an unknown key, the parser lists those of the table.
     let tables = "[root] [detect] [archive] [archive.entries] [archive.unique] [archive.max-age] [archive.min-size-ratio] \
                   [[entry]] [entry.count] [entry.mode] [[forbidden]] [[capture]] [[group]] [[pair]] [[issued]] [[reference]] \
                   [[raft]] [[together]] [[checksums]] [[coverage]]";
     let unknown = format!("{} = 1\n", "x".repeat(100));
     let text: String = tables.split(' ').map(|table| format!("{table}\n{unknown}")).collect();
-    let errors = parse("keys.toml", &format!("{unknown}{text}"), &Limits::default()).unwrap_err();
+    let errors = parse_rules("keys.toml", &format!("{unknown}{text}"), &Limits::default()).unwrap_err();
     let lists = errors.problems().iter().filter_map(|problem| problem.help.as_deref()?.strip_prefix("the keys are "));
     let read: BTreeSet<String> = lists.flat_map(|list| list.split(", ")).map(str::to_owned).collect();
     assert!(read.len() > 40, "{read:?}");
@@ -283,7 +284,7 @@ fn schema_has_exactly_the_keys_that_the_parser_reads() {
 
 #[test]
 fn reports_are_valid() {
-    let schema = schema::report();
+    let schema = report_schema();
     let mut values = Vec::new();
     for archive in [
         "kept/ucp-mke-3.4.5.tar.gpg",
@@ -311,7 +312,7 @@ fn reports_are_valid() {
 
 #[test]
 fn receipts_are_valid() {
-    let schema = schema::receipt();
+    let schema = receipt_schema();
     let machine = Machine::new();
     let mut values: Vec<Value> = Vec::new();
     let mut add = |bytes: &[u8], verdict: &str| {
@@ -354,7 +355,7 @@ fn receipts_are_valid() {
 
 #[test]
 fn receipts_have_all_fields_of_their_schema() {
-    let schema = schema::receipt();
+    let schema = receipt_schema();
     let machine = Machine::new();
     // Only a later backup has earlier sizes, and only an entry of a plan has `plan_entry`.
     machine.backup(&["--name", "first"]);
@@ -382,7 +383,7 @@ fn receipts_have_all_fields_of_their_schema() {
 #[test]
 fn schema_command_prints_each_schema() {
     for (what, expected) in
-        [("rules", schema::rules().unwrap()), ("report", schema::report()), ("receipt", schema::receipt())]
+        [("rules", rules_schema().unwrap()), ("report", report_schema()), ("receipt", receipt_schema())]
     {
         let (exit, out, complaint) = run(&["schema", what]);
         assert_eq!((exit, &*complaint), (0, ""));
@@ -402,7 +403,7 @@ fn audits_are_valid() {
         serde_json::from_str(&out).unwrap()
     };
     let values = [audit(&[&swarm]), audit(&[&swarm, &images]), audit(&[corpus().join("passphrase").to_str().unwrap()])];
-    let schema = veritar::audit::render::audit_schema();
+    let schema = audit_schema();
     for (value, error) in values.iter().zip(validate_all("audits_are_valid", &schema, &values)) {
         assert_eq!(error, None, "{value:#}");
     }
@@ -414,8 +415,8 @@ fn audits_are_valid() {
 #[test]
 fn stored_documents_stay_valid() {
     for (schema, text) in [
-        (schema::receipt(), include_str!("../stored/receipt.json")),
-        (veritar::audit::render::audit_schema(), include_str!("../stored/audit.json")),
+        (receipt_schema(), include_str!("../stored/receipt.json")),
+        (audit_schema(), include_str!("../stored/audit.json")),
     ] {
         let values = [serde_json::from_str(text).unwrap()];
         assert_eq!(validate_all("stored_documents_stay_valid", &schema, &values), [None]);
@@ -430,7 +431,7 @@ fn differences_are_valid() {
     };
     let (one, other) = ("good/ucp-mke-3.4.5.tar", "kept/swarm-20.10.24.tgz");
     let values = [diff(one, one), diff(one, other)];
-    let schema = schema::diff();
+    let schema = diff_schema();
     for (value, error) in values.iter().zip(validate_all("differences_are_valid", &schema, &values)) {
         assert_eq!(error, None, "{value:#}");
     }

@@ -13,11 +13,9 @@ use std::process::{Command, Stdio};
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
-use veritar::entry::{Entry, EntryKind, Timestamp};
-use veritar::extraction::ExtractionCheck;
-use veritar::finding::{Finding, Severity};
-use veritar::limits::Limits;
-use veritar::location::Depth;
+use veritar_core::code::Severity;
+use veritar_core::{Depth, Entry, EntryKind, Finding, Limits, Timestamp};
+use veritar_rule::{ExtractionCheck, FindingGroup};
 
 use crate::build::extraction::{Spec, long_chain, pack};
 use crate::support::{by_tier, program};
@@ -45,7 +43,7 @@ fn findings(members: &[Spec<'_>], limits: &Limits) -> Vec<Finding> {
     for member in members {
         check.entry(&entry(*member));
     }
-    check.finish(Depth::default()).into_iter().flat_map(veritar::extraction::FindingGroup::into_findings).collect()
+    check.finish(Depth::default()).into_iter().flat_map(FindingGroup::into_findings).collect()
 }
 
 fn codes(findings: &[Finding]) -> BTreeSet<(&'static str, Severity)> {

@@ -3,14 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use veritar::code;
-use veritar::entry::{Entry, EntryKind};
-use veritar::finding::Severity;
-use veritar::limits::Limits;
-use veritar::location::Depth;
-use veritar::probe::ProbeResult;
-use veritar::rule::{
-    ArchiveFacts, EndMarker, Evaluation, RuleErrors, RuleEvaluator, RuleSelection, RuleSet, parse, parse_with,
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Entry, EntryKind, Limits};
+use veritar_probe::ProbeResult;
+use veritar_rule::{
+    ArchiveFacts, EndMarker, Evaluation, RuleErrors, RuleEvaluator, RuleSelection, RuleSet, find_built_in, parse_rules,
+    parse_rules_with,
 };
 
 use super::files::{Member, above_info, apply, apply_with, complete, directory, entry, errors, file, set};
@@ -249,7 +247,7 @@ why = "x"
 
 /// The severities of the findings for an archive that breaks all rules, by code. `line` is added to `[severity]`.
 fn severities(line: &str, mtime: i64) -> Result<BTreeMap<&'static str, BTreeSet<Severity>>, RuleErrors> {
-    let set = parse("own.toml", &format!("{STRICT}{line}\n"), &Limits::default())?;
+    let set = parse_rules("own.toml", &format!("{STRICT}{line}\n"), &Limits::default())?;
     let mut evaluator = RuleEvaluator::new(vec![Arc::new(set)], RuleSelection::Named, Depth(1), &Limits::default());
     evaluator.set_clock(1_000_000);
     evaluator.set_restore_time(1_000_000);
@@ -358,11 +356,11 @@ fn severities_of_disabled_checks_are_refused() {
     // A policy in the file replaces an inherited severity.
     let limits = Limits::default();
     let base = format!("{HEAD}{entry}[severity]\n\"entry/duplicate\" = \"info\"\n");
-    let base = Arc::new(parse("base.toml", &base, &limits).unwrap());
+    let base = Arc::new(parse_rules("base.toml", &base, &limits).unwrap());
     let members = [file("a", 1), file("a", 1)];
     for (archive, expected) in [("", Severity::Info), ("[archive]\nunique = true\n", Severity::Error)] {
         let text = format!("{HEAD}extends = \"base\"\n{archive}");
-        let set = parse_with("own.toml", &text, &limits, &|_| Ok(Arc::clone(&base))).unwrap();
+        let set = parse_rules_with("own.toml", &text, &limits, &|_| Ok(Arc::clone(&base))).unwrap();
         let mut evaluator = RuleEvaluator::new(vec![Arc::new(set)], RuleSelection::Named, Depth(1), &limits);
         members.iter().enumerate().for_each(|(index, member)| evaluator.entry(&super::files::entry(index, member)));
         let evaluation = evaluator.finish(&complete(&members));
@@ -409,7 +407,7 @@ fn probes_with_unused_results_are_warnings() {
         assert!(set.warnings().iter().all(|warning| warning.help.is_some() && warning.line > 7 && warning.column > 8));
     }
     // A relation that `without` removes is not missed.
-    let legacy = veritar::rule::catalog::find("swarm-legacy").unwrap();
+    let legacy = find_built_in("swarm-legacy").unwrap();
     assert!(legacy.text().contains("without = [\"raft\"") && legacy.warnings().is_empty());
 }
 
@@ -453,10 +451,10 @@ status = "included"
 
 fn extended(text: &str) -> Result<RuleSet, Vec<String>> {
     let limits = Limits::default();
-    let base = Arc::new(parse("base.toml", BASE, &limits).unwrap());
+    let base = Arc::new(parse_rules("base.toml", BASE, &limits).unwrap());
     let bases = |id: &str| if id == "base" { Ok(Arc::clone(&base)) } else { Err(format!("unknown rule set {id}")) };
     let text = format!("schema = 1\nid = \"own\"\ntitle = \"own\"\nextends = \"base\"\n{text}");
-    parse_with("own.toml", &text, &limits, &bases)
+    parse_rules_with("own.toml", &text, &limits, &bases)
         .map_err(|errors| errors.problems().iter().map(|problem| problem.message.clone()).collect())
 }
 

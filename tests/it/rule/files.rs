@@ -3,14 +3,11 @@
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use veritar::code;
-use veritar::entry::{Entry, EntryKind};
-use veritar::finding::{Finding, Severity};
-use veritar::limits::Limits;
-use veritar::location::Depth;
-use veritar::rule::{
-    ArchiveFacts, CoverageStatus, EndMarker, Evaluation, RuleErrors, RuleEvaluator, RuleSelection, RuleSet, catalog,
-    parse,
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Entry, EntryKind, Finding, Limits};
+use veritar_rule::{
+    ARCHIVE_ONLY, ArchiveFacts, BUILT_IN_FILES, CoverageStatus, EndMarker, Evaluation, RULE_TEMPLATE, RuleErrors,
+    RuleEvaluator, RuleSelection, RuleSet, built_in_rules, find_built_in, parse_rules,
 };
 
 // --- archives that consist of a listing only ---
@@ -70,7 +67,7 @@ fn evaluate(
 }
 
 fn auto(members: &[Member]) -> Evaluation {
-    evaluate(catalog::all().to_vec(), RuleSelection::Auto, members, &complete(members), &Limits::default())
+    evaluate(built_in_rules().to_vec(), RuleSelection::Auto, members, &complete(members), &Limits::default())
 }
 
 pub fn apply(text: &str, members: &[Member]) -> Evaluation {
@@ -82,11 +79,11 @@ pub fn apply_with(text: &str, members: &[Member], facts: &ArchiveFacts) -> Evalu
 }
 
 pub fn set(text: &str) -> Arc<RuleSet> {
-    Arc::new(parse("own.toml", text, &Limits::default()).unwrap_or_else(|errors| panic!("{errors}")))
+    Arc::new(parse_rules("own.toml", text, &Limits::default()).unwrap_or_else(|errors| panic!("{errors}")))
 }
 
 pub fn errors(text: &str) -> RuleErrors {
-    parse("own.toml", text, &Limits::default()).expect_err("the file is invalid")
+    parse_rules("own.toml", text, &Limits::default()).expect_err("the file is invalid")
 }
 
 fn selected_id(evaluation: &Evaluation) -> &str {
@@ -257,26 +254,26 @@ const BASES: [&str; 6] = ["dtr.toml", "none.toml", "registry.toml", "swarm-node.
 
 #[test]
 fn built_in_files_and_the_template_are_valid() {
-    for (name, text) in catalog::FILES.iter().chain([&("template.toml", catalog::TEMPLATE)]) {
-        let set = parse(name, text, &Limits::default()).unwrap_or_else(|errors| panic!("{errors}"));
+    for (name, text) in BUILT_IN_FILES.iter().chain([&("template.toml", RULE_TEMPLATE)]) {
+        let set = parse_rules(name, text, &Limits::default()).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(set.text(), *text);
         assert_eq!(set.warnings(), [], "{name}");
         assert_eq!(set.is_detectable(), !BASES.contains(name), "{name}");
         assert!(!set.sources().is_empty(), "{name} names no source");
-        let is_about_members = set.id() != catalog::ARCHIVE_ONLY && set.declines().is_none();
+        let is_about_members = set.id() != ARCHIVE_ONLY && set.declines().is_none();
         assert!(set.rule_ids().count() > 1 || !is_about_members, "{name}");
     }
-    assert_eq!(catalog::all().len(), catalog::FILES.len());
-    for (set, (name, _)) in catalog::all().iter().zip(catalog::FILES) {
+    assert_eq!(built_in_rules().len(), BUILT_IN_FILES.len());
+    for (set, (name, _)) in built_in_rules().iter().zip(BUILT_IN_FILES) {
         assert_eq!(format!("{}.toml", set.id()), *name);
-        assert_eq!(catalog::find(set.id()).map(|found| found.id()), Some(set.id()));
+        assert_eq!(find_built_in(set.id()).map(|found| found.id()), Some(set.id()));
     }
-    assert!(catalog::find("example").is_none());
+    assert!(find_built_in("example").is_none());
 }
 
 #[test]
 fn built_in_rules_name_their_sources() {
-    for (name, text) in catalog::FILES {
+    for (name, text) in BUILT_IN_FILES {
         for block in text.split("\n\n").filter(|block| block.contains("[[")) {
             // Similar rules share the comment of the first.
             let marked =
@@ -353,7 +350,7 @@ fn the_template_shows_every_key() {
         "covered-by",
         "note",
     ] {
-        let shown = catalog::TEMPLATE.lines().filter(|line| !line.starts_with('#')).any(|line| {
+        let shown = RULE_TEMPLATE.lines().filter(|line| !line.starts_with('#')).any(|line| {
             line.starts_with(key) || line.contains(&format!("{{ {key} =")) || line.contains(&format!(", {key} ="))
         });
         assert!(shown, "{key}");
@@ -584,7 +581,7 @@ fn syntax_errors_hide_only_problems_that_follow_from_them() {
 fn files_above_the_size_limit_are_not_parsed() {
     let mut limits = Limits::default();
     limits.set("rule-file-bytes", 10).unwrap();
-    let errors = parse("own.toml", GOOD, &limits).expect_err("the file is too long");
+    let errors = parse_rules("own.toml", GOOD, &limits).expect_err("the file is too long");
     assert_eq!(errors.problems().len(), 1);
     assert!(errors.to_string().contains("rule-file-bytes"));
 }
@@ -600,7 +597,8 @@ fn only_the_first_problems_are_listed() {
 #[test]
 fn control_characters_are_escaped() {
     let text = format!("{GOOD}\"\\u001b[31m\" = \"\u{85}\u{202e}x\"\n");
-    let rendered = parse("evil\u{1b}[0m.toml", &text, &Limits::default()).expect_err("the file is invalid").to_string();
+    let rendered =
+        parse_rules("evil\u{1b}[0m.toml", &text, &Limits::default()).expect_err("the file is invalid").to_string();
     assert!(!rendered.contains('\u{1b}'), "{rendered:?}");
 }
 
@@ -630,7 +628,7 @@ fn good_archives_are_recognised_and_pass() {
 #[test]
 fn good_archives_pass_with_a_rule_set_selected_by_name() {
     let members = ucp();
-    let named = catalog::find("ucp-3.2").unwrap();
+    let named = find_built_in("ucp-3.2").unwrap();
     let evaluation =
         evaluate(vec![Arc::clone(named)], RuleSelection::Named, &members, &complete(&members), &Limits::default());
     assert_eq!(above_info(&evaluation), []);
@@ -663,7 +661,7 @@ fn the_file_name_contains_engine_host_and_time() {
         previous_bytes: None,
         ..complete(&members)
     };
-    let evaluation = evaluate(catalog::all().to_vec(), RuleSelection::Auto, &members, &facts, &Limits::default());
+    let evaluation = evaluate(built_in_rules().to_vec(), RuleSelection::Auto, &members, &facts, &Limits::default());
     let values: Vec<&str> = evaluation.rule_sets[0].captures.iter().map(|(_, value)| value.as_str()).collect();
     assert_eq!(values, ["var/lib/docker/swarm/certificates", "20.10.24", "manager-1.example", "1631549510", "+0200"]);
 }
@@ -784,7 +782,7 @@ fn policies_for_the_whole_archive_are_checked() {
             "the archive is not encrypted; ucp-3.2 recommends encryption",
         ),
     ] {
-        let evaluation = evaluate(catalog::all().to_vec(), RuleSelection::Auto, &members, &facts, &Limits::default());
+        let evaluation = evaluate(built_in_rules().to_vec(), RuleSelection::Auto, &members, &facts, &Limits::default());
         let found: Vec<_> =
             above_info(&evaluation).into_iter().map(|(id, severity, message, _)| (id, severity, message)).collect();
         assert_eq!(found, [(id, severity, message)]);
@@ -795,18 +793,18 @@ fn policies_for_the_whole_archive_are_checked() {
 fn missing_members_are_not_reported_for_incomplete_archives() {
     let members = ucp()[..10].to_vec();
     let facts = ArchiveFacts { is_complete: false, end_marker: EndMarker::Missing, ..complete(&members) };
-    let evaluation = evaluate(catalog::all().to_vec(), RuleSelection::Auto, &members, &facts, &Limits::default());
+    let evaluation = evaluate(built_in_rules().to_vec(), RuleSelection::Auto, &members, &facts, &Limits::default());
     assert_eq!(selected_id(&evaluation), "ucp-3.2");
     // Without probe results the version is unknown, and one rule depends on it.
     let [finding, unknown] = &evaluation.findings[..] else { panic!("{evaluation:#?}") };
     assert_eq!((finding.code, unknown.code), (&code::RULES_NOT_JUDGED, &code::RULE_CONDITION_UNKNOWN));
     assert!(finding.message.contains("8 of 16 rules of ucp-3.2"), "{}", finding.message);
 
-    let none = evaluate(catalog::all().to_vec(), RuleSelection::Auto, &[], &facts, &Limits::default());
+    let none = evaluate(built_in_rules().to_vec(), RuleSelection::Auto, &[], &facts, &Limits::default());
     assert_eq!(none.findings.iter().map(|finding| finding.code).collect::<Vec<_>>(), [&code::RULES_NOT_JUDGED]);
     // Other violations are reported.
     let members = change(ucp(), "server-certs/key.pem", |member| member.size = 0);
-    let evaluation = evaluate(catalog::all().to_vec(), RuleSelection::Auto, &members, &facts, &Limits::default());
+    let evaluation = evaluate(built_in_rules().to_vec(), RuleSelection::Auto, &members, &facts, &Limits::default());
     assert_eq!(errors_in(&evaluation).len(), 1);
 }
 
@@ -911,7 +909,7 @@ fn an_unknown_layout_is_reported_with_its_names() {
     assert_eq!(evaluation.rule_sets, []);
     let [finding, odd] = &evaluation.findings[..] else { panic!("{evaluation:#?}") };
     assert_eq!((finding.code, odd.code), (&code::RULES_NONE, &code::ENTRY_ODD_NAME));
-    let known = catalog::all().iter().filter(|set| set.is_detectable()).count();
+    let known = built_in_rules().iter().filter(|set| set.is_detectable()).count();
     assert_eq!(
         finding.message,
         format!(
@@ -1003,7 +1001,7 @@ fn a_set_without_detect_is_selected_by_name_only() {
 #[test]
 fn all_sets_selected_by_name_apply() {
     let members = swarm("");
-    let sets = ["ucp-3.2", "dtr-2.9"].map(|id| Arc::clone(catalog::find(id).unwrap()));
+    let sets = ["ucp-3.2", "dtr-2.9"].map(|id| Arc::clone(find_built_in(id).unwrap()));
     let evaluation = evaluate(sets.to_vec(), RuleSelection::Named, &members, &complete(&members), &Limits::default());
     assert_eq!(evaluation.rule_sets.len(), 2);
     for id in ["ucp-3.2#controller-key", "dtr-2.9#properties"] {
@@ -1210,7 +1208,7 @@ proptest! {
         let together = auto(&members);
         if let Some(selected) = together.rule_sets.first() {
             let alone = evaluate(
-                vec![Arc::clone(catalog::find(&selected.id).unwrap())], RuleSelection::Auto, &members, &complete(&members), &Limits::default(),
+                vec![Arc::clone(find_built_in(&selected.id).unwrap())], RuleSelection::Auto, &members, &complete(&members), &Limits::default(),
             );
             let rules = |evaluation: &Evaluation| -> Vec<Finding> {
                 evaluation.findings.iter().filter(|finding| ![&code::RULES_SEVERAL, &code::RULES_OTHER_PRODUCT].contains(&finding.code)).cloned().collect()
@@ -1221,24 +1219,24 @@ proptest! {
 
     #[test]
     fn the_parser_never_panics(text in any::<String>()) {
-        if let Err(errors) = parse("any.toml", &text, &Limits::default()) {
+        if let Err(errors) = parse_rules("any.toml", &text, &Limits::default()) {
             prop_assert!(!errors.to_string().is_empty());
         }
     }
 
     #[test]
     fn the_parser_never_panics_on_damaged_rule_files(
-        file in 0..catalog::FILES.len() + 1,
+        file in 0..BUILT_IN_FILES.len() + 1,
         at in any::<prop::sample::Index>(),
         length in 0_usize..40,
         instead in "[\\PC\n\r\\]\\[={}\"'#.,]{0,6}",
     ) {
-        let text = catalog::FILES.get(file).map_or(catalog::TEMPLATE, |(_, text)| text);
+        let text = BUILT_IN_FILES.get(file).map_or(RULE_TEMPLATE, |(_, text)| text);
         let characters: Vec<char> = text.chars().collect();
         let start = at.index(characters.len());
         let end = (start + length).min(characters.len());
         let damaged: String = characters[..start].iter().copied().chain(instead.chars()).chain(characters[end..].iter().copied()).collect();
-        if let Err(errors) = parse("damaged.toml", &damaged, &Limits::default()) {
+        if let Err(errors) = parse_rules("damaged.toml", &damaged, &Limits::default()) {
             prop_assert!(!errors.problems().is_empty());
             for problem in errors.problems() {
                 prop_assert!(damaged.get(problem.span.clone()).is_some(), "{:?}", problem);
@@ -1253,7 +1251,7 @@ proptest! {
 fn a_set_that_matches_nothing_is_reported() {
     let text = "schema = 1\nid = \"site\"\ntitle = \"Site\"\nproduct = \"site\"\n\n[[entry]]\nid = \"x\"\n\
                 path = \"x/**\"\ncount.min = 0\nwhy = \"it is wanted\"\n";
-    let set = Arc::new(parse("site.toml", text, &Limits::default()).expect("a good rule file"));
+    let set = Arc::new(parse_rules("site.toml", text, &Limits::default()).expect("a good rule file"));
     let members = [file("y/1", 1)];
     let evaluation =
         evaluate(vec![Arc::clone(&set)], RuleSelection::Named, &members, &complete(&members), &Limits::default());

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use veritar::finding::{Finding, Severity};
-use veritar::rule::{RuleSelection, catalog};
 use veritar::{Archive, KnownSecrets, Outcome, Verdict, VerifyOptions};
+use veritar_core::Finding;
+use veritar_core::code::Severity;
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, built_in_rules, find_built_in};
 
 use crate::build::products::{Member, containers, images, pack, swarm};
 use crate::rule::builtin::ucp::codes;
@@ -24,7 +25,7 @@ fn errors(outcome: &Outcome) -> Vec<&Finding> {
 
 fn verify_with(members: &[Member], options: &VerifyOptions) -> Outcome {
     let archive = Archive::from_source("archive", whole(&pack(members)));
-    veritar::verify(archive, options, &mut KnownSecrets::default()).unwrap()
+    veritar_verify::verify(archive, options, &mut KnownSecrets::default()).unwrap()
 }
 
 /// An archive of /var/lib/docker has volumes, too.
@@ -175,7 +176,7 @@ fn the_content_of_the_folder_of_k3s_is_judged_like_the_folder() {
 fn rules_that_match_nothing_have_judged_nothing() {
     let mut members = Vec::new();
     add(&mut members, "notes.txt", b"text");
-    for set in catalog::all().iter().filter(|set| set.id() != catalog::ARCHIVE_ONLY) {
+    for set in built_in_rules().iter().filter(|set| set.id() != ARCHIVE_ONLY) {
         let named = VerifyOptions { rules: vec![Arc::clone(set)], selection: RuleSelection::Named, ..options(1) };
         assert_ne!(verify_with(&members, &named).verdict, Verdict::Pass, "{}", set.id());
     }
@@ -183,8 +184,8 @@ fn rules_that_match_nothing_have_judged_nothing() {
 
 #[test]
 fn the_last_set_judges_only_what_no_other_recognises() {
-    let none = catalog::find(catalog::ARCHIVE_ONLY).unwrap();
-    let rules = catalog::all().iter().chain([none]).cloned().collect();
+    let none = find_built_in(ARCHIVE_ONLY).unwrap();
+    let rules = built_in_rules().iter().chain([none]).cloned().collect();
     let options = VerifyOptions { rules, selection: RuleSelection::AutoOrLast, ..options(1) };
     let mut notes = Vec::new();
     add(&mut notes, "notes.txt", b"text");

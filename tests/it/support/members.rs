@@ -1,6 +1,6 @@
 //! Changes the members of a generated backup, and verifies the result.
 
-use veritar::verify::Outcome;
+use veritar_verify::Outcome;
 
 use crate::build::products::{self, Member, pack};
 use crate::support::{verify_source, whole};

@@ -13,10 +13,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use tempfile::TempDir;
-use veritar::digest::HashAlgorithms;
-use veritar::secret::{KnownSecrets, Secret};
-use veritar::source::{MemorySource, Source, SplitSource};
-use veritar::verify::{Archive, Outcome, ReadOptions, VerifyOptions, verify};
+use veritar_core::{KnownSecrets, Secret};
+use veritar_io::{MemorySource, Source, SplitSource};
+use veritar_verify::{Archive, HashAlgorithms, Outcome, ReadOptions, VerifyOptions, verify};
 
 pub fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))

@@ -3,13 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use veritar::code;
-use veritar::envelope::openpgp::open;
-use veritar::envelope::{Format, LayerReport, OpenedLayer, TrustPolicy};
-use veritar::limits::Limits;
-use veritar::location::Depth;
-use veritar::secret::{KnownSecrets, Secret, SecretProvider};
-use veritar::source::{MemorySource, Source, SplitSource};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, KnownSecrets, Limits, Secret, SecretProvider};
+use veritar_envelope::{Format, LayerReport, OpenedLayer, TrustPolicy, open_openpgp};
+use veritar_io::{MemorySource, Source, SplitSource};
 
 #[derive(Debug, PartialEq)]
 pub struct ReadResult {
@@ -24,8 +21,7 @@ impl ReadResult {
     }
 
     pub fn errors(&self) -> Vec<&'static str> {
-        let errors =
-            self.report.findings.iter().filter(|finding| finding.severity == veritar::finding::Severity::Error);
+        let errors = self.report.findings.iter().filter(|finding| finding.severity == Severity::Error);
         errors.map(|finding| finding.code.id).collect()
     }
 
@@ -35,7 +31,7 @@ impl ReadResult {
 
     /// The message of the first error.
     pub fn first_error(&self) -> String {
-        let error = self.report.findings.iter().find(|finding| finding.severity == veritar::finding::Severity::Error);
+        let error = self.report.findings.iter().find(|finding| finding.severity == Severity::Error);
         error.map(|finding| finding.message.clone()).unwrap_or_default()
     }
 
@@ -57,7 +53,7 @@ pub fn read_with_policy(
     // Unsplit input on one thread, split input on several: the results must be equal.
     let threads = if source.shared_bytes().is_some() { 1 } else { 3 };
     let raw: Box<dyn Source> = Box::new(source);
-    let opening = open(Box::new(raw), Depth(1), limits, trust, secrets, threads).expect("memory can be read");
+    let opening = open_openpgp(Box::new(raw), Depth(1), limits, trust, secrets, threads).expect("memory can be read");
     let (content, reports) = match opening {
         OpenedLayer::Unreadable(reports) => (None, reports),
         OpenedLayer::Readable(mut layer) => {

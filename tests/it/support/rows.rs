@@ -2,13 +2,10 @@
 
 use std::ops::ControlFlow;
 
-use veritar::digest::{Digests, HashAlgorithms, HashedContent, MemberHasher};
-use veritar::entry::{Entry, EntryKind};
-use veritar::finding::Finding;
-use veritar::source::{Chunk, Source};
-use veritar::text::hex;
-use veritar::verify::{Archive, ReadOptions, ReadOutcome, walk};
-use veritar::walk::{MemberAction, Sink, WorkerPool};
+use veritar_archive::{MemberAction, Sink, WorkerPool};
+use veritar_core::{Entry, EntryKind, Finding, hex};
+use veritar_io::{Chunk, Source};
+use veritar_verify::{Archive, Digests, HashAlgorithms, HashedContent, MemberHasher, ReadOptions, ReadOutcome, walk};
 
 use crate::support::secrets;
 

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
-use veritar::code;
-use veritar::finding::Severity;
-use veritar::verify::Outcome;
+use veritar_core::code::{self, Severity};
+use veritar_report::{ArchiveReport, write_text};
+use veritar_verify::Outcome;
 
 use crate::build::cases;
 use crate::support::{by_tier, corpus, pieces, root, verify_file, verify_source, whole};
@@ -70,8 +70,8 @@ fn outcomes_match_the_expectations() {
     for (name, path) in archives() {
         let (expected, outcome) = (expectation(&name), verify_file(&path, 2));
         let mut report = Vec::new();
-        let result = [veritar::report::ArchiveReport::Outcome(Box::new(outcome.clone()))];
-        veritar::report::text(&mut report, &result, true).unwrap();
+        let result = [ArchiveReport::Outcome(Box::new(outcome.clone()))];
+        write_text(&mut report, &result, true).unwrap();
         let report = String::from_utf8(report).unwrap();
         let mut problem = |text: String| problems.push(format!("{name}: {text}"));
         if outcome.verdict.to_string() != expected.verdict {

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use sha2::{Digest as _, Sha256};
-use veritar::verify::{Outcome, Verdict};
+use veritar_verify::{Outcome, Verdict};
 
-use crate::build::products::{containers, images, swarm};
-use crate::build::{gzip, products};
+use crate::build::gzip;
+use crate::build::products::{self, containers, images, swarm};
 use crate::support::engine::{self, Engine, port};
 use crate::support::{is_nightly, launch, pieces, program, verify_source, whole};
 

@@ -2,14 +2,12 @@
 
 use std::ops::ControlFlow;
 
-use veritar::entry::Entry;
-use veritar::limits::Limits;
-use veritar::location::{Depth, MAX_PATH_BYTES};
-use veritar::rule::RuleSelection;
-use veritar::source::MemorySource;
-use veritar::tar::{Frame, Parser, Step};
-use veritar::verify::{Archive, verify};
-use veritar::walk::{MemberAction, Sink, WalkOptions, walk_tar};
+use veritar_archive::tar::{Frame, Parser, Step};
+use veritar_archive::{MemberAction, Sink, WalkOptions, walk_tar};
+use veritar_core::{Depth, Entry, Limits, MAX_PATH_BYTES};
+use veritar_io::MemorySource;
+use veritar_rule::RuleSelection;
+use veritar_verify::{Archive, verify};
 
 use crate::build::tarball::{GNU, Header, Tarball, octal, pax_records};
 use crate::rule::files::{errors, set};

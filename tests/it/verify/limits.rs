@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use veritar::code::{self, Code};
-use veritar::limits::Limits;
-use veritar::source::MemorySource;
-use veritar::verify::{Archive, Outcome, verify};
+use veritar_core::Limits;
+use veritar_core::code::{self, Code};
+use veritar_envelope::Integrity;
+use veritar_io::MemorySource;
+use veritar_rule::{RuleSelection, parse_rules};
+use veritar_verify::{Archive, Outcome, Verdict, verify};
 
 use crate::build::cases::with_checksum;
 use crate::build::depth::gnu_sparse;
@@ -103,7 +105,7 @@ fn every_limit_can_be_reached() {
                 "{}",
                 found.message
             );
-            assert_ne!(outcome.verdict, veritar::verify::Verdict::Pass, "{limit}={value} on {name}");
+            assert_ne!(outcome.verdict, Verdict::Pass, "{limit}={value} on {name}");
         }
     }
     // Covered by other tests: below, and in `tar`, `cpio`, `rule`, `rules_init`, `diff`, `nested`, `probe` and `rehearse`.
@@ -139,16 +141,15 @@ why = "each tells how its container was set up"
     ] {
         let verify_with = |value| {
             let mut options = options(2);
-            options.rules =
-                vec![std::sync::Arc::new(veritar::rule::parse("own.toml", rules, &Limits::default()).unwrap())];
-            options.selection = veritar::rule::RuleSelection::Named;
+            options.rules = vec![std::sync::Arc::new(parse_rules("own.toml", rules, &Limits::default()).unwrap())];
+            options.selection = RuleSelection::Named;
             options.read.limits.set(limit, value).unwrap();
             verify(corpus_archive(name), &options, &mut secrets()).unwrap()
         };
         let outcome = verify_with(enough);
-        assert_eq!(outcome.verdict, veritar::verify::Verdict::Pass, "{limit}={enough}: {:?}", outcome.findings);
+        assert_eq!(outcome.verdict, Verdict::Pass, "{limit}={enough}: {:?}", outcome.findings);
         let outcome = verify_with(too_few);
-        assert_eq!(outcome.verdict, veritar::verify::Verdict::Inconclusive, "{limit}={too_few}");
+        assert_eq!(outcome.verdict, Verdict::Inconclusive, "{limit}={too_few}");
         let found = outcome.findings.iter().find(|finding| finding.code == expected);
         let found = found.unwrap_or_else(|| panic!("{limit}={too_few}: {:?}", outcome.findings));
         assert!(found.message.contains(&format!("--limit {limit}")), "{}", found.message);
@@ -183,7 +184,7 @@ fn ratio_limit_stops_decompression() {
             "{:?}",
             complete.findings
         );
-        assert_eq!(complete.layers[0].integrity, Some(veritar::envelope::Integrity::Verified));
+        assert_eq!(complete.layers[0].integrity, Some(Integrity::Verified));
     }
 }
 

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
 
 use sha2::Digest as _;
-use veritar::verify::{Archive, Outcome, Verdict, verify_inside};
+use veritar_verify::{Archive, Outcome, Verdict, verify_inside};
 
 use crate::build::damage::{self, Damaged, Marks};
 use crate::build::openpgp::{Chunks, Message};

@@ -3,8 +3,8 @@
 use std::io::Write as _;
 use std::process::Stdio;
 
-use veritar::limits::Limits;
-use veritar::verify::{Archive, Verdict};
+use veritar_core::Limits;
+use veritar_verify::{Archive, Verdict, verify};
 
 use crate::build::products::images::many;
 use crate::build::products::{Member, pack, swarm};
@@ -83,8 +83,7 @@ fn registry_with_many_images() {
     let archive = pack(&many(IMAGES));
     let mut options = options(1);
     options.read.limits.references = IMAGES * PER_IMAGE;
-    let outcome =
-        veritar::verify::verify(Archive::from_source("registry", whole(&archive)), &options, &mut secrets()).unwrap();
+    let outcome = verify(Archive::from_source("registry", whole(&archive)), &options, &mut secrets()).unwrap();
     assert_eq!(outcome.verdict, Verdict::Pass, "{:?}", outcome.findings);
     assert!(60_000 * PER_IMAGE < Limits::default().references / 10);
 }

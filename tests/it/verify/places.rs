@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use veritar::verify::Verdict;
+use veritar_verify::Verdict;
 
 use crate::build::gzip;
 use crate::build::products::{Member, containers, databases, images, pack, swarm};

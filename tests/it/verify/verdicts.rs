@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use veritar::code;
-use veritar::finding::Severity;
-use veritar::limits::Limits;
-use veritar::location::Depth;
-use veritar::rule::{RuleSelection, catalog};
-use veritar::source::MemorySource;
-use veritar::verify::{Archive, Outcome, Verdict, VerifyOptions, verify};
-use veritar::walk::{MemberAction, Sink, WalkOptions, walk_tar};
+use veritar_archive::{MemberAction, Sink, WalkOptions, walk_tar};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Entry, Limits};
+use veritar_io::{Chunk, MemorySource, Source};
+use veritar_report::{ArchiveReport, report_document, write_json, write_text};
+use veritar_rule::{RuleSelection, find_built_in};
+use veritar_verify::{Archive, Digests, HashAlgorithms, Outcome, Verdict, VerifyOptions, verify};
 
 use crate::build::tarball::{Header, Tarball, octal};
 use crate::support::{by_tier, corpus, options, secrets, verify_source, whole};
@@ -32,7 +31,7 @@ fn archives_without_content_are_no_backups() {
         };
         let outcome = verify_source("backup.tar", whole(&bytes), 1);
         assert_eq!((outcome.verdict, codes(&outcome)), (Verdict::Fail, vec!["tar/no-files"]));
-        let none = catalog::find("none").unwrap();
+        let none = find_built_in("none").unwrap();
         let unjudged = VerifyOptions { rules: vec![Arc::clone(none)], selection: RuleSelection::Named, ..options(1) };
         let archive = Archive::from_source("backup.tar", whole(&bytes));
         let outcome = verify(archive, &unjudged, &mut secrets()).unwrap();
@@ -48,14 +47,14 @@ struct EntryChecker {
 }
 
 impl Sink for EntryChecker {
-    fn entry(&mut self, _entry: &veritar::entry::Entry<'_>) -> MemberAction {
+    fn entry(&mut self, _entry: &Entry<'_>) -> MemberAction {
         assert!(!self.is_open, "entry begins inside another");
         self.is_open = true;
         self.entries += 1;
         MemberAction::Read
     }
 
-    fn data(&mut self, _chunk: &veritar::source::Chunk) -> ControlFlow<()> {
+    fn data(&mut self, _chunk: &Chunk) -> ControlFlow<()> {
         assert!(self.is_open, "data outside an entry");
         ControlFlow::Continue(())
     }
@@ -115,15 +114,12 @@ fn limited_findings_do_not_change_the_verdict() {
 
 /// The JSON and text reports, without the name and digests of the file.
 fn rendered(outcome: Outcome) -> String {
-    let results = [veritar::report::ArchiveReport::Outcome(Box::new(Outcome {
-        source: String::new(),
-        digests: veritar::digest::Digests::default(),
-        ..outcome
-    }))];
+    let results =
+        [ArchiveReport::Outcome(Box::new(Outcome { source: String::new(), digests: Digests::default(), ..outcome }))];
     let mut json = Vec::new();
-    veritar::report::json::write(&mut json, &veritar::report::json::document(&results)).unwrap();
+    write_json(&mut json, &report_document(&results)).unwrap();
     let mut text = Vec::new();
-    veritar::report::text(&mut text, &results, true).unwrap();
+    write_text(&mut text, &results, true).unwrap();
     String::from_utf8([json, text].concat()).unwrap()
 }
 
@@ -170,8 +166,8 @@ fn reached_limits_are_not_reported_as_damage() {
 fn content_is_read_even_without_digests() {
     // On one thread, because others read ahead.
     let mut options = options(1);
-    options.read.hashes = veritar::digest::HashAlgorithms::NONE;
-    options.read.archive_hashes = veritar::digest::HashAlgorithms::NONE;
+    options.read.hashes = HashAlgorithms::NONE;
+    options.read.archive_hashes = HashAlgorithms::NONE;
     let bytes = corpus_bytes("good/ucp-mke-3.4.5.tar");
     let taken = Arc::new(std::sync::atomic::AtomicU64::new(0));
     let source = CountingSource { inner: MemorySource::new(bytes), taken: Arc::clone(&taken) };
@@ -186,7 +182,7 @@ struct CountingSource {
     taken: Arc<std::sync::atomic::AtomicU64>,
 }
 
-impl veritar::source::Source for CountingSource {
+impl Source for CountingSource {
     fn position(&self) -> u64 {
         self.inner.position()
     }
@@ -195,7 +191,7 @@ impl veritar::source::Source for CountingSource {
         self.inner.peek(wanted)
     }
 
-    fn take(&mut self, at_most: usize) -> std::io::Result<Option<veritar::source::Chunk>> {
+    fn take(&mut self, at_most: usize) -> std::io::Result<Option<Chunk>> {
         let chunk = self.inner.take(at_most)?;
         let bytes = chunk.as_ref().map_or(0, |chunk| chunk.bytes.len() as u64);
         self.taken.fetch_add(bytes, std::sync::atomic::Ordering::Relaxed);

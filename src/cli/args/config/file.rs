@@ -3,14 +3,13 @@
 use std::path::Path;
 
 use toml::de::DeTable;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Limits, escaped_path};
+use veritar_rule::{Problems, RuleErrors, Spanned, TableReader, closest, find_built_in};
+use veritar_verify::SeverityOverrides;
 
 use super::{ConfigFile, KEYS, Key, ValueKind};
 use crate::cli::args::values;
-use crate::code::{self, Severity};
-use crate::limits::Limits;
-use crate::rule::{Problems, RuleErrors, Spanned, TableReader, catalog, closest};
-use crate::text::escaped_path;
-use crate::verify::SeverityOverrides;
 
 /// Reads the text of the file at `path`.
 pub(super) fn parse(path: &Path, text: &str) -> Result<ConfigFile, RuleErrors> {
@@ -58,7 +57,7 @@ fn checked(key: &Key, value: Spanned<String>, folder: &Path, problems: &Problems
         return None;
     }
     let is_path = matches!(key.kind, ValueKind::Files | ValueKind::Folders)
-        || (key.kind == ValueKind::Rules && text != "auto" && catalog::find(&text).is_none());
+        || (key.kind == ValueKind::Rules && text != "auto" && find_built_in(&text).is_none());
     // Paths are relative to the configuration file.
     Some(if is_path { folder.join(&text).to_string_lossy().into_owned() } else { text })
 }

@@ -16,11 +16,12 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use veritar_core::code::{self, Severity};
+use veritar_core::escaped_path;
+
 use super::{files, options};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
-use crate::code::{self, Severity};
-use crate::text::escaped_path;
 
 pub(crate) use command_line::TypedArgs;
 pub(crate) use show::{check_environment, show};

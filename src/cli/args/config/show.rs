@@ -2,13 +2,12 @@
 
 use std::io::Write;
 
+use veritar_core::{Limits, code, escaped_path};
+use veritar_report::write_json;
+
 use super::{Config, ConfigFile, KEYS, Key, LIMIT_ENV, SEVERITY_ENV, ValueKind, folders, listed, variable};
 use crate::cli::args::{options, values};
 use crate::cli::terminal::exit::CliError;
-use crate::code;
-use crate::limits::Limits;
-use crate::report::json;
-use crate::text::escaped_path;
 
 /// Fails if an environment variable has an invalid value.
 pub(crate) fn check_environment() -> Result<(), CliError> {
@@ -103,7 +102,7 @@ fn origin(file: &ConfigFile) -> String {
 /// A string literal that is valid in TOML and JSON.
 fn quoted(text: &str) -> std::io::Result<String> {
     let mut out = Vec::new();
-    json::write(&mut out, &text)?;
+    write_json(&mut out, &text)?;
     Ok(String::from_utf8_lossy(&out).into_owned())
 }
 

@@ -12,21 +12,20 @@ use std::sync::Arc;
 use clap::{Args as ClapArgs, Parser};
 use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
+use veritar_backup::BackupResult;
+use veritar_core::{escaped_message, escaped_path};
+use veritar_report::{styled_verdict, write_json_pretty};
 
 use super::args::ProductCommand;
 use super::notify::{Notifier, NotifyArgs, NotifyOn, RunEnd};
 use super::shared_series::{PlanEntry, find_shared_series};
 use super::{PreparedBackup, show};
-use crate::backup::pipeline::BackupResult;
 use crate::cli::args::config::{Config, TypedArgs};
-use crate::cli::args::files;
-use crate::cli::args::{Global, ReportFormat};
+use crate::cli::args::{Global, ReportFormat, files};
 use crate::cli::read::inspect::worse;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
-use crate::report;
-use crate::text::{escaped_message, escaped_path};
 
 /// The tables of a plan, in the order of their backups.
 const TABLES: &[&str] = &["swarm", "ucp", "ucp-api", "dtr", "msr", "images", "command"];
@@ -294,7 +293,7 @@ fn text(results: &[BackupResult], not_run: &[String], exit: Exit, verbose: bool)
     let warning = warnings.map(|warning| format!("; new warning: {}", escaped_message(warning))).next();
     let verdict = format!(
         "{} {published} of {} backups published{not_run}{}\n",
-        report::verdict(exit.verdict()),
+        styled_verdict(exit.verdict()),
         results.len(),
         warning.unwrap_or_default()
     );
@@ -322,7 +321,7 @@ fn json(results: &[BackupResult], not_run: &[String], exit: Exit, error: Option<
     }
     let mut out = Vec::new();
     // Writing to memory cannot fail.
-    let _ = report::json::write_pretty(&mut out, &document);
+    let _ = write_json_pretty(&mut out, &document);
     out.push(b'\n');
     out
 }

@@ -4,6 +4,10 @@ use std::path::PathBuf;
 
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, Subcommand, ValueEnum};
+use veritar_backup::Target;
+use veritar_core::parse_duration;
+use veritar_io::{ObjectLock, ObjectLockMode};
+use veritar_verify::Percent;
 
 use super::all::AllArgs;
 use super::command::CommandArgs;
@@ -14,15 +18,9 @@ use super::notify::NotifyArgs;
 use super::swarm::SwarmArgs;
 use super::ucp::UcpArgs;
 use super::ucp_api::UcpApiArgs;
-use crate::backup::publish::Target;
-use crate::cli::args::keep::KEEP_HEADING;
-use crate::cli::args::keep::KeepArgs;
-use crate::cli::args::values;
-use crate::cli::args::{JudgeArgs, ReportFormat, RunArgs, SecretArgs};
+use crate::cli::args::keep::{KEEP_HEADING, KeepArgs};
+use crate::cli::args::{JudgeArgs, ReportFormat, RunArgs, SecretArgs, values};
 use crate::cli::terminal::exit::CliError;
-use crate::parity::Percent;
-use crate::source::{ObjectLock, ObjectLockMode};
-use crate::text::parse_duration;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Backup {

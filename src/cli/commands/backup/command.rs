@@ -5,18 +5,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Arg, Args as ClapArgs};
+use veritar_backup::{BackupOptions, Command, CommandBackup, CommandOptions, Product};
+use veritar_core::code::{self, Severity};
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 
 use super::args::CommonArgs;
 use super::parse_command;
-use crate::backup::Product;
-use crate::backup::command::{CommandBackup, Options};
-use crate::backup::pipeline::BackupOptions;
-use crate::backup::run::Command;
 use crate::cli::args::secrets;
 use crate::cli::terminal::exit::CliError;
-use crate::code;
-use crate::finding::Severity;
-use crate::rule::{RuleSelection, catalog};
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct CommandArgs {
@@ -67,7 +63,7 @@ impl CommandArgs {
                 None => command,
             }
         });
-        Ok(Box::new(CommandBackup::new(Options {
+        Ok(Box::new(CommandBackup::new(CommandOptions {
             name: self.common.name.clone().unwrap_or_default(),
             command,
             path: self.path.clone(),
@@ -96,7 +92,7 @@ pub(super) fn adapt(options: &mut BackupOptions) {
     options.name = None;
     let verify = &mut options.verify;
     if verify.selection == RuleSelection::Auto {
-        verify.rules.extend(catalog::find(catalog::ARCHIVE_ONLY).cloned());
+        verify.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
         verify.selection = RuleSelection::AutoOrLast;
     }
     if verify.severities.get(&code::TAR_NO_FILES).is_none() {

@@ -4,14 +4,13 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args as ClapArgs;
+use veritar_backup::{Dtr, DtrOptions, Product, UcpTrust};
+use veritar_core::escaped_path;
 
 use super::args::CommonArgs;
 use super::docker_client;
-use crate::backup::Product;
-use crate::backup::dtr::{Dtr, Options, UcpTrust};
 use crate::cli::args::{files, secrets};
 use crate::cli::terminal::exit::CliError;
-use crate::text::escaped_path;
 
 /// Upper limit for the size of a file with CA certificates.
 const MAX_CA_BYTES: u64 = 1 << 20;
@@ -77,7 +76,7 @@ struct TrustArgs {
 
 impl DtrArgs {
     pub(super) fn product(&self) -> Result<Box<dyn Product>, CliError> {
-        Ok(Box::new(Dtr::new(Options {
+        Ok(Box::new(Dtr::new(DtrOptions {
             docker: docker_client(&self.docker, self.host.as_deref(), self.stall_timeout),
             image: self.image.clone(),
             version: self.dtr_version.clone(),

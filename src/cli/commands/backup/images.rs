@@ -4,12 +4,10 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::Args as ClapArgs;
+use veritar_backup::{Command, ImageSource, Images, ImagesOptions, Product};
 
 use super::args::CommonArgs;
 use super::kubernetes::ClusterArgs;
-use crate::backup::Product;
-use crate::backup::images::{ImageSource, Images, Options};
-use crate::backup::run::Command;
 
 /// Without options, the images are those of the DTR replica on this node.
 #[derive(Debug, ClapArgs)]
@@ -52,6 +50,6 @@ impl ImagesArgs {
                 ImageSource::Volume { docker, volume, replica: self.replica.clone() }
             }
         };
-        Box::new(Images::new(Options { source, target: self.common.to.folder().map(Path::to_owned) }))
+        Box::new(Images::new(ImagesOptions { source, target: self.common.to.folder().map(Path::to_owned) }))
     }
 }

@@ -3,9 +3,7 @@
 use std::ffi::OsString;
 
 use clap::Args as ClapArgs;
-
-use crate::backup::kubernetes::Cluster;
-use crate::backup::run::Command;
+use veritar_backup::{Command, KubernetesCluster};
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct ClusterArgs {
@@ -21,8 +19,8 @@ pub(super) struct ClusterArgs {
 }
 
 impl ClusterArgs {
-    pub(super) fn to_cluster(&self) -> Cluster {
-        Cluster {
+    pub(super) fn to_cluster(&self) -> KubernetesCluster {
+        KubernetesCluster {
             kubectl: Command::new(&self.kubectl),
             context: self.context.clone(),
             namespace: self.namespace.clone(),

@@ -23,23 +23,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::backup::command::family;
-use crate::backup::encrypt::{ArchiveEncoding, CertificateFile, Compression, Encryption, SeipdVersion};
-use crate::backup::pipeline::{BackupOptions, BackupResult, OnFailure, back_up, preview};
-use crate::backup::publish::leave_trace;
-use crate::backup::receipt_of_refusal;
-use crate::backup::run::{Command, Progress, ProgressHandler};
-use crate::backup::{BackupError, Context, Product, rules_for};
-use crate::cli::args::ReportFormat;
+use veritar_backup::{
+    ArchiveEncoding, BackupContext, BackupError, BackupOptions, BackupResult, CertificateFile, Command,
+    CommandProgress, Compression, Encryption, OnFailure, Product, ProgressHandler, SeipdVersion, back_up,
+    command_family, leave_trace, preview, receipt_of_refusal, rules_for,
+};
+use veritar_core::{KnownSecrets, Secret, SecretProvider as _, escaped_message, escaped_path};
+use veritar_rule::built_in_rules;
+use veritar_verify::Verdict;
+
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{files, options};
+use crate::cli::args::{ReportFormat, files, options};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
-use crate::rule::catalog;
-use crate::secret::{KnownSecrets, Secret, SecretProvider as _};
-use crate::text::{escaped_message, escaped_path};
-use crate::verify::Verdict;
 use args::{BackupCommand, CommonArgs, ProductCommand, Seipd};
 use notify::{Notifier, NotifyArgs, NotifyOn, RunEnd};
 
@@ -109,7 +106,7 @@ fn report_refusal(command: &ProductCommand, notifier: &Notifier, error: &CliErro
     if !common.dry_run {
         let mut receipt = receipt_of_refusal(command.product_name(), &BackupError::Usage(error.message()));
         if let (ProductCommand::Command(_), Some(name)) = (command, &common.name) {
-            receipt.family = family(name);
+            receipt.family = command_family(name);
         }
         if let Some(series) = common.series() {
             receipt.set_named_series(series);
@@ -150,9 +147,9 @@ impl PreparedBackup {
         Ok(Self { product, options, secrets: secrets.known, quiet: common.effort.quiet, warnings: Vec::new() })
     }
 
-    fn context(&self, signals: &Signals, notifiers: &[Arc<Notifier>]) -> Context {
+    fn context(&self, signals: &Signals, notifiers: &[Arc<Notifier>]) -> BackupContext {
         let progress = progress_handler(self.quiet, self.product.name(), notifiers.to_vec());
-        Context::new(Arc::clone(&signals.stop), jiff::ZonedDateTime::now(), progress)
+        BackupContext::new(Arc::clone(&signals.stop), jiff::ZonedDateTime::now(), progress)
     }
 
     /// Prints what the backup would do.
@@ -209,7 +206,7 @@ fn error_exit_code(error: &BackupError) -> Exit {
 /// Prints progress to standard error. `quiet` does not hide alarms, and `notifiers` get them, too.
 fn progress_handler(quiet: bool, product: &'static str, notifiers: Vec<Arc<Notifier>>) -> ProgressHandler {
     Arc::new(move |progress| match progress {
-        Progress::Alarm(message) => {
+        CommandProgress::Alarm(message) => {
             output::print_error_verbatim(message);
             notifiers.iter().for_each(|notifier| notifier.alarm(product, message));
         }
@@ -276,7 +273,7 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
     if common.object_lock.is_some() && common.to.folder().is_some() {
         return Err(CliError::Usage("--object-lock needs the URL of a store in --to, not a directory".to_owned()));
     }
-    let rule_sets = || catalog::all().iter().filter(|rules| rules_for(product, rules.id())).cloned().collect();
+    let rule_sets = || built_in_rules().iter().filter(|rules| rules_for(product, rules.id())).cloned().collect();
     let mut verify = options::judge_options(&common.judging, &common.effort, rule_sets)?;
     // The digests of layers tell whether they were copied whole. `veritar verify` unpacks them, which takes several times as long.
     if product == "images" && !common.effort.limit.iter().any(|limit| limit.starts_with("layer-bytes=")) {

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use clap::Args as ClapArgs;
+use veritar_backup::{Msr, MsrOptions, Product};
 
 use super::args::CommonArgs;
 use super::kubernetes::ClusterArgs;
-use crate::backup::Product;
-use crate::backup::msr::{Msr, Options};
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct MsrArgs {
@@ -33,7 +32,7 @@ impl MsrArgs {
     pub(super) fn product(&self) -> Box<dyn Product> {
         let mut cluster = self.cluster.to_cluster();
         cluster.kubectl = cluster.kubectl.stall_timeout(Duration::from_secs(self.stall_timeout.into()));
-        Box::new(Msr::new(Options {
+        Box::new(Msr::new(MsrOptions {
             cluster,
             name: self.installation.clone(),
             ignore_scan_data: self.ignore_scan_data,

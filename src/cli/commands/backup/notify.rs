@@ -16,18 +16,16 @@ use std::time::{Duration, Instant};
 
 use anstream::StripStream;
 use clap::{Args as ClapArgs, ValueEnum};
+use veritar_backup::{BackupError, BackupResult, PingEvent, PingUrl, receipt_of_refusal};
+use veritar_core::escaped_message;
+use veritar_report::styled_verdict;
+use veritar_verify::document::Overall;
 
 use super::{parse_command, show};
-use crate::backup::BackupError;
-use crate::backup::ping::{Event, PingUrl};
-use crate::backup::pipeline::BackupResult;
-use crate::backup::receipt_of_refusal;
 use crate::cli::args::secrets;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
-use crate::report::{self, Overall};
-use crate::text::escaped_message;
 
 /// A notifier that takes longer is killed.
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -96,13 +94,13 @@ impl RunEnd {
 
     /// A run whose options were rejected.
     pub(super) fn not_started(error: &CliError, json: Vec<u8>) -> Self {
-        let text = format!("{} no backup: {}\n", report::verdict(Overall::Error), error.message());
+        let text = format!("{} no backup: {}\n", styled_verdict(Overall::Error), error.message());
         Self { exit: error.exit(), has_new_warnings: false, text: text.into_bytes(), json }
     }
 
     /// Something that cannot wait until the run ends.
     fn alarm(product: &'static str, message: &str) -> Self {
-        let text = format!("{} {}\n", report::verdict(Overall::Error), escaped_message(message));
+        let text = format!("{} {}\n", styled_verdict(Overall::Error), escaped_message(message));
         let receipt = receipt_of_refusal(product, &BackupError::Refused(message.to_owned()));
         Self { exit: Exit::InputOutput, has_new_warnings: false, text: text.into_bytes(), json: receipt.to_json() }
     }
@@ -137,7 +135,7 @@ impl Notifier {
     /// Reports the start of a run.
     pub(super) fn start(&self, signals: &Signals) {
         if let Some(url) = &self.ping
-            && let Err(error) = url.send(Event::Start, &signals.stop)
+            && let Err(error) = url.send(PingEvent::Start, &signals.stop)
         {
             output::print_warning(&error);
         }
@@ -167,7 +165,7 @@ impl Notifier {
     /// Sends a failure that says that it is a test. Returns whether everything arrived.
     pub(super) fn test(&self) -> bool {
         let text =
-            format!("{} this is a test of the notifications; no backup has run\n", report::verdict(Overall::Error));
+            format!("{} this is a test of the notifications; no backup has run\n", styled_verdict(Overall::Error));
         let receipt = receipt_of_refusal("test", &BackupError::Refused("this is a test".to_owned()));
         let end = RunEnd {
             exit: Exit::InputOutput,
@@ -191,7 +189,7 @@ impl Notifier {
         let _ = text.write_all(&end.text);
         let text = String::from_utf8_lossy(&text.into_inner()).into_owned();
         if let Some(url) = &self.ping {
-            let event = if end.exit == Exit::Pass { Event::Success } else { Event::Failure(&text) };
+            let event = if end.exit == Exit::Pass { PingEvent::Success } else { PingEvent::Failure(&text) };
             // Not the stop flag of the run: its cancellation must be reported, too.
             if let Err(error) = url.send(event, &Arc::default()) {
                 is_sent = false;

@@ -4,9 +4,9 @@
 use std::path::PathBuf;
 
 use toml::Table;
+use veritar_core::{escaped_message, hex};
 
 use super::args::ProductCommand;
-use crate::text::{escaped_message, hex};
 
 /// One backup of a plan.
 pub(super) struct PlanEntry {

@@ -4,17 +4,16 @@
 
 use std::io::Write;
 
+use veritar_backup::{BackupError, BackupOptions, BackupResult, Expired, PlannedStep, Preview, Target};
+use veritar_core::{escaped_message, escaped_path, human_bytes, human_duration};
+use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, write_json_pretty, write_text};
+use veritar_verify::Verdict;
+use veritar_verify::document::{Overall, VerifiedBytes};
+
 use super::args::CommonArgs;
-use crate::backup::pipeline::{BackupOptions, BackupResult, Preview};
-use crate::backup::publish::{Expired, Target};
-use crate::backup::{BackupError, PlannedStep};
 use crate::cli::args::ReportFormat;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
-use crate::document::VerifiedBytes;
-use crate::report::{self, Overall, TextOutput, TextWriter};
-use crate::text::{duration, escaped_message, escaped_path, human_bytes};
-use crate::verify::Verdict;
 
 /// Prints the result, as far as `--quiet` allows.
 pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), CliError> {
@@ -34,7 +33,7 @@ pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), C
 
 /// Writes the result as text. The first and the last line are the verdict, unless there is nothing between them.
 pub(super) fn result_text(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
-    let verdict = format!("{} {}", report::verdict(overall(result)), escaped_message(&summary(result)));
+    let verdict = format!("{} {}", styled_verdict(overall(result)), escaped_message(&summary(result)));
     let mut details = Vec::new();
     write_details(&mut TextOutput::new(&mut details, out.width()), result, verbose)?;
     writeln!(out, "{verdict}")?;
@@ -47,7 +46,7 @@ pub(super) fn result_text(out: &mut dyn TextWriter, result: &BackupResult, verbo
 
 /// Writes what `--quiet` shows of a backup that succeeded: its new warnings.
 pub(super) fn new_warnings(out: &mut dyn Write, result: &BackupResult) -> std::io::Result<()> {
-    writeln!(out, "{} {}", report::verdict(overall(result)), escaped_message(&summary(result)))?;
+    writeln!(out, "{} {}", styled_verdict(overall(result)), escaped_message(&summary(result)))?;
     // The summary contains the first one.
     for warning in result.receipt.new_warnings.iter().skip(1) {
         writeln!(out, "warning: {}", escaped_message(warning))?;
@@ -94,7 +93,7 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
     let is_stopped = result.published.is_none() && result.errors.iter().any(BackupError::is_stopped);
     if let Some(outcome) = result.outcome.as_ref().filter(|_| !is_stopped) {
         writeln!(out)?;
-        report::text(out, &[report::ArchiveReport::Outcome(Box::new(outcome.clone()))], verbose)?;
+        write_text(out, &[ArchiveReport::Outcome(Box::new(outcome.clone()))], verbose)?;
         writeln!(out)?;
     }
     Ok(())
@@ -163,7 +162,7 @@ fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions)
     steps.extend(options.object_lock.map(|lock| {
         format!(
             "lock both for {} ({})",
-            duration(i64::try_from(lock.duration.as_secs()).unwrap_or(i64::MAX)),
+            human_duration(i64::try_from(lock.duration.as_secs()).unwrap_or(i64::MAX)),
             lock.mode.as_str()
         )
     }));
@@ -215,7 +214,7 @@ fn preview_json(out: &mut dyn Write, preview: &Preview) -> std::io::Result<()> {
         "expired": paths(&preview.expired),
         "expired_failed": paths(&preview.expired_failed),
     });
-    report::json::write_pretty(out, &document)?;
+    write_json_pretty(out, &document)?;
     out.write_all(b"\n")?;
     out.flush()
 }

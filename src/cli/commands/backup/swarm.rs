@@ -5,15 +5,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args as ClapArgs;
+use veritar_backup::{BackupError, Command, Product, Swarm, SwarmOptions, run_restart_helper};
+use veritar_core::Secret;
 
 use super::args::CommonArgs;
 use super::{docker_client, parse_command};
-use crate::backup::run::Command;
-use crate::backup::swarm::{Options, Swarm, run_restart_helper};
-use crate::backup::{BackupError, Product};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::secret::Secret;
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct SwarmArgs {
@@ -59,7 +57,7 @@ impl SwarmArgs {
         let timeout = Duration::from_secs(self.stall_timeout.into());
         let helper = std::env::current_exe()
             .map_err(|error| CliError::InputOutput(format!("failed to find the path of veritar itself: {error}")))?;
-        Ok(Box::new(Swarm::new(Options {
+        Ok(Box::new(Swarm::new(SwarmOptions {
             docker: docker_client(&self.docker, self.host.as_deref(), self.stall_timeout),
             stop: parse_command("--stop-command", &self.stop_command)?.stall_timeout(timeout),
             start: parse_command("--start-command", &self.start_command)?.stall_timeout(timeout),

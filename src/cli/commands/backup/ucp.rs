@@ -4,13 +4,12 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueEnum};
+use veritar_backup::{Product, Ucp, UcpOptions};
+use veritar_core::Secret;
 
 use super::args::CommonArgs;
 use super::docker_client;
-use crate::backup::Product;
-use crate::backup::ucp::{Options, Ucp};
 use crate::cli::terminal::exit::CliError;
-use crate::secret::Secret;
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct UcpArgs {
@@ -63,7 +62,7 @@ impl UcpArgs {
         if self.encrypt_by_product {
             self.common.check_not_compressed()?;
         }
-        Ok(Box::new(Ucp::new(Options {
+        Ok(Box::new(Ucp::new(UcpOptions {
             docker: docker_client(&self.docker, self.host.as_deref(), self.stall_timeout),
             image: self.image.clone(),
             version: self.ucp_version.clone(),

@@ -4,14 +4,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args as ClapArgs;
+use veritar_backup::{Product, TrustedCas, UcpApi, UcpApiOptions, UcpApiTiming};
+use veritar_core::{Secret, escaped_path};
 
 use super::args::CommonArgs;
-use crate::backup::Product;
-use crate::backup::ucp_api::{Options, Timing, TrustedCas, UcpApi};
 use crate::cli::args::{files, options, secrets};
 use crate::cli::terminal::exit::CliError;
-use crate::secret::Secret;
-use crate::text::escaped_path;
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct UcpApiArgs {
@@ -75,7 +73,7 @@ impl UcpApiArgs {
             }
             None => TrustedCas::System,
         };
-        Ok(Box::new(UcpApi::new(Options {
+        Ok(Box::new(UcpApi::new(UcpApiOptions {
             url: self.url.clone(),
             token: secrets::secret_file("token file", &self.token_file)?,
             trusted_cas,
@@ -86,7 +84,11 @@ impl UcpApiArgs {
             collect: self.collect.clone(),
             keep_copy: self.keep_ucp_copy,
             wait: self.wait.map(seconds),
-            timing: Timing { backup: seconds(self.timeout), outage: seconds(self.stall_timeout), ..Timing::default() },
+            timing: UcpApiTiming {
+                backup: seconds(self.timeout),
+                outage: seconds(self.stall_timeout),
+                ..UcpApiTiming::default()
+            },
         })))
     }
 }

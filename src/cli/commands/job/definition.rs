@@ -4,16 +4,15 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
+use veritar_audit::JOB_FILES;
+use veritar_core::{Limits, escaped_path};
+use veritar_io::{ObjectUrl, file_version};
+use veritar_rule::find_built_in;
+
 use super::{AuditLine, Word};
 use crate::cli::args::audit::audit_options;
 use crate::cli::args::options;
 use crate::cli::terminal::exit::CliError;
-use crate::limits::Limits;
-use crate::path::file_version;
-use crate::results::JOB_FILES;
-use crate::rule::catalog;
-use crate::source::ObjectUrl;
-use crate::text::escaped_path;
 
 /// Variables that name files, some of them with credentials.
 const STORE_FILES: [&str; 4] =
@@ -147,7 +146,7 @@ fn url(word: &Word) -> Option<Result<String, String>> {
 
 fn is_rule_file(word: &Word) -> bool {
     let name = word.value.as_deref().unwrap_or_default();
-    name != "auto" && name != "none" && name.to_str().is_none_or(|name| catalog::find(name).is_none())
+    name != "auto" && name != "none" && name.to_str().is_none_or(|name| find_built_in(name).is_none())
 }
 
 impl Definition {

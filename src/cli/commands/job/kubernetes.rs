@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use veritar_audit::JOB_FILES;
+use veritar_core::shell_quoted;
 
 use super::JobArgs;
 use super::definition::{ContainerFile, Definition};
 use crate::cli::terminal::exit::CliError;
-use crate::results::JOB_FILES;
-use crate::text::shell_quoted;
 
 /// A pod that fails is started again so many times. An archive that ends its pod each time is given up before that.
 const MAX_RESTARTS: usize = 30;

@@ -1,10 +1,10 @@
 //! The definition for Docker Swarm: a script for a manager. It runs two services: one verifies the archives, and one judges the results.
 
+use veritar_core::shell_quoted;
+
 use super::JobArgs;
 use super::definition::{ContainerFile, Definition};
-use crate::cli::args::values::PARTITION_FROM_ENVIRONMENT;
-use crate::cli::args::values::PARTITION_VARIABLE;
-use crate::text::shell_quoted;
+use crate::cli::args::values::{PARTITION_FROM_ENVIRONMENT, PARTITION_VARIABLE};
 
 /// A task that fails is started again so many times. An archive that ends its task each time is given up before that.
 const MAX_RESTARTS: usize = 30;

@@ -4,12 +4,11 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::sync::Arc;
 
 use flate2::bufread::MultiGzDecoder;
-
-use crate::envelope::Format;
-use crate::path::ArchivePath;
-use crate::report::listing::{FilePosition, Precision};
-use crate::verify::{Progress, ReadOptions};
-use crate::walk::VolumeLog;
+use veritar_archive::VolumeLog;
+use veritar_envelope::Format;
+use veritar_io::ArchivePath;
+use veritar_report::{FilePosition, Precision};
+use veritar_verify::{Progress, ReadOptions};
 
 /// The largest block of zstd with its header. The decoder counts it as read only after its last byte of content.
 const ZSTD_BLOCK_BYTES: u64 = (128 << 10) + 3;

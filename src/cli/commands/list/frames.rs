@@ -2,6 +2,10 @@
 
 use std::io::{self, Write};
 
+use veritar_archive::{MemberAction, Segment, Sink};
+use veritar_core::Entry;
+use veritar_report::{ListedFrame, frame_object, write_frame, write_json};
+
 use super::{List, ListFormat};
 use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
@@ -9,9 +13,6 @@ use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::inspect::inspect;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::entry::Entry;
-use crate::report::{Frame, frame, json};
-use crate::walk::{MemberAction, Segment, Sink};
 
 pub(crate) fn run(args: &List, files: &ArchiveFiles) -> Result<Exit, CliError> {
     let mut options = options::read_options(&args.reading, "none", "none")?;
@@ -48,11 +49,11 @@ impl SegmentWriter {
 
     fn write_pending(&mut self) {
         let Some((Segment { offset, bytes, kind }, path)) = self.pending.take() else { return };
-        let row = Frame { offset, bytes, what: kind, path: &path };
+        let row = ListedFrame { offset, bytes, what: kind, path: &path };
         let written = if self.is_json {
-            json::write(&mut self.out, &json::frame(&row)).and_then(|()| self.out.write_all(b"\n"))
+            write_json(&mut self.out, &frame_object(&row)).and_then(|()| self.out.write_all(b"\n"))
         } else {
-            frame(&mut self.out, &row)
+            write_frame(&mut self.out, &row)
         };
         if let Err(error) = written {
             self.error.get_or_insert(error);

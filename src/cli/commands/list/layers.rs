@@ -2,6 +2,11 @@
 
 use std::io::Write as _;
 
+use veritar_archive::{MemberAction, Sink};
+use veritar_core::Entry;
+use veritar_report::{layers_document, write_json_pretty, write_layers};
+use veritar_verify::{HashAlgorithms, LegacyAlgorithms};
+
 use super::{List, ListFormat};
 use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
@@ -9,10 +14,6 @@ use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::inspect::{exit, inspect, report, worse};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::digest::{HashAlgorithms, LegacyAlgorithms};
-use crate::entry::Entry;
-use crate::report::{json, layers};
-use crate::walk::{MemberAction, Sink};
 
 pub(crate) fn run(
     args: &List,
@@ -32,12 +33,12 @@ pub(crate) fn run(
     let (outcome, files) = (archive.outcome, digests.finish().collect::<Vec<_>>());
     let written = if args.format == ListFormat::Json {
         let mut out = output::buffered();
-        json::write_pretty(&mut out, &json::layers(&outcome, &files))
+        write_json_pretty(&mut out, &layers_document(&outcome, &files))
             .and_then(|()| out.write_all(b"\n"))
             .and_then(|()| out.flush())
     } else {
         let mut out = output::standard();
-        layers(&mut out, &outcome, &files).and_then(|()| out.flush())
+        write_layers(&mut out, &outcome, &files).and_then(|()| out.flush())
     };
     written.map_err(|error| CliError::output(&error))?;
     report(&outcome, false);

@@ -7,38 +7,30 @@ mod layers;
 use std::collections::VecDeque;
 use std::io::{self, IsTerminal as _, Write};
 use std::ops::ControlFlow;
+use std::path::PathBuf;
 
-use crate::cli::args::CharsetArgs;
-use crate::cli::args::ReadArgs;
+use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use veritar_archive::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink, WorkerPool};
+use veritar_core::{Charset, CharsetGuesser, Condition, Depth, Entry, Finding, escaped};
+use veritar_envelope::Proof;
+use veritar_io::{ArchivePath, Chunk, zeros};
+use veritar_report::{Columns, DecodedNames, EntryResult, Extras, ListingFormat, ListingLine, ListingWriter};
+use veritar_rule::{ExtractionCheck, FindingGroup};
+use veritar_verify::{
+    ArchiveReader, Digests, Error, HashedContent, HashingPanicked, LegacyAlgorithms, LegacyMemberHasher, MemberHasher,
+    ReadOptions, assess_members,
+};
+
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::values::listed_hashes;
-use crate::cli::args::{given_records, options};
+use crate::cli::args::{CharsetArgs, ReadArgs, given_records, options};
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, Inspected, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::condition::Condition;
-use crate::digest::{Digests, HashedContent, HashingPanicked, LegacyAlgorithms, LegacyMemberHasher, MemberHasher};
-use crate::entry::Entry;
-use crate::envelope::Proof;
-use crate::error::Error;
-use crate::extraction::{ExtractionCheck, FindingGroup};
-use crate::finding::Finding;
-use crate::location::Depth;
-use crate::path::ArchivePath;
-use crate::repair::assess;
-use crate::report::listing::{Columns, DecodedNames, EntryResult, Extras, Line, ListingFormat, ListingWriter};
-use crate::source::{Chunk, zeros};
-use crate::text::{Charset, CharsetGuesser, escaped};
-use crate::verify::{ArchiveReader, ReadOptions};
-use crate::walk::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink, WorkerPool};
-use clap::Args as ClapArgs;
-use clap::ValueEnum;
-use clap::ValueHint;
 use file_offsets::FileLocator;
-use std::path::PathBuf;
 
 /// Bytes of findings that may wait for the lines of their members.
 const MAX_FINDINGS_BYTES: usize = 1 << 20;
@@ -143,7 +135,7 @@ pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
         let mut lister = Lister::new(Box::new(output::buffered()), style.writer(columns), hasher, args.anomalies);
         lister.extraction = args.anomalies.then(|| ExtractionCheck::new(&options.limits, options.now));
         lister.depth = reader.depth();
-        match reader.salvaged().map(|archive| assess(archive, &expected, &options)).transpose() {
+        match reader.salvaged().map(|archive| assess_members(archive, &expected, &options)).transpose() {
             Ok(assessment) => lister.proof = assessment.filter(|found| found.is_damaged).map(|found| found.proof),
             Err(error) => lister.error = Some(io::Error::other(error)),
         }
@@ -260,7 +252,7 @@ fn hash(args: &List) -> Result<&str, CliError> {
 struct Lister {
     out: Box<dyn Write>,
     format: Box<dyn ListingWriter>,
-    hasher: Option<MemberHasher<Line>>,
+    hasher: Option<MemberHasher<ListingLine>>,
     legacy: Option<LegacyMemberHasher>,
     /// Whether lines have [`Extras`], which come from the next two.
     has_extras: bool,
@@ -276,7 +268,7 @@ struct Lister {
     /// What is known about the content of a damaged archive that is salvaged.
     proof: Option<Proof>,
     /// The line of the last member, if nothing is hashed. Findings about it may follow until the next member begins.
-    last: Option<Line>,
+    last: Option<ListingLine>,
     /// Findings about members whose lines are not written yet.
     findings: VecDeque<MemberFinding>,
     /// Bytes of their text.
@@ -299,7 +291,7 @@ impl Lister {
     fn new(
         out: Box<dyn Write>,
         format: Box<dyn ListingWriter>,
-        hasher: Option<MemberHasher<Line>>,
+        hasher: Option<MemberHasher<ListingLine>>,
         only_findings: bool,
     ) -> Self {
         Self {
@@ -329,7 +321,7 @@ impl Lister {
         self.error = self.format.begin(&mut *self.out).err();
     }
 
-    fn write(&mut self, line: Line, digests: Option<Digests>) {
+    fn write(&mut self, line: ListingLine, digests: Option<Digests>) {
         let mut tail = EntryResult { digests, ..EntryResult::default() };
         if let Some(legacy) = &mut self.legacy {
             tail.legacy = legacy.take(self.written);
@@ -370,7 +362,7 @@ impl Lister {
         Ok(groups.into_iter().flat_map(FindingGroup::into_findings).collect())
     }
 
-    fn line(&mut self, entry: &Entry<'_>) -> Line {
+    fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         if let Some(guesser) = &mut self.guesser {
             charset::add_names(guesser, entry);
         }
@@ -493,10 +485,10 @@ impl Sink for Lister {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::code;
-    use crate::digest::HashAlgorithms;
-    use crate::entry::EntryKind;
-    use crate::location::Location;
+    use veritar_core::EntryKind;
+    use veritar_core::Location;
+    use veritar_core::code;
+    use veritar_verify::HashAlgorithms;
 
     fn entry(kind: EntryKind, stored_size: u64) -> Entry<'static> {
         Entry { size: stored_size, stored_size, mode: 0o600, ..Entry::new(b"path", kind) }

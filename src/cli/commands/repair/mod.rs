@@ -7,24 +7,22 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use tempfile::NamedTempFile;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, escaped_path};
+use veritar_io::{ArchivePath, MemorySource, Source, open_file};
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
+use veritar_verify::{
+    Archive, BitEvidence, FolderChecksums, Outcome, ReadOptions, Repair, RepairChange, RepairError, RepairRequest,
+    Repaired, VerifyOptions, repair, sidecar_records, verify,
+};
 
-use crate::cli::args::ReadArgs;
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::given_records::{self, GivenRecords};
-use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
+use crate::cli::args::{ReadArgs, options};
 use crate::cli::read::inspect;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::code;
-use crate::finding::{Finding, Severity};
-use crate::path::ArchivePath;
-use crate::records::{self, FolderChecksums};
-use crate::repair::{Change, Evidence, Repair, RepairError, Repaired, Request, repair};
-use crate::rule::{RuleSelection, catalog};
-use crate::source::{self, MemorySource, Source};
-use crate::text::escaped_path;
-use crate::verify::{Archive, Outcome, ReadOptions, VerifyOptions, verify};
 
 /// The steps of a repair are shown for larger archives.
 const QUICK_BYTES: u64 = 64 << 20;
@@ -55,7 +53,7 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
     let options = options::read_options(&args.reading, "none", "none")?;
     let mut records = GivenRecords::new(args.digest.as_deref(), &[])?.of(&args.archive);
     if records.is_empty() {
-        records = records::beside(&args.archive, &[], &FolderChecksums::default());
+        records = sidecar_records(&args.archive, &[], &FolderChecksums::default());
     }
     let expected = given_records::listings(&args.listing)?;
     let mut secrets = Secrets::gather(&args.reading.keys, args.archive.is_standard_input())?;
@@ -69,7 +67,7 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
         |error: io::Error| CliError::InputOutput(format!("failed to write {}: {error}", escaped_path(&args.to)));
     // A folder that is missing or read-only shows before the work.
     hidden_file(&args.to).map_err(write_error)?;
-    let request = Request { archive: &args.archive, records, expected, options: &options, progress: &progress };
+    let request = RepairRequest { archive: &args.archive, records, expected, options: &options, progress: &progress };
     let Repair { damage, notes, result } =
         repair(&request, &mut secrets, &|| hidden_file(&args.to)).map_err(|error| match error {
             RepairError::Read(error) => error.into(),
@@ -92,10 +90,10 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
         Repaired::Written(file, change) => {
             progress("verifying the new file");
             file.as_file().sync_all().map_err(write_error)?;
-            let written = source::open(file.path()).map_err(write_error)?.source;
+            let written = open_file(file.path()).map_err(write_error)?.source;
             let mut outcome = verify_source(written, &args.to.to_string_lossy(), &options, &mut secrets)?;
             outcome.findings.retain(|finding| finding.code != &code::SALVAGE_UNPROVED);
-            if let Change::Members(new) = &change {
+            if let RepairChange::Members(new) = &change {
                 let mut file = hidden_file(&list).map_err(write_error)?;
                 show::list(&mut io::BufWriter::new(&mut file), new).map_err(write_error)?;
                 file.persist_noclobber(&list).map_err(|error| write_error(error.error))?;
@@ -145,7 +143,7 @@ fn verify_source(
     secrets: &mut Secrets,
 ) -> Result<Outcome, CliError> {
     let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
-    options.rules.extend(catalog::find(catalog::ARCHIVE_ONLY).cloned());
+    options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
     options.read = ReadOptions { hashes: options.read.hashes, ..read.clone() };
     let mut outcome = verify(Archive::from_source(name, file), &options, secrets)?;
     outcome.findings.retain(|finding| finding.severity == Severity::Error);
@@ -158,12 +156,12 @@ fn lacks_secret(finding: &Finding) -> bool {
 }
 
 /// Only what is proved passes.
-fn exit(change: &Change, outcome: &Outcome) -> Exit {
+fn exit(change: &RepairChange, outcome: &Outcome) -> Exit {
     let exit = match change {
-        Change::Blocks(_) | Change::Start(_) | Change::Bit(_, Evidence::Digest) => Exit::Pass,
-        Change::Bit(..) => Exit::Inconclusive,
-        Change::Members(new) if new.is_whole => Exit::Pass,
-        Change::Members(_) => Exit::Fail,
+        RepairChange::Blocks(_) | RepairChange::Start(_) | RepairChange::Bit(_, BitEvidence::Digest) => Exit::Pass,
+        RepairChange::Bit(..) => Exit::Inconclusive,
+        RepairChange::Members(new) if new.is_whole => Exit::Pass,
+        RepairChange::Members(_) => Exit::Fail,
     };
     inspect::worse(exit, inspect::exit(outcome.findings.iter().filter(|finding| !lacks_secret(finding))))
 }

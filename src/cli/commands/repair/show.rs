@@ -4,16 +4,12 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use anstyle::AnsiColor;
+use veritar_core::{Condition, Finding, code, escaped, escaped_message, escaped_path, shell_quoted};
+use veritar_envelope::Format;
+use veritar_report::TextWriter;
+use veritar_verify::{BitEvidence, NewArchive, Outcome, Recovered, RepairChange};
 
 use super::{RepairArgs, lacks_secret};
-use crate::code;
-use crate::condition::Condition;
-use crate::envelope::Format;
-use crate::finding::Finding;
-use crate::repair::{Change, Evidence, NewArchive, Recovered};
-use crate::report::TextWriter;
-use crate::text::{escaped, escaped_message, escaped_path, shell_quoted};
-use crate::verify::Outcome;
 
 /// Members and errors of one kind that are shown.
 const MAX_SHOWN: usize = 10;
@@ -160,7 +156,7 @@ const ALLOW_UNAUTHENTICATED: &str = "chunks that fail their authentication were 
 
 /// A repair that wrote a file.
 pub(super) struct Written<'a> {
-    pub(super) change: &'a Change,
+    pub(super) change: &'a RepairChange,
     pub(super) damage: &'a [Finding],
     pub(super) notes: &'a [String],
     /// The list of members, if it is a new archive.
@@ -174,7 +170,7 @@ impl Written<'_> {
         let (colour, word, sentence) = self.summary();
         let mut text = Text::new(colour, word, &args.to.to_string_lossy(), &sentence);
         text.rows("damage", self.main_damage().map(described).into_iter());
-        if let Change::Members(new) = self.change {
+        if let RepairChange::Members(new) = self.change {
             add_members(&mut text, new);
             text.add("list", Content::Path(escaped_path(self.list).to_string()));
             let has_chunks =
@@ -209,7 +205,7 @@ impl Written<'_> {
 
     /// The error that tells most. Zeros explain those that follow them, and a key that opened the archive was not wrong.
     fn main_damage(&self) -> Option<&Finding> {
-        let has_key = matches!(self.change, Change::Members(new) if new.is_encrypted);
+        let has_key = matches!(self.change, RepairChange::Members(new) if new.is_encrypted);
         let is_about_key = |finding: &Finding| finding.code == &code::OPENPGP_PASSPHRASE_WRONG || lacks_secret(finding);
         let damage = self.damage.iter().filter(|finding| !has_key || !is_about_key(finding));
         damage.min_by_key(|finding| finding.code.area() != "mangled")
@@ -226,28 +222,28 @@ impl Written<'_> {
             )
         };
         match self.change {
-            Change::Blocks(blocks) if blocks.damaged_blocks == 0 => proved(
+            RepairChange::Blocks(blocks) if blocks.damaged_blocks == 0 => proved(
                 "foreign bytes were removed; the digest in the PAR2 files proves that it is the original".to_owned(),
             ),
-            Change::Blocks(blocks) => proved(format!(
+            RepairChange::Blocks(blocks) => proved(format!(
                 "{} of {} came from the PAR2 files, whose digest proves that it is the original",
                 count(blocks.damaged_blocks, "block"),
                 blocks.blocks
             )),
-            Change::Start(bytes) => proved(format!(
+            RepairChange::Start(bytes) => proved(format!(
                 "the first {bytes} bytes came from the receipt, whose digest proves that it is the original"
             )),
-            Change::Bit(at, Evidence::Digest) => {
+            RepairChange::Bit(at, BitEvidence::Digest) => {
                 proved(format!("{}; the recorded digest proves that it is the original", bit(at)))
             }
-            Change::Bit(at, Evidence::Place) => {
+            RepairChange::Bit(at, BitEvidence::Place) => {
                 probable(format!("{}, which makes the CRC-32 right and is where the damage shows", bit(at)))
             }
-            Change::Bit(at, Evidence::Checksum { one_in }) => probable(format!(
+            RepairChange::Bit(at, BitEvidence::Checksum { one_in }) => probable(format!(
                 "{}, the only one that makes the CRC-32 right; the chance that other damage looks like this is 1 in {one_in}",
                 bit(at)
             )),
-            Change::Members(new) => {
+            RepairChange::Members(new) => {
                 let members = new.members.iter().filter(|member| **member != Recovered::Gap).count();
                 let key = if new.is_encrypted { ", which the same passphrase or key opens" } else { "" };
                 match new.is_whole {

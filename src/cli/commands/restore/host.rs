@@ -6,10 +6,9 @@ use std::net::{IpAddr, UdpSocket};
 use std::process::Command;
 
 use serde_json::Value;
-
-use crate::audit::{BackupSet, PartKind};
-use crate::document::ArchiveRecord;
-use crate::text::escaped_message;
+use veritar_audit::{BackupSet, PartKind};
+use veritar_core::escaped_message;
+use veritar_verify::document::ArchiveRecord;
 
 /// Checks this machine and its engine. The error says what is missing, or what a restore would destroy.
 pub(super) fn check(set: &BackupSet, records: &[ArchiveRecord]) -> Result<(), String> {

@@ -15,27 +15,25 @@ use std::process::Command;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
+use veritar_audit::{
+    Audit, AuditOptions, AuditedArchive as _, BackupSet, PartKind, Readiness, add_receipts, audit, without_rejected,
+    write_audit, write_restore_losses, write_restore_step,
+};
+use veritar_core::code::Severity;
+use veritar_core::{escaped, escaped_message, escaped_path, shell_quoted};
+use veritar_io::ArchivePath;
+use veritar_report::TextWriter;
+use veritar_verify::FoundArchives;
+use veritar_verify::document::ArchiveRecord;
 
-use crate::audit::AuditedArchive as _;
-use crate::audit::add_receipts;
-use crate::audit::render;
-use crate::audit::without_rejected;
-use crate::audit::{Audit, AuditOptions, BackupSet, PartKind, Readiness, audit};
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::PartName;
-use crate::cli::args::options;
 use crate::cli::args::secrets::restore_options;
-use crate::cli::args::{JudgeArgs, ReadArgs};
+use crate::cli::args::{JudgeArgs, ReadArgs, options};
 use crate::cli::read::audit_run::{self, AuditRun, Reading};
 use crate::cli::read::search;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::document::ArchiveRecord;
-use crate::finding::Severity;
-use crate::path::ArchivePath;
-use crate::report::TextWriter;
-use crate::search::FoundArchives;
-use crate::text::{escaped, escaped_message, escaped_path, shell_quoted};
 use plan::{Plan, PlannedStep};
 use terminal::Answer;
 
@@ -199,7 +197,7 @@ fn judge(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), CliError> {
 
 fn print_audit(judged: &Audit, records: &[ArchiveRecord]) {
     output::print_report(|out| {
-        render::write_audit(out, judged, records)?;
+        write_audit(out, judged, records)?;
         writeln!(out)
     });
 }
@@ -215,7 +213,7 @@ fn describe(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]
         writeln!(out, "  {:<12} {}{taken}", part.kind.title(), escaped(record.source.as_bytes()))?;
     }
 
-    render::write_restore_losses(out, &set.losses(records))?;
+    write_restore_losses(out, &set.losses(records))?;
     let mut errors = set.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
     if errors.peek().is_some() {
         writeln!(out, "These backups are {}:", set.verdict.as_str().replace('-', " "))?;
@@ -235,7 +233,7 @@ fn describe(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]
 fn perform(step: &mut PlannedStep, number: usize, args: &RestoreArgs) -> Result<Option<Exit>, CliError> {
     output::print_report(|out| {
         writeln!(out)?;
-        render::write_restore_step(out, number, &step.step)
+        write_restore_step(out, number, &step.step)
     });
     let Some(mut command) = step.step.command.clone() else { return Ok(None) };
     if !step.is_read_only && !args.yes {

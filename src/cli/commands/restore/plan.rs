@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use veritar_audit::{BackupSet, PlannedRestoreStep, RestoreStep};
+use veritar_core::escaped_path;
+use veritar_io::read_up_to;
+use veritar_verify::document::ArchiveRecord;
 
-use crate::audit::BackupSet;
-use crate::audit::render::RestoreStep;
 use crate::cli::args::SecretArgs;
 use crate::cli::args::secrets::{RESTORE_FILES, secret_names};
 use crate::cli::terminal::exit::CliError;
-use crate::document::ArchiveRecord;
-use crate::text::escaped_path;
 
 const FILE: &str = "plan.json";
 /// Where the steps put archives from object stores.
@@ -60,7 +60,7 @@ pub(super) struct PlannedStep {
 
 impl Plan {
     pub(super) fn new(set: &BackupSet, records: &[ArchiveRecord]) -> Self {
-        let plan = |step: crate::audit::RestoreStep| PlannedStep {
+        let plan = |step: PlannedRestoreStep| PlannedStep {
             is_read_only: step.is_read_only,
             placeholders: step.placeholders().map(|(name, meaning)| (name.to_owned(), meaning.to_owned())).collect(),
             step: step.into(),
@@ -93,7 +93,7 @@ impl Plan {
                 escaped_path(folder)
             )));
         }
-        match crate::cli::args::files::read_up_to(&path, MAX_BYTES) {
+        match read_up_to(&path, MAX_BYTES) {
             Ok(json) => serde_json::from_slice(&json).map(Some).map_err(|error| failed(error.to_string())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(failed(error.to_string())),

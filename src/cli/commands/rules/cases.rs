@@ -7,18 +7,18 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use clap::Args as ClapArgs;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, Limits, escaped, escaped_message, escaped_path};
+use veritar_rule::{
+    Problems, RuleErrors, RuleSelection, RuleSet, Spanned, TableReader, built_in_rules, closest, parse_toml,
+};
+use veritar_verify::{Archive, HashAlgorithms, Outcome, ReadOptions, VerifyOptions, verify};
+
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{files, options, values};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::code;
-use crate::digest::HashAlgorithms;
-use crate::finding::{Finding, Severity};
-use crate::limits::Limits;
-use crate::rule::{Problems, RuleErrors, RuleSelection, RuleSet, Spanned, TableReader, catalog, closest, parse_toml};
-use crate::text::{escaped, escaped_message, escaped_path};
-use crate::verify::{Archive, Outcome, ReadOptions, VerifyOptions, verify};
-use clap::Args as ClapArgs;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct RulesTest {
@@ -45,7 +45,7 @@ struct Case {
 
 pub(crate) fn run(args: &RulesTest) -> Result<Exit, CliError> {
     let limits = Limits::default();
-    let (rules, selection) = options::rules(&args.rules, &[], || catalog::all().to_vec(), &limits)?;
+    let (rules, selection) = options::rules(&args.rules, &[], || built_in_rules().to_vec(), &limits)?;
     let mut cases = Vec::new();
     for path in &args.cases {
         cases.extend(read(path, &limits)?);

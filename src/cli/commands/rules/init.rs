@@ -7,30 +7,24 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::cli::args::ReadArgs;
+use clap::{Args as ClapArgs, ValueHint};
+use veritar_archive::{MemberAction, Sink};
+use veritar_core::{Depth, Entry, Finding, Limits, escaped, normalized};
+use veritar_io::{ArchivePath, Chunk, touch_pages, zeros};
+use veritar_probe::{DigestScope, ProbeInput, ProbeRunner};
+use veritar_rule::{
+    Draft, DraftError, DraftInfo, EndMarker, ExtractionCheck, FindingGroup, FindingTopic, MAX_DRAFT_ARCHIVES, Proposal,
+    RuleEvaluator, RuleSelection, built_in_rules, expected_minimum, find_built_in,
+};
+use veritar_verify::{ArchiveReader, DigestHasher, HashAlgorithms, Progress, ReadOptions};
+
 use crate::cli::args::archive_path::file_parser;
-use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
+use crate::cli::args::{ReadArgs, options};
 use crate::cli::read::inspect;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
-use crate::digest::{HashAlgorithms, Hasher};
-use crate::entry::{Entry, normalized};
-use crate::extraction::{ExtractionCheck, FindingGroup, FindingTopic};
-use crate::finding::Finding;
-use crate::limits::Limits;
-use crate::location::Depth;
-use crate::path::ArchivePath;
-use crate::probe::{DigestScope, ProbeInput, ProbeRunner};
-use crate::rule::draft::{Draft, DraftError, DraftInfo, MAX_ARCHIVES, Proposal, least};
-use crate::rule::{EndMarker, RuleEvaluator, RuleSelection, catalog};
-use crate::source::{Chunk, touch_pages, zeros};
-use crate::text::escaped;
-use crate::verify::{ArchiveReader, Progress, ReadOptions};
-use crate::walk::{MemberAction, Sink};
-use clap::Args as ClapArgs;
-use clap::ValueHint;
 
 #[derive(Debug, ClapArgs)]
 #[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")))]
@@ -54,8 +48,8 @@ pub(crate) struct RulesInit {
 
 pub(crate) fn run(args: &RulesInit) -> Result<Exit, CliError> {
     options::check_archives(&args.from)?;
-    if args.from.len() > MAX_ARCHIVES {
-        return Err(CliError::Usage(format!("--from takes up to {MAX_ARCHIVES} archives")));
+    if args.from.len() > MAX_DRAFT_ARCHIVES {
+        return Err(CliError::Usage(format!("--from takes up to {MAX_DRAFT_ARCHIVES} archives")));
     }
     let about = draft_info(args)?;
     let options = options::read_options(&args.reading, "none", "none")?;
@@ -147,7 +141,7 @@ fn common(archives: &[DraftInfo], about: DraftInfo) -> DraftInfo {
     let is_common = |id: &String| archives.iter().all(|archive| archive.recognised.contains(id));
     DraftInfo {
         recognised: recognised.into_iter().filter(is_common).collect(),
-        entries: least(&entries),
+        entries: expected_minimum(&entries),
         encrypted: all(|archive| archive.encrypted),
         has_end_marker: all(|archive| archive.has_end_marker),
         no_trailing_data: all(|archive| archive.no_trailing_data),
@@ -159,7 +153,7 @@ fn common(archives: &[DraftInfo], about: DraftInfo) -> DraftInfo {
 
 /// Whether a built-in rule set checks the archives that it recognises.
 fn has_checks(id: &str) -> bool {
-    catalog::find(id).is_some_and(|set| set.declines().is_none())
+    find_built_in(id).is_some_and(|set| set.declines().is_none())
 }
 
 /// Says that nothing was drafted.
@@ -271,7 +265,7 @@ fn identifier(stem: &str) -> String {
     }
     id.truncate(ID_BYTES);
     let id = id.trim_end_matches(['-', '.']);
-    if id.is_empty() || catalog::find(id).is_some() {
+    if id.is_empty() || find_built_in(id).is_some() {
         format!("my-{}", if id.is_empty() { "backup" } else { id })
     } else {
         id.to_owned()
@@ -287,7 +281,7 @@ struct Drafter {
     members: u64,
     probes: ProbeRunner,
     /// The probes that run, and the digests that they need.
-    current: Vec<(Proposal, Option<Hasher>)>,
+    current: Vec<(Proposal, Option<DigestHasher>)>,
     /// Whether the member belongs to a further archive after the end-of-archive marker.
     is_after_end: bool,
     limits: Limits,
@@ -300,7 +294,7 @@ impl Drafter {
         Self {
             draft,
             extraction: ExtractionCheck::new(limits, options.now),
-            evaluator: RuleEvaluator::new(catalog::all().to_vec(), RuleSelection::Auto, depth, limits),
+            evaluator: RuleEvaluator::new(built_in_rules().to_vec(), RuleSelection::Auto, depth, limits),
             depth,
             members: 0,
             probes: ProbeRunner::default(),
@@ -337,8 +331,9 @@ impl Sink for Drafter {
         self.probes.begin(probes.iter().map(|(_, (kind, settings))| {
             (*kind, ProbeInput { path: &path, size, settings, limits, restore_time: at })
         }));
-        let hasher =
-            |scope: DigestScope| Hasher::with_prefix(HashAlgorithms::NONE, size.saturating_sub(scope.trailer_bytes()));
+        let hasher = |scope: DigestScope| {
+            DigestHasher::with_prefix(HashAlgorithms::NONE, size.saturating_sub(scope.trailer_bytes()))
+        };
         self.current.extend(probes.into_iter().map(|(proposal, (kind, _))| (proposal, kind.digest.map(hasher))));
         MemberAction::Read
     }

@@ -6,15 +6,14 @@ mod init;
 use std::io::{self, Write};
 use std::path::PathBuf;
 
+use clap::{Args as ClapArgs, Subcommand};
+use veritar_core::{Limits, escaped_path};
+use veritar_rule::{RULE_TEMPLATE, built_in_rules};
+
 use crate::cli::args::options;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::limits::Limits;
-use crate::rule::catalog;
-use crate::text::escaped_path;
 use cases::RulesTest;
-use clap::Args as ClapArgs;
-use clap::Subcommand;
 use init::RulesInit;
 
 #[derive(Debug, ClapArgs)]
@@ -50,7 +49,7 @@ pub(crate) fn run(args: &Rules) -> Result<Exit, CliError> {
         RulesCommand::Test(args) => return cases::run(args),
         RulesCommand::Init(args) => return init::run(args),
         RulesCommand::List => list(&mut out),
-        RulesCommand::Show { id } if id == "template" => out.write_all(catalog::TEMPLATE.as_bytes()),
+        RulesCommand::Show { id } if id == "template" => out.write_all(RULE_TEMPLATE.as_bytes()),
         RulesCommand::Show { id } => out.write_all(options::rule_set(id, &Limits::default())?.text().as_bytes()),
         RulesCommand::Check { files } => return check(&mut out, files),
     };
@@ -59,7 +58,7 @@ pub(crate) fn run(args: &Rules) -> Result<Exit, CliError> {
 }
 
 fn list(out: &mut dyn Write) -> io::Result<()> {
-    let sets = catalog::all();
+    let sets = built_in_rules();
     let id_width = sets.iter().map(|set| set.id().len()).max().unwrap_or_default();
     let product_width = sets.iter().map(|set| set.product().len()).max().unwrap_or_default();
     sets.iter().try_for_each(|set| {

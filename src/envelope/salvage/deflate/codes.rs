@@ -1,10 +1,10 @@
 //! The bits of deflate (RFC 1951), its Huffman codes and the headers of its blocks.
 
-use crate::integer::{bytes_at, to_u64, to_usize};
+use veritar_core::{bytes_at, to_u64, to_usize};
 
 /// A position in the input, by bits.
 #[derive(Debug, Clone, Copy)]
-pub struct Bits<'a> {
+pub struct DeflateBits<'a> {
     /// All of the stream.
     pub input: &'a [u8],
     /// The next bit.
@@ -14,9 +14,9 @@ pub struct Bits<'a> {
 }
 
 /// A bit that no input has.
-pub const NO_BIT: usize = usize::MAX >> 1;
+pub(crate) const NO_BIT: usize = usize::MAX >> 1;
 
-impl<'a> Bits<'a> {
+impl<'a> DeflateBits<'a> {
     /// At bit `position`.
     #[must_use]
     pub fn new(input: &'a [u8], position: usize) -> Self {
@@ -96,11 +96,11 @@ impl Code {
 }
 
 /// The longest copy.
-pub const MAX_COPY: usize = 258;
+pub const MAX_DEFLATE_COPY: usize = 258;
 
 /// What a compressed block consists of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Token {
+pub enum DeflateToken {
     /// A byte.
     Literal(u8),
     /// Bytes that came before.
@@ -114,7 +114,7 @@ pub enum Token {
     End,
 }
 
-impl Token {
+impl DeflateToken {
     /// How many bytes it stands for.
     #[inline]
     #[must_use]
@@ -143,20 +143,20 @@ impl BlockCodes {
         Self { literals: Code::new(&lengths), distances: Code::new(&[5; 30]) }
     }
 
-    fn dynamic(bits: &mut Bits<'_>) -> Option<Self> {
+    fn dynamic(bits: &mut DeflateBits<'_>) -> Option<Self> {
         let lengths = CodeLengths::read(bits)?;
         Some(Self { literals: Code::new(lengths.literals()), distances: Code::new(lengths.distances()) })
     }
 
     /// Reads the next token. `None` where the bits make no sense; then nothing is read.
     #[inline]
-    pub fn token(&self, bits: &mut Bits<'_>) -> Option<Token> {
+    pub fn token(&self, bits: &mut DeflateBits<'_>) -> Option<DeflateToken> {
         // A token has at most 48 bits.
         let word = bits.peek();
         let (symbol, mut used) = self.literals.symbol(word)?;
         let Some(symbol) = symbol.checked_sub(257) else {
             bits.skip(used);
-            return Some(u8::try_from(symbol).map_or(Token::End, Token::Literal));
+            return Some(u8::try_from(symbol).map_or(DeflateToken::End, DeflateToken::Literal));
         };
         let with_extra_bits = |base: usize, count: usize, used: &mut usize| {
             let extra = to_usize(word >> *used & !(u64::MAX << count));
@@ -166,7 +166,7 @@ impl BlockCodes {
         let length = match symbol {
             0..=7 => symbol,
             8..=27 => with_extra_bits(symbol & 3 | 4, (symbol >> 2).saturating_sub(1), &mut used),
-            28 => MAX_COPY - 3,
+            28 => MAX_DEFLATE_COPY - 3,
             _ => return None,
         };
         let (symbol, code_bits) = self.distances.symbol(word >> used)?;
@@ -177,22 +177,22 @@ impl BlockCodes {
         };
         bits.skip(used);
         let (length, distance) = (length.saturating_add(3), distance.saturating_add(1));
-        Some(Token::Copy { length: length.try_into().ok()?, distance: distance.try_into().ok()? })
+        Some(DeflateToken::Copy { length: length.try_into().ok()?, distance: distance.try_into().ok()? })
     }
 }
 
 /// A block, as its header describes it.
 #[derive(Debug, Clone)]
-pub enum Block {
+pub enum DeflateBlock {
     /// So many bytes follow as they are.
     Stored(usize),
     /// Tokens follow.
     Compressed(BlockCodes),
 }
 
-impl Block {
+impl DeflateBlock {
     /// Reads the header of a block, and returns whether it is the last one, too. `None` if it is invalid.
-    pub fn read(bits: &mut Bits<'_>) -> Option<(Self, bool)> {
+    pub fn read(bits: &mut DeflateBits<'_>) -> Option<(Self, bool)> {
         let is_last = bits.take(1) == 1;
         let block = match bits.take(2) {
             0 => {
@@ -215,7 +215,7 @@ struct CodeLengths {
 
 impl CodeLengths {
     /// `None` if anything in it is impossible, which is what tells such a header from other bits.
-    fn read(bits: &mut Bits<'_>) -> Option<Self> {
+    fn read(bits: &mut DeflateBits<'_>) -> Option<Self> {
         const ORDER: [usize; 19] = [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15];
         let literals = bits.take(5).saturating_add(257);
         let all = literals.saturating_add(bits.take(5)).saturating_add(1);
@@ -285,7 +285,7 @@ const FOLLOWING_BLOCKS: u32 = 3;
 pub(super) fn find_block(input: &[u8], from: usize) -> Option<usize> {
     let end = input.len().saturating_mul(8).saturating_sub(MIN_BLOCK_BITS);
     (from..end).find(|position| {
-        let bits = Bits::new(input, *position);
+        let bits = DeflateBits::new(input, *position);
         let word = bits.peek();
         match word >> 1 & 3 {
             2 => word >> 3 & 31 <= 29 && word >> 8 & 31 <= 29 && is_block(bits, 0),
@@ -296,7 +296,7 @@ pub(super) fn find_block(input: &[u8], from: usize) -> Option<usize> {
     })
 }
 
-fn is_block(mut bits: Bits<'_>, following: u32) -> bool {
+fn is_block(mut bits: DeflateBits<'_>, following: u32) -> bool {
     let is_last = bits.take(1) == 1;
     match bits.take(2) {
         2 => CodeLengths::read(&mut bits).is_some(),
@@ -314,7 +314,7 @@ fn is_block(mut bits: Bits<'_>, following: u32) -> bool {
 }
 
 /// The length of a stored block, whose complement follows it.
-fn stored_length(bits: &mut Bits<'_>) -> Option<usize> {
+fn stored_length(bits: &mut DeflateBits<'_>) -> Option<usize> {
     let (length, complement) = (bits.take(16), bits.take(16));
     (length ^ complement == 0xFFFF).then_some(length)
 }

@@ -8,11 +8,12 @@
 
 use std::io;
 
-use super::codes::{Bits, Block, MAX_COPY, Token, find_block};
-use crate::integer::to_u64;
+use veritar_core::to_u64;
+
+use super::codes::{DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY, find_block};
 
 /// How far a copy can reach back.
-pub const WINDOW: usize = 32 << 10;
+pub const DEFLATE_WINDOW: usize = 32 << 10;
 
 /// A decoded byte, or a mark: this bit, and how far before the end of the gap the byte was.
 pub(super) const MARK: u16 = 0x8000;
@@ -55,12 +56,12 @@ pub(super) type Sink<'s> = &'s mut dyn FnMut(&[u16]) -> io::Result<()>;
 
 #[derive(Clone)]
 pub(super) struct Decoder<'a> {
-    pub(super) bits: Bits<'a>,
+    pub(super) bits: DeflateBits<'a>,
     /// What a copy can refer to, and what was not passed on yet.
     output: Vec<u16>,
     /// Bytes of `output` that were passed on, or come before the stream.
     passed_on: usize,
-    /// Position of the first byte of `output`, counted from [`WINDOW`] bytes before the stream.
+    /// Position of the first byte of `output`, counted from [`DEFLATE_WINDOW`] bytes before the stream.
     start: u64,
     /// Copies that reach back further are damage.
     first: u64,
@@ -79,11 +80,11 @@ impl<'a> Decoder<'a> {
     /// At the first block of a stream.
     pub(super) fn new(input: &'a [u8], position: usize) -> Self {
         Self {
-            bits: Bits::new(input, position),
-            output: vec![FAR; WINDOW],
-            passed_on: WINDOW,
+            bits: DeflateBits::new(input, position),
+            output: vec![FAR; DEFLATE_WINDOW],
+            passed_on: DEFLATE_WINDOW,
             start: 0,
-            first: to_u64(WINDOW),
+            first: to_u64(DEFLATE_WINDOW),
             unlikely: None,
             oddities: 0,
             last_oddities: [0; 2],
@@ -97,7 +98,7 @@ impl<'a> Decoder<'a> {
     pub(super) fn without_start(input: &'a [u8], position: usize) -> Option<Self> {
         let mut decoder = Self::new(input, find_block(input, position)?);
         decoder.first = 0;
-        decoder.output = marks(WINDOW).collect();
+        decoder.output = marks(DEFLATE_WINDOW).collect();
         Some(decoder)
     }
 
@@ -162,14 +163,14 @@ impl<'a> Decoder<'a> {
 
     /// Decodes a block. With `until`, whatever is wrong is skipped up to that bit.
     fn block(&mut self, until: Option<usize>, sink: Sink<'_>) -> io::Result<BlockEnd> {
-        let Some((block, is_last)) = Block::read(&mut self.bits) else { return Ok(BlockEnd::Damage) };
+        let Some((block, is_last)) = DeflateBlock::read(&mut self.bits) else { return Ok(BlockEnd::Damage) };
         let end = if is_last { BlockEnd::Stream } else { BlockEnd::Block };
         let codes = match block {
-            Block::Stored(length) => {
+            DeflateBlock::Stored(length) => {
                 let is_followed = self.stored_block(length, until);
                 return Ok(if is_followed || is_last { end } else { BlockEnd::Damage });
             }
-            Block::Compressed(codes) => codes,
+            DeflateBlock::Compressed(codes) => codes,
         };
         loop {
             if self.output.len() > MAX_HELD {
@@ -179,7 +180,7 @@ impl<'a> Decoder<'a> {
                 return Ok(BlockEnd::Damage);
             }
             match codes.token(&mut self.bits).filter(|token| self.add(*token).is_some()) {
-                Some(Token::End) if until.is_none_or(|until| self.bits.position == until) => return Ok(end),
+                Some(DeflateToken::End) if until.is_none_or(|until| self.bits.position == until) => return Ok(end),
                 Some(_) => {}
                 None if until.is_none() => return Ok(BlockEnd::Damage),
                 None => self.bits.skip(1),
@@ -197,19 +198,19 @@ impl<'a> Decoder<'a> {
         self.output.extend(rest.iter().take(length).copied().map(u16::from));
         self.bits.skip(length.saturating_mul(8));
         self.mind_the_gap();
-        Block::read(&mut { self.bits }).is_some()
+        DeflateBlock::read(&mut { self.bits }).is_some()
     }
 
     /// Adds the bytes of a token. `None` if it makes no sense.
     #[inline]
-    fn add(&mut self, token: Token) -> Option<()> {
+    fn add(&mut self, token: DeflateToken) -> Option<()> {
         match token {
-            Token::Literal(byte) => {
+            DeflateToken::Literal(byte) => {
                 self.compare(byte.into());
                 self.output.push(byte.into());
             }
-            Token::Copy { length, distance } => self.copy(distance.into(), length.into())?,
-            Token::End => {}
+            DeflateToken::Copy { length, distance } => self.copy(distance.into(), length.into())?,
+            DeflateToken::End => {}
         }
         if self.gap.is_some() {
             self.mind_the_gap();
@@ -233,7 +234,7 @@ impl<'a> Decoder<'a> {
         }
         let next = self.output.get(from.saturating_add(length)).copied();
         // After the longest copy, the next byte tells nothing.
-        self.unlikely = next.filter(|next| length < MAX_COPY && *next < MARK);
+        self.unlikely = next.filter(|next| length < MAX_DEFLATE_COPY && *next < MARK);
         Some(())
     }
 

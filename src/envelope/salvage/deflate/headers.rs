@@ -1,6 +1,6 @@
 //! What copies tell about lost bytes: headers of one tar resemble each other, and each has a checksum.
 
-use super::decoder::{FAR, MARK, WINDOW};
+use super::decoder::{DEFLATE_WINDOW, FAR, MARK};
 
 const BLOCK: usize = 512;
 /// Mode and owner, and everything from the type on: mostly the same in all headers.
@@ -23,7 +23,7 @@ pub(super) struct LostBytes {
 
 impl Default for LostBytes {
     fn default() -> Self {
-        Self { known: vec![None; WINDOW], header: plain_header() }
+        Self { known: vec![None; DEFLATE_WINDOW], header: plain_header() }
     }
 }
 

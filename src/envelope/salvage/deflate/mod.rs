@@ -11,17 +11,17 @@ use std::collections::VecDeque;
 use std::io;
 
 use flate2::Crc;
+use veritar_core::{Condition, le_u32, to_u64, to_usize};
+use veritar_io::leading_zeros;
 
-pub use self::codes::{Bits, Block, BlockCodes, MAX_COPY, NO_BIT, Token};
-pub use self::decoder::WINDOW;
-use self::decoder::{Decoder, End, Gap, MARK};
-use self::headers::LostBytes;
-use super::{Context, Salvage};
-use crate::condition::Condition;
-use crate::envelope::gzip;
-use crate::envelope::salvaged::{Collector, Salvaged};
-use crate::integer::{le_u32, to_u64, to_usize};
-use crate::source::leading_zeros;
+use super::{Salvage, SalvageContext};
+use crate::gzip;
+use crate::salvaged::{Collector, Salvaged};
+use decoder::{Decoder, End, Gap, MARK};
+use headers::LostBytes;
+
+pub use codes::{BlockCodes, DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY};
+pub use decoder::DEFLATE_WINDOW;
 
 /// CRC-32 and length.
 const TRAILER_BYTES: usize = 8;
@@ -59,7 +59,7 @@ struct Framing {
 const GZIP: Framing = Framing {
     is_end: |decoder| {
         let (input, trailer) = (decoder.bits.input, decoder.bits.position.next_multiple_of(8) >> 3);
-        let length = low_bits(decoder.position().saturating_sub(to_u64(WINDOW)));
+        let length = low_bits(decoder.position().saturating_sub(to_u64(DEFLATE_WINDOW)));
         let Some(rest) = input.get(trailer.saturating_add(TRAILER_BYTES)..) else { return true };
         le_u32(input, trailer.saturating_add(4)) == length
             || rest.starts_with(&MAGIC)
@@ -81,12 +81,12 @@ impl Salvage for Gzip {
         codes::find_block(data.get(..MAX_LOST_START).unwrap_or(data), 0).map(|bit| zeros.saturating_add(bit >> 3))
     }
 
-    fn salvage(&self, input: &Salvaged, context: &mut Context<'_>) -> io::Result<Salvaged> {
+    fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let input = &*input.bytes;
         let mut content = Collector::new(input, context.limits);
         let mut at = 0_usize;
         while let Some(rest) = input.get(at..).filter(|rest| !rest.is_empty()) {
-            let header = gzip::header_bytes(rest);
+            let header = gzip::gzip_header_bytes(rest);
             let start = header.map(|header| Decoder::new(input, at.saturating_add(header).saturating_mul(8)));
             let Some(start) = start.or_else(|| Decoder::without_start(input, at.saturating_mul(8))) else { break };
             at = salvage_member(start, &GZIP, &mut content)?;
@@ -145,7 +145,7 @@ fn low_bits(number: u64) -> u32 {
 /// What a first reading finds out.
 struct Survey<'a> {
     bytes: u64,
-    end: Bits<'a>,
+    end: DeflateBits<'a>,
     is_complete: bool,
     /// Before the first sign of damage.
     checkpoint: Option<Decoder<'a>>,
@@ -194,7 +194,7 @@ impl<'a> Survey<'a> {
         let without = judge(None)?;
         let mut best = (without, None);
         let mut compare = |start: u64, length: u64| {
-            let start = start.max(to_u64(WINDOW));
+            let start = start.max(to_u64(DEFLATE_WINDOW));
             let end = start.saturating_add(length).saturating_add(shift.surplus);
             let gap = Gap { start, end, bytes: to_usize(length.saturating_add(shift.lost)) };
             let found = judge(Some(gap))?;

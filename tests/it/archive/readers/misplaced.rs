@@ -1,7 +1,7 @@
 //! Fields that some readers obey and others ignore. Where one of them restores other content, the verdict must be a
 //! failure.
 
-use veritar::finding::Severity;
+use veritar_core::code::Severity;
 
 use super::{Node, Readers};
 use crate::build::cases::with_checksum;

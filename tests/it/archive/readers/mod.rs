@@ -11,8 +11,7 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use sha2::{Digest as _, Sha256};
-use veritar::entry::{EntryKind, normalized};
-use veritar::text::hex;
+use veritar_core::{EntryKind, hex, normalized};
 
 use crate::support::rows::Row;
 use crate::support::{program, root};

@@ -16,9 +16,8 @@ use std::time::{Duration, Instant};
 
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng};
-use veritar::digest::HashAlgorithms;
-use veritar::finding::Severity;
-use veritar::verify::{Archive, verify};
+use veritar_core::code::Severity;
+use veritar_verify::{Archive, HashAlgorithms, verify};
 
 use super::{Node, Readers, Restored, Tree, expected_tree};
 use crate::build::tarball::pax_records;

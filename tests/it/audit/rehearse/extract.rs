@@ -6,12 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
 
-use veritar::limits::Limits;
-use veritar::rehearse::extract::{ExtractError, Extracted, extract};
-use veritar::rehearse::work_dir::WorkDir;
-use veritar::secret::KnownSecrets;
-use veritar::source::Source;
-use veritar::verify::{Archive, ReadOptions};
+use veritar_audit::{ExtractError, Extracted, WorkDir, extract_archive};
+use veritar_core::{KnownSecrets, Limits};
+use veritar_io::Source;
+use veritar_verify::{Archive, ReadOptions};
 
 use crate::build::tarball::{Header, Tarball, octal};
 use crate::support::{pieces, program, whole};
@@ -19,7 +17,7 @@ use crate::support::{pieces, program, whole};
 fn extract_all(source: Box<dyn Source>, target: &Path, limits: &Limits) -> Result<Extracted, ExtractError> {
     let archive = Archive::from_source("archive.tar", source);
     let options = ReadOptions { threads: 1, limits: limits.clone(), ..ReadOptions::default() };
-    extract(archive, &options, &mut KnownSecrets::default(), target, &AtomicBool::default(), |path: &[u8]| {
+    extract_archive(archive, &options, &mut KnownSecrets::default(), target, &AtomicBool::default(), |path: &[u8]| {
         Ok(Some(path.to_vec()))
     })
 }

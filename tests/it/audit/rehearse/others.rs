@@ -3,9 +3,9 @@
 use std::io::Read as _;
 use std::process::Command;
 
-use veritar::code;
-use veritar::rehearse::report::Run;
-use veritar::rehearse::{Rehearsal, Restored};
+use veritar_audit::{Rehearsal, RehearsalRun};
+use veritar_core::code;
+use veritar_verify::document::Restored;
 
 use super::{Rehearsals, accept_all, are_static, is_possible, restored};
 use crate::backup::swarm_live::text;
@@ -196,7 +196,8 @@ fn the_first_line_says_what_was_restored() {
         let mut rehearsal = Rehearsal::new("ucp.tar", "ucp");
         rehearsal.restored.push(Restored { what: "key".into(), expected: restored, restored });
         rehearsal.add(code, "reason");
-        let run = Run { rehearsals: vec![rehearsal], started: jiff::Timestamp::UNIX_EPOCH, earlier: Vec::new() };
+        let run =
+            RehearsalRun { rehearsals: vec![rehearsal], started: jiff::Timestamp::UNIX_EPOCH, earlier: Vec::new() };
         let mut out = Vec::new();
         run.write_text(&mut out).unwrap();
         String::from_utf8(out).unwrap().lines().next().unwrap().to_owned()

@@ -4,10 +4,11 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::time::Duration;
 
-use veritar::probe::raft::{SwarmObject, SwarmObjectKind, SwarmObjects};
-use veritar::rehearse::{Rehearsal, swarm::compare};
-use veritar::report::Overall;
+use veritar_audit::{Rehearsal, compare_swarm};
+use veritar_probe::{SwarmObject, SwarmObjectKind, SwarmObjects};
+use veritar_verify::document::Overall;
 
+use super::{Rehearsals, accept_all, is_possible, restored};
 use crate::backup::swarm_live::{objects, text};
 use crate::build::base64;
 use crate::build::raft::{Wal, clear};
@@ -16,8 +17,6 @@ use crate::probe::raft::swarm_files;
 use crate::support::engine::{Engine, port};
 use crate::support::launch::{veritar, wrapper};
 use crate::support::{at, by_tier, executable};
-
-use super::{Rehearsals, accept_all, is_possible, restored};
 
 const ENGINE: [&str; 2] = ["dockerd", "containerd"];
 
@@ -171,7 +170,7 @@ fn missing_and_different_objects_are_named() {
         (key(SwarmObjectKind::Service, "4"), object("web", 8)),
     ]);
     let mut same = Rehearsal::new("same", "swarm");
-    compare(&expected, &expected, &mut same);
+    compare_swarm(&expected, &expected, &mut same);
     assert_eq!((same.findings.len(), same.verdict()), (0, Overall::Pass));
 
     let mut listed = expected.clone();
@@ -181,7 +180,7 @@ fn missing_and_different_objects_are_named() {
     listed.insert(key(SwarmObjectKind::Service, "4"), object("web", 20));
     listed.insert(key(SwarmObjectKind::Config, "5"), object("new", 9));
     let mut changed = Rehearsal::new("changed", "swarm");
-    compare(&expected, &listed, &mut changed);
+    compare_swarm(&expected, &listed, &mut changed);
     let findings: Vec<_> = changed.findings.iter().map(|finding| (finding.code.id, finding.message.as_str())).collect();
     assert_eq!(
         findings,
@@ -194,7 +193,7 @@ fn missing_and_different_objects_are_named() {
     assert_eq!(changed.verdict(), Overall::Fail);
     // A restore without anything to compare is no success.
     let mut empty = Rehearsal::new("empty", "swarm");
-    compare(&SwarmObjects::new(), &SwarmObjects::new(), &mut empty);
+    compare_swarm(&SwarmObjects::new(), &SwarmObjects::new(), &mut empty);
     assert_eq!(empty.verdict(), Overall::Inconclusive);
 }
 

@@ -2,8 +2,8 @@
 
 use std::io::{self, ErrorKind, Write};
 
-use veritar::backup::encrypt::{ArchiveEncoding, EncryptError, SeipdVersion};
-use veritar::secret::KnownSecrets;
+use veritar_backup::{ArchiveEncoding, EncryptError, SeipdVersion};
+use veritar_core::KnownSecrets;
 
 use super::{COMPRESSIONS, PASSPHRASE, Shared, by_certificates, by_passphrase, encoded, is_complete, new_certificate};
 use crate::support::by_tier;

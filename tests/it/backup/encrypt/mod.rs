@@ -10,11 +10,10 @@ use std::sync::{Arc, Mutex};
 use sequoia_openpgp::Cert;
 use sequoia_openpgp::cert::CertBuilder;
 use sequoia_openpgp::serialize::MarshalInto as _;
-use veritar::backup::encrypt::{ArchiveEncoding, CertificateFile, Compression, EncryptError, Encryption, SeipdVersion};
-use veritar::envelope::{self, Integrity, LayerReport, TrustPolicy, Unwrapped};
-use veritar::limits::Limits;
-use veritar::secret::{KnownSecrets, Secret};
-use veritar::verify::Verdict;
+use veritar_backup::{ArchiveEncoding, CertificateFile, Compression, EncryptError, Encryption, SeipdVersion};
+use veritar_core::{KnownSecrets, Limits, Secret};
+use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_layers};
+use veritar_verify::Verdict;
 
 use crate::support::openpgp::{known, noise};
 use crate::support::{by_tier, corpus, verify_source, whole};
@@ -73,7 +72,7 @@ pub(super) fn encoded(encoding: &ArchiveEncoding, content: &[u8], size: usize) -
 /// The content, if it could be decoded, and the reports of all layers.
 pub(super) fn unwrapped(bytes: &[u8], secrets: &KnownSecrets) -> (Option<Vec<u8>>, Vec<LayerReport>) {
     let limits = Limits::default();
-    match envelope::open(whole(bytes), &limits, &TrustPolicy::default(), &mut secrets.clone(), 1).unwrap() {
+    match open_layers(whole(bytes), &limits, &TrustPolicy::default(), &mut secrets.clone(), 1).unwrap() {
         Unwrapped::Unreadable(reports) => (None, reports),
         Unwrapped::Readable(mut stack) => {
             let mut decoded = Vec::new();

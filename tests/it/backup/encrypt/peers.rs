@@ -4,8 +4,8 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use veritar::backup::encrypt::{ArchiveEncoding, Compression, Encryption, SeipdVersion};
-use veritar::secret::Secret;
+use veritar_backup::{ArchiveEncoding, Compression, Encryption, SeipdVersion};
+use veritar_core::Secret;
 
 use super::{COMPRESSIONS, Shared, assert_decodes, by_certificates, encoded, is_complete};
 use crate::support::openpgp::{Gpg, known, noise};

@@ -8,7 +8,7 @@ use sequoia_openpgp::parse::Parse as _;
 use sequoia_openpgp::serialize::MarshalInto as _;
 use sequoia_openpgp::types::{KeyFlags, ReasonForRevocation};
 use sequoia_openpgp::{Cert, Profile};
-use veritar::backup::encrypt::{CertificateError, Compression, EncryptError, SeipdVersion};
+use veritar_backup::{CertificateError, Compression, EncryptError, SeipdVersion};
 
 use super::{Shared, assert_decodes, by_certificates, encoded, new_certificate};
 use crate::support::by_tier;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use veritar::backup::publish::Retention;
+use veritar_backup::Retention;
 
 use super::world::{Archive, HOUR, World};
 

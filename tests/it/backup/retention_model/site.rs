@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use jiff::Timestamp;
-use veritar::backup::publish::{ArchiveCondition, History, Inventory, Retention, StoredArchive, plan_deletions};
-use veritar::backup::secret_change::{EarlierArchives, Opening, compare_secrets};
-use veritar::backup::series::join;
-use veritar::document::{Boot, Machine, Overall, Receipt, SeriesId};
+use veritar_backup::{
+    ArchiveCondition, EarlierArchives, History, Inventory, Opening, Retention, StoredArchive, compare_secrets,
+    join_series, plan_deletions,
+};
+use veritar_verify::document::{Boot, Machine, Overall, Receipt, SeriesId};
 
 use super::oracle::check_deletion;
 use super::world::{Archive, Event, HOUR, Host, World};
@@ -100,7 +101,7 @@ impl Site {
         }
         machine.take_if(|_| self.blindness == Blindness::Origin || !self.world.has_machine_id);
 
-        let series = join(&mut receipt, machine, &self.history, Path::new("backups"));
+        let series = join_series(&mut receipt, machine, &self.history, Path::new("backups"));
         let mut files = Files { world: &self.world, passphrase: host.passphrase, blindness: self.blindness };
         let comparison = compare_secrets(&series.receipts, &mut files, receipt.created);
         receipt.secret = Some(comparison.secret);

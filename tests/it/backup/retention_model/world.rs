@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use veritar::backup::publish::Retention;
+use veritar_backup::Retention;
 
 pub const HOUR: i64 = 3600;
 

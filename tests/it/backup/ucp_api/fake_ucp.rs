@@ -9,6 +9,7 @@ use std::time::Duration;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use veritar_io::tls_provider;
 
 pub const TOKEN: &str = "8c28a72d-6f42-4953-9b36-658ad26ebb25";
 pub const NODE: &str = "ucp-node-ubuntu-0";
@@ -184,7 +185,7 @@ impl FakeServer {
     pub fn start(identity: Identity, directory: &Path, archive: &[u8], hook: Hook) -> Self {
         let Identity { ca, certificate, key } = identity;
         let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-        let provider = Arc::new(veritar::tls::provider());
+        let provider = Arc::new(tls_provider());
         let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
         let config = Arc::new(config.with_no_client_auth().with_single_cert(vec![certificate], key).unwrap());
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -4,10 +4,11 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::{Arc, OnceLock};
 
+use veritar_core::Secret;
+
 use super::{Hook, NODE, STATUS, Setup, archive, assert_contains, command, encrypted_archive, no_hook, typed};
 use crate::support::launch::wrapper;
 use crate::support::{corpus, program};
-use veritar::secret::Secret;
 
 const FILE: &str = "ucp-3.4.5-127.0.0.1-1631549510.tar";
 

@@ -6,13 +6,11 @@ use sequoia_openpgp::packet::skesk::SKESK4;
 use sequoia_openpgp::serialize::Serialize as _;
 use sequoia_openpgp::serialize::stream::{Encryptor, LiteralWriter, Message};
 use sequoia_openpgp::types::{AEADAlgorithm, SymmetricAlgorithm};
-use veritar::code;
-use veritar::envelope::{Integrity, TrustPolicy};
-use veritar::finding::Severity;
-use veritar::limits::Limits;
-use veritar::secret::KnownSecrets;
-use veritar::source::{MemorySource, SplitSource};
-use veritar::verify::{Archive, Verdict, verify};
+use veritar_core::code::{self, Severity};
+use veritar_core::{KnownSecrets, Limits};
+use veritar_envelope::{Integrity, TrustPolicy};
+use veritar_io::{MemorySource, SplitSource};
+use veritar_verify::{Archive, Verdict, verify};
 
 use crate::build::openpgp_encrypted::{AeadFormat, AeadMessage, encrypt_sed, literal, packet, sed_message};
 use crate::support::by_tier;

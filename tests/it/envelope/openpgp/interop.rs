@@ -19,10 +19,10 @@ use sequoia_openpgp::policy::StandardPolicy;
 use sequoia_openpgp::serialize::stream::{Encryptor, LiteralWriter, Message};
 use sequoia_openpgp::types::SymmetricAlgorithm;
 use sequoia_openpgp::{Cert, KeyHandle, Packet, Result};
-use veritar::envelope::TrustPolicy;
-use veritar::limits::Limits;
-use veritar::secret::{KnownSecrets, Secret};
-use veritar::source::MemorySource;
+use veritar_core::code::OPENPGP_TRAILING;
+use veritar_core::{KnownSecrets, Limits, Secret};
+use veritar_envelope::{TrustPolicy, detect_message};
+use veritar_io::MemorySource;
 
 use crate::support::by_tier;
 use crate::support::openpgp::{Gpg, bytes, corpora, files, read_with_policy};
@@ -332,7 +332,7 @@ fn reads_unusual_armor_as_gpg_does() {
     let gpg = Gpg::start();
     let mut failures = Vec::new();
     for (name, text, codes, expected) in cases {
-        let is_detected = veritar::envelope::openpgp::detect_message(text.as_bytes()).is_some();
+        let is_detected = detect_message(text.as_bytes()).is_some();
         assert_eq!(is_detected, codes != NOT_DETECTED, "{name}");
         if is_detected {
             let read = crate::support::openpgp::read(text.as_bytes(), &KnownSecrets::default());
@@ -341,7 +341,7 @@ fn reads_unusual_armor_as_gpg_does() {
                 assert_eq!(read.content.as_deref(), Some(&plain[..]), "{name}");
             }
             if name == "a second message" {
-                let message = read.message(&veritar::code::OPENPGP_TRAILING).to_owned();
+                let message = read.message(&OPENPGP_TRAILING).to_owned();
                 let at = format!("at byte {} of the text: another OpenPGP message", usual.len());
                 assert!(message.ends_with(&at), "{message}");
             }

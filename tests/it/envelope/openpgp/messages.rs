@@ -2,13 +2,9 @@
 
 use std::io;
 
-use veritar::code;
-use veritar::envelope::openpgp::{Encoding, detect_message, open};
-use veritar::envelope::{Integrity, OpenedLayer, TrustPolicy};
-use veritar::limits::Limits;
-use veritar::location::Depth;
-use veritar::secret::{KnownSecrets, Secret, SecretProvider};
-use veritar::source::{MemorySource, Source, SplitSource};
+use veritar_core::{Depth, KnownSecrets, Limits, Secret, SecretProvider, code};
+use veritar_envelope::{Integrity, MessageEncoding, OpenedLayer, TrustPolicy, detect_message, open_openpgp};
+use veritar_io::{MemorySource, Source, SplitSource};
 
 use crate::support::openpgp::{Gpg, assert_complete, bytes, corpora, files, known, noise, read, read_from, secret};
 use crate::support::{by_tier, is_nightly};
@@ -398,7 +394,7 @@ fn armored_messages_match_their_binary_form() {
     for size in [0, 1, 2, 3, 47, 48, 49, 50, 51] {
         let armored = bytes(&folder.join(format!("literal-{size}.asc")));
         let plain = bytes(&folder.join(format!("literal-{size}.bin")));
-        assert_eq!(detect_message(&armored), Some(Encoding::Armored));
+        assert_eq!(detect_message(&armored), Some(MessageEncoding::Armored));
         let read_armored = read(&armored, &KnownSecrets::default());
         let read_plain = read(&plain, &KnownSecrets::default());
         assert_eq!(read_armored.content, read_plain.content, "{size}");
@@ -601,8 +597,9 @@ fn closing_early_still_verifies_the_message() {
     let Some(folder) = corpora().map(|folder| folder.join("go-writer")) else { return };
     for (name, integrity) in [("go-pre2020.pgp", Integrity::Verified), ("go-post2020-bitflip.pgp", Integrity::Failed)] {
         let source: Box<dyn Source> = Box::new(MemorySource::new(bytes(&folder.join(name))));
-        let opening = open(Box::new(source), Depth(0), &Limits::default(), &TrustPolicy::default(), &mut secret(), 1)
-            .expect("memory can be read");
+        let opening =
+            open_openpgp(Box::new(source), Depth(0), &Limits::default(), &TrustPolicy::default(), &mut secret(), 1)
+                .expect("memory can be read");
         let OpenedLayer::Readable(mut layer) = opening else { panic!("{name} does not open") };
         assert!(layer.peek(512).expect("memory can be read").len() >= 512);
         let reports = layer.close().expect("memory can be read");

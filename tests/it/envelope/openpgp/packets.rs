@@ -8,8 +8,8 @@ use sequoia_openpgp::policy::StandardPolicy;
 use sequoia_openpgp::serialize::SerializeInto as _;
 use sequoia_openpgp::serialize::stream::padding::Padder;
 use sequoia_openpgp::serialize::stream::{Encryptor, LiteralWriter, Message};
-use veritar::finding::Severity;
-use veritar::secret::KnownSecrets;
+use veritar_core::KnownSecrets;
+use veritar_core::code::Severity;
 
 use crate::build::openpgp_encrypted::{AeadFormat, AeadMessage, literal, packet};
 use crate::envelope::openpgp::signatures::{cert, generate};

@@ -2,8 +2,6 @@
 
 use std::time::{Duration, SystemTime};
 
-use sequoia_openpgp::Cert;
-use sequoia_openpgp::Packet;
 use sequoia_openpgp::cert::{CertBuilder, CipherSuite};
 use sequoia_openpgp::crypto::KeyPair;
 use sequoia_openpgp::packet::signature::SignatureBuilder;
@@ -12,11 +10,11 @@ use sequoia_openpgp::policy::StandardPolicy;
 use sequoia_openpgp::serialize::stream::{Encryptor, LiteralWriter, Message, Signer};
 use sequoia_openpgp::serialize::{Serialize as _, SerializeInto as _};
 use sequoia_openpgp::types::{DataFormat, HashAlgorithm, ReasonForRevocation, SignatureType};
-use veritar::envelope::{Integrity, TrustPolicy};
-use veritar::finding::Severity;
-use veritar::limits::Limits;
-use veritar::secret::KnownSecrets;
-use veritar::source::{MemorySource, SplitSource};
+use sequoia_openpgp::{Cert, Packet};
+use veritar_core::code::Severity;
+use veritar_core::{KnownSecrets, Limits};
+use veritar_envelope::{Integrity, TrustPolicy, has_unknown_key, public_certificates};
+use veritar_io::{MemorySource, SplitSource};
 
 use crate::support::openpgp::{
     Gpg, ReadResult, assert_complete, bytes, corpora, known, noise, read, read_with_policy, secret,
@@ -320,15 +318,15 @@ fn curves_that_cannot_be_computed_are_not_called_wrong() {
 #[test]
 fn public_certificates_contain_no_secret_keys() {
     let alice = generate(cert("Alice"));
-    let public = veritar::envelope::openpgp::public_certificates(&alice.as_tsk().to_vec().unwrap());
+    let public = public_certificates(&alice.as_tsk().to_vec().unwrap());
     let again = <Cert as sequoia_openpgp::parse::Parse<Cert>>::from_bytes(&public).unwrap();
     assert!(!again.is_tsk());
     assert_eq!(again.fingerprint(), alice.fingerprint());
-    assert!(veritar::envelope::openpgp::public_certificates(b"no certificate").is_empty());
+    assert!(public_certificates(b"no certificate").is_empty());
     // The version, the time, Ed25519, and the length of the rest.
     let fifth = [&b"\x98\x0E\x05\x60\0\0\0\x16\0\0\0\x04"[..], b"rest"].concat();
-    assert!(veritar::envelope::openpgp::has_unknown_key(&fifth));
-    assert!(!veritar::envelope::openpgp::has_unknown_key(b"no certificate"));
+    assert!(has_unknown_key(&fifth));
+    assert!(!has_unknown_key(b"no certificate"));
     let trust = TrustPolicy { certificates: [public].into(), ..TrustPolicy::default() };
     assert_eq!(format!("{trust:?}"), "TrustPolicy { allow_unauthenticated: false, 1 certificate files }");
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use veritar::verify::Verdict;
+use veritar_verify::Verdict;
 
 use crate::build::products::{Member, dtr};
 use crate::rule::builtin::ucp::codes;

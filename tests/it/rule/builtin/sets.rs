@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use veritar::finding::Severity;
-use veritar::rule::{CoverageStatus, catalog};
-use veritar::verify::{Archive, Outcome, Verdict};
+use veritar_core::code::Severity;
+use veritar_rule::{CoverageStatus, built_in_rules, find_built_in};
+use veritar_verify::{Archive, Outcome, Verdict};
 
 use crate::build::gzip;
 use crate::build::products::{self, Member, containers, databases, dtr, images, pack, successors, swarm, ucp};
@@ -116,7 +116,7 @@ fn each_good_archive_is_recognised_by_one_set() {
     }
     recognised.insert("home-assistant-protected");
     // The list is complete.
-    let all: BTreeSet<&str> = catalog::all().iter().filter(|set| set.is_detectable()).map(|set| set.id()).collect();
+    let all: BTreeSet<&str> = built_in_rules().iter().filter(|set| set.is_detectable()).map(|set| set.id()).collect();
     assert_eq!(recognised, all);
 }
 
@@ -933,7 +933,7 @@ const UNBREAKABLE: &[(&[&str], &str)] = &[
 fn every_rule_can_be_broken() {
     let mut wrong = Vec::new();
     let mut tried = BTreeSet::new();
-    for set in catalog::all().iter().filter(|set| set.is_detectable()) {
+    for set in built_in_rules().iter().filter(|set| set.is_detectable()) {
         for rule in set.rule_ids() {
             let unbreakable = UNBREAKABLE.iter().any(|(sets, id)| case(sets, id, "", |_| {}).is_of(set.id(), rule));
             let cases: Vec<&Case> = CASES.iter().filter(|case| case.is_of(set.id(), rule)).collect();
@@ -1031,7 +1031,7 @@ fn images_whose_layers_are_not_read_are_inconclusive() {
     let mut options = options(1);
     options.read.limits.nested_archives = 0;
     let archive = Archive::from_source("image", whole(&pack(&containers::docker_archive())));
-    let outcome = veritar::verify::verify(archive, &options, &mut secrets()).unwrap();
+    let outcome = veritar_verify::verify(archive, &options, &mut secrets()).unwrap();
     assert_eq!(outcome.verdict.to_string(), "inconclusive", "{:#?}", outcome.findings);
 }
 
@@ -1078,7 +1078,7 @@ fn incremental_bundles_of_gitlab_need_those_before_them() {
 #[test]
 fn every_case_belongs_to_a_rule() {
     for case in CASES {
-        let sets = || catalog::all().iter().filter(|set| set.is_detectable());
+        let sets = || built_in_rules().iter().filter(|set| set.is_detectable());
         let exists = sets().any(|set| set.rule_ids().any(|rule| case.is_of(set.id(), rule)));
         assert!(exists, "{:?} have no rule {}", case.sets, case.rule);
     }
@@ -1250,7 +1250,7 @@ fn coverage_is_that_of_the_manuals() {
             }
             // Every other backup that is named has a rule set.
             if let Some(other) = &line.covered_by {
-                assert!(catalog::find(other).is_some_and(|set| set.is_detectable()), "{set}: {other}");
+                assert!(find_built_in(other).is_some_and(|set| set.is_detectable()), "{set}: {other}");
             }
         }
     }

@@ -2,8 +2,9 @@
 
 use std::io::Write as _;
 
-use veritar::finding::Severity;
-use veritar::verify::Verdict;
+use veritar_core::Finding;
+use veritar_core::code::Severity;
+use veritar_verify::Verdict;
 
 use crate::build::bbolt::{Element, database, freelist, inline_bucket, leaf, pair};
 use crate::build::products::{self, Member, ucp};
@@ -191,7 +192,7 @@ fn lost_keys_of_an_etcd_in_a_volume_are_a_failure() {
         };
         let outcome = with(&healthy);
         assert_eq!(outcome.verdict, Verdict::Pass, "{:?}", outcome.findings);
-        let codes = |finding: &veritar::finding::Finding| finding.code.id.starts_with("etcd/");
+        let codes = |finding: &Finding| finding.code.id.starts_with("etcd/");
         assert!(!outcome.findings.iter().any(codes), "{:?}", outcome.findings);
         let outcome = with(&damaged);
         assert_eq!(outcome.verdict, Verdict::Fail);

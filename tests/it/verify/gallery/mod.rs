@@ -10,10 +10,10 @@ use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use veritar::finding::Severity;
-use veritar::rule::{RuleSelection, catalog};
-use veritar::secret::{KnownSecrets, Secret};
-use veritar::verify::{Archive, Outcome, Verdict, verify};
+use veritar_core::code::Severity;
+use veritar_core::{KnownSecrets, Secret};
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
+use veritar_verify::{Archive, Outcome, Verdict, verify};
 
 use crate::support::engine::Engine;
 use crate::support::launch::{VERITAR, wrapper};
@@ -121,7 +121,7 @@ fn results(folder: &Path, writer: &Writer) -> Vec<Option<Result<Entry, String>>>
         }
         let mut options = options(1);
         if !["swarm", "ucp", "images"].iter().any(|product| name.starts_with(product)) {
-            options.rules = vec![catalog::find(catalog::ARCHIVE_ONLY).unwrap().clone()];
+            options.rules = vec![find_built_in(ARCHIVE_ONLY).unwrap().clone()];
             options.selection = RuleSelection::Named;
         }
         // A secret for an archive that needs none is suspicious.

@@ -1,8 +1,8 @@
 //! `veritar backup --redundancy`, and what the other commands make of its files.
 
 use serde_json::{Value, json};
-use veritar::path::ArchivePath;
-use veritar::records;
+use veritar_io::ArchivePath;
+use veritar_verify::recorded_start;
 
 use super::{Folder, noise};
 use crate::support::program;
@@ -179,10 +179,10 @@ fn stored_receipt_has_the_bytes_before_the_ciphertext() {
         let session_key_bytes = 2 + usize::from(content[1]);
         assert_eq!([content[0], content[session_key_bytes]], [0xc3, 0xd2]);
         let length_bytes = if content[session_key_bytes + 1] == 0xff { 5 } else { 1 };
-        let start = records::recorded_start(&ArchivePath::File(folder.path(&archive)));
+        let start = recorded_start(&ArchivePath::File(folder.path(&archive)));
         assert_eq!(start.as_deref(), Some(&content[..session_key_bytes + 1 + length_bytes + body_bytes]));
         assert_eq!(printed.get("encryption_header"), None);
     }
     let (archive, _) = folder.back_up("--unencrypted");
-    assert_eq!(records::recorded_start(&ArchivePath::File(folder.path(&archive))), None);
+    assert_eq!(recorded_start(&ArchivePath::File(folder.path(&archive))), None);
 }

@@ -6,8 +6,8 @@ mod invalid;
 use std::io::Cursor;
 use std::path::PathBuf;
 
-use veritar::parity::{Assessment, Parity, ParityError};
-use veritar::path::ArchivePath;
+use veritar_io::ArchivePath;
+use veritar_verify::{Parity, ParityAssessment, ParityError};
 
 use crate::support::launch::wrapper;
 use crate::support::{by_tier, program};
@@ -77,7 +77,7 @@ impl Folder {
         Parity::beside(&ArchivePath::File(self.path(name)))
     }
 
-    fn mend(&self, name: &str, damaged: &[u8]) -> Result<(Assessment, Vec<u8>), ParityError> {
+    fn mend(&self, name: &str, damaged: &[u8]) -> Result<(ParityAssessment, Vec<u8>), ParityError> {
         let mut out = Cursor::new(Vec::new());
         let assessment = self.parity(name)?.expect("PAR2 files").mend(damaged, &mut out)?;
         Ok((assessment, out.into_inner()))
@@ -114,7 +114,7 @@ fn each_kind_of_damage_costs_only_the_blocks_that_it_touches() {
     ] {
         let (assessment, mended) = folder.mend("one", &damaged).unwrap_or_else(|error| panic!("{what}: {error}"));
         assert!(mended == a, "{what}");
-        let Assessment { damaged_blocks, recovery_blocks, is_intact, .. } = assessment;
+        let ParityAssessment { damaged_blocks, recovery_blocks, is_intact, .. } = assessment;
         assert_eq!((damaged_blocks, assessment.blocks, recovery_blocks), (blocks, 41, 6), "{what}");
         assert_eq!(is_intact, what == "nothing", "{what}");
     }

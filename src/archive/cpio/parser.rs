@@ -1,0 +1,371 @@
+//! The parser: a state machine that splits a cpio archive into frames. Each state is named after what the parser waits for.
+
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Limits, escaped_short, to_u64};
+
+use super::header::{CpioVariant, Header, HeaderError, candidates};
+use crate::tar::{ByteCounts, EndMarker};
+
+/// Bytes of the longest magic number.
+const MAGIC_BYTES: usize = 6;
+
+/// Old programs fill their last record with what was in the buffer. Records of `pax` have up to 32,256 bytes.
+const MAX_RECORD_BYTES: u64 = 32 << 10;
+
+/// The answer of [`Parser::step`].
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "most frames are members, and none is stored")]
+pub(crate) enum Step<'a> {
+    /// The parser needs at least this many bytes in one piece.
+    Need(usize),
+    /// The input starts with a frame of this many bytes.
+    Frame(usize, Frame<'a>),
+    /// This many bytes of payload follow. Read or skip them, and tell the parser.
+    Payload(u64),
+    /// Data that is no cpio follows an archive. It is trailing data, unless the caller decodes it and calls [`Parser::resume`].
+    OtherData,
+    /// The input is over.
+    End,
+}
+
+/// A part of a cpio archive.
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "most frames are members, and none is stored")]
+pub(crate) enum Frame<'a> {
+    /// A member header.
+    Member(Header<'a>),
+    /// Bytes between a payload and the next header.
+    Padding,
+    /// The member `TRAILER!!!`.
+    EndMarker,
+    /// Bytes after it: zeros up to a whole record, or trailing data.
+    Trailer,
+    /// Bytes after damage, where no header was found.
+    Lost,
+}
+
+/// Damage, or something unusual.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Anomaly {
+    /// The code of the finding.
+    pub code: &'static Code,
+    /// Its severity.
+    pub severity: Severity,
+    /// Its offset in the input.
+    pub offset: u64,
+    /// The member that it concerns, which is the last one.
+    pub path: Option<Vec<u8>>,
+    /// What happened.
+    pub message: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+enum State {
+    #[default]
+    AwaitingHeader,
+    AwaitingPayload {
+        remaining: u64,
+    },
+    AwaitingPadding {
+        bytes: usize,
+    },
+    /// After the end marker, and any number of zeros.
+    AwaitingArchive,
+    /// Trailing data started at an offset.
+    AwaitingEndOfInput {
+        since: u64,
+    },
+    /// Sync was lost at an offset.
+    AwaitingResync {
+        since: u64,
+    },
+    Ended,
+}
+
+/// Parses cpio from slices, and keeps no input. The result does not depend on how the input is split.
+#[derive(Debug, Default)]
+pub(crate) struct Parser {
+    max_name_bytes: u64,
+    can_salvage: bool,
+    state: State,
+    /// That of the current archive; unknown only if the first header is lost.
+    variant: Option<CpioVariant>,
+    counts: ByteCounts,
+    anomalies: Vec<Anomaly>,
+    end_marker: EndMarker,
+    is_damaged: bool,
+    has_salvaged: bool,
+    /// The last member: its path and size, the checksum in its header, and the sum of its bytes so far.
+    path: Vec<u8>,
+    size: u64,
+    checksum: Option<u32>,
+    sum: u32,
+}
+
+impl Parser {
+    /// A parser at the start of an archive. With `can_salvage`, it searches for the next header after damage.
+    #[must_use]
+    pub(crate) fn new(limits: &Limits, can_salvage: bool) -> Self {
+        Self { max_name_bytes: limits.path_bytes, can_salvage, ..Self::default() }
+    }
+
+    /// Offset of the next byte to parse.
+    #[must_use]
+    pub(crate) fn offset(&self) -> u64 {
+        self.counts.total_bytes()
+    }
+
+    /// What the bytes so far were.
+    #[must_use]
+    pub(crate) fn byte_counts(&self) -> ByteCounts {
+        self.counts
+    }
+
+    /// The end marker of the last archive.
+    #[must_use]
+    pub(crate) fn end_marker(&self) -> EndMarker {
+        self.end_marker
+    }
+
+    /// Whether all members were read: false after truncation or lost sync.
+    #[must_use]
+    pub(crate) fn is_complete(&self) -> bool {
+        !self.is_damaged
+    }
+
+    /// The variant of the current archive.
+    #[must_use]
+    pub(crate) fn variant(&self) -> Option<CpioVariant> {
+        self.variant
+    }
+
+    /// Whether the payload has a checksum, so that it must not be skipped.
+    #[must_use]
+    pub(crate) fn needs_payload(&self) -> bool {
+        self.checksum.is_some()
+    }
+
+    /// Returns and forgets the anomalies found since the last call.
+    pub(crate) fn drain_anomalies(&mut self) -> std::vec::Drain<'_, Anomaly> {
+        self.anomalies.drain(..)
+    }
+
+    /// Parses the next frame. `input` starts at [`Self::offset`]; `at_end` tells that nothing follows it.
+    pub(crate) fn step<'a>(&mut self, input: &'a [u8], at_end: bool) -> Step<'a> {
+        match self.state {
+            State::AwaitingHeader => self.read_header(input, at_end),
+            State::AwaitingPayload { remaining } => Step::Payload(remaining),
+            State::AwaitingPadding { bytes } if input.len() < bytes && !at_end => Step::Need(bytes),
+            State::AwaitingPadding { bytes } => {
+                self.state = State::AwaitingHeader;
+                self.consume(bytes.min(input.len()), Frame::Padding)
+            }
+            State::AwaitingArchive => self.read_after_archive(input, at_end),
+            State::AwaitingEndOfInput { .. } | State::AwaitingResync { .. } if input.is_empty() && !at_end => {
+                Step::Need(1)
+            }
+            State::AwaitingEndOfInput { since } => self.read_trailing_data(input, since),
+            State::AwaitingResync { since } => self.resync(input, at_end, since),
+            State::Ended => Step::End,
+        }
+    }
+
+    /// Tells the parser that the caller read these bytes of the payload.
+    pub(crate) fn read_payload(&mut self, bytes: &[u8]) {
+        if self.needs_payload() {
+            self.sum = bytes.iter().fold(self.sum, |sum, byte| sum.wrapping_add(u32::from(*byte)));
+        }
+        self.skip_payload(to_u64(bytes.len()));
+    }
+
+    /// Tells the parser that the caller skipped `bytes` of the payload.
+    pub(crate) fn skip_payload(&mut self, bytes: u64) {
+        let State::AwaitingPayload { remaining } = self.state else { return };
+        self.counts.payload_bytes = self.counts.payload_bytes.saturating_add(bytes);
+        self.state = State::AwaitingPayload { remaining: remaining.saturating_sub(bytes) };
+    }
+
+    /// Ends the payload, and returns whether it is complete. Otherwise the input has ended, unless `has_more`.
+    pub(crate) fn end_payload(&mut self, has_more: bool) -> bool {
+        let State::AwaitingPayload { remaining } = self.state else { return true };
+        let (path, size) = (escaped_short(&self.path), self.size);
+        let read = size.saturating_sub(remaining);
+        if remaining > 0 && has_more {
+            let message = format!("{path} should have {size} bytes, but the next header follows after {read}");
+            self.report_member(&code::CPIO_PARTIAL, message);
+            (self.is_damaged, self.state) = (true, State::AwaitingResync { since: self.offset() });
+        } else if remaining > 0 {
+            let message = format!("archive is truncated inside {path}: it has {read} of {size} bytes");
+            self.report_member(&code::CPIO_TRUNCATED, message);
+            (self.is_damaged, self.state) = (true, State::Ended);
+        } else {
+            if let Some(stored) = self.checksum.filter(|stored| *stored != self.sum) {
+                let message = format!("checksum mismatch in {path}: stored {stored:08x}, computed {:08x}", self.sum);
+                self.report_member(&code::CPIO_CHECKSUM, message);
+            }
+            self.state = match self.variant.map_or(0, |variant| variant.padding(size)) {
+                0 => State::AwaitingHeader,
+                bytes => State::AwaitingPadding { bytes },
+            };
+        }
+        remaining == 0
+    }
+
+    /// After [`Step::OtherData`]: the input goes on with the decoded form of that data.
+    pub(crate) fn resume(&mut self) {
+        self.state = State::AwaitingArchive;
+    }
+
+    fn read_header<'a>(&mut self, input: &'a [u8], at_end: bool) -> Step<'a> {
+        if self.variant.is_none() && input.len() < MAGIC_BYTES && !at_end {
+            return Step::Need(MAGIC_BYTES);
+        }
+        self.variant = self.variant.or_else(|| CpioVariant::of(input));
+        let offset = self.offset();
+        let mut header = match Header::parse(input, self.variant.unwrap_or(CpioVariant::Newc), self.max_name_bytes) {
+            Ok(header) => header,
+            Err(HeaderError::Incomplete(bytes)) if !at_end => return Step::Need(bytes),
+            Err(HeaderError::Incomplete(_)) => {
+                let place = if input.is_empty() { "between two members" } else { "inside a header" };
+                let message = format!("archive is truncated {place}, before TRAILER!!!{}", self.previous_member());
+                self.report(&code::CPIO_TRUNCATED, offset, message);
+                self.is_damaged = true;
+                if !self.can_salvage || input.is_empty() {
+                    self.state = State::Ended;
+                    return if input.is_empty() { Step::End } else { self.consume(input.len(), Frame::Lost) };
+                }
+                // The length of the name may be damaged.
+                self.state = State::AwaitingResync { since: offset };
+                return self.consume(1, Frame::Lost);
+            }
+            Err(HeaderError::Invalid(reason)) => return self.lose_sync(reason),
+        };
+        if header.is_trailer() {
+            (self.end_marker, self.state) = (EndMarker::Complete, State::AwaitingArchive);
+            self.path.clear();
+            return self.consume(header.bytes, Frame::EndMarker);
+        }
+        if self.counts.members == 0 {
+            self.report(&code::CPIO_VARIANT, offset, format!("the variant is {}", header.variant.description()));
+        }
+        (header.entry.offset, header.entry.salvaged) = (offset, self.has_salvaged);
+        header.entry.path.clone_into(&mut self.path);
+        (self.size, self.checksum, self.sum) = (header.entry.stored_size, header.checksum, 0);
+        // Of the names of a file, one has the content, but all may have its checksum.
+        self.checksum = self.checksum.filter(|_| self.size > 0 || header.links < 2);
+        self.counts.members = self.counts.members.saturating_add(1);
+        self.state = State::AwaitingPayload { remaining: self.size };
+        self.consume(header.bytes, Frame::Member(header))
+    }
+
+    fn lose_sync(&mut self, reason: &str) -> Step<'static> {
+        let since = self.offset();
+        // Without a checksum, only the next header shows that no bytes were added or removed.
+        if self.can_salvage && !self.path.is_empty() && self.size > 0 && self.checksum.is_none() {
+            let message = format!("no header follows {}, so its content may be wrong", escaped_short(&self.path));
+            self.report_member(&code::CPIO_PARTIAL, message);
+        }
+        self.report(&code::CPIO_HEADER, since, format!("invalid member header: {reason}{}", self.previous_member()));
+        (self.is_damaged, self.state) = (true, State::AwaitingResync { since });
+        self.consume(1, Frame::Lost)
+    }
+
+    fn resync<'a>(&mut self, input: &'a [u8], at_end: bool, since: u64) -> Step<'a> {
+        if input.is_empty() {
+            self.state = State::Ended;
+            return Step::End;
+        }
+        if !self.can_salvage {
+            return self.consume(input.len(), Frame::Lost);
+        }
+        for (index, variant) in candidates(input, self.variant) {
+            match Header::parse(input.get(index..).unwrap_or_default(), variant, self.max_name_bytes) {
+                Err(HeaderError::Invalid(_)) => {}
+                Err(HeaderError::Incomplete(_)) if at_end => {}
+                _ if index > 0 => return self.consume(index, Frame::Lost),
+                Err(HeaderError::Incomplete(bytes)) => return Step::Need(bytes),
+                Ok(_) => {
+                    let message = format!("next header found after {} bytes", self.offset().saturating_sub(since));
+                    self.report(&code::CPIO_RECOVERED, self.offset(), message);
+                    (self.has_salvaged, self.variant, self.state) = (true, Some(variant), State::AwaitingHeader);
+                    return self.read_header(input, at_end);
+                }
+            }
+        }
+        // A magic number may start in the last bytes.
+        match input.len().checked_sub(MAGIC_BYTES) {
+            _ if at_end => self.consume(input.len(), Frame::Lost),
+            Some(index) => self.consume(index.saturating_add(1), Frame::Lost),
+            None => Step::Need(MAGIC_BYTES),
+        }
+    }
+
+    fn read_after_archive<'a>(&mut self, input: &'a [u8], at_end: bool) -> Step<'a> {
+        let zeros = input.iter().take_while(|byte| **byte == 0).count();
+        if zeros > 0 {
+            return self.consume(zeros, Frame::Trailer);
+        }
+        if input.len() < MAGIC_BYTES && !at_end {
+            return Step::Need(MAGIC_BYTES);
+        }
+        if input.is_empty() {
+            self.state = State::Ended;
+            return Step::End;
+        }
+        let Some(variant) = CpioVariant::of(input) else {
+            self.state = State::AwaitingEndOfInput { since: self.offset() };
+            return Step::OtherData;
+        };
+        self.counts.further_archives = self.counts.further_archives.saturating_add(1);
+        let message = format!("archive {} of this file begins here", self.counts.further_archives.saturating_add(1));
+        // Linux reads only the new variants. In others, a second archive is most likely a second run of a backup.
+        let severity = if variant.is_new() { Severity::Info } else { Severity::Warning };
+        self.add(&code::CPIO_FURTHER_ARCHIVE, severity, self.offset(), None, message);
+        (self.variant, self.end_marker, self.state) = (Some(variant), EndMarker::Missing, State::AwaitingHeader);
+        self.read_header(input, at_end)
+    }
+
+    fn read_trailing_data(&mut self, input: &[u8], since: u64) -> Step<'static> {
+        if !input.is_empty() {
+            return self.consume(input.len(), Frame::Trailer);
+        }
+        let bytes = self.offset().saturating_sub(since);
+        let severity = if bytes < MAX_RECORD_BYTES { Severity::Warning } else { Severity::Error };
+        let message = format!("{bytes} bytes of trailing data after TRAILER!!!");
+        self.add(&code::CPIO_TRAILING, severity, since, None, message);
+        self.state = State::Ended;
+        Step::End
+    }
+
+    fn consume<'a>(&mut self, bytes: usize, frame: Frame<'a>) -> Step<'a> {
+        let counter = match frame {
+            Frame::Member(_) => &mut self.counts.header_bytes,
+            Frame::Padding => &mut self.counts.padding_bytes,
+            Frame::EndMarker => &mut self.counts.end_marker_bytes,
+            Frame::Trailer => &mut self.counts.trailer_bytes,
+            Frame::Lost => &mut self.counts.lost_bytes,
+        };
+        *counter = counter.saturating_add(to_u64(bytes));
+        Step::Frame(bytes, frame)
+    }
+
+    fn previous_member(&self) -> String {
+        if self.path.is_empty() {
+            String::new()
+        } else {
+            format!("; the previous member is {}", escaped_short(&self.path))
+        }
+    }
+
+    fn report(&mut self, code: &'static Code, offset: u64, message: String) {
+        self.add(code, code.severity, offset, None, message);
+    }
+
+    fn report_member(&mut self, code: &'static Code, message: String) {
+        self.add(code, code.severity, self.offset(), Some(self.path.clone()), message);
+    }
+
+    fn add(&mut self, code: &'static Code, severity: Severity, offset: u64, path: Option<Vec<u8>>, message: String) {
+        self.anomalies.push(Anomaly { code, severity, offset, path, message });
+    }
+}

@@ -1,0 +1,75 @@
+//! Parses, walks and writes tar and cpio archives.
+//!
+//! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
+//!
+//! - The module [`tar`] parses tar without any input or output, and writes headers. It is part of the released library.
+//! - [`walk_tar`] and [`walk_cpio`] read an archive from a source, and pass each member to a [`Sink`]. Every command reads
+//!   archives through these loops, and [`walk_tar`] is the hot path of the program. They return a [`WalkSummary`].
+//! - [`SingleFile`] recognises backups that are not archives, such as SQL dumps. [`walk_file`] presents such a file as an archive
+//!   with one member.
+//! - [`pack()`] writes a directory as a tar, and [`join_volumes`] joins the files of a multi-volume archive into one stream.
+//!
+//! # Example
+//!
+//! This writes an archive with one empty file, and reads its names back.
+//!
+//! ```
+//! use veritar_archive::tar::write::{end_marker_bytes, write_header};
+//! use veritar_archive::{MemberAction, Sink, WalkOptions, walk_tar};
+//! use veritar_core::{Depth, Entry, EntryKind, Limits};
+//! use veritar_io::MemorySource;
+//!
+//! struct Names(Vec<Vec<u8>>);
+//!
+//! impl Sink for Names {
+//!     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+//!         self.0.push(entry.path.to_vec());
+//!         MemberAction::Skip
+//!     }
+//! }
+//!
+//! let mut archive = Vec::new();
+//! write_header(&Entry::new(b"notes.txt", EntryKind::File), &mut archive)?;
+//! let zeros = end_marker_bytes(archive.len() as u64);
+//! archive.resize(archive.len() + zeros as usize, 0);
+//!
+//! let mut names = Names(Vec::new());
+//! let options = WalkOptions { limits: &Limits::default(), depth: Depth::default(), salvage: false };
+//! walk_tar(&mut MemorySource::new(archive), options, &mut names)?;
+//! assert_eq!(names.0, [b"notes.txt"]);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Design
+//!
+//! - Some archives make different programs look for the next header at different offsets. `tar/differential.rs` follows both chains
+//!   and names the members that only one of them reaches. `tar/misplaced.rs` reports fields that some programs use and others
+//!   ignore. A mutation test extracts randomly changed archives with GNU tar, bsdtar and Python to find more such differences.
+//! - The threads of a [`WorkerPool`] sleep while they are idle. A spinning pool took a tenth of the time away from the threads that
+//!   decompress.
+//! - An SQLite database that is in use is packed without locks, so that its writer is never blocked. The database is read before
+//!   its log, and both are read again unless the log covers every change made in between ([`DatabaseSnapshot`]). Checking the
+//!   structure afterwards cannot replace this, because that check does not compare values.
+
+mod cpio;
+mod detect;
+mod pack;
+pub mod tar;
+mod walk;
+
+pub use cpio::CpioVariant;
+pub use detect::{
+    SQL_HEAD_BYTES, SingleFile, SqlProgram, detect_sql_dump, is_postgres_dump, is_sqlite, may_start_sql_dump,
+};
+pub use pack::{
+    ChangedFile, DatabaseFile, DatabaseLimits, DatabaseSnapshot, FileChange, PackError, PackOptions, PackSummary,
+    estimate_size, is_sqlite_file, pack, pack_all,
+};
+pub use walk::{
+    COMPRESSED_SEGMENT, MemberAction, NoContent, Segment, Sink, Volume, VolumeLog, WalkOptions, WalkSummary,
+    WorkerPool, detect_non_tar, is_cpio, is_tar, join_volumes, no_members_finding, walk_cpio, walk_file,
+    walk_salvaged_tar, walk_tar,
+};
+
+// Only the tests, benchmarks and fuzz targets use these.
+pub use pack::{SkipReason, SkippedFile};

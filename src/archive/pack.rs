@@ -1,0 +1,499 @@
+//! Packs a directory as a tar, without following links.
+//!
+//! ```text
+//! list a directory, sorted ──► open each entry ──► fstat ──► header ──► content ──► fstat again, to report changes
+//! ```
+//! Every entry is opened relative to its open parent directory, and its header describes the opened file. So a tree that
+//! changes meanwhile cannot lead the packer out of the root. A file that shrinks while it is read is an error, because its
+//! size is already written; other changes are reported in the [`PackSummary`].
+//!
+//! With [`PackOptions::databases`], an SQLite database is read together with its sidecar files, which follow it directly.
+//!
+//! The same tree always gives the same members in the same order, with owners, modes, times, links, devices, attributes and
+//! holes. Memory use grows with the largest directory and the number of open hard links, not with the tree.
+
+mod attributes;
+mod database;
+mod database_members;
+mod estimate;
+mod owners;
+mod output;
+mod settled;
+mod sparse;
+mod error;
+
+use std::collections::HashMap;
+use std::ffi::CString;
+use std::fs::{File, Metadata};
+use std::io::Write;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+
+use rustix::fs::{Advice, AtFlags, CWD, FileType, Mode, OFlags, RawDir};
+use rustix::io::Errno;
+use veritar_core::{Attribute, Entry, EntryKind, Limits, Timestamp};
+
+use crate::tar::Region;
+use crate::tar::write::{padding_bytes, write_sparse_header};
+use attributes::AttributeReader;
+use output::{CopyError, Output};
+use owners::OwnerNames;
+
+pub use database::DatabaseLimits;
+pub use database::{DatabaseFile, DatabaseSnapshot, is_sqlite_file};
+pub use error::{ChangedFile, FileChange, PackError, SkipReason, SkippedFile};
+pub use estimate::estimate_size;
+
+/// How to pack.
+#[derive(Debug, Clone)]
+pub struct PackOptions<'a> {
+    /// Name of the root in the archive, such as `var/lib/docker/swarm`; empty for `.`, as with `tar -C root .`.
+    pub prefix: Vec<u8>,
+    /// Skips the content of mount points below the root, like `tar --one-file-system`.
+    pub one_file_system: bool,
+    /// Stores extended attributes and access control lists.
+    pub attributes: bool,
+    /// Stores no user and group names, like `tar --numeric-owner`.
+    pub numeric_owner: bool,
+    /// Device and inode of files to skip, such as the archive itself.
+    pub exclude: Vec<(u64, u64)>,
+    /// Packs the entries of a directory in descending order.
+    pub reverse_order: bool,
+    /// Waits for files that another program is just writing, and reads small ones again if they change meanwhile.
+    pub wait_for_writers: bool,
+    /// Reads each SQLite database and its log in a consistent state, or fails. This has no effect with `reverse_order`.
+    pub databases: Option<DatabaseLimits>,
+    /// Stop flag, checked for every entry and every buffer.
+    pub stop: Option<&'a AtomicBool>,
+}
+
+impl Default for PackOptions<'_> {
+    fn default() -> Self {
+        Self {
+            prefix: Vec::new(),
+            one_file_system: false,
+            attributes: true,
+            numeric_owner: false,
+            exclude: Vec::new(),
+            reverse_order: false,
+            wait_for_writers: false,
+            databases: None,
+            stop: None,
+        }
+    }
+}
+
+/// What was packed. Files are in the order of the archive.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PackSummary {
+    /// Number of members.
+    pub members: u64,
+    /// Size of the archive.
+    pub bytes: u64,
+    /// Files and attributes that are not in the archive.
+    pub skipped: Vec<SkippedFile>,
+    /// Files that changed while they were read.
+    pub changed: Vec<ChangedFile>,
+}
+
+/// Writes the directory `root` and everything below it to `out` as a tar. Only `root` itself may be a symbolic link.
+///
+/// # Errors
+/// A file could not be read or represented, or shrank; `out` failed; or the stop flag was set. The output is incomplete.
+pub fn pack(root: &Path, options: &PackOptions<'_>, out: &mut dyn Write) -> Result<PackSummary, PackError> {
+    pack_all(&[(root.to_owned(), options.prefix.clone())], options, out)
+}
+
+/// The same for several directories, each with its own [prefix](PackOptions::prefix).
+pub fn pack_all(
+    roots: &[(PathBuf, Vec<u8>)],
+    options: &PackOptions<'_>,
+    out: &mut dyn Write,
+) -> Result<PackSummary, PackError> {
+    let mut packer = Packer {
+        options,
+        out: Output::new(out, options.stop),
+        path: Vec::new(),
+        device: 0,
+        owners: if options.numeric_owner { OwnerNames::default() } else { OwnerNames::read() },
+        attributes: AttributeReader::default(),
+        header: Vec::new(),
+        hard_links: HashMap::new(),
+        listing: Vec::with_capacity(LISTING_BYTES),
+        summary: PackSummary::default(),
+    };
+    for (root, prefix) in roots {
+        let root_error = |error| PackError::Root { path: root.clone(), error };
+        packer.path = root_path(prefix)?;
+        let directory = rustix::fs::openat(CWD, root, OPEN_DIRECTORY & !OFlags::NOFOLLOW, Mode::empty());
+        let directory = File::from(directory.map_err(|error| root_error(error.into()))?);
+        let metadata = directory.metadata().map_err(root_error)?;
+        packer.device = metadata.dev();
+        packer.pack_tree(directory, &metadata)?;
+    }
+    packer.summary.bytes = packer.out.finish()?;
+    Ok(packer.summary)
+}
+
+const OPEN_FILE: OFlags =
+    OFlags::RDONLY.union(OFlags::NOFOLLOW).union(OFlags::NONBLOCK).union(OFlags::NOCTTY).union(OFlags::CLOEXEC);
+const OPEN_DIRECTORY: OFlags = OFlags::DIRECTORY.union(OPEN_FILE);
+/// For links, pipes and devices: `O_PATH` has no effect on the device.
+const OPEN_PATH: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
+
+/// Buffer for `getdents`.
+const LISTING_BYTES: usize = 64 << 10;
+
+/// Attempts to open an entry that has another type each time.
+const MAX_OPEN_ATTEMPTS: u32 = 8;
+
+/// The prefix, with one slash at its end.
+fn root_path(prefix: &[u8]) -> Result<Vec<u8>, PackError> {
+    let is_invalid =
+        prefix.starts_with(b"/") || prefix.contains(&0) || prefix.split(|byte| *byte == b'/').any(|part| part == b"..");
+    if is_invalid {
+        return Err(PackError::Prefix(prefix.to_vec()));
+    }
+    let mut path = if prefix.is_empty() { b".".to_vec() } else { prefix.to_vec() };
+    if path.last() != Some(&b'/') {
+        path.push(b'/');
+    }
+    Ok(path)
+}
+
+/// A directory that is being packed.
+struct OpenDirectory {
+    file: File,
+    metadata: Metadata,
+    /// Entries still to pack, the next one last.
+    entries: Vec<(CString, FileType)>,
+    path_length: usize,
+}
+
+struct OpenEntry {
+    file: File,
+    metadata: Metadata,
+    file_type: FileType,
+}
+
+struct Packer<'a, 'o> {
+    options: &'a PackOptions<'a>,
+    out: Output<'o>,
+    /// Archive path of the current entry; directories end in a slash.
+    path: Vec<u8>,
+    /// Device of the current root.
+    device: u64,
+    owners: OwnerNames,
+    attributes: AttributeReader,
+    header: Vec<u8>,
+    /// Files with several links, by device and inode: the path of the first one, and the number of links not yet seen.
+    hard_links: HashMap<(u64, u64), (Vec<u8>, u64)>,
+    listing: Vec<u8>,
+    summary: PackSummary,
+}
+
+impl Packer<'_, '_> {
+    fn pack_tree(&mut self, root: File, metadata: &Metadata) -> Result<(), PackError> {
+        self.write_header(&root, metadata, EntryKind::Directory, &[], &[])?;
+        let mut directories = vec![self.list(root, metadata.clone())?];
+        while let Some(directory) = directories.last_mut() {
+            self.path.truncate(directory.path_length);
+            match directory.entries.pop() {
+                Some((name, file_type)) => {
+                    self.path.extend_from_slice(name.as_bytes());
+                    if let Some(subdirectory) = self.pack_entry(directory, &name, file_type)? {
+                        directories.push(subdirectory);
+                    }
+                }
+                None => {
+                    self.report_changes(&directory.file, &directory.metadata)?;
+                    directories.pop();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn list(&mut self, directory: File, metadata: Metadata) -> Result<OpenDirectory, PackError> {
+        if self.options.wait_for_writers {
+            settled::wait_until_settled(&directory).map_err(|error| PackError::read(&self.path, "stat", error))?;
+        }
+        let mut entries = Vec::new();
+        let mut listing = RawDir::new(&directory, self.listing.spare_capacity_mut());
+        while let Some(entry) = listing.next() {
+            let entry = match entry {
+                // The directory was removed after it was opened, which is reported when it is left.
+                Err(Errno::NOENT) => break,
+                entry => entry.map_err(|error| PackError::read(&self.path, "list", error))?,
+            };
+            let name = entry.file_name();
+            if !matches!(name.to_bytes(), b"." | b"..") {
+                entries.push((name.to_owned(), entry.file_type()));
+            }
+        }
+        entries.sort_unstable_by(|(one, _), (other, _)| other.as_bytes().cmp(one.as_bytes()));
+        if self.options.reverse_order {
+            entries.reverse();
+        }
+        Ok(OpenDirectory { file: directory, metadata, entries, path_length: self.path.len() })
+    }
+
+    /// Packs one entry. A directory gets only its header, and is returned to be packed next.
+    fn pack_entry(
+        &mut self,
+        parent: &mut OpenDirectory,
+        name: &CString,
+        file_type: FileType,
+    ) -> Result<Option<OpenDirectory>, PackError> {
+        self.out.check_stop()?;
+        if file_type == FileType::Socket {
+            self.skip(SkipReason::Socket);
+            return Ok(None);
+        }
+        let Some(OpenEntry { file, metadata, file_type }) = self.open(&parent.file, name, file_type)? else {
+            return Ok(None);
+        };
+        if self.options.exclude.contains(&(metadata.dev(), metadata.ino())) {
+            self.skip(SkipReason::Excluded);
+            return Ok(None);
+        }
+        let is_mount_point = self.options.one_file_system && metadata.dev() != self.device;
+        if file_type == FileType::Directory {
+            self.path.push(b'/');
+            self.write_header(&file, &metadata, EntryKind::Directory, &[], &[])?;
+            if is_mount_point {
+                self.skip(SkipReason::OtherFileSystem);
+                return Ok(None);
+            }
+            return self.list(file, metadata).map(Some);
+        }
+        if is_mount_point {
+            self.skip(SkipReason::OtherFileSystem);
+            return Ok(None);
+        }
+        if let Some(target) = self.hard_link_target(&metadata) {
+            self.write_header(&file, &metadata, EntryKind::Hardlink, &target, &[])?;
+            return Ok(None);
+        }
+        match file_type {
+            FileType::RegularFile => match self.database_limits(&file)? {
+                Some(limits) => {
+                    if !self.pack_database(parent, name, limits)? {
+                        self.report_change(FileChange::Gone);
+                        return Ok(None);
+                    }
+                }
+                None => self.pack_file(&file, &metadata)?,
+            },
+            FileType::Symlink => {
+                let target = rustix::fs::readlinkat(&file, c"", Vec::new());
+                let target = target.map_err(|error| PackError::read(&self.path, "read link", error))?;
+                self.write_header(&file, &metadata, EntryKind::Symlink, target.as_bytes(), &[])?;
+            }
+            FileType::Fifo => self.write_header(&file, &metadata, EntryKind::Fifo, &[], &[])?,
+            FileType::CharacterDevice => self.write_header(&file, &metadata, EntryKind::Character, &[], &[])?,
+            FileType::BlockDevice => self.write_header(&file, &metadata, EntryKind::Block, &[], &[])?,
+            // A socket that replaced another file since the listing.
+            _ => {
+                self.skip(SkipReason::Socket);
+                return Ok(None);
+            }
+        }
+        if metadata.nlink() > 1 {
+            let key = (metadata.dev(), metadata.ino());
+            self.hard_links.insert(key, (self.path.clone(), metadata.nlink() - 1));
+        }
+        Ok(None)
+    }
+
+    /// Opens an entry as the type that it has now. `None` if it is gone.
+    fn open(&mut self, parent: &File, name: &CString, mut file_type: FileType) -> Result<Option<OpenEntry>, PackError> {
+        for _ in 0..MAX_OPEN_ATTEMPTS {
+            if file_type == FileType::Unknown {
+                // Some file systems do not report types in the listing.
+                match rustix::fs::statat(parent, name, AtFlags::SYMLINK_NOFOLLOW) {
+                    Ok(stat) => file_type = FileType::from_raw_mode(stat.st_mode),
+                    Err(Errno::NOENT) => break,
+                    Err(error) => return Err(PackError::read(&self.path, "stat", error)),
+                }
+            }
+            let flags = match file_type {
+                FileType::RegularFile => OPEN_FILE,
+                FileType::Directory => OPEN_DIRECTORY,
+                _ => OPEN_PATH,
+            };
+            let file = match rustix::fs::openat(parent, name, flags, Mode::empty()) {
+                Ok(file) => File::from(file),
+                Err(Errno::NOENT) => break,
+                // Replaced since the listing: by a link, by another type than a directory, by a socket.
+                Err(Errno::LOOP | Errno::NOTDIR | Errno::NXIO) => {
+                    file_type = FileType::Unknown;
+                    continue;
+                }
+                Err(error) => return Err(PackError::read(&self.path, "open", error)),
+            };
+            let metadata = file.metadata().map_err(|error| PackError::read(&self.path, "stat", error))?;
+            let actual = FileType::from_raw_mode(metadata.mode());
+            let needs_content = matches!(actual, FileType::RegularFile | FileType::Directory);
+            if actual == file_type || (flags == OPEN_PATH && !needs_content) {
+                return Ok(Some(OpenEntry { file, metadata, file_type: actual }));
+            }
+            file_type = actual;
+        }
+        self.report_change(FileChange::Gone);
+        Ok(None)
+    }
+
+    /// The path under which this file was packed already.
+    fn hard_link_target(&mut self, metadata: &Metadata) -> Option<Vec<u8>> {
+        if metadata.nlink() < 2 {
+            return None;
+        }
+        let key = (metadata.dev(), metadata.ino());
+        let (target, left) = self.hard_links.get_mut(&key)?;
+        *left = left.saturating_sub(1);
+        if *left > 0 {
+            return Some(target.clone());
+        }
+        self.hard_links.remove(&key).map(|(target, _)| target)
+    }
+
+    fn pack_file(&mut self, file: &File, metadata: &Metadata) -> Result<(), PackError> {
+        if self.options.wait_for_writers
+            && let Some((content, metadata)) =
+                settled::read_settled(file).map_err(|error| PackError::read(&self.path, "read", error))?
+        {
+            self.write_header(file, &metadata, EntryKind::File, &[], &[])?;
+            self.out.write(&content)?;
+            return self.out.write_zeros(padding_bytes(metadata.size()));
+        }
+        self.write_file(file, metadata)?;
+        self.report_changes(file, metadata)
+    }
+
+    /// Writes the header and the content of a regular file, with the size in `metadata`.
+    fn write_file(&mut self, file: &File, metadata: &Metadata) -> Result<(), PackError> {
+        let size = metadata.size();
+        let regions = sparse::regions(file, size, Limits::default().sparse_regions)
+            .map_err(|error| PackError::read(&self.path, "find holes in", error))?;
+        match regions {
+            Some(regions) => {
+                self.write_header(file, metadata, EntryKind::Sparse, &[], &regions)?;
+                self.write_content(file, size, &regions)?;
+            }
+            None => {
+                self.write_header(file, metadata, EntryKind::File, &[], &[])?;
+                self.write_content(file, size, &[Region { offset: 0, bytes: size }])?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes all blocks before the payload.
+    fn write_header(
+        &mut self,
+        file: &File,
+        metadata: &Metadata,
+        kind: EntryKind,
+        link: &[u8],
+        regions: &[Region],
+    ) -> Result<(), PackError> {
+        let size = if kind.is_file() { metadata.size() } else { 0 };
+        self.write_header_with_size(file, metadata, size, kind, link, regions)
+    }
+
+    /// The same for content whose size differs from that in `metadata`.
+    fn write_header_with_size(
+        &mut self,
+        file: &File,
+        metadata: &Metadata,
+        size: u64,
+        kind: EntryKind,
+        link: &[u8],
+        regions: &[Region],
+    ) -> Result<(), PackError> {
+        let attributes: Vec<Attribute> = if self.options.attributes && kind != EntryKind::Hardlink {
+            let Self { attributes, summary, path, .. } = self;
+            let is_readable = matches!(kind, EntryKind::File | EntryKind::Sparse | EntryKind::Directory);
+            let mut skip = |reason| summary.skipped.push(SkippedFile { path: path.clone(), reason });
+            attributes.read(file, is_readable, &mut skip)
+        } else {
+            Vec::new()
+        };
+        let is_device = matches!(kind, EntryKind::Character | EntryKind::Block);
+        let entry = Entry {
+            size,
+            mode: metadata.mode() & 0o7777,
+            uid: u64::from(metadata.uid()),
+            gid: u64::from(metadata.gid()),
+            uname: self.owners.user(metadata.uid()),
+            gname: self.owners.group(metadata.gid()),
+            mtime: Timestamp {
+                seconds: metadata.mtime(),
+                nanoseconds: u32::try_from(metadata.mtime_nsec()).unwrap_or_default(),
+            },
+            link,
+            device: is_device.then(|| {
+                let device = metadata.rdev();
+                (u64::from(rustix::fs::major(device)), u64::from(rustix::fs::minor(device)))
+            }),
+            attributes: &attributes,
+            ..Entry::new(&self.path, kind)
+        };
+        self.header.clear();
+        write_sparse_header(&entry, regions, &mut self.header)
+            .map_err(|error| PackError::Header { path: self.path.clone(), error })?;
+        self.out.write(&self.header)?;
+        self.summary.members += 1;
+        Ok(())
+    }
+
+    /// Writes the data regions of a file, and the padding.
+    fn write_content(&mut self, file: &File, size: u64, regions: &[Region]) -> Result<(), PackError> {
+        if size > output::BUFFER_BYTES as u64 {
+            // Only a hint, so errors do not matter.
+            let _ = rustix::fs::fadvise(file, 0, None, Advice::Sequential);
+        }
+        let mut stored = 0;
+        for region in regions {
+            stored += region.bytes;
+            let mut copied = 0;
+            while copied < region.bytes {
+                match self.out.copy_from(file, region.offset + copied, region.bytes - copied) {
+                    Ok(0) => {
+                        let actual = region.offset + copied;
+                        return Err(PackError::Shrank { path: self.path.clone(), expected: size, actual });
+                    }
+                    Ok(bytes) => copied += bytes,
+                    Err(CopyError::Read(error)) => return Err(PackError::read(&self.path, "read", error)),
+                    Err(CopyError::Write(error)) => return Err(error),
+                }
+            }
+        }
+        self.out.write_zeros(padding_bytes(stored))
+    }
+
+    /// Compares an open file or directory with its metadata `before` it was read.
+    fn report_changes(&mut self, file: &File, before: &Metadata) -> Result<(), PackError> {
+        let after = file.metadata().map_err(|error| PackError::read(&self.path, "stat", error))?;
+        let times =
+            |metadata: &Metadata| (metadata.mtime(), metadata.mtime_nsec(), metadata.ctime(), metadata.ctime_nsec());
+        if after.is_file() && after.size() != before.size() {
+            self.report_change(FileChange::Size { before: before.size(), after: after.size() });
+        } else if after.nlink() == 0 {
+            self.report_change(FileChange::Removed);
+        } else if times(&after) != times(before) {
+            self.report_change(if after.is_dir() { FileChange::Entries } else { FileChange::Modified });
+        }
+        Ok(())
+    }
+
+    fn skip(&mut self, reason: SkipReason) {
+        self.summary.skipped.push(SkippedFile { path: self.path.clone(), reason });
+    }
+
+    fn report_change(&mut self, change: FileChange) {
+        self.summary.changed.push(ChangedFile { path: self.path.clone(), change });
+    }
+}

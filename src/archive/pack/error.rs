@@ -1,0 +1,171 @@
+//! Why packing failed, and what is missing or inconsistent in an archive that was packed.
+
+use std::path::PathBuf;
+use std::{fmt, io};
+
+use thiserror::Error;
+use veritar_core::{escaped, escaped_path};
+
+use crate::tar::write::HeaderError;
+
+/// A file that is not in the archive, or not with all its attributes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SkippedFile {
+    /// Path in the archive.
+    pub path: Vec<u8>,
+    /// Why.
+    pub reason: SkipReason,
+}
+
+/// Why a file or an attribute is not in the archive.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SkipReason {
+    /// Tar has no sockets; the program that listens on it creates it again.
+    Socket,
+    /// A mount point, with [`one_file_system`](super::PackOptions::one_file_system).
+    OtherFileSystem,
+    /// Listed in [`exclude`](super::PackOptions::exclude).
+    Excluded,
+    /// One attribute is missing: its name, and the error. The file is in the archive.
+    Attribute(Vec<u8>, String),
+    /// All attributes are missing, because they could not be listed. The file is in the archive.
+    Attributes(String),
+}
+
+impl fmt::Display for SkipReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Socket => f.write_str("skipped, because tar cannot store sockets"),
+            Self::OtherFileSystem => f.write_str("skipped, because it is on another file system"),
+            Self::Excluded => f.write_str("skipped as requested"),
+            Self::Attribute(name, error) => write!(f, "attribute {} not stored: {error}", escaped(name)),
+            Self::Attributes(error) => write!(f, "attributes not stored: {error}"),
+        }
+    }
+}
+
+/// A file that changed while it was read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ChangedFile {
+    /// Path in the archive.
+    pub path: Vec<u8>,
+    /// What changed.
+    pub change: FileChange,
+}
+
+/// What changed about a file while it was read. Displayed as a verb phrase, to follow the path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FileChange {
+    /// It disappeared between listing and opening, or kept changing its type. It is not in the archive.
+    Gone,
+    /// It was deleted after it was opened. It is in the archive.
+    Removed,
+    /// Its size changed. The archive has as many bytes as it had at first.
+    Size {
+        /// Size at first.
+        before: u64,
+        /// Size after reading.
+        after: u64,
+    },
+    /// Its content or metadata changed, so the archive may have a mixture.
+    Modified,
+    /// A directory whose entries changed.
+    Entries,
+}
+
+impl fmt::Display for FileChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Gone => f.write_str("disappeared before it could be read"),
+            Self::Removed => f.write_str("was removed while it was read"),
+            Self::Size { before, after } => {
+                write!(
+                    f,
+                    "changed from {before} to {after} bytes while it was read; the archive has the first {before}"
+                )
+            }
+            Self::Modified => f.write_str("was modified while it was read"),
+            Self::Entries => f.write_str("had entries added or removed while it was read"),
+        }
+    }
+}
+
+/// Why a directory could not be packed. What was written so far is not a valid archive.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum PackError {
+    /// The root directory cannot be opened.
+    #[error("failed to open directory {}: {error}; check the path", escaped_path(.path))]
+    Root {
+        /// Its path.
+        path: PathBuf,
+        /// The system's error.
+        #[source]
+        error: io::Error,
+    },
+    /// The prefix is absolute, or contains `..` or NUL.
+    #[error("invalid prefix {}: use a relative path without \"..\"", escaped(.0))]
+    Prefix(Vec<u8>),
+    /// A file below the root cannot be read.
+    #[error("failed to {operation} {}: {error}; {}", escaped(.path), read_hint(.error))]
+    Read {
+        /// Path in the archive.
+        path: Vec<u8>,
+        /// The operation that failed, as an imperative.
+        operation: &'static str,
+        /// The system's error.
+        #[source]
+        error: io::Error,
+    },
+    /// A file became shorter than the size in its header, which is written already.
+    #[error(
+        "{} shrank from {expected} to {actual} bytes while it was read; stop the program that writes it, or pack a snapshot",
+        escaped(.path)
+    )]
+    Shrank {
+        /// Path in the archive.
+        path: Vec<u8>,
+        /// Size in the header.
+        expected: u64,
+        /// Bytes that could be read.
+        actual: u64,
+    },
+    /// An SQLite database and its log could not be read in a consistent state.
+    #[error(
+        "the SQLite database {} kept changing while it was read, so a copy could be corrupt; back it up with \
+         `sqlite3 DATABASE \".backup FILE\"`, or stop the program that writes it",
+        escaped(.path)
+    )]
+    DatabaseInUse {
+        /// Path of the database.
+        path: Vec<u8>,
+    },
+    /// A file cannot be represented in tar.
+    #[error("cannot store {} in a tar: {error}; rename or move it", escaped(.path))]
+    Header {
+        /// Path in the archive.
+        path: Vec<u8>,
+        /// Why.
+        #[source]
+        error: HeaderError,
+    },
+    /// The archive could not be written.
+    #[error("failed to write the archive: {0}")]
+    Write(#[source] io::Error),
+    /// The stop flag was set.
+    #[error("packing was interrupted")]
+    Stopped,
+}
+
+impl PackError {
+    pub(super) fn read(path: &[u8], operation: &'static str, error: impl Into<io::Error>) -> Self {
+        Self::Read { path: path.to_vec(), operation, error: error.into() }
+    }
+}
+
+fn read_hint(error: &io::Error) -> &'static str {
+    match error.kind() {
+        io::ErrorKind::PermissionDenied => "run as a user who can read all files there, such as root",
+        _ => "check the disk and the system log",
+    }
+}

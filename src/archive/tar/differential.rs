@@ -1,0 +1,186 @@
+//! Parser differentials: members that other tar readers list and this one does not, or the reverse.
+//!
+//! Where readers disagree on the size of a payload, they look for the next header at different offsets.
+//! [`AlternateChain`] follows the headers that the others find, until both sides meet again or the other one ends. A
+//! chain without any header is not reported, unless readers are known to go that way.
+
+use std::fmt;
+use std::ops::ControlFlow;
+
+use veritar_core::{escaped, to_u64};
+
+use super::extension::ExtensionKind;
+use super::header::{BLOCK_BYTES, RawHeader};
+
+/// How other readers see a part of the archive.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Differential {
+    /// Which readers, as a clause after "readers that".
+    pub readers: &'static str,
+    /// Members that only they list.
+    pub extra: MemberNames,
+    /// Members that only this parser lists.
+    pub missing: MemberNames,
+    /// How it ends.
+    pub end: DifferentialEnd,
+}
+
+/// How a [`Differential`] ends, with the offset.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DifferentialEnd {
+    /// All readers find the same header.
+    Rejoined(u64),
+    /// The other readers reach zeros or the end of the input, and stop.
+    Stopped(u64),
+    /// The other readers find no valid header.
+    InvalidHeader(u64),
+}
+
+/// The first few names, and how many there are.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct MemberNames {
+    names: Vec<Vec<u8>>,
+    count: u64,
+}
+
+impl Differential {
+    /// Whether the other readers get through: they find a header of their own, or the end.
+    #[must_use]
+    pub fn is_consistent(&self) -> bool {
+        self.extra.count > 0 || !matches!(self.end, DifferentialEnd::InvalidHeader(_))
+    }
+}
+
+impl MemberNames {
+    fn push(&mut self, name: &[u8]) {
+        const MAX_NAMES: usize = 4;
+        const MAX_NAME_BYTES: usize = 255;
+        self.count = self.count.saturating_add(1);
+        if self.names.len() < MAX_NAMES {
+            self.names.push(name.get(..MAX_NAME_BYTES).unwrap_or(name).to_vec());
+        }
+    }
+}
+
+impl fmt::Display for MemberNames {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, name) in self.names.iter().enumerate() {
+            write!(f, "{}\"{}\"", if index == 0 { "" } else { ", " }, escaped(name))?;
+        }
+        match self.count.saturating_sub(to_u64(self.names.len())) {
+            0 => Ok(()),
+            more => write!(f, " and {more} more"),
+        }
+    }
+}
+
+impl fmt::Display for Differential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { readers, extra, missing, end } = self;
+        match (extra.count, missing.count) {
+            (0, 0) => write!(f, "readers that {readers} continue elsewhere"),
+            (0, _) => write!(f, "readers that {readers} miss {missing}"),
+            (_, 0) => write!(f, "readers that {readers} also list {extra}"),
+            _ => write!(f, "readers that {readers} list {extra} instead of {missing}"),
+        }?;
+        match end {
+            DifferentialEnd::Rejoined(offset) => write!(f, "; all agree again from byte {offset}"),
+            DifferentialEnd::Stopped(offset) => write!(f, "; they stop at byte {offset}"),
+            DifferentialEnd::InvalidHeader(offset) => write!(f, "; they find no header at byte {offset}"),
+        }
+    }
+}
+
+/// Another payload size that some readers take for a member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct AlternateSize {
+    pub(super) bytes: u64,
+    /// Which readers, as a clause after "readers that".
+    pub(super) readers: &'static str,
+    /// Whether such readers are known to exist, so that the difference counts even if they find no header.
+    pub(super) is_known: bool,
+}
+
+/// The chain of headers that other readers follow.
+#[derive(Debug)]
+pub(super) struct AlternateChain {
+    /// Offset of the header on whose payload size readers disagree.
+    pub(super) start: u64,
+    /// Where the other readers look for their next header.
+    pub(super) next_header: u64,
+    size: AlternateSize,
+    extra: MemberNames,
+    missing: MemberNames,
+}
+
+impl AlternateChain {
+    pub(super) fn new(start: u64, next_header: u64, size: AlternateSize) -> Self {
+        Self { start, next_header, size, extra: MemberNames::default(), missing: MemberNames::default() }
+    }
+
+    /// Adds a member that the other readers take for payload.
+    pub(super) fn add_missing(&mut self, name: &[u8]) {
+        self.missing.push(name);
+    }
+
+    /// Reads the next header of the other readers from `block`, which this parser takes for payload. Breaks at the end
+    /// of the chain, with the difference to report, if any.
+    pub(super) fn follow(&mut self, block: Option<RawHeader<'_>>) -> ControlFlow<Option<Differential>> {
+        let offset = self.next_header;
+        let Some(header) = block else { return ControlFlow::Break(self.end_without_header(offset)) };
+        if header.is_zero() {
+            // They stop here and this parser does not, which is a difference in itself.
+            return ControlFlow::Break(Some(self.end(DifferentialEnd::Stopped(offset))));
+        }
+        let size = header.size().ok().and_then(|size| size.unsigned()).filter(|_| header.is_valid());
+        // To most readers, links, devices, directories and FIFOs have no payload.
+        let payload = if matches!(header.typeflag(), b'1'..=b'6') { size.map(|_| 0) } else { size };
+        if size.is_some() && ExtensionKind::of(header.typeflag()).is_none() {
+            self.extra.push(header.name());
+        }
+        match payload.and_then(|bytes| next_header(offset.saturating_add(to_u64(BLOCK_BYTES)), bytes)) {
+            Some(next) => {
+                self.next_header = next;
+                ControlFlow::Continue(())
+            }
+            None => ControlFlow::Break(self.end_without_header(offset)),
+        }
+    }
+
+    /// Ends the chain where both sides look for a header at the same offset.
+    pub(super) fn rejoin(&mut self) -> Option<Differential> {
+        let end = DifferentialEnd::Rejoined(self.next_header);
+        self.has_difference().then(|| self.end(end))
+    }
+
+    /// Ends the chain at the end of the input.
+    pub(super) fn stop(&mut self) -> Option<Differential> {
+        let end = DifferentialEnd::Stopped(self.next_header);
+        self.has_difference().then(|| self.end(end))
+    }
+
+    /// Ends the chain at `offset`, where the other readers find no header.
+    pub(super) fn end_without_header(&mut self, offset: u64) -> Option<Differential> {
+        let is_reported = self.extra.count > 0 || self.size.is_known && self.missing.count > 0;
+        is_reported.then(|| self.end(DifferentialEnd::InvalidHeader(offset)))
+    }
+
+    fn has_difference(&self) -> bool {
+        self.extra.count > 0 || self.missing.count > 0
+    }
+
+    fn end(&mut self, end: DifferentialEnd) -> Differential {
+        let readers = self.size.readers;
+        Differential {
+            readers,
+            extra: std::mem::take(&mut self.extra),
+            missing: std::mem::take(&mut self.missing),
+            end,
+        }
+    }
+}
+
+/// The offset of the header after a payload of `bytes` that starts at `offset`.
+pub(super) fn next_header(offset: u64, bytes: u64) -> Option<u64> {
+    bytes.checked_next_multiple_of(to_u64(BLOCK_BYTES)).and_then(|padded| offset.checked_add(padded))
+}

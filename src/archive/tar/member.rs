@@ -1,0 +1,331 @@
+//! Combines a member header with the extension headers before it.
+//!
+//! First [`PayloadLayout`]: what the member is and how many bytes follow, which the parser needs to find the next
+//! header. Then [`Entry`]: everything else, with the values that take effect.
+
+use std::ops::Deref;
+
+use veritar_core::{Entry, EntryKind, Limits, Timestamp, to_u64};
+
+use super::anomaly::AnomalyKind;
+use super::differential::AlternateSize;
+use super::extension::{Extensions, Overrides, TextOverride};
+use super::header::{Dialect, RawHeader};
+use super::misplaced::{self, MisplacedField};
+use super::number::{Number, NumberError};
+use super::sparse::SparseMapError;
+
+/// A file, directory, link or the like in the archive, with the values that take effect: those of extension headers
+/// before those of the member header. Borrowed from the parser until its next step.
+#[derive(Debug, Clone)]
+pub struct Member<'a> {
+    /// The header block, with the values as written there.
+    pub header: RawHeader<'a>,
+    /// Everything else. Its fields can be read as those of the member, too.
+    pub entry: Entry<'a>,
+}
+
+impl<'a> Deref for Member<'a> {
+    type Target = Entry<'a>;
+
+    fn deref(&self) -> &Entry<'a> {
+        &self.entry
+    }
+}
+
+/// Type and sizes of a member.
+pub(super) struct PayloadLayout {
+    pub(super) kind: EntryKind,
+    pub(super) size: u64,
+    pub(super) stored_size: u64,
+    /// Size of a sparse file with its holes, if given.
+    pub(super) real_size: Option<u64>,
+    /// The payload that other readers expect instead.
+    pub(super) alternate: Option<AlternateSize>,
+}
+
+/// Determines type and sizes. An error means that the end of the payload is unknown.
+pub(super) fn payload_layout(
+    header: RawHeader<'_>,
+    path: &[u8],
+    overrides: &Overrides,
+    report: &mut dyn FnMut(AnomalyKind),
+) -> Result<PayloadLayout, AnomalyKind> {
+    let header_size = match header.size() {
+        Ok(number) => {
+            if number.is_blank {
+                report(AnomalyKind::BlankNumber("size"));
+            }
+            number.unsigned().ok_or(AnomalyKind::NegativeNumber("size"))?
+        }
+        Err(error) if overrides.size.is_none() => return Err(AnomalyKind::InvalidNumber("size", error)),
+        Err(error) => {
+            report(AnomalyKind::InvalidNumber("size", error));
+            0
+        }
+    };
+    let size = overrides.size.unwrap_or(header_size);
+    let mut alternate = None;
+    // Above 8 GiB the octal field is too small, so its value does not matter.
+    if size != header_size && size <= 0o77_777_777_777 {
+        report(AnomalyKind::PaxSize { pax: size, header: header_size });
+        let readers = "take the size in the member header";
+        alternate = Some(AlternateSize { bytes: header_size, readers, is_known: false });
+    }
+    if size > i64::MAX.cast_unsigned().saturating_sub(512) {
+        return Err(AnomalyKind::InvalidNumber("size", NumberError::Overflow));
+    }
+    let kind = member_kind(header, path, size, overrides, report);
+    let real_size = match (kind, header.typeflag()) {
+        (EntryKind::Sparse, b'S') => match header.real_size() {
+            _ if overrides.star_real_size.is_some() => overrides.star_real_size,
+            Ok(number) => number.unsigned(),
+            Err(error) => {
+                report(AnomalyKind::InvalidNumber("sparse size", error));
+                None
+            }
+        },
+        (EntryKind::Sparse, _) => overrides.real_size,
+        _ => None,
+    };
+    let stored_size = match kind {
+        // Go, GNU tar, bsdtar and Python agree that directories and links have no payload. GNU tar differs on the rest.
+        EntryKind::Directory if header.typeflag() == b'5' => {
+            if size > 0 {
+                report(AnomalyKind::DirectoryWithSize(size));
+                let readers = "expect payload after a directory";
+                alternate = Some(AlternateSize { bytes: size, readers, is_known: false });
+            }
+            0
+        }
+        EntryKind::Hardlink | EntryKind::Symlink | EntryKind::Character | EntryKind::Block | EntryKind::Fifo => {
+            if size > 0 {
+                report(AnomalyKind::LinkWithSize(size));
+                let readers = "expect payload after a link, device or FIFO";
+                alternate = Some(AlternateSize { bytes: size, readers, is_known: true });
+            }
+            0
+        }
+        _ => size,
+    };
+    // The v7 format has no typeflag for directories, and all readers support this form.
+    let has_slash = header.name().ends_with(b"/");
+    let is_v7_directory = header.dialect() == Dialect::V7 && header.typeflag() == 0 && size == 0 && has_slash;
+    if path.ends_with(b"/") && has_file_typeflag(header) && !is_v7_directory {
+        // Some readers go by the typeflag, others by the name; bsdtar goes by the name for every kind of file.
+        let is_file_for_python = header.typeflag() != 0 || !has_slash;
+        report(AnomalyKind::TrailingSlash { kind, is_file_for_python, has_payload: size > 0 });
+        let readers = "take it for a directory without payload";
+        alternate = Some(AlternateSize { bytes: 0, readers, is_known: true });
+    } else if header.typeflag() == 0 && has_slash && !path.ends_with(b"/") {
+        // Python goes by the name field, where a longer path may have been cut after a slash (CVE-2025-13462).
+        let readers = "take it for a directory by the name in the member header";
+        alternate = Some(AlternateSize { bytes: 0, readers, is_known: true });
+        report(AnomalyKind::MisplacedField(MisplacedField::SlashInNameField));
+    }
+    if let (EntryKind::File | EntryKind::Contiguous, Some(pax)) = (kind, overrides.star_real_size)
+        && pax != stored_size
+    {
+        report(AnomalyKind::StarRealSize { pax, stored: stored_size });
+    }
+    misplaced::check(header, kind, stored_size, overrides, report);
+    if kind == EntryKind::Sparse {
+        report(AnomalyKind::Sparse { stored: stored_size, size: real_size });
+    } else if overrides.is_sparse {
+        report(AnomalyKind::SparseMap(SparseMapError::NotAFile));
+    }
+    Ok(PayloadLayout { kind, size: real_size.unwrap_or(stored_size), stored_size, real_size, alternate })
+}
+
+fn member_kind(
+    header: RawHeader<'_>,
+    path: &[u8],
+    size: u64,
+    overrides: &Overrides,
+    report: &mut dyn FnMut(AnomalyKind),
+) -> EntryKind {
+    match header.typeflag() {
+        // GNU tar and Python fill the holes of a contiguous file, too.
+        b'0' | 0 | b'7' if overrides.is_sparse => EntryKind::Sparse,
+        b'0' | 0 if path.ends_with(b"/") => EntryKind::Directory,
+        b'0' | 0 => EntryKind::File,
+        b'1' => EntryKind::Hardlink,
+        b'2' => EntryKind::Symlink,
+        b'3' => EntryKind::Character,
+        b'4' => EntryKind::Block,
+        // The payload of a GNU `D` member lists the directory.
+        b'5' | b'D' => EntryKind::Directory,
+        b'6' => EntryKind::Fifo,
+        b'7' => EntryKind::Contiguous,
+        b'S' => EntryKind::Sparse,
+        b'M' => {
+            let offset = header.volume_offset().ok().and_then(|number| number.unsigned());
+            report(AnomalyKind::ContinuedMember(offset));
+            EntryKind::Other
+        }
+        b'V' => {
+            report(AnomalyKind::VolumeLabel(header.name().to_vec(), size));
+            EntryKind::Other
+        }
+        flag => {
+            report(match vendor_type(flag) {
+                Some(meaning) => AnomalyKind::VendorTypeflag(flag, meaning, size),
+                None => AnomalyKind::UnknownTypeflag(flag),
+            });
+            EntryKind::Other
+        }
+    }
+}
+
+/// Whether the typeflag is that of a file, or unknown to some readers, which then take the member for a file.
+fn has_file_typeflag(header: RawHeader<'_>) -> bool {
+    !matches!(header.typeflag(), b'1'..=b'6' | b'D' | b'M' | b'V')
+}
+
+/// The meaning of a typeflag that a single vendor defined.
+fn vendor_type(typeflag: u8) -> Option<&'static str> {
+    match typeflag {
+        b'A' => Some("an access control list of Solaris or AIX"),
+        b'E' => Some("an extended attribute of Solaris or AIX"),
+        b'I' => Some("an inode without content, of star"),
+        b'N' => Some("a list of long names, of GNU tar before 1991"),
+        _ => None,
+    }
+}
+
+/// Writes `PREFIX/NAME` to `joined`. Returns false if the name field alone is the path.
+pub(super) fn join_prefix(
+    header: RawHeader<'_>,
+    name: &[u8],
+    joined: &mut Vec<u8>,
+    report: &mut dyn FnMut(AnomalyKind),
+) -> bool {
+    // What readers see that always join both fields.
+    let ustar_path = || [header.ustar_prefix(), header.name()].join(&b'/');
+    let prefix = match header.dialect() {
+        Dialect::Star if header.exceeds_star_prefix() => {
+            report(AnomalyKind::LongStarPrefix(ustar_path()));
+            header.prefix()
+        }
+        Dialect::Ustar | Dialect::Star => header.prefix(),
+        // GNU tar keeps a sparse map or times here. Anything else looks like a prefix.
+        Dialect::Gnu if header.typeflag() == b'S' || header.has_access_time() => return false,
+        Dialect::Gnu | Dialect::V7 => {
+            if !header.ustar_prefix().is_empty() {
+                report(AnomalyKind::UnexpectedPrefix(ustar_path()));
+            }
+            return false;
+        }
+    };
+    if prefix.is_empty() {
+        return false;
+    }
+    if header.has_odd_version() {
+        report(AnomalyKind::PrefixWithOddVersion(name.to_vec()));
+    }
+    joined.clear();
+    joined.extend_from_slice(prefix);
+    joined.push(b'/');
+    joined.extend_from_slice(name);
+    true
+}
+
+/// Describes a member. `archive` and `salvaged` are left to the parser.
+pub(super) fn build_entry<'a>(
+    header: RawHeader<'a>,
+    path: &'a [u8],
+    layout: &PayloadLayout,
+    extensions: &'a Extensions,
+    offset: u64,
+    limits: &Limits,
+    report: &mut dyn FnMut(AnomalyKind),
+) -> Entry<'a> {
+    let Extensions { local, global } = extensions;
+    let mut number = |field: &'static str, value: Result<Number, NumberError>| match value {
+        Ok(number) => number.value,
+        Err(error) => {
+            report(AnomalyKind::InvalidNumber(field, error));
+            0
+        }
+    };
+    let mode = number("mode", header.mode());
+    let (uid, gid) = (number("uid", header.uid()), number("gid", header.gid()));
+    let mtime = number("mtime", header.mtime());
+    // Negative IDs exist: some systems write `nobody` as -2.
+    let id = |value: i64, local: Option<u64>, global: Option<u64>| local.or(global).unwrap_or(value.cast_unsigned());
+    let has_names = header.dialect() != Dialect::V7;
+    let text = |local: &'a TextOverride, global: &'a TextOverride, field: fn(RawHeader<'a>) -> &'a [u8]| {
+        local.value().or(global.value()).unwrap_or_else(|| if has_names { field(header) } else { &[] })
+    };
+    for (field, text) in [("path", &local.path), ("link target", &local.link)] {
+        if let (Some(chosen), Some(other)) = (text.value(), text.alternative()) {
+            report(AnomalyKind::AmbiguousName { field, chosen: chosen.to_vec(), other: other.to_vec() });
+        }
+    }
+    let (seconds, nanoseconds) = local.mtime.or(global.mtime).unwrap_or((mtime, 0));
+    check_path(path, limits, report);
+    // Python parses these fields of every member, and ignores the rest of the archive after an invalid one.
+    let device = if header.is_device_blank() { None } else { Some(header.device()) };
+    let is_device = matches!(layout.kind, EntryKind::Character | EntryKind::Block);
+    let device = device.map(|device| match device {
+        Ok((major, minor)) => {
+            if is_device && [major, minor].iter().any(|number| i32::try_from(number.value).is_err()) {
+                report(AnomalyKind::InvalidNumber("device", NumberError::DeviceOverflow));
+            }
+            (major.value.cast_unsigned(), minor.value.cast_unsigned())
+        }
+        Err(error) => {
+            report(AnomalyKind::InvalidNumber("device", error));
+            (0, 0)
+        }
+    });
+    let is_link = matches!(layout.kind, EntryKind::Hardlink | EntryKind::Symlink);
+    let link = if is_link { local.link.value().unwrap_or_else(|| header.link()) } else { &[] };
+    if layout.kind == EntryKind::Symlink && link.is_empty() {
+        report(AnomalyKind::EmptyLink);
+    }
+    Entry {
+        path,
+        link,
+        kind: layout.kind,
+        size: layout.size,
+        stored_size: layout.stored_size,
+        mode: u32::try_from(mode & 0o7777).unwrap_or(0),
+        uid: id(uid, local.uid, global.uid),
+        gid: id(gid, local.gid, global.gid),
+        uname: text(&local.uname, &global.uname, RawHeader::uname),
+        gname: text(&local.gname, &global.gname, RawHeader::gname),
+        mtime: Timestamp { seconds, nanoseconds },
+        device: is_device.then(|| device.unwrap_or_default()),
+        attributes: &local.attributes,
+        offset,
+        archive: 0,
+        salvaged: false,
+    }
+}
+
+/// NAME_MAX of Linux and of nearly all its file systems.
+const MAX_NAME_BYTES: u64 = 255;
+
+fn check_path(path: &[u8], limits: &Limits, report: &mut dyn FnMut(AnomalyKind)) {
+    let bytes = to_u64(path.len());
+    if path.is_empty() {
+        report(AnomalyKind::EmptyName);
+    } else if bytes > limits.path_bytes {
+        report(AnomalyKind::Limit { name: "path-bytes", limit: limits.path_bytes, wanted: bytes });
+    } else if bytes > limits.path_bytes_warn {
+        report(AnomalyKind::LongPath(bytes));
+    } else if bytes > MAX_NAME_BYTES {
+        let longest = path.split(|byte| *byte == b'/').map(|name| to_u64(name.len())).max().unwrap_or_default();
+        if longest > MAX_NAME_BYTES {
+            report(AnomalyKind::LongName(longest));
+        }
+    }
+    // A path has no more components than bytes, so short ones need no count.
+    if bytes > limits.path_depth {
+        let depth = to_u64(path.split(|byte| *byte == b'/').filter(|part| !part.is_empty()).count());
+        if depth > limits.path_depth {
+            report(AnomalyKind::Limit { name: "path-depth", limit: limits.path_depth, wanted: depth });
+        }
+    }
+}

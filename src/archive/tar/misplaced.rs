@@ -1,0 +1,132 @@
+//! Detects header fields that only some readers use, so that readers restore different content. For example, GNU tar, bsdtar
+//! and Python use different fields to decide whether a file is sparse, and how long it is.
+
+use std::fmt;
+
+use veritar_core::EntryKind;
+
+use super::anomaly::AnomalyKind;
+use super::extension::Overrides;
+use super::header::{Dialect, RawHeader};
+
+/// A field that some readers use and others ignore.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MisplacedField {
+    /// A sparse map of GNU tar in a header without its typeflag.
+    GnuSparseMap,
+    /// The size of a sparse file in a GNU header without its typeflag.
+    GnuRealSize,
+    /// The size of a sparse file, in the header of a hard link.
+    SizeOfLink,
+    /// The target of a link, in the header of an empty file or in an extension before it.
+    TargetOfFile,
+    /// A slash at the end of the name field, although a long name replaces that field.
+    SlashInNameField,
+    /// The size of a directory, in a pax header.
+    SizeOfDirectory,
+    /// The typeflag of a sparse file in a header without the magic of GNU tar.
+    SparseTypeflag,
+    /// The pax records of a sparse file before a header in another format than ustar.
+    PaxSparseFormat,
+    /// The pax records of a sparse file before a typeflag other than `0`.
+    PaxSparseTypeflag,
+    /// The pax record `SUN.holesdata`.
+    SolarisHoles,
+    /// An access control list of Solaris that does not belong to the next member.
+    LoneAccessList,
+    /// A GNU long name or link that continues in the padding.
+    NameInPadding,
+    /// A name or size for a volume label.
+    LabelWithExtension,
+    /// A volume label that is not at the start.
+    LateVolumeLabel,
+}
+
+impl fmt::Display for MisplacedField {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::GnuSparseMap => {
+                "the header has a sparse map, but not the typeflag of a sparse file; only bsdtar uses the map"
+            }
+            Self::GnuRealSize => {
+                "the header has the size of a sparse file, but not its typeflag; bsdtar restores that many bytes"
+            }
+            Self::SizeOfLink => {
+                "the hard link has the size of a sparse file; bsdtar overwrites its target with that many zeros"
+            }
+            Self::TargetOfFile => "an empty file has the target of a link; BusyBox restores a hard link to it",
+            Self::SlashInNameField => "the name field ends in a slash, but the long name does not; Python restores a directory",
+            Self::SizeOfDirectory => "the pax header gives a directory a size; bsdtar expects payload after it",
+            Self::SparseTypeflag => {
+                "the header has the typeflag of a sparse file, but not the magic of GNU tar; readers disagree on its holes"
+            }
+            Self::PaxSparseFormat => {
+                "the member header is not in pax format; GNU tar ignores the sparse map in the pax header"
+            }
+            Self::PaxSparseTypeflag => "the pax header has a sparse map, but bsdtar allows one only for typeflag '0'",
+            Self::LoneAccessList => {
+                "the access control list is for another member than the next one; GNU tar and Python extract it as a file"
+            }
+            Self::NameInPadding => {
+                "the long name or link continues after its stated size; GNU tar and Python read it up to the next NUL"
+            }
+            Self::LabelWithExtension => {
+                "an extension header precedes the volume label; bsdtar applies its name or size to the next member"
+            }
+            Self::LateVolumeLabel => "members precede the volume label; Python extracts it as an empty file",
+            Self::SolarisHoles => "bsdtar restores zeros where SUN.holesdata has a hole; other readers restore the stored bytes",
+        })
+    }
+}
+
+/// Reports misplaced fields. `size` is the number of stored bytes.
+pub(super) fn check(
+    header: RawHeader<'_>,
+    kind: EntryKind,
+    size: u64,
+    overrides: &Overrides,
+    report: &mut dyn FnMut(AnomalyKind),
+) {
+    let mut report = |field| report(AnomalyKind::MisplacedField(field));
+    let is_gnu = header.dialect() == Dialect::Gnu;
+    if header.typeflag() == b'S' {
+        if !is_gnu {
+            report(MisplacedField::SparseTypeflag);
+        }
+    } else if is_gnu {
+        let (has_map, has_size) = header.has_gnu_sparse_fields();
+        let real_size = || header.real_size().ok().and_then(|number| number.unsigned());
+        if has_size && kind == EntryKind::Hardlink {
+            report(MisplacedField::SizeOfLink);
+        } else if has_map {
+            report(MisplacedField::GnuSparseMap);
+        } else if has_size && real_size() != Some(size) {
+            report(MisplacedField::GnuRealSize);
+        }
+    }
+    let has_target = || !header.link().is_empty() || overrides.link.value().is_some_and(|link| !link.is_empty());
+    if matches!(header.typeflag(), b'0' | 0 | b'7') && size == 0 && has_target() {
+        report(MisplacedField::TargetOfFile);
+    }
+    if header.typeflag() == b'5' && overrides.size.is_some_and(|bytes| bytes > 0) {
+        report(MisplacedField::SizeOfDirectory);
+    }
+    if kind == EntryKind::Hardlink && overrides.star_real_size.is_some_and(|bytes| bytes > 0) {
+        report(MisplacedField::SizeOfLink);
+    }
+    if overrides.is_sparse && kind == EntryKind::Sparse {
+        if !header.is_pax_for_gnu_tar() {
+            report(MisplacedField::PaxSparseFormat);
+        } else if header.typeflag() != b'0' {
+            report(MisplacedField::PaxSparseTypeflag);
+        }
+    }
+    if header.typeflag() == b'V'
+        && (overrides.path.value().is_some() || overrides.link.value().is_some() || overrides.size.is_some())
+    {
+        report(MisplacedField::LabelWithExtension);
+    }
+    if overrides.has_solaris_holes {
+        report(MisplacedField::SolarisHoles);
+    }
+}

@@ -1,0 +1,582 @@
+//! The parser: a state machine that splits a tar into frames. Each state is named after what the parser waits for.
+
+use std::ops::ControlFlow;
+
+use veritar_core::{Entry, EntryKind, Limits, to_u64, to_usize};
+
+use super::anomaly::{Anomaly, AnomalyKind};
+use super::differential::{AlternateChain, Differential, next_header};
+use super::extension::{ExtensionKind, Extensions, is_volume_label};
+use super::frame::{ByteCounts, EndMarker, Frame, Step};
+use super::header::{BLOCK_BYTES, Checksum, RawHeader};
+use super::member::{Member, PayloadLayout, build_entry, join_prefix, payload_layout};
+use super::misplaced::MisplacedField;
+use super::number::NumberError;
+use super::sparse::{Extent, SparseMap, SparseMapError, TextMapParser, block_entries, header_entries};
+
+mod end;
+mod salvage;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+enum State {
+    #[default]
+    AwaitingHeader,
+    /// Another block of an old GNU or star sparse map.
+    AwaitingSparseBlock,
+    /// The sparse map of GNU format 1.0, at the start of the payload.
+    AwaitingTextMap {
+        remaining: u64,
+    },
+    AwaitingPayload {
+        remaining: u64,
+    },
+    AwaitingPadding {
+        bytes: usize,
+    },
+    AwaitingSecondZeroBlock,
+    /// After the end-of-archive marker, which ended at an offset. Trailing data started at another one, if any.
+    AwaitingEndOfInput {
+        since: u64,
+        trailing_data: Option<u64>,
+    },
+    /// Sync was lost at an offset, by damage or at a limit. Only damage is searched for the next header.
+    AwaitingResync {
+        since: u64,
+        is_damage: bool,
+    },
+    Ended,
+}
+
+/// Extension headers before the next member.
+#[derive(Debug, Clone, Copy)]
+struct PendingExtensions {
+    offset: u64,
+    headers: u64,
+    bytes: u64,
+}
+
+/// Parses a tar from slices. It does no I/O and keeps no input: the caller passes the bytes at [`Self::offset`] to
+/// [`Self::step`], and drops what that consumed. The result does not depend on how the input is split.
+///
+/// See the [module documentation](super) for an example.
+#[derive(Debug, Default)]
+pub struct Parser {
+    limits: Limits,
+    state: State,
+    offset: u64,
+    byte_counts: ByteCounts,
+    anomalies: Vec<Anomaly>,
+    end_marker: EndMarker,
+    is_damaged: bool,
+    /// Whether to search for headers after damage, and whether one was found.
+    can_salvage: bool,
+    has_salvaged: bool,
+    has_whole_input: bool,
+    /// For the next member: extension headers, their values, and a buffer to join prefix and name.
+    pending: Option<PendingExtensions>,
+    extensions: Extensions,
+    joined_path: Vec<u8>,
+    /// Whether a member header of a multi-volume archive was read: a label with a number, or the rest of a file.
+    has_volume_header: bool,
+    /// Whether [`AnomalyKind::AccessTimes`] was reported.
+    has_access_times: bool,
+    /// Offset and path of an access control list of Solaris, which should belong to the next member.
+    access_list: Option<(u64, Vec<u8>)>,
+    /// The current member: bytes of payload, and its sparse map.
+    payload_bytes: u64,
+    is_member_damaged: bool,
+    is_sparse: bool,
+    sparse_map: SparseMap,
+    text_map: TextMapParser,
+    real_size: Option<u64>,
+    /// Where the next header is by the octal size of the current member, which is wrong if the member is too large for it.
+    next_by_octal_size: Option<u64>,
+    /// Whether the current member is known to end in place: it has no payload, or zeros after it.
+    is_previous_intact: bool,
+    /// The headers that other readers find, while they disagree with this parser.
+    alternate: Option<AlternateChain>,
+}
+
+impl Parser {
+    /// A parser at the start of a tar.
+    #[must_use]
+    pub fn new(limits: &Limits) -> Self {
+        Self { limits: limits.clone(), ..Self::default() }
+    }
+
+    /// Searches for the next header after damage, at any offset, instead of giving up.
+    #[must_use]
+    pub fn salvaging(mut self) -> Self {
+        self.can_salvage = true;
+        self
+    }
+
+    /// Offset of the next byte to parse.
+    #[must_use]
+    pub fn offset(&self) -> u64 {
+        self.offset
+    }
+
+    /// What the bytes so far were.
+    #[must_use]
+    pub fn byte_counts(&self) -> ByteCounts {
+        self.byte_counts
+    }
+
+    /// The first archive's end-of-archive marker; final after [`Step::End`].
+    #[must_use]
+    pub fn end_marker(&self) -> EndMarker {
+        self.end_marker
+    }
+
+    /// Whether all members were read: false after truncation, damage or a limit.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        !self.is_damaged
+    }
+
+    /// Whether more of the current member follows: a sparse map, payload or a hole.
+    #[must_use]
+    pub fn is_inside_member(&self) -> bool {
+        use State::{AwaitingPayload, AwaitingSparseBlock, AwaitingTextMap};
+        matches!(self.state, AwaitingSparseBlock | AwaitingTextMap { .. } | AwaitingPayload { .. })
+    }
+
+    /// Whether the content of the current member is right so far: not truncated, and without an invalid sparse map.
+    #[must_use]
+    pub fn is_member_complete(&self) -> bool {
+        !self.is_member_damaged
+    }
+
+    /// Whether the member before the next header ends in place, so that nothing was inserted or removed in it.
+    #[must_use]
+    pub fn is_previous_intact(&self) -> bool {
+        self.is_previous_intact || self.byte_counts.members == 0
+    }
+
+    /// Whether the next block should be a header.
+    #[must_use]
+    pub fn awaits_header(&self) -> bool {
+        self.state == State::AwaitingHeader
+    }
+
+    /// Whether [`Self::drain_anomalies`] has anything to return.
+    #[must_use]
+    pub fn has_anomalies(&self) -> bool {
+        !self.anomalies.is_empty()
+    }
+
+    /// Returns and forgets the anomalies found since the last call.
+    pub fn drain_anomalies(&mut self) -> std::vec::Drain<'_, Anomaly> {
+        self.anomalies.drain(..)
+    }
+
+    /// Parses the next frame. `input` starts at [`Self::offset`] and may be of any length; `at_end` tells that nothing
+    /// follows it.
+    pub fn step<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
+        match self.state {
+            State::AwaitingHeader => self.read_header(input, at_end),
+            State::AwaitingSparseBlock => self.read_sparse_block(input, at_end),
+            State::AwaitingTextMap { remaining } => self.read_text_map(input, at_end, remaining),
+            State::AwaitingPayload { remaining } => self.next_payload(input, at_end, remaining),
+            State::AwaitingPadding { bytes } => self.read_padding(input, at_end, bytes),
+            State::AwaitingSecondZeroBlock => self.read_second_zero_block(input, at_end),
+            State::AwaitingEndOfInput { since, trailing_data } => {
+                self.read_trailer(input, at_end, since, trailing_data)
+            }
+            State::AwaitingResync { since, is_damage } => self.resync(input, at_end, since, is_damage),
+            State::Ended => Step::End,
+        }
+    }
+
+    /// Tells the parser that the caller read or skipped `bytes` of the current payload.
+    pub fn advance(&mut self, bytes: u64) {
+        if let State::AwaitingPayload { remaining } = self.state {
+            let bytes = bytes.min(remaining);
+            self.offset = self.offset.saturating_add(bytes);
+            self.byte_counts.payload_bytes = self.byte_counts.payload_bytes.saturating_add(bytes);
+            if self.is_sparse {
+                self.sparse_map.advance(bytes);
+            }
+            self.state = match remaining.saturating_sub(bytes) {
+                0 if !self.is_sparse || self.sparse_map.is_finished() => self.after_payload(),
+                remaining => State::AwaitingPayload { remaining },
+            };
+        }
+    }
+
+    /// Tells the parser that the input ended inside the current payload.
+    pub fn truncate_payload(&mut self) {
+        if let State::AwaitingPayload { remaining } = self.state {
+            self.truncate("a member's payload", self.payload_bytes, self.payload_bytes.saturating_sub(remaining));
+        }
+    }
+
+    fn report(&mut self, offset: u64, kind: AnomalyKind) {
+        self.anomalies.push(Anomaly { offset, kind });
+    }
+
+    /// Passes over `bytes` of the input and adds them to a counter.
+    fn consume(&mut self, bytes: usize, counter: fn(&mut ByteCounts) -> &mut u64) {
+        let counter = counter(&mut self.byte_counts);
+        *counter = counter.saturating_add(to_u64(bytes));
+        self.offset = self.offset.saturating_add(to_u64(bytes));
+    }
+
+    // Headers
+
+    fn read_header<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
+        if self.pending.is_none() {
+            self.extensions.local.clear();
+        }
+        let Some(header) = RawHeader::first(input) else {
+            if at_end && input.is_empty() {
+                self.rejoin_alternate();
+                self.alternate = None;
+                self.end_extensions();
+                if self.is_volume() {
+                    self.report(self.offset, AnomalyKind::NextVolume(0));
+                    self.is_damaged = true;
+                } else {
+                    self.report(self.offset, AnomalyKind::EndMarkerMissing);
+                }
+                self.state = State::Ended;
+                return Step::End;
+            }
+            return self.incomplete(input, at_end, "a member header", BLOCK_BYTES);
+        };
+        self.rejoin_alternate();
+        if header.is_zero() && !(self.has_whole_input && salvage::is_zeroed_header(input)) {
+            self.end_extensions();
+            self.state = State::AwaitingSecondZeroBlock;
+            return self.read_zero_block();
+        }
+        match header.checksum() {
+            Checksum::Unsigned => {}
+            Checksum::Signed => self.report(self.offset, AnomalyKind::SignedChecksum),
+            Checksum::Mismatch { stored, computed } => {
+                self.report_full_size_field();
+                self.report(self.offset, AnomalyKind::InvalidHeader { stored, computed });
+                if self.can_salvage && self.byte_counts.members > 0 {
+                    self.report(self.offset, AnomalyKind::SuspectMember);
+                }
+                return self.lose_sync(input, at_end);
+            }
+        }
+        if let Some(byte) = header.invalid_checksum_byte() {
+            self.report(self.offset, AnomalyKind::InvalidNumber("checksum", NumberError::TrailingByte(byte)));
+        }
+        match ExtensionKind::of(header.typeflag()) {
+            Some(kind) => self.read_extension(input, at_end, header, kind),
+            None => self.read_member(input, at_end, header),
+        }
+    }
+
+    fn read_extension<'p>(
+        &'p mut self,
+        input: &'p [u8],
+        at_end: bool,
+        header: RawHeader<'_>,
+        kind: ExtensionKind,
+    ) -> Step<'p> {
+        if let Err((field, error)) = header.check_numbers() {
+            self.report(self.offset, AnomalyKind::InvalidNumber(field, error));
+        }
+        let size = header.size().map_err(|error| AnomalyKind::InvalidNumber("size", error));
+        let size = match size.and_then(|size| size.unsigned().ok_or(AnomalyKind::NegativeNumber("size"))) {
+            Ok(size) => size,
+            Err(anomaly) => {
+                self.report(self.offset, anomaly);
+                return self.lose_sync(input, at_end);
+            }
+        };
+        let mut pending = self.pending.unwrap_or(PendingExtensions { offset: self.offset, headers: 0, bytes: 0 });
+        pending.headers = pending.headers.saturating_add(1);
+        pending.bytes = pending.bytes.saturating_add(size);
+        for (name, limit, wanted) in [
+            ("extension-headers", self.limits.extension_headers, pending.headers),
+            ("extension-bytes", self.limits.extension_bytes, pending.bytes),
+        ] {
+            if wanted > limit {
+                return self.stop_at_limit(input, name, limit, wanted);
+            }
+        }
+        let payload_bytes = to_usize(size);
+        let padded_bytes = payload_bytes.checked_next_multiple_of(BLOCK_BYTES).unwrap_or(usize::MAX);
+        let frame_bytes = padded_bytes.saturating_add(BLOCK_BYTES);
+        let Some(frame) = input.get(..frame_bytes) else {
+            return self.incomplete(input, at_end, "an extension header", frame_bytes);
+        };
+        let body = frame.get(BLOCK_BYTES..).unwrap_or_default();
+        let (payload, padding) = body.split_at_checked(payload_bytes).unwrap_or_default();
+        let payload_offset = self.offset.saturating_add(to_u64(BLOCK_BYTES));
+        if padding.iter().any(|byte| *byte != 0) {
+            self.report(payload_offset.saturating_add(size), AnomalyKind::NonZeroPadding);
+            let is_text = matches!(kind, ExtensionKind::LongName | ExtensionKind::LongLink);
+            if is_text && padding.first() != Some(&0) && !payload.contains(&0) {
+                self.report(self.offset, AnomalyKind::MisplacedField(MisplacedField::NameInPadding));
+            }
+        }
+        let Self { extensions, anomalies, .. } = self;
+        let overrides = if kind == ExtensionKind::Global { &mut extensions.global } else { &mut extensions.local };
+        overrides.read(kind, payload, &mut |offset, kind| {
+            anomalies.push(Anomaly { offset: payload_offset.saturating_add(to_u64(offset)), kind });
+        });
+        // A global header needs no member after it.
+        if kind != ExtensionKind::Global {
+            self.pending = Some(pending);
+        }
+        self.consume(frame_bytes, |counts| &mut counts.header_bytes);
+        Step::Frame { consumed: frame_bytes, frame: Frame::Extension(kind) }
+    }
+
+    /// Reports extension headers that no member follows.
+    fn end_extensions(&mut self) {
+        if let Some(pending) = self.pending.take() {
+            self.report(pending.offset, AnomalyKind::OrphanExtension);
+        }
+        if let Some((offset, _)) = self.access_list.take() {
+            self.report(offset, AnomalyKind::MisplacedField(MisplacedField::LoneAccessList));
+        }
+    }
+
+    fn read_member<'p>(&'p mut self, input: &'p [u8], at_end: bool, header: RawHeader<'p>) -> Step<'p> {
+        let offset = self.offset;
+        let first_header = self.pending.take().map_or(offset, |pending| pending.offset);
+        if let Some(list) = self.extensions.local.dumpdir.take() {
+            self.report(first_header, AnomalyKind::Incremental(list));
+        }
+        let mut anomalies: Vec<AnomalyKind> = Vec::new();
+        let name = header.name();
+        let is_joined = join_prefix(header, name, &mut self.joined_path, &mut |kind| anomalies.push(kind));
+        let layout = {
+            let path = if is_joined { &self.joined_path } else { name };
+            let path = self.extensions.local.path.value().unwrap_or(path);
+            payload_layout(header, path, &self.extensions.local, &mut |kind| anomalies.push(kind))
+        };
+        let layout = match layout {
+            Ok(layout) => layout,
+            Err(kind) => {
+                anomalies.push(kind);
+                self.anomalies.extend(anomalies.into_iter().map(|kind| Anomaly { offset, kind }));
+                return self.lose_sync(input, at_end);
+            }
+        };
+        self.consume(BLOCK_BYTES, |counts| &mut counts.header_bytes);
+        self.byte_counts.members = self.byte_counts.members.saturating_add(1);
+        self.begin_payload(header, &layout);
+        let salvaged = self.has_salvaged;
+        if self.has_whole_input {
+            self.end_at_early_header(input);
+        }
+        let path = if is_joined { &self.joined_path } else { name };
+        let path = self.extensions.local.path.value().unwrap_or(path);
+        if let Some((offset, owner)) = self.access_list.take()
+            && owner != path
+        {
+            self.anomalies.push(Anomaly { offset, kind: AnomalyKind::MisplacedField(MisplacedField::LoneAccessList) });
+        }
+        if !self.has_access_times && header.typeflag() != b'S' && header.has_access_time() {
+            self.has_access_times = true;
+            anomalies.push(AnomalyKind::AccessTimes);
+        }
+        match header.typeflag() {
+            b'A' => self.access_list = Some((offset, path.to_vec())),
+            b'M' => self.has_volume_header = true,
+            b'V' if self.byte_counts.members > 1 => {
+                anomalies.push(AnomalyKind::MisplacedField(MisplacedField::LateVolumeLabel));
+            }
+            b'V' => self.has_volume_header = is_volume_label(name),
+            _ => {}
+        }
+        if let Some(chain) = &mut self.alternate {
+            chain.add_missing(path);
+        } else if let Some(size) = layout.alternate {
+            self.alternate = next_header(self.offset, size.bytes)
+                .filter(|other| next_header(self.offset, layout.stored_size) != Some(*other))
+                .map(|other| AlternateChain::new(offset, other, size));
+        }
+        let report = &mut |kind| anomalies.push(kind);
+        let entry = Entry {
+            archive: self.byte_counts.further_archives,
+            salvaged,
+            ..build_entry(header, path, &layout, &self.extensions, first_header, &self.limits, report)
+        };
+        if !anomalies.is_empty() {
+            self.anomalies.extend(anomalies.into_iter().map(|kind| Anomaly { offset, kind }));
+        }
+        Step::Frame { consumed: BLOCK_BYTES, frame: Frame::Member(Member { header, entry }) }
+    }
+
+    // Payload
+
+    fn begin_payload(&mut self, header: RawHeader<'_>, layout: &PayloadLayout) {
+        self.payload_bytes = layout.stored_size;
+        self.is_member_damaged = false;
+        self.is_sparse = layout.kind == EntryKind::Sparse;
+        let is_octal = self.extensions.local.size.is_none() && !header.has_binary_size();
+        self.next_by_octal_size = next_header(self.offset, layout.stored_size).filter(|_| is_octal);
+        self.is_previous_intact = self.payload_bytes == 0;
+        if !self.is_sparse {
+            self.state = match self.payload_bytes {
+                0 => State::AwaitingHeader,
+                remaining => State::AwaitingPayload { remaining },
+            };
+            return;
+        }
+        self.real_size = layout.real_size;
+        self.sparse_map.clear(self.limits.sparse_regions);
+        let pax_map = &self.extensions.local.sparse_map;
+        if header.typeflag() == b'S' {
+            let (entries, is_extended) = header_entries(header);
+            self.sparse_map.read_entries(entries);
+            if is_extended {
+                self.sparse_map.expect_block();
+                self.state = State::AwaitingSparseBlock;
+                return;
+            }
+        } else {
+            pax_map.copy_to(&mut self.sparse_map);
+            if pax_map.is_in_payload() {
+                self.text_map = TextMapParser::default();
+                self.state = State::AwaitingTextMap { remaining: self.payload_bytes };
+                return;
+            }
+        }
+        self.finish_sparse_map(self.payload_bytes);
+    }
+
+    fn read_sparse_block<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
+        let Some(block) = RawHeader::first(input) else {
+            return self.incomplete(input, at_end, "a sparse map", BLOCK_BYTES);
+        };
+        let (entries, is_extended) = block_entries(block.block());
+        self.sparse_map.read_entries(entries);
+        self.consume(BLOCK_BYTES, |counts| &mut counts.header_bytes);
+        if is_extended {
+            self.sparse_map.expect_block();
+        } else {
+            self.finish_sparse_map(self.payload_bytes);
+        }
+        Step::Frame { consumed: BLOCK_BYTES, frame: Frame::SparseMap }
+    }
+
+    fn read_text_map<'p>(&'p mut self, input: &'p [u8], at_end: bool, remaining: u64) -> Step<'p> {
+        let bytes = usize::try_from(remaining).unwrap_or(BLOCK_BYTES).min(BLOCK_BYTES);
+        let Some(block) = input.get(..bytes) else {
+            return self.incomplete(input, at_end, "a sparse map", bytes);
+        };
+        let remaining = remaining.saturating_sub(to_u64(bytes));
+        let map_end = self.text_map.read(block, &mut self.sparse_map);
+        if let Some(end) = map_end
+            && block.get(end..).unwrap_or_default().iter().any(|byte| *byte != 0)
+        {
+            self.report(self.offset.saturating_add(to_u64(end)), AnomalyKind::NonZeroPadding);
+        }
+        self.consume(bytes, |counts| &mut counts.header_bytes);
+        if map_end.is_none() && remaining > 0 {
+            self.state = State::AwaitingTextMap { remaining };
+        } else {
+            if map_end.is_none() {
+                self.sparse_map.set_error(SparseMapError::Truncated);
+            }
+            self.finish_sparse_map(remaining);
+        }
+        Step::Frame { consumed: bytes, frame: Frame::SparseMap }
+    }
+
+    /// Checks the sparse map, and begins with the file's `stored` bytes.
+    fn finish_sparse_map(&mut self, stored: u64) {
+        let (limit, wanted) = (self.limits.sparse_regions, self.sparse_map.count());
+        if wanted > limit {
+            self.report(self.offset, AnomalyKind::Limit { name: "sparse-regions", limit, wanted });
+            self.sparse_map.replace_by_one_region(stored);
+            self.is_member_damaged = true;
+        } else if let Err(error) = self.sparse_map.finish(stored, self.real_size) {
+            self.report(self.offset, AnomalyKind::SparseMap(error));
+            self.is_member_damaged = true;
+        } else if let Some(error) = self.sparse_map.ends_early() {
+            self.report(self.offset, AnomalyKind::SparseMap(error));
+        }
+        self.state = match stored {
+            0 if self.sparse_map.is_finished() => self.after_payload(),
+            remaining => State::AwaitingPayload { remaining },
+        };
+    }
+
+    fn next_payload<'p>(&'p mut self, input: &'p [u8], at_end: bool, remaining: u64) -> Step<'p> {
+        let mut bytes = remaining;
+        if self.is_sparse {
+            match self.sparse_map.next_extent() {
+                Some(Extent::Hole(hole)) => {
+                    if remaining == 0 && self.sparse_map.is_finished() {
+                        self.state = self.after_payload();
+                    }
+                    return Step::Frame { consumed: 0, frame: Frame::Hole(hole) };
+                }
+                Some(Extent::Data(data)) => bytes = bytes.min(data),
+                None => {}
+            }
+        }
+        // Stop where other readers look for a header, to see what they find.
+        while let Some(chain) = &mut self.alternate {
+            if chain.next_header != self.offset {
+                if chain.next_header > self.offset {
+                    bytes = bytes.min(chain.next_header.saturating_sub(self.offset));
+                }
+                break;
+            }
+            let block = RawHeader::first(input);
+            if block.is_none() && !at_end {
+                return Step::Need(BLOCK_BYTES);
+            }
+            if let ControlFlow::Break(differential) = chain.follow(block) {
+                self.end_alternate(differential);
+            }
+        }
+        Step::Frame { consumed: 0, frame: Frame::Payload(bytes) }
+    }
+
+    fn after_payload(&self) -> State {
+        let block = to_u64(BLOCK_BYTES);
+        let excess = self.payload_bytes.checked_rem(block).unwrap_or(0);
+        match usize::try_from(block.saturating_sub(excess)) {
+            Ok(bytes) if excess != 0 => State::AwaitingPadding { bytes },
+            _ => State::AwaitingHeader,
+        }
+    }
+
+    fn read_padding<'p>(&'p mut self, input: &'p [u8], at_end: bool, bytes: usize) -> Step<'p> {
+        let Some(padding) = input.get(..bytes) else {
+            return self.incomplete(input, at_end, "a member's padding", bytes);
+        };
+        // Comparing all bytes at once is fastest, and nearly always enough.
+        let is_zero = Some(padding) == const { &[0; BLOCK_BYTES] }.get(..bytes);
+        if !is_zero && let Some(index) = padding.iter().position(|byte| *byte != 0) {
+            self.report(self.offset.saturating_add(to_u64(index)), AnomalyKind::NonZeroPadding);
+        }
+        self.is_previous_intact = is_zero;
+        self.consume(bytes, |counts| &mut counts.padding_bytes);
+        self.state = State::AwaitingHeader;
+        Step::Frame { consumed: bytes, frame: Frame::Padding }
+    }
+
+    // Other readers
+
+    /// Called where this parser looks for a header: the other readers may do so too, or may have passed this offset.
+    fn rejoin_alternate(&mut self) {
+        let offset = self.offset;
+        let differential = match &mut self.alternate {
+            Some(chain) if chain.next_header == offset => chain.rejoin(),
+            Some(chain) if chain.next_header < offset => chain.end_without_header(chain.next_header),
+            _ => return,
+        };
+        self.end_alternate(differential);
+    }
+
+    fn end_alternate(&mut self, differential: Option<Differential>) {
+        if let (Some(chain), Some(differential)) = (self.alternate.take(), differential) {
+            self.report(chain.start, AnomalyKind::ParserDifferential(Box::new(differential)));
+        }
+    }
+}

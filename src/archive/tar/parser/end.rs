@@ -1,0 +1,274 @@
+//! States after the last member and after damage: the end-of-archive marker, trailing data, truncation, lost sync.
+
+use veritar_core::{to_u64, to_usize};
+
+use super::{AlternateChain, AnomalyKind, BLOCK_BYTES, EndMarker, Extensions, Frame, Parser, RawHeader, State, Step};
+use crate::tar::header::find_header;
+
+/// By default, GNU tar writes records of 20 blocks. A volume ends after a record, and so does an archive whose writer was killed:
+/// without a label, they look the same.
+const RECORD_BYTES: u64 = 20 * 512;
+
+/// Programs that write sizes without their upper bits lose a multiple of this.
+const WRAPPED_BYTES: u64 = 1 << 32;
+
+/// The greatest number of 11 octal digits.
+const MAX_OCTAL_SIZE: u64 = 0o77_777_777_777;
+
+/// The most blocks that a record has by POSIX.
+const MAX_RECORD_BLOCKS: u64 = 128;
+
+/// Some programs write larger records to tapes and disks, always a power of two.
+const MAX_TAPE_RECORD_BYTES: u64 = 16 << 20;
+
+/// Whether `zeros` at the end of an archive of `bytes` can be the rest of its last record.
+fn fills_record(bytes: u64, zeros: u64) -> bool {
+    let block = to_u64(BLOCK_BYTES);
+    let records = (1..=MAX_RECORD_BLOCKS).filter_map(|blocks| blocks.checked_mul(block));
+    let tape_records =
+        std::iter::successors(Some(MAX_RECORD_BLOCKS.saturating_mul(block)), |bytes| bytes.checked_mul(2))
+            .take_while(|record| *record <= MAX_TAPE_RECORD_BYTES);
+    zeros <= RECORD_BYTES || records.chain(tape_records).any(|record| zeros <= record && bytes.is_multiple_of(record))
+}
+
+impl Parser {
+    pub(super) fn read_zero_block(&mut self) -> Step<'static> {
+        self.consume(BLOCK_BYTES, |counts| &mut counts.end_marker_bytes);
+        Step::Frame { consumed: BLOCK_BYTES, frame: Frame::EndMarker }
+    }
+
+    pub(super) fn read_second_zero_block<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
+        let block = RawHeader::first(input);
+        if block.is_none() && !at_end {
+            return Step::Need(BLOCK_BYTES);
+        }
+        let is_marker = block.is_some_and(RawHeader::is_zero);
+        if self.byte_counts.further_archives == 0 {
+            self.end_marker = if is_marker { EndMarker::Complete } else { EndMarker::Short };
+        }
+        if !is_marker && block.is_some_and(RawHeader::is_valid) {
+            self.report(self.offset, AnomalyKind::LoneZeroBlock);
+            return self.begin_further_archive(input, at_end);
+        }
+        self.state = State::AwaitingEndOfInput { since: self.offset, trailing_data: None };
+        if is_marker {
+            return self.read_zero_block();
+        }
+        self.report(self.offset.saturating_sub(to_u64(BLOCK_BYTES)), AnomalyKind::EndMarkerShort);
+        self.step(input, at_end)
+    }
+
+    /// Reads whole blocks, because another archive can only start at one.
+    pub(super) fn read_trailer<'p>(
+        &'p mut self,
+        input: &'p [u8],
+        at_end: bool,
+        since: u64,
+        mut trailing_data: Option<u64>,
+    ) -> Step<'p> {
+        let mut consumed: usize = 0;
+        while let Some(rest) = input.get(consumed..).filter(|rest| !rest.is_empty()) {
+            let header = RawHeader::first(rest);
+            if header.is_none() && !at_end {
+                break;
+            }
+            let block = rest.get(..BLOCK_BYTES).unwrap_or(rest);
+            if !header.is_some_and(RawHeader::is_zero)
+                && let Some(index) = block.iter().position(|byte| *byte != 0)
+            {
+                let offset = self.offset.saturating_add(to_u64(consumed));
+                if header.is_some_and(RawHeader::is_valid) {
+                    if consumed > 0 {
+                        break;
+                    }
+                    self.report_wrapped_size();
+                    self.report_trailing_data(trailing_data);
+                    self.report(offset, AnomalyKind::SecondArchive);
+                    return self.begin_further_archive(input, at_end);
+                }
+                trailing_data.get_or_insert(offset.saturating_add(to_u64(index)));
+            }
+            consumed = consumed.saturating_add(block.len());
+        }
+        self.state = State::AwaitingEndOfInput { since, trailing_data };
+        if consumed > 0 {
+            self.consume(consumed, |counts| &mut counts.trailer_bytes);
+            return Step::Frame { consumed, frame: Frame::Trailer };
+        }
+        if !at_end {
+            return Step::Need(BLOCK_BYTES);
+        }
+        self.report_wrapped_size();
+        self.report_trailing_data(trailing_data);
+        let zeros = self.offset.saturating_sub(since);
+        if trailing_data.is_none() && self.byte_counts.members > 0 && !fills_record(self.offset, zeros) {
+            self.report(since, AnomalyKind::ZerosAtEnd { bytes: zeros });
+        }
+        let partial = self.offset.checked_rem(to_u64(BLOCK_BYTES)).unwrap_or(0);
+        if partial > 0 && trailing_data.is_none() && self.end_marker == EndMarker::Complete {
+            self.report(self.offset.saturating_sub(partial), AnomalyKind::PartialBlock { bytes: partial });
+        }
+        let offset = self.offset;
+        let chain = self.alternate.as_mut().filter(|chain| chain.next_header <= offset);
+        let differential = chain.and_then(AlternateChain::stop);
+        self.end_alternate(differential);
+        self.state = State::Ended;
+        Step::End
+    }
+
+    fn report_trailing_data(&mut self, start: Option<u64>) {
+        if let Some(start) = start {
+            self.report_full_size_field();
+            self.report(start, AnomalyKind::TrailingData { bytes: self.offset.saturating_sub(start) });
+        }
+    }
+
+    fn begin_further_archive<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
+        self.byte_counts.further_archives = self.byte_counts.further_archives.saturating_add(1);
+        self.extensions = Extensions::default();
+        self.state = State::AwaitingHeader;
+        self.step(input, at_end)
+    }
+
+    pub(super) fn lose_sync<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
+        (self.is_damaged, self.alternate, self.pending) = (true, None, None);
+        let since = self.offset;
+        self.state = State::AwaitingResync { since, is_damage: true };
+        // A valid header whose fields make no sense must not be found again.
+        if RawHeader::is_header(input) {
+            return self.skip_lost(BLOCK_BYTES);
+        }
+        self.resync(input, at_end, since, true)
+    }
+
+    pub(super) fn stop_at_limit<'p>(
+        &'p mut self,
+        input: &'p [u8],
+        name: &'static str,
+        limit: u64,
+        wanted: u64,
+    ) -> Step<'p> {
+        self.report(self.offset, AnomalyKind::Limit { name, limit, wanted });
+        (self.is_damaged, self.alternate) = (true, None);
+        self.state = State::AwaitingResync { since: self.offset, is_damage: false };
+        self.skip_lost(input.len())
+    }
+
+    pub(super) fn resync<'p>(&'p mut self, input: &'p [u8], at_end: bool, since: u64, is_damage: bool) -> Step<'p> {
+        let bytes = self.offset.saturating_sub(since);
+        if input.is_empty() {
+            if !at_end {
+                return Step::Need(1);
+            }
+            if is_damage && bytes > 0 {
+                // Only the end of the archive follows a member that comes last.
+                if self.bytes_past_wrapped_size().is_some_and(|bytes| (1..=RECORD_BYTES).contains(&bytes)) {
+                    self.report_wrapped_size();
+                }
+                self.report(since, AnomalyKind::Lost { bytes });
+            }
+            self.state = State::Ended;
+            return Step::End;
+        }
+        if !self.can_salvage || !is_damage {
+            return self.skip_to_wrapped_header(input, at_end);
+        }
+        match find_header(input, self.offset) {
+            Some(0) => {
+                self.report(self.offset, AnomalyKind::Resynced { bytes });
+                self.has_salvaged = true;
+                self.state = State::AwaitingHeader;
+                self.step(input, at_end)
+            }
+            Some(index) => self.skip_lost(index),
+            None if at_end => self.skip_lost(input.len()),
+            // A header may start in the last 511 bytes.
+            None => match input.len().checked_sub(BLOCK_BYTES) {
+                Some(index) => self.skip_lost(index.saturating_add(1)),
+                None => Step::Need(BLOCK_BYTES),
+            },
+        }
+    }
+
+    /// Skips the input up to where a header follows if the size of the last member was too large for its field.
+    fn skip_to_wrapped_header<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
+        let Some(past) = self.bytes_past_wrapped_size() else { return self.skip_lost(input.len()) };
+        if past > 0 {
+            let missing = to_usize(WRAPPED_BYTES.saturating_sub(past));
+            return self.skip_lost(input.len().min(missing));
+        }
+        if input.len() < BLOCK_BYTES && !at_end {
+            return Step::Need(BLOCK_BYTES);
+        }
+        if RawHeader::is_header(input) {
+            self.report_wrapped_size();
+        }
+        self.skip_lost(input.len().min(BLOCK_BYTES))
+    }
+
+    /// Bytes after the last offset at which the next header may be because the size of a member lost its upper bits. `None` where no
+    /// member can have that size.
+    fn bytes_past_wrapped_size(&self) -> Option<u64> {
+        let excess = self.offset.checked_sub(self.next_by_octal_size?)?;
+        excess.checked_rem(WRAPPED_BYTES)
+    }
+
+    /// Reports the last member if its size lost its upper bits: then it ends before this offset.
+    fn report_wrapped_size(&mut self) {
+        let Some(next) = self.next_by_octal_size.filter(|next| *next < self.offset) else { return };
+        let lost = self.offset.saturating_sub(next).checked_div(WRAPPED_BYTES).unwrap_or(0);
+        if lost > 0 && self.bytes_past_wrapped_size().is_some_and(|bytes| bytes <= RECORD_BYTES) {
+            let size = self.payload_bytes.saturating_add(lost.saturating_mul(WRAPPED_BYTES));
+            self.report(next, AnomalyKind::SizeOverflow { size: Some(size) });
+            self.next_by_octal_size = None;
+        }
+    }
+
+    /// Reports the last member if its size field has the greatest number: some programs write it for every larger size.
+    pub(super) fn report_full_size_field(&mut self) {
+        if self.payload_bytes == MAX_OCTAL_SIZE && self.next_by_octal_size.take().is_some() {
+            self.report(self.offset, AnomalyKind::SizeOverflow { size: None });
+        }
+    }
+
+    fn skip_lost(&mut self, bytes: usize) -> Step<'static> {
+        self.consume(bytes, |counts| &mut counts.lost_bytes);
+        Step::Frame { consumed: bytes, frame: Frame::Lost }
+    }
+
+    /// The answer to an input that is shorter than `needed`, which has to be in one piece.
+    pub(super) fn incomplete(
+        &mut self,
+        input: &[u8],
+        at_end: bool,
+        inside: &'static str,
+        needed: usize,
+    ) -> Step<'static> {
+        if !at_end {
+            return Step::Need(needed);
+        }
+        self.truncate(inside, to_u64(needed), to_u64(input.len()));
+        self.skip_lost(input.len())
+    }
+
+    /// Whether a header says that this is one volume of several.
+    pub(super) fn is_volume(&self) -> bool {
+        self.has_volume_header || self.extensions.global.is_volume
+    }
+
+    pub(super) fn truncate(&mut self, inside: &'static str, expected: u64, actual: u64) {
+        let is_payload = matches!(self.state, State::AwaitingPayload { .. });
+        let may_continue = is_payload && self.offset.is_multiple_of(RECORD_BYTES);
+        self.report(
+            self.offset,
+            if may_continue && self.is_volume() {
+                AnomalyKind::NextVolume(expected.saturating_sub(actual))
+            } else {
+                AnomalyKind::Truncated { inside, expected, actual, may_continue }
+            },
+        );
+        (self.is_damaged, self.is_member_damaged) = (true, true);
+        self.alternate = None;
+        self.state = State::Ended;
+    }
+}

@@ -1,0 +1,485 @@
+//! Writes member headers: the blocks before a payload, the padding after it, and the end of the archive.
+//!
+//! ```text
+//! write_header                                             (payload)   padding_bytes      end_marker_bytes
+//! [pax header] member header [sparse map]                      ──►      zeros   ──► … ──►  zeros up to a record
+//! ```
+//!
+//! Everything that fits is written as ustar, the rest in a pax header, and files with holes in GNU sparse format 1.0:
+//! all readers agree on these. Fields that would be ambiguous are a [`HeaderError`]; nothing is shortened.
+
+use thiserror::Error;
+use veritar_core::{Attribute, Entry, EntryKind, Limits, Timestamp, escaped_short, to_u64};
+
+use super::extension::is_attribute_keyword;
+use super::header::BLOCK_BYTES;
+use veritar_core::Region;
+
+#[doc(inline)]
+pub use veritar_core::{HeaderFields, ToHeaderFields};
+
+/// Size of a record: twenty blocks, the default blocking factor of tar. An archive ends at a whole record.
+pub const RECORD_BYTES: u64 = 10_240;
+
+/// Why a member cannot be written so that every reader understands it.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum HeaderError {
+    /// The path is empty.
+    #[error("its name is empty")]
+    EmptyName,
+    /// The path of something other than a directory ends in a slash.
+    #[error("its name ends in a slash, but it is not a directory")]
+    TrailingSlash,
+    /// A link without a target, or a target without a link.
+    #[error("links need a link target, and only links have one")]
+    LinkTarget,
+    /// A text field with a NUL, where many readers cut it.
+    #[error("its {0} contains a NUL")]
+    NulByte(&'static str),
+    /// A text that is not UTF-8, as pax requires, and too long for its ustar field.
+    #[error("its {0} is not UTF-8 and too long for a ustar header")]
+    NotUtf8(&'static str),
+    /// A number that readers reject.
+    #[error("its {0} is out of range")]
+    Number(&'static str),
+    /// Content or a sparse map for something that has none.
+    #[error("it has content or a sparse map, which its kind cannot have")]
+    UnexpectedContent,
+    /// A kind that cannot be written.
+    #[error("members of kind \"{}\" cannot be written", .0.as_str())]
+    Kind(EntryKind),
+    /// A device without numbers, or numbers without a device.
+    #[error("devices need device numbers, and only devices have them")]
+    DeviceNumbers,
+    /// Regions that overlap, are out of order, or exceed the file.
+    #[error("its sparse regions overlap, are out of order, or exceed its size")]
+    Regions,
+    /// An attribute that pax cannot express: its name is empty, repeated or contains `=` or NUL, or its value is empty.
+    #[error("attribute {} cannot be written to a pax header", escaped_short(.0))]
+    Attribute(Vec<u8>),
+    /// A default limit of the parser: its name, its value, and the value needed.
+    #[error("{2} exceeds the {0} limit of {1}")]
+    Limit(&'static str, u64, u64),
+}
+
+/// The number of zeros that end an archive of `archive_bytes`: the end-of-archive marker, and up to a whole record.
+#[must_use]
+pub fn end_marker_bytes(archive_bytes: u64) -> u64 {
+    let end = archive_bytes.saturating_add(to_u64(2_usize.saturating_mul(BLOCK_BYTES)));
+    end.checked_next_multiple_of(RECORD_BYTES).unwrap_or(end).saturating_sub(archive_bytes)
+}
+
+/// The number of zeros between a payload of `payload_bytes` and the next block.
+#[must_use]
+pub fn padding_bytes(payload_bytes: u64) -> usize {
+    let excess = payload_bytes.checked_rem(to_u64(BLOCK_BYTES)).and_then(|excess| usize::try_from(excess).ok());
+    excess.filter(|excess| *excess > 0).map_or(0, |excess| BLOCK_BYTES.saturating_sub(excess))
+}
+
+/// Appends all headers of a member to `out`, and returns the number of payload bytes that the caller has to write next,
+/// followed by [`padding_bytes`] zeros. Numbers that are too large for their field go to the pax header.
+///
+/// `member` is an [`Entry`] or [`HeaderFields`]. The payload of a sparse file is its regions, one after the other.
+///
+/// # Errors
+/// The member cannot be written; `out` is unchanged.
+pub fn write_header(member: &impl ToHeaderFields, out: &mut Vec<u8>) -> Result<u64, HeaderError> {
+    let fields = member.to_header_fields();
+    write_sparse_header(&fields.to_entry(), fields.regions, out)
+}
+
+/// Does the same for an [`EntryKind::Sparse`] file, whose payload is its `regions`, one after the other. Other members have none.
+///
+/// # Errors
+/// The member cannot be written; `out` is unchanged.
+pub fn write_sparse_header(entry: &Entry<'_>, regions: &[Region], out: &mut Vec<u8>) -> Result<u64, HeaderError> {
+    /// Leaves room for padding in 63 bits.
+    const MAX_SIZE: u64 = i64::MAX.cast_unsigned().saturating_sub(512);
+    let typeflag = check(entry, regions)?;
+    let map = (entry.kind == EntryKind::Sparse).then(|| SparseMapText::new(entry.size, regions)).transpose()?;
+    let payload_bytes = map.as_ref().map_or(entry.size, |map| map.stored);
+    let size = map.as_ref().map_or(Some(payload_bytes), |map| payload_bytes.checked_add(to_u64(map.text.len())));
+    let size = size.filter(|size| *size <= MAX_SIZE).ok_or(HeaderError::Number("size"))?;
+    let mut block = HeaderBlock::new(typeflag, entry.mode);
+    let mut records = Vec::new();
+    if map.is_some() {
+        push_record(&mut records, b"GNU.sparse.major", b"1");
+        push_record(&mut records, b"GNU.sparse.minor", b"0");
+        push_record(&mut records, b"GNU.sparse.realsize", entry.size.to_string().as_bytes());
+    }
+    let placeholder = map.is_some().then(|| in_folder(entry.path, b"GNUSparseFile.0"));
+    block.path(entry.path, placeholder.as_deref(), &mut records)?;
+    block.text((157, 100), ("linkpath", "link target"), entry.link, &mut records)?;
+    block.number((124, 11), "size", size, &mut records);
+    block.number((108, 7), "uid", entry.uid, &mut records);
+    block.number((116, 7), "gid", entry.gid, &mut records);
+    block.time(entry.mtime, &mut records)?;
+    // POSIX requires these two to end in a NUL, unlike name and link target.
+    block.text((265, 31), ("uname", "owner name"), entry.uname, &mut records)?;
+    block.text((297, 31), ("gname", "group name"), entry.gname, &mut records)?;
+    let (major, minor) = entry.device.unwrap_or_default();
+    if !block.octal(329, 7, major) || !block.octal(337, 7, minor) {
+        return Err(HeaderError::Number("device number"));
+    }
+    push_attributes(entry.attributes, &mut records)?;
+    write_pax_header(entry, &records, out)?;
+    out.extend_from_slice(&block.with_checksum());
+    if let Some(map) = map {
+        out.extend_from_slice(&map.text);
+    }
+    Ok(payload_bytes)
+}
+
+/// Appends a global header that says that the members were salvaged, so that the archive does not pass for a whole one.
+#[doc(hidden)]
+pub fn write_salvage_mark(text: &str, out: &mut Vec<u8>) {
+    let mut records = Vec::new();
+    push_record(&mut records, b"comment", [super::extension::SALVAGED_COMMENT, text].concat().as_bytes());
+    let mut block = HeaderBlock::new(b'g', 0o644);
+    block.put(0, b"pax_global_header");
+    for (offset, digits, number) in [(108, 7, 0), (116, 7, 0), (124, 11, to_u64(records.len())), (136, 11, 0)] {
+        block.octal(offset, digits, number);
+    }
+    out.extend_from_slice(&block.with_checksum());
+    out.extend_from_slice(&records);
+    pad_to_block(out);
+}
+
+/// Checks the entry for contradictions and against the parser's limits, and returns the typeflag.
+fn check(entry: &Entry<'_>, regions: &[Region]) -> Result<u8, HeaderError> {
+    let typeflag = match entry.kind {
+        EntryKind::File | EntryKind::Sparse => b'0',
+        EntryKind::Hardlink => b'1',
+        EntryKind::Symlink => b'2',
+        EntryKind::Character => b'3',
+        EntryKind::Block => b'4',
+        EntryKind::Directory => b'5',
+        EntryKind::Fifo => b'6',
+        EntryKind::Contiguous => b'7',
+        EntryKind::Other => return Err(HeaderError::Kind(entry.kind)),
+    };
+    if entry.path.is_empty() {
+        return Err(HeaderError::EmptyName);
+    }
+    let texts =
+        [("name", entry.path), ("link target", entry.link), ("owner name", entry.uname), ("group name", entry.gname)];
+    if let Some((field, _)) = texts.iter().find(|(_, text)| text.contains(&0)) {
+        return Err(HeaderError::NulByte(field));
+    }
+    if entry.path.ends_with(b"/") && entry.kind != EntryKind::Directory {
+        return Err(HeaderError::TrailingSlash);
+    }
+    if matches!(entry.kind, EntryKind::Hardlink | EntryKind::Symlink) == entry.link.is_empty() {
+        return Err(HeaderError::LinkTarget);
+    }
+    if matches!(entry.kind, EntryKind::Character | EntryKind::Block) != entry.device.is_some() {
+        return Err(HeaderError::DeviceNumbers);
+    }
+    if entry.size > 0 && !entry.kind.is_file() || !regions.is_empty() && entry.kind != EntryKind::Sparse {
+        return Err(HeaderError::UnexpectedContent);
+    }
+    if entry.mode > 0o7777 {
+        return Err(HeaderError::Number("mode"));
+    }
+    let limits = Limits::default();
+    let depth = to_u64(entry.path.split(|byte| *byte == b'/').filter(|part| !part.is_empty()).count());
+    for (name, limit, wanted) in [
+        ("path-bytes-warn", limits.path_bytes_warn, to_u64(entry.path.len())),
+        ("path-depth", limits.path_depth, depth),
+        // The map may need one more region at its end.
+        ("sparse-regions", limits.sparse_regions, to_u64(regions.len()).saturating_add(1)),
+    ] {
+        if wanted > limit {
+            return Err(HeaderError::Limit(name, limit, wanted));
+        }
+    }
+    Ok(typeflag)
+}
+
+/// A sparse map in format 1.0: the number of regions, then the offset and length of each, as decimal lines.
+struct SparseMapText {
+    text: Vec<u8>,
+    /// Bytes of all regions.
+    stored: u64,
+}
+
+impl SparseMapText {
+    fn new(size: u64, regions: &[Region]) -> Result<Self, HeaderError> {
+        let (mut end, mut stored) = (0_u64, 0_u64);
+        for region in regions {
+            if region.offset < end {
+                return Err(HeaderError::Regions);
+            }
+            end = region.offset.checked_add(region.bytes).ok_or(HeaderError::Regions)?;
+            stored = stored.saturating_add(region.bytes);
+        }
+        if end > size {
+            return Err(HeaderError::Regions);
+        }
+        // Without a region at its end, GNU tar restores the file without its last hole.
+        let last = (end < size || regions.is_empty()).then_some(Region { offset: size, bytes: 0 });
+        let count = regions.len().saturating_add(usize::from(last.is_some()));
+        let mut text = format!("{count}\n").into_bytes();
+        for region in regions.iter().chain(&last) {
+            text.extend_from_slice(format!("{}\n{}\n", region.offset, region.bytes).as_bytes());
+        }
+        pad_to_block(&mut text);
+        Ok(Self { text, stored })
+    }
+}
+
+fn pad_to_block(bytes: &mut Vec<u8>) {
+    bytes.resize(bytes.len().checked_next_multiple_of(BLOCK_BYTES).unwrap_or(bytes.len()), 0);
+}
+
+/// Inserts `folder` before the last component of `path`: the name that readers without pax give to the file.
+fn in_folder(path: &[u8], folder: &[u8]) -> Vec<u8> {
+    let path = path.strip_suffix(b"/").unwrap_or(path);
+    let split = path.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash.saturating_add(1));
+    let (parents, name) = path.split_at_checked(split).unwrap_or((&[], path));
+    [parents, folder, b"/", name].concat()
+}
+
+fn push_attributes(attributes: &[Attribute], records: &mut Vec<u8>) -> Result<(), HeaderError> {
+    let mut keywords: Vec<Vec<u8>> = Vec::new();
+    for Attribute { name, value } in attributes {
+        let prefix: &[u8] = if is_attribute_keyword(name) { b"" } else { b"SCHILY.xattr." };
+        let keyword = [prefix, name].concat();
+        let is_invalid = name.is_empty() || value.is_empty() || name.iter().any(|byte| matches!(byte, 0 | b'='));
+        if is_invalid || keywords.contains(&keyword) {
+            return Err(HeaderError::Attribute(name.clone()));
+        }
+        push_record(records, &keyword, value);
+        keywords.push(keyword);
+    }
+    Ok(())
+}
+
+/// Appends a pax extended header, unless there are no records.
+fn write_pax_header(entry: &Entry<'_>, records: &[u8], out: &mut Vec<u8>) -> Result<(), HeaderError> {
+    if records.is_empty() {
+        return Ok(());
+    }
+    let (limit, wanted) = (Limits::default().extension_bytes, to_u64(records.len()));
+    if wanted > limit {
+        return Err(HeaderError::Limit("extension-bytes", limit, wanted));
+    }
+    let mut block = HeaderBlock::new(b'x', 0o644);
+    let name = in_folder(entry.path, b"PaxHeaders");
+    block.put(0, name.get(..100).unwrap_or(&name));
+    block.octal(124, 11, wanted);
+    // Readers without pax extract this header as a file, with the time of the member.
+    let seconds = u64::try_from(entry.mtime.seconds).unwrap_or(0);
+    if !block.octal(136, 11, seconds) {
+        block.octal(136, 11, 0);
+    }
+    block.octal(108, 7, 0);
+    block.octal(116, 7, 0);
+    out.extend_from_slice(&block.with_checksum());
+    out.extend_from_slice(records);
+    pad_to_block(out);
+    Ok(())
+}
+
+/// Appends `LENGTH KEYWORD=VALUE\n`, where the length counts its own digits.
+fn push_record(records: &mut Vec<u8>, keyword: &[u8], value: &[u8]) {
+    let rest = keyword.len().saturating_add(value.len()).saturating_add(3);
+    let digits = |number: usize| usize::try_from(number.checked_ilog10().unwrap_or(0)).unwrap_or(0).saturating_add(1);
+    let length = rest.saturating_add(digits(rest));
+    // The digits themselves may make the length one digit longer.
+    let length = rest.saturating_add(digits(length));
+    records.extend_from_slice(length.to_string().as_bytes());
+    for part in [b" ", keyword, b"=", value, b"\n"] {
+        records.extend_from_slice(part);
+    }
+}
+
+/// A header block that is being filled.
+struct HeaderBlock([u8; BLOCK_BYTES]);
+
+impl HeaderBlock {
+    fn new(typeflag: u8, mode: u32) -> Self {
+        let mut block = Self([0; BLOCK_BYTES]);
+        block.octal(100, 7, u64::from(mode));
+        block.put(156, &[typeflag]);
+        block.put(257, b"ustar\x0000");
+        block
+    }
+
+    fn put(&mut self, at: usize, bytes: &[u8]) {
+        if let Some(field) = at.checked_add(bytes.len()).and_then(|end| self.0.get_mut(at..end)) {
+            field.copy_from_slice(bytes);
+        }
+    }
+
+    /// Writes a number with this many octal digits. Returns false, and writes nothing, if they are too few.
+    fn octal(&mut self, at: usize, digits: usize, value: u64) -> bool {
+        let mut rest = value;
+        let mut text = [0; 12];
+        let Some(field) = text.get_mut(..digits) else { return false };
+        for digit in field.iter_mut().rev() {
+            *digit = b'0' | u8::try_from(rest & 7).unwrap_or(0);
+            rest >>= 3;
+        }
+        if rest == 0 {
+            self.put(at, text.get(..digits).unwrap_or_default());
+        }
+        rest == 0
+    }
+
+    /// Writes a number to its field, or to a pax record if it is too large. The field of an ID then gets its highest
+    /// value: for readers without pax, an owner that does not exist is safer than root.
+    fn number(&mut self, (at, digits): (usize, usize), keyword: &str, value: u64, records: &mut Vec<u8>) {
+        if !self.octal(at, digits, value) {
+            push_record(records, keyword.as_bytes(), value.to_string().as_bytes());
+            self.octal(at, digits, if keyword == "size" { 0 } else { 0o7_777_777 });
+        }
+    }
+
+    fn time(&mut self, time: Timestamp, records: &mut Vec<u8>) -> Result<(), HeaderError> {
+        const SECOND: u32 = 1_000_000_000;
+        // Nanoseconds count forwards, but the decimal fraction of a negative time counts backwards.
+        let (seconds, fraction, sign) = match (time.seconds < 0, time.nanoseconds) {
+            (true, 0) => (time.seconds.unsigned_abs(), 0, "-"),
+            (true, part) => (time.seconds.unsigned_abs().saturating_sub(1), SECOND.saturating_sub(part), "-"),
+            (false, part) => (time.seconds.unsigned_abs(), part, ""),
+        };
+        if time.nanoseconds >= SECOND || i64::try_from(seconds).is_err() {
+            return Err(HeaderError::Number("time"));
+        }
+        let fits = sign.is_empty() && self.octal(136, 11, seconds);
+        if !fits {
+            self.octal(136, 11, 0);
+        }
+        if fraction > 0 {
+            let text = format!("{sign}{seconds}.{fraction:09}");
+            push_record(records, b"mtime", text.trim_end_matches('0').as_bytes());
+        } else if !fits {
+            push_record(records, b"mtime", format!("{sign}{seconds}").as_bytes());
+        }
+        Ok(())
+    }
+
+    /// Writes a text to its field, and to a pax record if it is too long or not ASCII. `name` is its name in an error.
+    fn text(
+        &mut self,
+        (at, bytes): (usize, usize),
+        (keyword, name): (&str, &'static str),
+        text: &[u8],
+        records: &mut Vec<u8>,
+    ) -> Result<(), HeaderError> {
+        self.put(at, text.get(..bytes).unwrap_or(text));
+        if needs_record(text, text.len() <= bytes, name)? {
+            push_record(records, keyword.as_bytes(), text);
+        }
+        Ok(())
+    }
+
+    /// Writes the path to the name and prefix fields, or to a pax record. For a sparse file, the fields get a
+    /// `placeholder`.
+    fn path(&mut self, path: &[u8], placeholder: Option<&[u8]>, records: &mut Vec<u8>) -> Result<(), HeaderError> {
+        let split = split_prefix(path);
+        let mut needs_record = needs_record(path, split.is_some(), "name")?;
+        // pax requires UTF-8, so other names of sparse files stay in the fields.
+        if placeholder.is_some() && std::str::from_utf8(path).is_ok() {
+            needs_record = true;
+        }
+        match (placeholder.filter(|_| needs_record), split) {
+            (Some(placeholder), _) => self.put(0, placeholder.get(..100).unwrap_or(placeholder)),
+            (None, Some((prefix, name))) => {
+                self.put(0, name);
+                self.put(345, prefix);
+            }
+            (None, None) => self.put(0, path.get(..100).unwrap_or(path)),
+        }
+        if needs_record {
+            push_record(records, if placeholder.is_some() { b"GNU.sparse.name" } else { b"path" }, path);
+        }
+        Ok(())
+    }
+
+    fn with_checksum(mut self) -> [u8; BLOCK_BYTES] {
+        self.put(148, b"        ");
+        let sum = self.0.iter().fold(0_u64, |sum, byte| sum.saturating_add(u64::from(*byte)));
+        self.octal(148, 6, sum);
+        self.put(154, b"\0 ");
+        self.0
+    }
+}
+
+/// Whether a text needs a pax record. Anything but ASCII does, because ustar fields have no defined charset.
+fn needs_record(text: &[u8], fits: bool, name: &'static str) -> Result<bool, HeaderError> {
+    match (text.is_ascii(), std::str::from_utf8(text).is_ok()) {
+        (true, _) => Ok(!fits),
+        (false, true) => Ok(true),
+        (false, false) if fits => Ok(false),
+        (false, false) => Err(HeaderError::NotUtf8(name)),
+    }
+}
+
+/// Splits a path at a slash so that both parts fit the prefix and name fields, if possible.
+fn split_prefix(path: &[u8]) -> Option<(&[u8], &[u8])> {
+    const NAME_BYTES: usize = 100;
+    const PREFIX_BYTES: usize = 155;
+    let Some(excess) = path.len().checked_sub(NAME_BYTES).filter(|excess| *excess > 0) else {
+        return Some((&[], path));
+    };
+    // The slash itself is in neither field, and neither field may be empty.
+    let start = excess.saturating_sub(1).max(1);
+    let end = path.len().saturating_sub(1).min(PREFIX_BYTES.saturating_add(1));
+    let slash = path.get(start..end)?.iter().position(|byte| *byte == b'/')?.saturating_add(start);
+    Some((path.get(..slash)?, path.get(slash.saturating_add(1)..)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn record_length_counts_itself() {
+        // "9 k=vvvv\n" has nine bytes; with one more, its length has two digits.
+        for (value, length) in [(1, 6), (4, 9), (5, 11), (92, 98), (93, 99), (94, 101), (992, 999), (993, 1001)] {
+            let mut records = Vec::new();
+            push_record(&mut records, b"k", &vec![b'v'; value]);
+            assert_eq!(records.len(), length, "{value}");
+            assert!(records.starts_with(format!("{length} k=v").as_bytes()), "{value}");
+        }
+    }
+
+    #[test]
+    fn long_paths_are_split_at_a_slash() {
+        let part = |letter: char, bytes: usize| letter.to_string().repeat(bytes);
+        let cases = [
+            (part('a', 100), Some((String::new(), part('a', 100)))),
+            (part('a', 101), None),
+            (format!("{}/{}", part('p', 155), part('n', 100)), Some((part('p', 155), part('n', 100)))),
+            (format!("{}/{}", part('p', 156), part('n', 99)), None),
+            (format!("{}/{}", part('p', 1), part('n', 101)), None),
+            (format!("/{}", part('n', 100)), None),
+            (format!("{}/", part('n', 100)), None),
+            (format!("p/{}/", part('n', 99)), Some(("p".to_owned(), format!("{}/", part('n', 99))))),
+        ];
+        for (path, expected) in cases {
+            let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
+            let found = split_prefix(path.as_bytes()).map(|(prefix, name)| (text(prefix), text(name)));
+            assert_eq!(found, expected, "{path}");
+        }
+    }
+
+    #[test]
+    fn ordinary_names_need_one_block() {
+        for name in ["etc/hosts".to_owned(), format!("{}/{}", "p".repeat(155), "n".repeat(100))] {
+            let mut out = Vec::new();
+            write_header(&Entry::new(name.as_bytes(), EntryKind::File), &mut out).unwrap();
+            assert_eq!(out.len(), 512, "{name}");
+        }
+    }
+
+    #[test]
+    fn archives_end_at_a_whole_record() {
+        for (bytes, zeros) in [(0, 10_240), (512, 9728), (9216, 1024), (9728, 10_752), (10_240, 10_240)] {
+            assert_eq!(end_marker_bytes(bytes), zeros, "{bytes}");
+        }
+        assert_eq!([0, 1, 511, 512, 513].map(padding_bytes), [0, 511, 1, 0, 511]);
+    }
+}

@@ -1,0 +1,74 @@
+//! Compressed data after an archive. An initramfs begins with a plain cpio archive of microcode, and the rest of it is compressed.
+
+use std::io;
+
+use veritar_core::{Depth, KnownSecrets, Limits};
+use veritar_envelope::{Format, Layer, LayerReport, OpenedLayer, TrustPolicy, open_layer, sniff};
+use veritar_io::{Chunk, MemorySource, Source};
+
+/// Bytes that show a format of compression.
+const HEAD_BYTES: usize = 64;
+
+/// If the rest of `layer` is compressed, replaces it with a layer that decompresses the rest, and returns true.
+pub(super) fn open(layer: &mut Box<dyn Layer>, depth: Depth, limits: &Limits) -> io::Result<bool> {
+    let head = layer.peek(HEAD_BYTES)?;
+    let format = sniff(head.get(..HEAD_BYTES).unwrap_or(head)).filter(is_compression);
+    let Some(format) = format.filter(|_| u64::from(depth.0) < limits.layers) else { return Ok(false) };
+    let start = layer.position();
+    let empty: Box<dyn Source> = Box::new(MemorySource::new(Vec::new()));
+    let content = decompress(format, std::mem::replace(layer, Box::new(empty)), depth, limits)?;
+    *layer = Box::new(CompressedRest { content, start });
+    Ok(true)
+}
+
+pub(super) fn is_compression(format: &Format) -> bool {
+    !matches!(format, Format::OpenPgp | Format::Zip)
+}
+
+/// Opens a layer that needs no secret.
+pub(super) fn decompress(
+    format: Format,
+    input: Box<dyn Layer>,
+    depth: Depth,
+    limits: &Limits,
+) -> io::Result<Box<dyn Layer>> {
+    match open_layer(format, input, depth, limits, &TrustPolicy::default(), &mut KnownSecrets::default(), 1)? {
+        OpenedLayer::Readable(content) => Ok(content),
+        OpenedLayer::Unreadable(_) => Err(io::Error::other("a decompressor did not start; please report this")),
+    }
+}
+
+/// A layer whose offsets go on from those before it.
+struct CompressedRest {
+    content: Box<dyn Layer>,
+    start: u64,
+}
+
+impl Source for CompressedRest {
+    fn position(&self) -> u64 {
+        self.start.saturating_add(self.content.position())
+    }
+
+    fn peek(&mut self, wanted: usize) -> io::Result<&[u8]> {
+        self.content.peek(wanted)
+    }
+
+    fn take(&mut self, at_most: usize) -> io::Result<Option<Chunk>> {
+        Ok(self.content.take(at_most)?.map(|chunk| Chunk::new(self.start.saturating_add(chunk.offset), chunk.bytes)))
+    }
+
+    fn skip(&mut self, count: u64) -> io::Result<u64> {
+        self.content.skip(count)
+    }
+}
+
+impl Layer for CompressedRest {
+    fn close(self: Box<Self>) -> io::Result<Vec<LayerReport>> {
+        let mut reports = self.content.close()?;
+        if let Some(report) = reports.last_mut() {
+            report.input_bytes = report.input_bytes.saturating_sub(self.start);
+            report.details.push(("starts at", self.start.to_string()));
+        }
+        Ok(reports)
+    }
+}

@@ -1,0 +1,188 @@
+//! The loop over a cpio stream, which gives a sink the same events as that over a tar.
+
+use std::io;
+
+use veritar_core::{Finding, Location, code, escaped_short, to_u64, to_usize};
+use veritar_envelope::{Format, Layer};
+use veritar_io::CHUNK_BYTES;
+
+use super::compressed_rest;
+use super::sink::{MemberAction, Segment, Sink};
+use super::tar_walk::{WalkOptions, WalkSummary};
+use crate::cpio::{Frame, HardLinks, Header, LinkedName, Parser, Role, Step, find_header};
+
+/// The kind of the empty segment where compressed data follows an archive. Later offsets count as if it were decompressed in place.
+pub const COMPRESSED_SEGMENT: &str = "compressed";
+
+/// Walks the cpio archives in `layer`. If compressed ones follow, as in an initramfs, their layer takes its place.
+///
+/// # Errors
+/// The source could not be read.
+pub fn walk_cpio(layer: &mut Box<dyn Layer>, options: WalkOptions<'_>, sink: &mut dyn Sink) -> io::Result<WalkSummary> {
+    let mut walk = Walk {
+        parser: Parser::new(options.limits, options.salvage),
+        links: HardLinks::new(options.limits.hard_link_bytes),
+        options,
+        sink,
+        action: MemberAction::Skip,
+        is_open: false,
+        is_over_limit: false,
+    };
+    let mut needed = 1;
+    while walk.action != MemberAction::Stop {
+        let input = layer.peek(needed)?;
+        let offset = walk.parser.offset();
+        let step = walk.parser.step(input, input.len() < needed);
+        walk.report_anomalies();
+        needed = 1;
+        match step {
+            Step::Need(bytes) => needed = bytes,
+            Step::Frame(bytes, frame) => {
+                let kind = walk.frame(&frame);
+                walk.sink.segment(&Segment { offset, bytes: to_u64(bytes), kind });
+                layer.skip(to_u64(bytes))?;
+            }
+            Step::Payload(bytes) => walk.payload(&mut **layer, bytes)?,
+            Step::OtherData => {
+                if compressed_rest::open(layer, walk.options.depth, options.limits)? {
+                    walk.options.depth = walk.options.depth.inner();
+                    walk.parser.resume();
+                    walk.sink.segment(&Segment { offset, bytes: 0, kind: COMPRESSED_SEGMENT });
+                }
+            }
+            Step::End => {
+                walk.end_archive();
+                break;
+            }
+        }
+    }
+    Ok(WalkSummary {
+        counts: walk.parser.byte_counts(),
+        end_marker: walk.parser.end_marker(),
+        is_complete: walk.parser.is_complete() && !walk.is_over_limit,
+        is_stopped: walk.action == MemberAction::Stop,
+        format: Format::Cpio,
+    })
+}
+
+struct Walk<'a> {
+    parser: Parser,
+    links: HardLinks,
+    options: WalkOptions<'a>,
+    sink: &'a mut dyn Sink,
+    action: MemberAction,
+    /// Whether the sink still has to see the end of the current member.
+    is_open: bool,
+    /// Whether there were too many hard links to remember.
+    is_over_limit: bool,
+}
+
+impl Walk<'_> {
+    /// Passes on what a frame holds, and returns the kind of its segment.
+    fn frame(&mut self, frame: &Frame<'_>) -> &'static str {
+        match frame {
+            Frame::Member(header) => self.begin_member(header),
+            Frame::Padding => "padding",
+            Frame::EndMarker => {
+                self.end_archive();
+                "end marker"
+            }
+            Frame::Trailer => "trailer",
+            Frame::Lost => "lost",
+        }
+    }
+
+    fn begin_member(&mut self, header: &Header<'_>) -> &'static str {
+        // Only now: findings about the member with the content may follow it up to the next header.
+        let ready = self.links.take_ready();
+        self.pass_names(ready, false);
+        let role = self.links.add(header);
+        if role == Role::OverLimit && !std::mem::replace(&mut self.is_over_limit, true) {
+            let limit = self.options.limits.hard_link_bytes;
+            let message = format!(
+                "hard links need more than {limit} bytes of memory, and further ones are listed as files; use --limit hard-link-bytes=N"
+            );
+            let location = Location::at(self.options.depth, header.entry.offset);
+            self.sink.finding(&Finding::new(&code::LIMIT_REACHED, location, message));
+        }
+        if role == Role::Link || self.action == MemberAction::Stop {
+            return "link header";
+        }
+        (self.action, self.is_open) = (self.sink.entry(&header.entry), true);
+        "member header"
+    }
+
+    fn end_archive(&mut self) {
+        let (ready, without_content) = (self.links.take_ready(), self.links.finish());
+        self.pass_names(ready, false);
+        self.pass_names(without_content, !self.parser.is_complete() || self.is_over_limit);
+    }
+
+    /// Passes on names that were held back.
+    fn pass_names(&mut self, names: Vec<LinkedName>, may_be_lost: bool) {
+        for name in names {
+            if self.action == MemberAction::Stop {
+                return;
+            }
+            let entry = name.entry();
+            (self.action, self.is_open) = (self.sink.entry(&entry), true);
+            if may_be_lost && !self.is_over_limit {
+                let path = escaped_short(entry.path);
+                let message = format!("the content of {path} is stored with another name, which was not found");
+                let location = Location::at(self.options.depth, entry.offset).of_entry(entry.path);
+                self.sink.finding(&Finding::new(&code::CPIO_PARTIAL, location, message));
+            }
+            self.end_member(!may_be_lost);
+        }
+    }
+
+    fn payload(&mut self, source: &mut dyn Layer, bytes: u64) -> io::Result<()> {
+        let offset = self.parser.offset();
+        let before_header = self.bytes_before_header(source, bytes);
+        let mut missing = before_header.unwrap_or(bytes);
+        let is_read = self.is_open && self.action == MemberAction::Read;
+        if is_read || self.parser.needs_payload() {
+            while missing > 0
+                && let Some(chunk) = source.take(to_usize(missing).min(4 * CHUNK_BYTES))?
+            {
+                missing = missing.saturating_sub(to_u64(chunk.bytes.len()));
+                self.parser.read_payload(&chunk.bytes);
+                if is_read && self.sink.data(&chunk).is_break() {
+                    self.action = MemberAction::Stop;
+                    return Ok(());
+                }
+            }
+        } else {
+            self.parser.skip_payload(source.skip(missing)?);
+        }
+        if bytes > 0 {
+            self.sink.segment(&Segment { offset, bytes: self.parser.offset().saturating_sub(offset), kind: "payload" });
+        }
+        let is_complete = self.parser.end_payload(before_header.is_some());
+        self.report_anomalies();
+        self.end_member(is_complete);
+        Ok(())
+    }
+
+    /// Headers have no checksum, so a damaged size can reach past the end of the input. To salvage, this is the distance to the next header.
+    fn bytes_before_header(&self, source: &dyn Layer, bytes: u64) -> Option<u64> {
+        let all = self.options.salvage.then(|| source.shared_bytes())??;
+        let rest = all.get(to_usize(source.position())..).filter(|rest| to_u64(rest.len()) < bytes)?;
+        find_header(rest, self.parser.variant()).map(to_u64)
+    }
+
+    fn end_member(&mut self, is_complete: bool) {
+        let is_open = std::mem::take(&mut self.is_open) && self.action != MemberAction::Stop;
+        if is_open && self.sink.end(is_complete).is_break() {
+            self.action = MemberAction::Stop;
+        }
+    }
+
+    fn report_anomalies(&mut self) {
+        for anomaly in self.parser.drain_anomalies() {
+            let location = Location::at(self.options.depth, anomaly.offset);
+            let location = anomaly.path.iter().fold(location, |location, path| location.of_entry(path));
+            self.sink.finding(&Finding::new(anomaly.code, location, anomaly.message).with_severity(anomaly.severity));
+        }
+    }
+}

@@ -1,0 +1,22 @@
+//! Walks the members of a tar or cpio stream and passes them to a [`Sink`], in one loop for each that every command shares.
+//!
+//! All sinks see the same events in the same order, however the input is cut into chunks and however many threads work.
+
+mod compressed_rest;
+mod cpio_walk;
+mod damage;
+mod detect;
+mod file_walk;
+mod pixz_index;
+mod sink;
+mod tar_walk;
+mod volumes;
+mod workers;
+
+pub use cpio_walk::{COMPRESSED_SEGMENT, walk_cpio};
+pub use detect::{detect_non_tar, is_cpio, is_tar, no_members_finding};
+pub use file_walk::walk_file;
+pub use sink::{MemberAction, NoContent, Segment, Sink};
+pub use tar_walk::{WalkOptions, WalkSummary, walk_salvaged_tar, walk_tar};
+pub use volumes::{Volume, VolumeLog, join_volumes};
+pub use workers::WorkerPool;

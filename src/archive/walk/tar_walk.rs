@@ -1,0 +1,390 @@
+//! The loop over a tar stream: reads bytes from the source, asks the parser what they are, and calls the sink. It is the hot
+//! path of the whole program: payload goes from source to sink without a copy, and skipped payload is never read.
+
+use std::io;
+use std::ops::ControlFlow;
+
+use veritar_core::{Depth, Finding, Limits, Location, escaped};
+use veritar_envelope::Format;
+use veritar_io::{CHUNK_BYTES, Source, prefetch};
+
+use super::damage::{DamageContext, DamagedFrame};
+use super::sink::{MemberAction, Segment, Sink};
+use crate::tar::{
+    Anomaly, AnomalyKind, BLOCK_BYTES, ByteCounts, Dumpdir, EndMarker, ExtensionKind, Frame, Member, Parser, RawHeader,
+    Step,
+};
+
+/// Bytes of payload passed on at a time. In a mapped file a call costs more than the bytes.
+const DATA_BYTES: usize = 4 * CHUNK_BYTES;
+
+/// Bytes after a payload that are fetched into the cache: padding and a header. Between small members of a mapped file, waiting
+/// for memory takes longer than everything else.
+const NEXT_HEADER_BYTES: usize = 1024;
+
+/// Bytes stepped over before the source is told how far the reader is.
+const BATCH_BYTES: usize = DATA_BYTES;
+
+/// Members up to this size leave hardly a page of the archive untouched, even where all payload is skipped.
+const SMALL_MEMBER_BYTES: u64 = 16 << 10;
+
+/// The result of a walk over a tar stream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct WalkSummary {
+    /// How many bytes were headers, payload, padding and so on.
+    pub counts: ByteCounts,
+    /// The end-of-archive marker.
+    pub end_marker: EndMarker,
+    /// Whether every member was read to its end.
+    pub is_complete: bool,
+    /// Whether the sink ended the walk early.
+    pub is_stopped: bool,
+    /// `Tar`, or `File` for a single file that is read like an archive with one member.
+    pub format: Format,
+}
+
+/// How to walk a tar stream.
+#[derive(Debug, Clone, Copy)]
+pub struct WalkOptions<'a> {
+    /// Bounds on what the archive may demand.
+    pub limits: &'a Limits,
+    /// The depth of the tar inside its wrappers, for the location of findings.
+    pub depth: Depth,
+    /// Whether to search for members after damage, at any byte.
+    pub salvage: bool,
+}
+
+/// Walks the tar stream that starts at the position of `source`.
+///
+/// # Errors
+/// The source could not be read.
+pub fn walk_tar(source: &mut dyn Source, options: WalkOptions<'_>, sink: &mut dyn Sink) -> io::Result<WalkSummary> {
+    let parser = Parser::new(options.limits);
+    walk_with(if options.salvage { parser.salvaging() } else { parser }, source, options, sink)
+}
+
+/// The same for a damaged tar in memory. Looking ahead in it finds more members.
+///
+/// # Errors
+/// The source could not be read.
+pub fn walk_salvaged_tar(
+    source: &mut dyn Source,
+    options: WalkOptions<'_>,
+    sink: &mut dyn Sink,
+) -> io::Result<WalkSummary> {
+    walk_with(Parser::new(options.limits).salvaging_whole_input(), source, options, sink)
+}
+
+fn walk_with(
+    mut parser: Parser,
+    source: &mut dyn Source,
+    options: WalkOptions<'_>,
+    sink: &mut dyn Sink,
+) -> io::Result<WalkSummary> {
+    let mut walk = Walk {
+        depth: options.depth,
+        path: Vec::new(),
+        action: MemberAction::Skip,
+        is_member_open: false,
+        hole_bytes: 0,
+        is_hole_dropped: false,
+        dumpdir: None,
+        damage: DamageContext::default(),
+    };
+    let mut needed = BLOCK_BYTES;
+    loop {
+        let input = source.peek(needed)?;
+        let is_end = input.len() < needed;
+        let members = parser.byte_counts().members;
+        let (consumed, next) = walk.step_through(input, is_end, &mut parser, options.limits, sink);
+        source.skip(consumed as u64)?;
+        let new_members = parser.byte_counts().members - members;
+        if consumed >= BATCH_BYTES && new_members.saturating_mul(SMALL_MEMBER_BYTES) >= consumed as u64 {
+            source.prefetch_pages();
+        }
+        needed = BLOCK_BYTES;
+        match next {
+            Next::Peek(bytes) => needed = bytes,
+            Next::Payload(bytes) => {
+                let offset = parser.offset();
+                walk.payload(source, &mut parser, bytes, sink)?;
+                sink.segment(&Segment { offset, bytes: parser.offset().saturating_sub(offset), kind: "payload" });
+                walk.finish_member(&mut parser, sink);
+            }
+            Next::Examine { frame, bytes } => {
+                walk.damage.examine(frame, &parser, source)?;
+                walk.finish_member(&mut parser, sink);
+                source.skip(bytes as u64)?;
+            }
+            Next::End => return Ok(summary(&parser, false)),
+        }
+        if walk.action == MemberAction::Stop {
+            return Ok(summary(&parser, true));
+        }
+    }
+}
+
+/// What the walk needs from the source next.
+enum Next {
+    /// At least this many contiguous bytes.
+    Peek(usize),
+    /// A payload that the sink reads, or that is not buffered completely.
+    Payload(u64),
+    /// The bytes around a damaged frame, which is then skipped.
+    Examine { frame: DamagedFrame, bytes: usize },
+    /// Nothing: the stream ended.
+    End,
+}
+
+/// State between frames.
+struct Walk {
+    depth: Depth,
+    /// Path of the current member.
+    path: Vec<u8>,
+    action: MemberAction,
+    /// Whether the sink still has to see the end of the current member.
+    is_member_open: bool,
+    /// Bytes of holes passed on so far, in all members.
+    hole_bytes: u64,
+    /// Whether a hole of the current member was dropped because of the limit.
+    is_hole_dropped: bool,
+    /// The directory listing of an incremental backup, while it is read.
+    dumpdir: Option<(u64, Dumpdir)>,
+    damage: DamageContext,
+}
+
+impl Walk {
+    /// Steps through `input` until the source is needed, and returns the number of bytes consumed. Small members lie close
+    /// together: one call to the source for each of their parts would cost as much as reading them.
+    fn step_through(
+        &mut self,
+        input: &[u8],
+        is_end: bool,
+        parser: &mut Parser,
+        limits: &Limits,
+        sink: &mut dyn Sink,
+    ) -> (usize, Next) {
+        let mut consumed = 0;
+        while consumed < BATCH_BYTES && self.action != MemberAction::Stop {
+            let rest = input.get(consumed..).unwrap_or_default();
+            let offset = parser.offset();
+            if parser.awaits_header() {
+                // The next header is fetched from memory while this one is parsed.
+                prefetch::<NEXT_HEADER_BYTES>(after_payload(rest));
+            }
+            match parser.step(rest, is_end) {
+                Step::Need(bytes) => return (consumed, Next::Peek(bytes)),
+                Step::End => {
+                    self.report_anomalies(parser, sink);
+                    return (consumed, Next::End);
+                }
+                Step::Frame { frame: Frame::Payload(bytes), .. } => {
+                    self.report_anomalies(parser, sink);
+                    let is_skipped = self.action == MemberAction::Skip && self.dumpdir.is_none();
+                    let Some(buffered) = usize::try_from(bytes).ok().filter(|bytes| is_skipped && *bytes <= rest.len())
+                    else {
+                        return (consumed, Next::Payload(bytes));
+                    };
+                    parser.advance(bytes);
+                    sink.segment(&Segment { offset, bytes, kind: "payload" });
+                    consumed += buffered;
+                }
+                Step::Frame { frame: Frame::Hole(bytes), .. } => {
+                    sink.segment(&Segment { offset, bytes: 0, kind: "hole" });
+                    self.hole(bytes, offset, limits, sink);
+                }
+                Step::Frame { consumed: bytes, frame } => {
+                    if let Frame::Member(member) = &frame {
+                        self.begin_member(member, sink);
+                    }
+                    let damaged = DamagedFrame::of(&frame, bytes);
+                    sink.segment(&Segment { offset, bytes: bytes as u64, kind: segment_kind(&frame) });
+                    if let Some(frame) = damaged {
+                        return (consumed, Next::Examine { frame, bytes });
+                    }
+                    consumed += bytes;
+                }
+            }
+            self.finish_member(parser, sink);
+        }
+        (consumed, Next::Peek(BLOCK_BYTES))
+    }
+
+    fn begin_member(&mut self, member: &Member<'_>, sink: &mut dyn Sink) {
+        self.path.clear();
+        self.path.extend_from_slice(member.path);
+        self.dumpdir = (member.header.typeflag() == b'D').then(|| (member.offset, Dumpdir::default()));
+        self.is_hole_dropped = false;
+        self.action = sink.entry(&member.entry);
+        self.is_member_open = true;
+    }
+
+    /// Reports anomalies, then ends the current member if the parser is past it.
+    fn finish_member(&mut self, parser: &mut Parser, sink: &mut dyn Sink) {
+        self.report_anomalies(parser, sink);
+        if !self.is_member_open || parser.is_inside_member() || self.action == MemberAction::Stop {
+            return;
+        }
+        if let Some((offset, dumpdir)) = self.dumpdir.take() {
+            self.report(Anomaly { offset, kind: AnomalyKind::Incremental(dumpdir) }, sink);
+        }
+        self.is_member_open = false;
+        let flow = sink.end(parser.is_member_complete() && !self.is_hole_dropped);
+        self.apply(flow);
+    }
+
+    /// Passes a hole on, up to the limit: zeros cost nothing to store and much to hash.
+    fn hole(&mut self, bytes: u64, offset: u64, limits: &Limits, sink: &mut dyn Sink) {
+        if self.action != MemberAction::Read || self.is_hole_dropped {
+            return;
+        }
+        let hole_bytes = self.hole_bytes.saturating_add(bytes);
+        if hole_bytes > limits.hole_bytes {
+            self.is_hole_dropped = true;
+            let (limit, wanted) = (limits.hole_bytes, hole_bytes);
+            let kind = match sink.skip_hole() {
+                true => AnomalyKind::SkippedHole { limit, wanted },
+                false => AnomalyKind::Limit { name: "hole-bytes", limit, wanted },
+            };
+            return self.report(Anomaly { offset, kind }, sink);
+        }
+        self.hole_bytes = hole_bytes;
+        let flow = sink.hole(bytes);
+        self.apply(flow);
+    }
+
+    /// Stops the walk if the sink asked for it.
+    fn apply(&mut self, flow: ControlFlow<()>) {
+        if flow.is_break() {
+            self.action = MemberAction::Stop;
+        }
+    }
+
+    /// Reads or skips a payload of `bytes`, or as much of it as there is.
+    fn payload(
+        &mut self,
+        source: &mut dyn Source,
+        parser: &mut Parser,
+        bytes: u64,
+        sink: &mut dyn Sink,
+    ) -> io::Result<()> {
+        let mut missing = bytes;
+        if self.action == MemberAction::Skip && self.dumpdir.is_none() {
+            let skipped = source.skip(missing)?;
+            parser.advance(skipped);
+            missing -= skipped.min(missing);
+        } else {
+            while missing > 0 {
+                let at_most = usize::try_from(missing).unwrap_or(DATA_BYTES).min(DATA_BYTES);
+                let Some(chunk) = source.take(at_most)? else { break };
+                parser.advance(chunk.bytes.len() as u64);
+                missing -= (chunk.bytes.len() as u64).min(missing);
+                if let Some((_, dumpdir)) = &mut self.dumpdir {
+                    dumpdir.feed(&chunk.bytes);
+                }
+                if self.action == MemberAction::Read && sink.data(&chunk).is_break() {
+                    self.action = MemberAction::Stop;
+                    return Ok(());
+                }
+            }
+        }
+        if missing > 0 {
+            parser.truncate_payload();
+        } else if bytes == 0 {
+            parser.advance(0);
+        }
+        Ok(())
+    }
+
+    fn report_anomalies(&self, parser: &mut Parser, sink: &mut dyn Sink) {
+        if parser.has_anomalies() {
+            for anomaly in parser.drain_anomalies() {
+                self.report(anomaly, sink);
+            }
+        }
+    }
+
+    fn report(&self, anomaly: Anomaly, sink: &mut dyn Sink) {
+        let location = Location::at(self.depth, anomaly.offset);
+        let location = if concerns_member(&anomaly.kind) { location.of_entry(&self.path) } else { location };
+        if let Some(note) = self.damage.harmless(&anomaly.kind, &location) {
+            return sink.finding(&note);
+        }
+        let mut message = anomaly.kind.to_string();
+        if matches!(anomaly.kind, AnomalyKind::InvalidHeader { .. }) && !self.path.is_empty() {
+            message = format!("{message}; the previous member is {}", escaped(&self.path));
+        }
+        message += &self.damage.details(&anomaly.kind, self.depth);
+        // The cause comes first: it explains the anomaly.
+        if let Some(cause) = self.damage.cause(&anomaly.kind, &location) {
+            sink.finding(&cause);
+        }
+        sink.finding(&Finding::new(anomaly.kind.code(), location, message).with_severity(anomaly.kind.severity()));
+    }
+}
+
+/// What follows the payload of the header that `input` may start with: padding and the next header.
+fn after_payload(input: &[u8]) -> &[u8] {
+    let size = RawHeader::first(input).and_then(|header| header.size().ok()?.unsigned());
+    let payload = size.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(usize::MAX);
+    input.get(payload.saturating_add(BLOCK_BYTES)..).unwrap_or_default()
+}
+
+fn segment_kind(frame: &Frame<'_>) -> &'static str {
+    match frame {
+        Frame::Member(_) => "member header",
+        Frame::Extension(ExtensionKind::Local) => "pax header",
+        Frame::Extension(ExtensionKind::Global) => "global pax header",
+        Frame::Extension(ExtensionKind::LongName) => "GNU long name",
+        Frame::Extension(ExtensionKind::LongLink) => "GNU long link",
+        Frame::SparseMap => "sparse map",
+        Frame::Hole(_) => "hole",
+        Frame::Payload(_) => "payload",
+        Frame::Padding => "padding",
+        Frame::EndMarker => "end marker",
+        Frame::Trailer => "trailer",
+        Frame::Lost => "lost",
+    }
+}
+
+fn summary(parser: &Parser, is_stopped: bool) -> WalkSummary {
+    WalkSummary {
+        counts: parser.byte_counts(),
+        end_marker: parser.end_marker(),
+        is_complete: parser.is_complete(),
+        is_stopped,
+        format: Format::Tar,
+    }
+}
+
+/// Whether an anomaly is about the current member rather than about the bytes between or after members.
+fn concerns_member(kind: &AnomalyKind) -> bool {
+    match kind {
+        AnomalyKind::Truncated { inside, .. } => !matches!(*inside, "a member header" | "an extension header"),
+        AnomalyKind::InvalidHeader { .. }
+        | AnomalyKind::NextVolume(0)
+        | AnomalyKind::EndMarkerMissing
+        | AnomalyKind::EndMarkerShort
+        | AnomalyKind::LoneZeroBlock
+        | AnomalyKind::SecondArchive
+        | AnomalyKind::Salvaged(_)
+        | AnomalyKind::ParserDifferential(_)
+        | AnomalyKind::Resynced { .. }
+        | AnomalyKind::TrailingData { .. }
+        | AnomalyKind::ZerosAtEnd { .. }
+        | AnomalyKind::PartialBlock { .. }
+        | AnomalyKind::Lost { .. }
+        | AnomalyKind::PaxRecord(_)
+        | AnomalyKind::PaxValue(_)
+        | AnomalyKind::PaxDuplicate(_)
+        | AnomalyKind::PaxEmptyValue(_)
+        | AnomalyKind::PaxGlobalValue(..)
+        | AnomalyKind::RepeatedExtension(_)
+        | AnomalyKind::OrphanExtension
+        | AnomalyKind::SignedChecksum
+        | AnomalyKind::NulInName(_)
+        | AnomalyKind::NotUtf8(_)
+        | AnomalyKind::Limit { .. } => false,
+        _ => true,
+    }
+}

@@ -1,0 +1,83 @@
+//! Says whether a cluster can be restored from its backups, and rehearses the restore.
+//!
+//! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
+//!
+//! [`audit()`] reads the JSON records of verified archives, never the archives themselves. They can therefore be verified in
+//! advance or on other machines. It sorts the records by cluster, selects the newest archive of each [`PartKind`], and returns an
+//! [`Audit`] with one [`BackupSet`] and one [`Readiness`] for each cluster.
+//!
+//! | part | main items | job |
+//! |---|---|---|
+//! | `results` | [`Results`], [`Partition`] | Stores the result for each archive, so that runs can continue and share an audit. |
+//! | `restore` | [`PlannedRestoreStep`] | Derives the commands that restore a backup set. |
+//! | `rehearse` | [`rehearse()`] | Restores backups into isolated engines, and compares what comes back. |
+//! | `render` | [`write_audit`], [`audit_document`] | Writes an audit as text and as JSON. |
+//!
+//! # Example
+//!
+//! A backup of UCP alone is not enough to restore a cluster, because the backup of its Swarm is missing.
+//!
+//! ```
+//! use veritar_audit::{AuditOptions, PartKind, Readiness, audit};
+//! use veritar_core::KnownSecrets;
+//! use veritar_report::{ArchiveReport, archive_record};
+//! use veritar_verify::{VerifyOptions, verify};
+//! # std::env::set_current_dir("../..")?;
+//!
+//! let outcome = verify("corpus/good/ucp-mke-3.4.5.tar", &VerifyOptions::default(), &mut KnownSecrets::default())?;
+//! let record = archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None);
+//!
+//! let mut options = AuditOptions::at(jiff::Timestamp::now());
+//! options.parts = vec![PartKind::Swarm, PartKind::Ucp];
+//! assert_eq!(audit(&[record], &options).verdict, Readiness::NotReady);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Design
+//!
+//! - Runs that share an audit do not talk to each other. Each run writes an entry before it verifies an archive, and adds the
+//!   result afterwards. The other runs can therefore see what is being read, and an archive that always crashes its run is noticed.
+//! - An audit of thousands of archives works on [summaries](summarize). The full records stay compressed in [`PackedRecords`]
+//!   until a report needs them.
+
+mod assessment;
+mod checks;
+mod clusters;
+mod error;
+mod freshness;
+mod history;
+mod images;
+mod names;
+mod packed;
+mod receipts;
+mod record;
+mod registries;
+mod rehearsals;
+mod rehearse;
+mod render;
+mod restore;
+mod results;
+mod selection;
+mod series;
+
+pub use assessment::{Audit, AuditOptions, BackupSet, PartKind, Readiness, audit};
+pub use error::AuditError;
+pub use freshness::Freshness;
+pub use packed::{PackedRecord, PackedRecords, summarize};
+pub use receipts::{add_receipts, in_series, read_receipts, without_rejected};
+pub use record::{AuditedArchive, time_in_name};
+pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
+pub use rehearse::report::RehearsalRun;
+pub use rehearse::sandbox::missing_for_sandbox;
+pub use rehearse::work_dir::WorkDir;
+pub use rehearse::{Rehearsal, RehearsalOptions, VerifiedArchive, rehearse, rehearsed_with_images};
+pub use render::{
+    RestoreStep, audit_document, audit_schema, write_audit, write_audited_archives, write_restore_losses,
+    write_restore_step,
+};
+pub use restore::PlannedRestoreStep;
+pub use results::{JOB_FILES, Partition, ReadSettings, Results, Role, Start};
+
+// Only the tests, benchmarks and fuzz targets use these.
+pub use rehearse::extract::{ExtractError, Extracted, extract_archive};
+pub use rehearse::swarm::compare_swarm;

@@ -1,0 +1,381 @@
+//! Extracts members of an archive into a new directory, without trust in their names.
+//!
+//! Only directories, regular files and hard links between these are written, for the owner alone. Each component of a path is
+//! opened relative to its parent, and no link is followed, so nothing outside the directory can be reached. What cannot be
+//! written in this way is an error, and so is everything above a limit. After an error, nothing is left.
+
+use std::fs::{DirBuilder, File};
+use std::io;
+use std::ops::ControlFlow;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, fstatvfs, linkat, mkdirat, openat, statat, unlinkat};
+use rustix::io::Errno;
+use veritar_archive::{MemberAction, Sink};
+use veritar_core::{Entry, EntryKind, Limits, SecretProvider, escaped_short, human_bytes, normalized};
+use veritar_io::Chunk;
+use veritar_verify::{Archive, Digests, Error, ReadOptions, walk};
+
+/// Deeper directories could not be removed with the usual limit of open files.
+const MAX_DEPTH: usize = 64;
+/// Space that stays free for everyone else.
+const RESERVED_BYTES: u64 = 256 << 20;
+/// Blocks of zeros become holes: the Raft log of a Swarm is mostly zeros.
+const BLOCK_BYTES: usize = 4096;
+static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
+
+const DIRECTORY_FLAGS: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
+
+/// Why an archive was not extracted.
+#[derive(Debug, thiserror::Error)]
+pub enum ExtractError {
+    /// A member that no backup of the product has, or that would change files elsewhere.
+    #[error("{member} is not extracted: {reason}")]
+    Unsafe {
+        /// Its path, escaped.
+        member: String,
+        /// A lower-case fragment.
+        reason: String,
+    },
+    /// More members or bytes than allowed, or than there is space for.
+    #[error("{0}")]
+    Limit(String),
+    /// Writing failed.
+    #[error("failed to write {member}: {error}")]
+    Write {
+        /// The path of the member, escaped.
+        member: String,
+        /// The error of the system.
+        #[source]
+        error: io::Error,
+    },
+    /// The caller asked to stop.
+    #[error("cancelled")]
+    Cancelled,
+    /// The archive ended early, or a layer failed its checks.
+    #[error("the archive could not be read to its end a second time")]
+    Incomplete,
+    /// The archive could not be read.
+    #[error(transparent)]
+    Read(#[from] Error),
+}
+
+/// What was extracted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Extracted {
+    /// Number of files, hard links included.
+    pub files: u64,
+    /// Size of their content.
+    pub bytes: u64,
+    /// Digests of the archive file, which prove that it is the one that was verified.
+    pub archive: Digests,
+}
+
+/// Selects the members to extract: returns the path below the target, `None` to leave a member out, or why the archive cannot be
+/// extracted.
+pub trait Select: FnMut(&[u8]) -> Result<Option<Vec<u8>>, String> {}
+
+impl<F: FnMut(&[u8]) -> Result<Option<Vec<u8>>, String>> Select for F {}
+
+/// Extracts the members that `select` names into `target`, which must not exist yet, until `stop` is set. `select` gets normalized paths.
+///
+/// # Errors
+/// See [`ExtractError`]. Then `target` does not exist.
+pub fn extract_archive(
+    archive: Archive,
+    options: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
+    target: &Path,
+    stop: &AtomicBool,
+    select: impl Select,
+) -> Result<Extracted, ExtractError> {
+    let target_error = |error| ExtractError::Write { member: "the target directory".to_owned(), error };
+    DirBuilder::new().mode(0o700).create(target).map_err(target_error)?;
+    let write = || {
+        let root = openat(CWD, target, DIRECTORY_FLAGS, Mode::empty()).map_err(|error| target_error(error.into()))?;
+        // Outside the extractor, because a walk that was stopped returns no sink.
+        let mut error = None;
+        let extractor = Extractor::new(root, select, &options.limits, stop, &mut error);
+        let (outcome, extractor) = walk(archive, extractor, options, secrets)?.settle().into_parts();
+        let extracted = extractor.map(|extractor| extractor.extracted);
+        match (error, extracted) {
+            (Some(error), _) => Err(error),
+            (None, Some(extracted)) if outcome.is_complete() => Ok(Extracted { archive: outcome.digests, ..extracted }),
+            _ => Err(ExtractError::Incomplete),
+        }
+    };
+    let written = write();
+    if written.is_err() {
+        let _ = std::fs::remove_dir_all(target);
+    }
+    written
+}
+
+struct Extractor<'a, S> {
+    root: OwnedFd,
+    select: S,
+    limits: &'a Limits,
+    stop: &'a AtomicBool,
+    /// The directories above the last member, which usually has its neighbours next to it, each with its name.
+    directories: Vec<(Vec<u8>, OwnedFd)>,
+    /// Space that was free when it was last checked, without that of the members since then.
+    free_bytes: u64,
+    file: Option<OpenFile>,
+    members: u64,
+    extracted: Extracted,
+    error: &'a mut Option<ExtractError>,
+}
+
+struct OpenFile {
+    path: Vec<u8>,
+    file: File,
+    bytes: u64,
+}
+
+impl<'a, S: Select> Extractor<'a, S> {
+    fn new(
+        root: OwnedFd,
+        select: S,
+        limits: &'a Limits,
+        stop: &'a AtomicBool,
+        error: &'a mut Option<ExtractError>,
+    ) -> Self {
+        Self {
+            root,
+            select,
+            limits,
+            stop,
+            directories: Vec::new(),
+            free_bytes: 0,
+            file: None,
+            members: 0,
+            extracted: Extracted::default(),
+            error,
+        }
+    }
+
+    fn begin(&mut self, entry: &Entry<'_>) -> Result<MemberAction, ExtractError> {
+        if self.stop.load(Ordering::Relaxed) {
+            return Err(ExtractError::Cancelled);
+        }
+        // Readers stop at the end of the first archive.
+        if entry.archive > 0 {
+            return Ok(MemberAction::Skip);
+        }
+        let refused = |reason: &str| refused(entry.path, reason);
+        let selected = (self.select)(&normalized(entry.path)).map_err(|reason| refused(&reason))?;
+        let Some(path) = selected.filter(|path| !path.is_empty()) else { return Ok(MemberAction::Skip) };
+        self.check_limits(entry, &path)?;
+        match entry.kind {
+            EntryKind::Directory => {
+                self.directory(&path).map_err(|error| failed(entry.path, error))?;
+                return Ok(MemberAction::Skip);
+            }
+            EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse => {}
+            EntryKind::Hardlink => {
+                self.link(entry, &path)?;
+                self.extracted.files += 1;
+                return Ok(MemberAction::Skip);
+            }
+            EntryKind::Symlink => return Err(refused("it is a symbolic link")),
+            _ => return Err(refused("it is a special file")),
+        }
+        let file = self.create(&path).map_err(|error| failed(entry.path, error))?;
+        self.extracted.files += 1;
+        self.file = Some(OpenFile { path: entry.path.to_vec(), file, bytes: 0 });
+        Ok(MemberAction::Read)
+    }
+
+    fn check_limits(&mut self, entry: &Entry<'_>, path: &[u8]) -> Result<(), ExtractError> {
+        let mut components = path.split(|byte| *byte == b'/');
+        if components.any(|name| matches!(name, b"" | b"." | b"..")) {
+            return Err(refused(entry.path, "its path leads out of the directory"));
+        }
+        if path.split(|byte| *byte == b'/').count() > MAX_DEPTH {
+            return Err(refused(entry.path, &format!("it is more than {MAX_DEPTH} directories deep")));
+        }
+        self.members += 1;
+        if self.members > self.limits.extracted_members {
+            let limit = self.limits.extracted_members;
+            let message = format!("more than {limit} members to extract; raise --limit extracted-members=N");
+            return Err(ExtractError::Limit(message));
+        }
+        // Holes need no space.
+        let (bytes, limit) = (entry.stored_size, self.limits.extracted_bytes);
+        if limit > 0 && self.extracted.bytes.saturating_add(entry.size.max(bytes)) > limit {
+            let message = format!("more than {limit} bytes to extract; raise --limit extracted-bytes=N");
+            return Err(ExtractError::Limit(message));
+        }
+        if self.free_bytes < bytes.saturating_add(RESERVED_BYTES) {
+            let space = fstatvfs(&self.root).map_err(|error| failed(entry.path, error))?;
+            self.free_bytes = space.f_bavail.saturating_mul(space.f_frsize);
+        }
+        let free = self.free_bytes;
+        if free < bytes.saturating_add(RESERVED_BYTES) {
+            return Err(ExtractError::Limit(format!(
+                "not enough free space for {} of {}: {} are free, and {} must stay free; choose another --work-dir",
+                human_bytes(bytes),
+                escaped_short(entry.path),
+                human_bytes(free),
+                human_bytes(RESERVED_BYTES)
+            )));
+        }
+        self.free_bytes = free.saturating_sub(bytes);
+        Ok(())
+    }
+
+    /// Makes the directory `path` and those above it, as far as they are missing.
+    fn directory(&mut self, path: &[u8]) -> Result<&OwnedFd, Errno> {
+        let mut depth = 0;
+        for name in path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()) {
+            if self.directories.get(depth).is_none_or(|(known, _)| known != name) {
+                self.directories.truncate(depth);
+                let above = self.directories.last().map_or(&self.root, |(_, directory)| directory);
+                match mkdirat(above, name, Mode::RWXU) {
+                    Ok(()) | Err(Errno::EXIST) => {}
+                    Err(error) => return Err(error),
+                }
+                let directory = openat(above, name, DIRECTORY_FLAGS, Mode::empty())?;
+                self.directories.push((name.to_vec(), directory));
+            }
+            depth += 1;
+        }
+        self.directories.truncate(depth);
+        Ok(self.directories.last().map_or(&self.root, |(_, directory)| directory))
+    }
+
+    /// Creates a file. A later copy replaces an earlier one, as with every tar program.
+    fn create(&mut self, path: &[u8]) -> Result<File, Errno> {
+        let (parent, name) = split(path);
+        let parent = self.directory(parent)?;
+        let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let open = || openat(parent, name, flags, Mode::RUSR | Mode::WUSR).map(File::from);
+        match open() {
+            Err(Errno::EXIST) => {
+                unlinkat(parent, name, AtFlags::empty())?;
+                open()
+            }
+            created => created,
+        }
+    }
+
+    /// Links a file that was extracted before.
+    fn link(&mut self, entry: &Entry<'_>, path: &[u8]) -> Result<(), ExtractError> {
+        let refused = |reason: &str| refused(entry.path, reason);
+        let target = (self.select)(&normalized(entry.link)).map_err(|reason| refused(&reason))?;
+        let Some(target) = target else { return Err(refused("it is a hard link to a file that is not extracted")) };
+        if target.split(|byte| *byte == b'/').any(|name| matches!(name, b"" | b"." | b"..")) {
+            return Err(refused("it is a hard link that leads out of the directory"));
+        }
+        let (target_parent, target_name) = split(&target);
+        let mut link = || {
+            let from = self.directory(target_parent)?.try_clone().map_err(|_| Errno::MFILE)?;
+            if FileType::from_raw_mode(statat(&from, target_name, AtFlags::SYMLINK_NOFOLLOW)?.st_mode)
+                != FileType::RegularFile
+            {
+                return Err(Errno::INVAL);
+            }
+            if target == path {
+                return Ok(());
+            }
+            let (parent, name) = split(path);
+            let parent = self.directory(parent)?;
+            remove_file(parent, name)?;
+            linkat(&from, target_name, parent, name, AtFlags::empty())
+        };
+        match link() {
+            Err(Errno::NOENT | Errno::INVAL) => Err(refused("it is a hard link to a file that was not extracted")),
+            linked => linked.map_err(|error| failed(entry.path, error)),
+        }
+    }
+
+    fn check(&mut self, result: Result<(), ExtractError>) -> ControlFlow<()> {
+        match result {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(error) => {
+                *self.error = Some(error);
+                ControlFlow::Break(())
+            }
+        }
+    }
+}
+
+impl<S: Select> Sink for Extractor<'_, S> {
+    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        self.file = None;
+        self.begin(entry).unwrap_or_else(|error| {
+            *self.error = Some(error);
+            MemberAction::Stop
+        })
+    }
+
+    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        let Some(open) = &mut self.file else { return ControlFlow::Continue(()) };
+        let is_stopped = self.stop.load(Ordering::Relaxed);
+        let written = if is_stopped { Err(ExtractError::Cancelled) } else { open.write(&chunk.bytes) };
+        self.check(written)
+    }
+
+    fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
+        if let Some(open) = &mut self.file {
+            open.bytes = open.bytes.saturating_add(bytes);
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        let Some(open) = self.file.take() else { return ControlFlow::Continue(()) };
+        if !is_complete {
+            return self.check(Err(ExtractError::Incomplete));
+        }
+        self.extracted.bytes = self.extracted.bytes.saturating_add(open.bytes);
+        let ended = open.file.set_len(open.bytes).map_err(|error| failed(&open.path, error));
+        self.check(ended)
+    }
+}
+
+impl OpenFile {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), ExtractError> {
+        for block in bytes.chunks(BLOCK_BYTES) {
+            if ZEROS.get(..block.len()) != Some(block) {
+                self.file.write_all_at(block, self.bytes).map_err(|error| failed(&self.path, error))?;
+            }
+            self.bytes = self.bytes.saturating_add(block.len() as u64);
+        }
+        Ok(())
+    }
+}
+
+/// Splits a path into its directory and its name.
+fn split(path: &[u8]) -> (&[u8], &[u8]) {
+    match path.iter().rposition(|byte| *byte == b'/') {
+        Some(slash) => (path.get(..slash).unwrap_or_default(), path.get(slash + 1..).unwrap_or_default()),
+        None => (&[], path),
+    }
+}
+
+fn remove_file(parent: &OwnedFd, name: &[u8]) -> Result<(), Errno> {
+    match unlinkat(parent, name, AtFlags::empty()) {
+        Ok(()) | Err(Errno::NOENT) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+fn refused(member: &[u8], reason: &str) -> ExtractError {
+    ExtractError::Unsafe { member: escaped_short(member), reason: reason.to_owned() }
+}
+
+fn failed(member: &[u8], error: impl Into<io::Error>) -> ExtractError {
+    let error = error.into();
+    match error.raw_os_error() {
+        // The name was used before, for a file or a directory.
+        Some(libc::ENOTDIR | libc::EISDIR | libc::ELOOP | libc::EEXIST | libc::EPERM) => {
+            refused(member, "another member has its name, or that of a directory above it")
+        }
+        Some(libc::ENAMETOOLONG | libc::EINVAL | libc::EILSEQ) => refused(member, "its name is invalid here"),
+        _ => ExtractError::Write { member: escaped_short(member), error },
+    }
+}

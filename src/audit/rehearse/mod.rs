@@ -1,0 +1,307 @@
+//! Restores backups into temporary engines on this machine, and compares what comes back with what the archives contain.
+//!
+//! ```text
+//! verified archive ──► extract ──► work_dir ──► engine in a sandbox ──► what it lists ─┐
+//!                                     └──────► what the files say ─────────────────────┴─► findings, times ──► report
+//! ```
+//! Each product has a module that restores it: `swarm`, `ucp`, `etcd`, `registry`. The engine cannot reach anyone, and nothing of the restored
+//! workload runs.
+
+mod dtr;
+mod etcd;
+pub(crate) mod extract;
+mod registry;
+pub(crate) mod report;
+pub(crate) mod sandbox;
+pub(crate) mod swarm;
+mod tls;
+mod ucp;
+mod ucp_restore;
+mod unix_http;
+pub(crate) mod work_dir;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::{Duration, Instant};
+
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Finding, Location, SecretProvider, escaped_path};
+use veritar_verify::document::{Overall, Restored};
+use veritar_verify::{Archive, Digests, Outcome, ReadOptions, Verdict};
+
+use extract::{ExtractError, Extracted, Select, extract_archive};
+use work_dir::WorkDir;
+
+/// How to rehearse.
+#[derive(Debug, Clone)]
+pub struct RehearsalOptions {
+    /// Where the work directory is created.
+    pub work_parent: PathBuf,
+    /// The engines for Swarm backups; none for those that are installed.
+    pub dockerd: Vec<PathBuf>,
+    /// Whether to run UCP's own restore, with its images on this machine.
+    pub with_ucp: bool,
+    /// How to read the archives.
+    pub read: ReadOptions,
+    /// Cancels the rehearsal when it is set.
+    pub stop: Arc<AtomicBool>,
+}
+
+/// A step of the restore, and how long it took.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Step {
+    /// What was done.
+    pub name: &'static str,
+    /// How long it took.
+    pub duration: Duration,
+    /// Whether a real restore has this step, too.
+    pub is_restore: bool,
+}
+
+/// The rehearsal of one archive.
+#[derive(Debug, Clone, Default)]
+pub struct Rehearsal {
+    /// The archive's name.
+    pub source: String,
+    /// What it backs up, such as `swarm`.
+    pub product: String,
+    /// Digests of the archive file.
+    pub digests: Digests,
+    /// Program and version that it was restored with.
+    pub engine: Option<String>,
+    /// The steps so far, in order.
+    pub steps: Vec<Step>,
+    /// What came back.
+    pub restored: Vec<Restored>,
+    /// Findings about the archive and its restore.
+    pub findings: Vec<Finding>,
+    /// Why the archive could not be read.
+    pub error: Option<String>,
+}
+
+/// Why a rehearsal ended early.
+#[derive(Debug)]
+pub(crate) enum Failure {
+    Finding(&'static Code, String),
+    /// Reading or writing failed, so nothing is known about the backup.
+    InputOutput(String),
+}
+
+impl From<ExtractError> for Failure {
+    fn from(error: ExtractError) -> Self {
+        let message = error.to_string();
+        match error {
+            ExtractError::Unsafe { .. } => Self::Finding(&code::REHEARSE_UNSAFE_MEMBER, message),
+            ExtractError::Limit(_) => not_possible(message),
+            ExtractError::Write { .. } | ExtractError::Cancelled | ExtractError::Incomplete | ExtractError::Read(_) => {
+                Self::InputOutput(message)
+            }
+        }
+    }
+}
+
+impl Rehearsal {
+    /// A rehearsal of which nothing is known yet.
+    pub fn new(source: &str, product: &str) -> Self {
+        Self { source: source.to_owned(), product: product.to_owned(), ..Self::default() }
+    }
+
+    /// The verdict. Only a restore that brought something back, and all of it, passes.
+    pub fn verdict(&self) -> Overall {
+        if self.error.is_some() {
+            return Overall::Error;
+        }
+        match Verdict::of(&self.findings, false) {
+            Verdict::Fail => Overall::Fail,
+            Verdict::Pass
+                if self.restored.iter().any(|kind| kind.restored > 0)
+                    && self.restored.iter().all(|kind| kind.restored == kind.expected) =>
+            {
+                Overall::Pass
+            }
+            Verdict::Pass | Verdict::Inconclusive => Overall::Inconclusive,
+        }
+    }
+
+    /// How long a restore takes: without the verification and the comparison.
+    pub fn recovery_time(&self) -> Duration {
+        self.steps.iter().filter(|step| step.is_restore).map(|step| step.duration).sum()
+    }
+
+    /// What a successful rehearsal of this product does not show. `None` if nothing was restored.
+    pub fn not_tried(&self) -> Option<&'static str> {
+        let not_tried = match self.product.as_str() {
+            "swarm" => "containers of the services, and other nodes that join again",
+            "ucp" if self.restored.iter().any(|kind| kind.what == ucp_restore::CONTAINER) => "a login to UCP",
+            "ucp" => "UCP itself, with its users",
+            "dtr" => "DTR itself, with its users and settings",
+            "etcd" => "the programs that use this database",
+            _ => "the settings of the registry, and its users",
+        };
+        (!self.restored.is_empty()).then_some(not_tried)
+    }
+
+    /// Adds a finding about the whole archive.
+    pub fn add(&mut self, code: &'static Code, message: impl Into<String>) {
+        self.findings.push(Finding::new(code, Location::whole(), message));
+    }
+
+    fn fail(&mut self, failure: Failure) {
+        match failure {
+            Failure::Finding(code, message) => self.add(code, message),
+            Failure::InputOutput(message) => self.error = Some(message),
+        }
+    }
+
+    fn step<T, E>(&mut self, name: &'static str, run: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
+        let start = Instant::now();
+        let result = run();
+        self.steps.push(Step { name, duration: start.elapsed(), is_restore: true });
+        result
+    }
+
+    /// A step that only a rehearsal has.
+    fn check_step<T>(&mut self, name: &'static str, run: impl FnOnce() -> T) -> T {
+        let start = Instant::now();
+        let result = run();
+        self.steps.push(Step { name, duration: start.elapsed(), is_restore: false });
+        result
+    }
+}
+
+/// An archive that was verified.
+#[derive(Clone, Copy)]
+pub struct VerifiedArchive<'a> {
+    /// The result.
+    pub outcome: &'a Outcome,
+    /// How long the verification took.
+    pub duration: Duration,
+    /// Opens the archive again.
+    pub open: &'a dyn Fn() -> Archive,
+}
+
+impl VerifiedArchive<'_> {
+    /// The product whose rules it was verified with.
+    pub fn product(&self) -> &str {
+        self.outcome.rules.first().map_or("unknown", |rules| &rules.product)
+    }
+}
+
+/// Rehearses the restore of an archive. If it has the images of DTR, `metadata` is the backup of its metadata.
+pub fn rehearse(
+    archive: VerifiedArchive<'_>,
+    metadata: Option<VerifiedArchive<'_>>,
+    options: &RehearsalOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Rehearsal {
+    let (outcome, product) = (archive.outcome, archive.product());
+    let mut rehearsal = Rehearsal::new(&outcome.source, product);
+    rehearsal.digests = outcome.digests;
+    rehearsal.steps.push(Step { name: "verify", duration: archive.duration, is_restore: false });
+    if outcome.verdict != Verdict::Pass {
+        // A restore of a damaged backup proves nothing, whatever comes up.
+        rehearsal.findings =
+            outcome.findings.iter().filter(|finding| finding.severity == Severity::Error).cloned().collect();
+        return rehearsal;
+    }
+    let mut context = Context { options, secrets };
+    let started = Instant::now();
+    let restored = match product {
+        "swarm" => swarm::rehearse(archive, &mut context, &mut rehearsal),
+        "ucp" => ucp::rehearse(archive, &mut context, &mut rehearsal),
+        "etcd" => etcd::rehearse(archive, &mut context, &mut rehearsal),
+        "registry" => registry::rehearse(archive, metadata, &mut context, &mut rehearsal),
+        "dtr" => Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, WITHOUT_IMAGES.to_owned())),
+        _ => Err(Failure::Finding(
+            &code::REHEARSE_UNSUPPORTED,
+            format!("backups of the product {product} cannot be restored here"),
+        )),
+    };
+    if let Err(failure) = restored {
+        rehearsal.fail(failure);
+    }
+    // Thousands of small files take longer to remove than to restore.
+    let in_steps: Duration = rehearsal.steps.iter().skip(1).map(|step| step.duration).sum();
+    let duration = started.elapsed().saturating_sub(in_steps);
+    rehearsal.steps.push(Step { name: "compare and clean up", duration, is_restore: false });
+    rehearsal
+}
+
+const WITHOUT_IMAGES: &str = "the metadata of DTR is only restored together with the images; name their backup, too";
+
+/// The rehearsal of the metadata that was used to restore `images`.
+pub fn rehearsed_with_images(metadata: VerifiedArchive<'_>, images: &Rehearsal) -> Rehearsal {
+    let mut rehearsal = Rehearsal::new(&metadata.outcome.source, metadata.product());
+    rehearsal.digests = metadata.outcome.digests;
+    rehearsal.steps.push(Step { name: "verify", duration: metadata.duration, is_restore: false });
+    rehearsal.restored = images.restored.iter().filter(|restored| restored.what == registry::TAG).cloned().collect();
+    if rehearsal.restored.is_empty() {
+        rehearsal.add(&code::REHEARSE_UNSUPPORTED, WITHOUT_IMAGES);
+    }
+    rehearsal
+}
+
+/// What all rehearsals of a run have in common.
+struct Context<'a> {
+    options: &'a RehearsalOptions,
+    secrets: &'a mut dyn SecretProvider,
+}
+
+impl Context<'_> {
+    /// Extracts the members of `archive` that `select` names into the folder `name` of the work directory.
+    fn extract(
+        &mut self,
+        archive: VerifiedArchive<'_>,
+        work: &WorkDir,
+        name: &str,
+        select: impl Select,
+    ) -> Result<Extracted, Failure> {
+        let mut read = self.options.read.clone();
+        read.archive_hashes.sha256 = true;
+        let target = work.path().join(name);
+        let extracted = extract_archive((archive.open)(), &read, self.secrets, &target, &self.options.stop, select)?;
+        let sha256 = |digests: Digests| digests.sha256;
+        if sha256(archive.outcome.digests).is_some_and(|verified| sha256(extracted.archive) != Some(verified)) {
+            return Err(Failure::InputOutput("the archive changed after its verification; run it again".to_owned()));
+        }
+        Ok(extracted)
+    }
+}
+
+/// This machine cannot restore the backup, which says nothing about it.
+fn not_possible(message: impl Into<String>) -> Failure {
+    Failure::Finding(&code::REHEARSE_NOT_POSSIBLE, message.into())
+}
+
+fn input_output(error: std::io::Error) -> Failure {
+    Failure::InputOutput(format!("failed to use the work directory: {error}"))
+}
+
+/// Longer paths leave no room for the name of a socket.
+const MAX_WORK_PARENT_BYTES: usize = 60;
+/// The sandbox has folders of its own in these places.
+const HIDDEN_FOLDERS: [&str; 4] = ["/dev", "/etc", "/proc", "/run"];
+
+impl RehearsalOptions {
+    fn work_dir(&self) -> Result<WorkDir, Failure> {
+        let path = self.work_parent.canonicalize().unwrap_or_else(|_| self.work_parent.clone());
+        let bytes = path.as_os_str().as_encoded_bytes();
+        let is_plain = bytes.iter().all(|byte| byte.is_ascii_graphic() && *byte != b'\\');
+        if !is_plain
+            || bytes.len() > MAX_WORK_PARENT_BYTES
+            || HIDDEN_FOLDERS.iter().any(|folder| path.starts_with(folder))
+        {
+            let message = format!(
+                "no engine can work in {}; set --work-dir to a folder with a short path without spaces, outside of {}",
+                escaped_path(&path),
+                HIDDEN_FOLDERS.join(", ")
+            );
+            return Err(not_possible(message));
+        }
+        WorkDir::create(&self.work_parent).map_err(|error| {
+            let parent = escaped_path(&self.work_parent);
+            Failure::InputOutput(format!("failed to create a directory in {parent}: {error}; set --work-dir"))
+        })
+    }
+}

@@ -1,0 +1,285 @@
+//! Serves the storage of a registry read-only, and pulls every tag: all platforms, each manifest by its digest, and each layer hashed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::io::{self, Read};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use rayon::prelude::*;
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+use veritar_core::{code, escaped_short, hex};
+use veritar_verify::document::Restored;
+
+use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
+use super::unix_http::Server;
+use super::work_dir::WorkDir;
+use super::{Context, Failure, Rehearsal, VerifiedArchive, dtr, input_output, not_possible};
+
+/// How a tag is named among what was restored.
+pub(super) const TAG: &str = "tag";
+/// Where every registry keeps its images.
+const STORAGE: &str = "docker/registry/v2/";
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// The registry accepts no larger manifest.
+const MAX_MANIFEST_BYTES: u64 = 4 << 20;
+/// An index refers to manifests, which refer to layers.
+const MAX_DEPTH: u32 = 4;
+const PIECE_BYTES: usize = 256 << 10;
+/// Requests at the same time.
+const REQUESTS: usize = 16;
+/// Tags in a message, each with the reason.
+const MAX_NAMES: usize = 5;
+
+const ACCEPT: &str = "Accept: application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, \
+    application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json, \
+    application/vnd.docker.distribution.manifest.v1+prettyjws, */*\r\n";
+
+pub(super) fn rehearse(
+    archive: VerifiedArchive<'_>,
+    metadata: Option<VerifiedArchive<'_>>,
+    context: &mut Context<'_>,
+    rehearsal: &mut Rehearsal,
+) -> Result<(), Failure> {
+    if metadata.is_none() && archive.outcome.rules.iter().any(|set| set.id == "dtr-images-id") {
+        let message = "its blobs are stored by ID; name the backup of the metadata of DTR, too";
+        return Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned()));
+    }
+    let program = find_program("docker-registry").or_else(|| find_program("registry"));
+    let mut missing = missing_for_sandbox(&[]);
+    missing.extend(program.is_none().then(|| "docker-registry is not installed (package docker-registry)".to_owned()));
+    let Some(program) = program.filter(|_| missing.is_empty()) else {
+        return Err(not_possible(missing.join("; ")));
+    };
+    let options = context.options;
+    let work = options.work_dir()?;
+    let mut root = None;
+    rehearsal.step("extract", || context.extract(archive, &work, "storage", |path: &[u8]| select(path, &mut root)))?;
+    let storage = work.path().join("storage").join(STORAGE);
+    if let Some(metadata) = metadata {
+        rehearsal.step("join with the metadata", || {
+            context.extract(metadata, &work, "metadata", |path: &[u8]| Ok(dtr::select(path)))?;
+            dtr::join(&storage, &work.path().join("metadata")).map_err(input_output)
+        })?;
+    }
+    let repositories = storage.join("repositories");
+    let mut tags = Vec::new();
+    if repositories.exists() {
+        find_tags(&repositories, &repositories, &mut tags).map_err(input_output)?;
+    }
+    tags.sort();
+    let (sandbox, server) = rehearsal.step("start the registry", || start(&work, &program, &options.stop))?;
+    rehearsal.engine = Some("docker-registry".to_owned());
+    let client = Client { server, stop: &options.stop };
+    let pulled = rehearsal.check_step("pull every tag", || client.pull_all(&tags));
+    let Pulled { failed, blobs } = pulled.map_err(Failure::InputOutput)?;
+    drop(sandbox);
+    let expected = tags.len() as u64;
+    if !failed.is_empty() {
+        let more = failed.len().saturating_sub(MAX_NAMES);
+        let more = if more > 0 { format!(", and {more} more") } else { String::new() };
+        let names = failed.get(..MAX_NAMES).unwrap_or(&failed).join(", ");
+        let message = format!("{} of {expected} tags cannot be pulled: {names}{more}", failed.len());
+        rehearsal.add(&code::REHEARSE_MISSING, message);
+    }
+    rehearsal.restored.push(Restored { what: TAG.into(), expected, restored: expected - failed.len() as u64 });
+    rehearsal.restored.push(Restored { what: "blob".into(), expected: blobs, restored: blobs });
+    Ok(())
+}
+
+/// Selects everything below `docker/registry/v2`, wherever that is in the archive.
+fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, String> {
+    let Some(start) = memchr::memmem::find(path, STORAGE.as_bytes()) else { return Ok(None) };
+    let (before, rest) = path.split_at_checked(start).unwrap_or_default();
+    if memchr::memmem::find(rest, b"/_uploads").is_some() {
+        return Ok(None);
+    }
+    if root.get_or_insert_with(|| before.to_vec()) != before {
+        return Err("the archive has the storages of several registries".to_owned());
+    }
+    Ok(Some(rest.to_vec()))
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Tag {
+    repository: String,
+    name: String,
+    /// As the file behind the tag states it.
+    digest: String,
+}
+
+/// Adds the tags in and below `folder`.
+fn find_tags(root: &Path, folder: &Path, tags: &mut Vec<Tag>) -> io::Result<()> {
+    let text = |path: &Path| path.to_string_lossy().into_owned();
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        if !entry.file_type()?.is_dir() {
+            continue;
+        }
+        match entry.file_name().as_encoded_bytes() {
+            b"_manifests" => {
+                let Ok(names) = std::fs::read_dir(entry.path().join("tags")) else { continue };
+                for name in names {
+                    let name = name?;
+                    let digest = std::fs::read_to_string(name.path().join("current/link")).unwrap_or_default();
+                    let repository = text(folder.strip_prefix(root).unwrap_or(folder));
+                    tags.push(Tag {
+                        repository,
+                        name: text(Path::new(&name.file_name())),
+                        digest: digest.trim().to_owned(),
+                    });
+                }
+            }
+            [b'_', ..] => {}
+            _ => find_tags(root, &entry.path(), tags)?,
+        }
+    }
+    Ok(())
+}
+
+fn start<'a>(work: &'a WorkDir, program: &Path, stop: &AtomicBool) -> Result<(Sandbox<'a>, Server), Failure> {
+    let (socket, config) = (work.path().join("registry.sock"), work.path().join("config.yml"));
+    // JSON is YAML, too.
+    let settings = serde_json::json!({
+        "version": "0.1",
+        "log": { "level": "error" },
+        "storage": {
+            "filesystem": { "rootdirectory": work.path().join("storage") },
+            "maintenance": { "readonly": { "enabled": true } },
+        },
+        "http": { "net": "unix", "addr": socket },
+    });
+    std::fs::write(&config, settings.to_string()).map_err(input_output)?;
+    let arguments: [OsString; 2] = ["serve".into(), config.into()];
+    let sandbox = Sandbox::start(work, program, &arguments, &[]).map_err(not_possible)?;
+    let server = Server(socket);
+    let started = sandbox.wait(START_TIMEOUT, stop, || server.get("/v2/").ok().map(drop));
+    started.map_err(|reason| not_possible(format!("docker-registry does not start: {reason}")))?;
+    Ok((sandbox, server))
+}
+
+/// Pulls images like an engine, but keeps nothing.
+struct Client<'a> {
+    server: Server,
+    stop: &'a AtomicBool,
+}
+
+struct Pulled {
+    /// The tags that cannot be pulled, each with the reason.
+    failed: Vec<String>,
+    /// Number of intact blobs besides manifests.
+    blobs: u64,
+}
+
+/// The blobs that a tag needs besides manifests, or why these cannot be pulled.
+type Needed = Result<BTreeSet<String>, String>;
+
+impl Client<'_> {
+    /// Pulls all manifests, then each blob once. Several requests run at the same time, because each waits for the registry.
+    fn pull_all(&self, tags: &[Tag]) -> Result<Pulled, String> {
+        let threads =
+            rayon::ThreadPoolBuilder::new().num_threads(REQUESTS).build().map_err(|error| error.to_string())?;
+        let needed: Vec<Needed> = threads.install(|| tags.par_iter().map(|tag| self.manifests(tag)).collect());
+        // Blobs are shared, but a repository must also permit to pull them.
+        let mut repositories: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        for (tag, blobs) in tags.iter().zip(&needed) {
+            for digest in blobs.iter().flatten() {
+                repositories.entry(digest).or_default().insert(&tag.repository);
+            }
+        }
+        let repositories: Vec<(&str, BTreeSet<&str>)> = repositories.into_iter().collect();
+        let check = |(digest, repositories): &(&str, BTreeSet<&str>)| {
+            Some((digest.to_string(), self.blob(digest, repositories).err()?))
+        };
+        let damaged: BTreeMap<String, String> = threads.install(|| repositories.par_iter().filter_map(check).collect());
+        let mut failed = Vec::new();
+        for (tag, blobs) in tags.iter().zip(&needed) {
+            let reason = match blobs {
+                Ok(blobs) => blobs.iter().find_map(|digest| damaged.get(digest)),
+                Err(reason) => Some(reason),
+            };
+            let name = format!("{}:{}", tag.repository, tag.name);
+            failed.extend(reason.map(|reason| format!("{} ({reason})", escaped_short(name.as_bytes()))));
+        }
+        Ok(Pulled { failed, blobs: (repositories.len() - damaged.len()) as u64 })
+    }
+
+    /// Pulls the manifests of a tag, for all platforms.
+    fn manifests(&self, tag: &Tag) -> Needed {
+        let manifest = self.fetch(&format!("/v2/{}/manifests/{}", tag.repository, tag.name))?;
+        if digest_of(&manifest) != tag.digest {
+            let expected = escaped_short(tag.digest.as_bytes());
+            return Err(format!("the registry has {} instead of {expected}", digest_of(&manifest)));
+        }
+        let mut blobs = BTreeSet::new();
+        self.manifest(&tag.repository, &tag.digest, MAX_DEPTH, &mut blobs)?;
+        Ok(blobs)
+    }
+
+    fn manifest(&self, repository: &str, digest: &str, depth: u32, blobs: &mut BTreeSet<String>) -> Result<(), String> {
+        let depth = depth.checked_sub(1).ok_or("too many indexes inside each other")?;
+        let shown = escaped_short(digest.as_bytes());
+        let manifest = self.fetch(&format!("/v2/{repository}/manifests/{digest}"))?;
+        if digest_of(&manifest) != digest {
+            return Err(format!("manifest {shown} is changed"));
+        }
+        let manifest: Value = serde_json::from_slice(&manifest).map_err(|_| format!("manifest {shown} is no JSON"))?;
+        let list = |name: &str| manifest.get(name).and_then(Value::as_array).into_iter().flatten();
+        let digest_in = |object: &Value, name: &str| object.get(name).and_then(Value::as_str).map(str::to_owned);
+        for platform in list("manifests").filter_map(|platform| digest_in(platform, "digest")) {
+            self.manifest(repository, &platform, depth, blobs)?;
+        }
+        // Layers with URLs are downloaded from there.
+        let layers = list("layers").filter(|layer| layer.get("urls").is_none());
+        blobs.extend(manifest.get("config").into_iter().chain(layers).filter_map(|blob| digest_in(blob, "digest")));
+        blobs.extend(list("fsLayers").filter_map(|layer| digest_in(layer, "blobSum")));
+        Ok(())
+    }
+
+    /// Pulls a blob from the first repository, and asks the others for it.
+    fn blob(&self, digest: &str, repositories: &BTreeSet<&str>) -> Result<(), String> {
+        let shown = escaped_short(digest.as_bytes());
+        let failed = |error: io::Error| format!("layer {shown}: {error}");
+        for (index, repository) in repositories.iter().enumerate() {
+            let method = if index == 0 { "GET" } else { "HEAD" };
+            let request = format!("{method} /v2/{repository}/blobs/{digest}");
+            let (status, mut body) = self.server.send(&request, "", "").map_err(failed)?;
+            if status != 200 {
+                return Err(format!("layer {shown}: status {status}"));
+            }
+            if index > 0 {
+                continue;
+            }
+            let (mut hasher, mut piece) = (Sha256::new(), vec![0; PIECE_BYTES]);
+            loop {
+                if self.stop.load(Ordering::Relaxed) {
+                    return Err("cancelled".to_owned());
+                }
+                match body.read(&mut piece).map_err(failed)? {
+                    0 => break,
+                    read => hasher.update(piece.get(..read).unwrap_or_default()),
+                }
+            }
+            if format!("sha256:{}", hex(&hasher.finalize())) != digest {
+                return Err(format!("layer {shown} is changed"));
+            }
+        }
+        Ok(())
+    }
+
+    fn fetch(&self, path: &str) -> Result<Vec<u8>, String> {
+        if self.stop.load(Ordering::Relaxed) {
+            return Err("cancelled".to_owned());
+        }
+        let (status, body) = self.server.send(&format!("GET {path}"), ACCEPT, "").map_err(|error| error.to_string())?;
+        let mut content = Vec::new();
+        body.take(MAX_MANIFEST_BYTES).read_to_end(&mut content).map_err(|error| error.to_string())?;
+        if status == 200 { Ok(content) } else { Err(format!("manifest: status {status}")) }
+    }
+}
+
+fn digest_of(bytes: &[u8]) -> String {
+    format!("sha256:{}", hex(&Sha256::digest(bytes)))
+}

@@ -1,0 +1,164 @@
+//! Reports on rehearsals, as text and as JSON.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Finding, escaped, escaped_message};
+use veritar_report::{styled_verdict, write_json_pretty};
+use veritar_verify::document::{Overall, RehearsalReport, RehearsedArchive, Step};
+
+use super::Rehearsal;
+
+/// A run of `veritar rehearse`.
+#[derive(Debug)]
+pub struct RehearsalRun {
+    /// One for each archive, in the order of the restore.
+    pub rehearsals: Vec<Rehearsal>,
+    /// When it started.
+    pub started: jiff::Timestamp,
+    /// Recovery times of earlier runs on the same archives or series, the newest last.
+    pub earlier: Vec<Duration>,
+}
+
+impl RehearsalRun {
+    /// The verdict on all archives. Without any, nothing was restored.
+    pub fn verdict(&self) -> Overall {
+        let verdicts = || self.rehearsals.iter().map(Rehearsal::verdict);
+        let worst = [Overall::Fail, Overall::Error, Overall::Inconclusive]
+            .into_iter()
+            .find(|one| verdicts().any(|v| v == *one));
+        worst.unwrap_or(if self.rehearsals.is_empty() { Overall::Inconclusive } else { Overall::Pass })
+    }
+
+    /// How long the restore of all archives took.
+    pub fn recovery_time(&self) -> Duration {
+        self.rehearsals.iter().map(Rehearsal::recovery_time).sum()
+    }
+
+    fn has_restored(&self) -> bool {
+        self.rehearsals.iter().flat_map(|rehearsal| &rehearsal.restored).any(|kind| kind.restored > 0)
+    }
+
+    /// Whether everything was restored, but not in the time that is allowed.
+    fn is_only_slow(&self) -> bool {
+        let findings = self.rehearsals.iter().flat_map(|rehearsal| &rehearsal.findings);
+        let is_failure =
+            |finding: &&Finding| finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
+        findings.filter(is_failure).all(|failure| *failure.code == code::REHEARSE_TOO_SLOW)
+            && self.rehearsals.iter().all(|rehearsal| rehearsal.error.is_none())
+    }
+
+    /// Writes the run as text. It contains styles, which the caller strips if the output is no terminal.
+    ///
+    /// # Errors
+    /// The output could not be written.
+    pub fn write_text(&self, out: &mut dyn Write) -> io::Result<()> {
+        let verdict = self.verdict();
+        let summary = match verdict {
+            Overall::Pass => format!("restored in {}", seconds(self.recovery_time())),
+            Overall::Fail if self.is_only_slow() => {
+                format!("restored in {}, which is too slow", seconds(self.recovery_time()))
+            }
+            Overall::Fail if self.rehearsals.iter().all(|rehearsal| rehearsal.steps.len() == 1) => {
+                "nothing was restored, because the verification failed".to_owned()
+            }
+            Overall::Fail => "the restore failed".to_owned(),
+            Overall::Inconclusive if self.has_restored() => "only a part could be restored".to_owned(),
+            Overall::Inconclusive => "not restored".to_owned(),
+            Overall::Error => "the rehearsal ended with an error".to_owned(),
+        };
+        let line = format!("{} rehearsal: {summary}", styled_verdict(verdict));
+        writeln!(out, "{line}\n")?;
+        for rehearsal in &self.rehearsals {
+            write_rehearsal(out, rehearsal)?;
+            writeln!(out)?;
+        }
+        if !self.earlier.is_empty() {
+            let earlier: Vec<String> = self.earlier.iter().map(|time| seconds(*time)).collect();
+            writeln!(out, "earlier runs: {}\n", earlier.join(", "))?;
+        }
+        writeln!(out, "{line}")?;
+        out.flush()
+    }
+
+    /// Writes the run as a JSON document.
+    ///
+    /// # Errors
+    /// The output could not be written.
+    pub fn write_json(&self, out: &mut dyn Write) -> io::Result<()> {
+        write_json_pretty(out, &self.document())?;
+        out.write_all(b"\n")?;
+        out.flush()
+    }
+
+    /// Writes the same document on one line.
+    ///
+    /// # Errors
+    /// The output could not be written.
+    pub fn write_line(&self, out: &mut dyn Write) -> io::Result<()> {
+        veritar_report::write_json(out, &self.document())?;
+        out.write_all(b"\n")
+    }
+
+    fn document(&self) -> RehearsalReport {
+        let archives = self.rehearsals.iter().map(RehearsedArchive::from).collect();
+        RehearsalReport::new(self.verdict(), self.started, rounded(self.recovery_time()), archives)
+    }
+}
+
+impl From<&Rehearsal> for RehearsedArchive {
+    fn from(rehearsal: &Rehearsal) -> Self {
+        let steps = rehearsal.steps.iter();
+        Self {
+            source: rehearsal.source.clone(),
+            product: rehearsal.product.clone(),
+            verdict: rehearsal.verdict(),
+            digests: rehearsal.digests.named().map(|(name, digest)| (name.to_owned(), digest)).collect(),
+            recovery_seconds: rounded(rehearsal.recovery_time()),
+            engine: rehearsal.engine.clone(),
+            error: rehearsal.error.clone(),
+            steps: steps.map(|step| Step { name: step.name.into(), seconds: rounded(step.duration) }).collect(),
+            restored: rehearsal.restored.clone(),
+            findings: rehearsal.findings.iter().map(Into::into).collect(),
+            not_tried: rehearsal.not_tried().map(Into::into),
+        }
+    }
+}
+
+fn write_rehearsal(out: &mut dyn Write, rehearsal: &Rehearsal) -> io::Result<()> {
+    let source = escaped(rehearsal.source.as_bytes());
+    writeln!(out, "{} {source}: {}", styled_verdict(rehearsal.verdict()), escaped_message(&rehearsal.product))?;
+    if let Some(error) = &rehearsal.error {
+        writeln!(out, "  error: {}", escaped_message(error))?;
+    }
+    for finding in rehearsal.findings.iter().filter(|finding| finding.severity > Severity::Info) {
+        let (severity, code) = (finding.severity.as_str(), finding.code);
+        writeln!(out, "  {severity}: {}: {}", code.id, escaped_message(&finding.message))?;
+        writeln!(out, "    {}", finding.fix.as_deref().map_or_else(|| code.fix.to_owned(), escaped_message))?;
+    }
+    if let Some(engine) = &rehearsal.engine {
+        let verb = if rehearsal.restored.is_empty() { "tried" } else { "restored" };
+        writeln!(out, "  {verb} with {}", escaped_message(engine))?;
+    }
+    for kind in &rehearsal.restored {
+        let plural = if kind.expected == 1 { "" } else { "s" };
+        let state = if kind.restored == kind.expected { "as in the backup" } else { "INCOMPLETE" };
+        writeln!(out, "  {:>6} of {} {}{plural}: {state}", kind.restored, kind.expected, kind.what)?;
+    }
+    let steps: Vec<String> =
+        rehearsal.steps.iter().map(|step| format!("{} {}", step.name, seconds(step.duration))).collect();
+    if !steps.is_empty() {
+        writeln!(out, "  time: {}", steps.join(", "))?;
+    }
+    rehearsal.not_tried().map_or(Ok(()), |data| writeln!(out, "  not tried: {data}"))
+}
+
+fn seconds(duration: Duration) -> String {
+    format!("{:.1} s", duration.as_secs_f64())
+}
+
+/// Rounded to milliseconds.
+fn rounded(duration: Duration) -> f64 {
+    (duration.as_secs_f64() * 1000.0).round() / 1000.0
+}

@@ -1,0 +1,216 @@
+//! Runs a server in namespaces of its own: without a network, without access to the machine's services, and on a read-only file
+//! system except for its work directory.
+//!
+//! ```text
+//! veritar ── pipe ──► unshare ──► sandbox.sh (first process of the namespaces) ──► server
+//!    └────────────────── socket in the work directory ──────────────────────────────┘
+//! ```
+//! When the pipe closes, the first process ends, and the kernel ends all others and removes their mounts and interfaces. That also
+//! happens if veritar is killed.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use rustix::thread::{CapabilitySet, capabilities};
+use veritar_backup::isolated;
+use veritar_core::escaped_short;
+
+use super::work_dir::WorkDir;
+
+const SCRIPT: &str = include_str!("sandbox.sh");
+/// Programs that the script uses.
+const PROGRAMS: [&str; 4] = ["sh", "unshare", "mount", "ip"];
+/// Users without root often lack these in `PATH`.
+const SYSTEM_FOLDERS: [&str; 4] = ["/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/bin"];
+const SETUP_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The last part of a log, which has the reason of a failure.
+const LOG_BYTES: usize = 64 << 10;
+/// Lines of a log in a message.
+const LOG_LINES: usize = 3;
+
+/// A program in `PATH` or in a folder of the system.
+pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
+    find_programs(name).next()
+}
+
+/// All programs with this name there. A program with several links occurs several times.
+pub(super) fn find_programs(name: &str) -> impl Iterator<Item = PathBuf> {
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    let folders: Vec<PathBuf> = std::env::split_paths(&folders).chain(SYSTEM_FOLDERS.map(PathBuf::from)).collect();
+    folders.into_iter().map(move |folder| folder.join(name)).filter(|path| path.is_file())
+}
+
+/// What this machine lacks to run `programs` in a sandbox, each with what to do.
+pub fn missing_for_sandbox(programs: &[(&str, &str)]) -> Vec<String> {
+    let mut missing = Vec::new();
+    for (name, package) in programs {
+        if find_program(name).is_none() {
+            missing.push(format!("{name} is not installed ({package})"));
+        }
+    }
+    for name in PROGRAMS.into_iter().filter(|name| find_program(name).is_none()) {
+        missing.push(format!("{name} is not installed (packages util-linux, mount and iproute2)"));
+    }
+    let effective = capabilities(None).map(|sets| sets.effective).unwrap_or(CapabilitySet::empty());
+    let needed = [(CapabilitySet::SYS_ADMIN, "CAP_SYS_ADMIN"), (CapabilitySet::NET_ADMIN, "CAP_NET_ADMIN")];
+    let lacking: Vec<&str> =
+        needed.into_iter().filter(|(capability, _)| !effective.contains(*capability)).map(|(_, name)| name).collect();
+    if !lacking.is_empty() {
+        let advice = if rustix::process::geteuid().is_root() {
+            "run veritar on the host, or in a container with these capabilities"
+        } else {
+            "run veritar as root"
+        };
+        missing.push(format!("this process lacks {}; {advice}", lacking.join(" and ")));
+    }
+    missing
+}
+
+/// A server in its sandbox. Dropping it ends all processes there.
+pub(crate) struct Sandbox<'a> {
+    work: &'a Path,
+    process: Child,
+    control: Option<ChildStdin>,
+}
+
+impl<'a> Sandbox<'a> {
+    /// Starts `program` with `arguments`. It finds no other programs than `tools`, each with the name it looks for.
+    ///
+    /// # Errors
+    /// The sandbox is not complete; the message says why. Nothing was started in it.
+    pub(crate) fn start(
+        work: &'a WorkDir,
+        program: &Path,
+        arguments: &[OsString],
+        tools: &[(&str, PathBuf)],
+    ) -> Result<Self, String> {
+        let work = work.path();
+        let prepare = || -> io::Result<Child> {
+            let bin = work.join("bin");
+            std::fs::create_dir(&bin)?;
+            for (name, tool) in tools {
+                std::os::unix::fs::symlink(tool, bin.join(name))?;
+            }
+            let unshare = find_program("unshare").ok_or(io::ErrorKind::NotFound)?;
+            isolated(unshare.as_os_str())
+                .args(["--mount", "--pid", "--net", "--uts", "--ipc", "--fork", "--kill-child", "--mount-proc"])
+                .args(["sh", "-c", SCRIPT, "veritar-rehearse"])
+                .args([work, program])
+                .args(arguments)
+                .stdin(Stdio::piped())
+                .stdout(File::create(work.join("setup"))?)
+                .stderr(File::options().append(true).open(work.join("setup"))?)
+                .spawn()
+        };
+        let mut process = prepare().map_err(|error| format!("the sandbox could not be started: {error}"))?;
+        let control = process.stdin.take();
+        let mut sandbox = Self { work, process, control };
+        sandbox.wait_for_isolation()?;
+        let started = sandbox.control.as_mut().is_some_and(|control| control.write_all(b"start\n").is_ok());
+        if started { Ok(sandbox) } else { Err("the sandbox ended early".to_owned()) }
+    }
+
+    /// Checks that the sandbox has a network of its own, without any interface to the outside.
+    fn wait_for_isolation(&mut self) -> Result<(), String> {
+        let start = Instant::now();
+        let isolation = loop {
+            if let Ok(isolation) = std::fs::read_to_string(self.work.join("isolation")) {
+                break isolation;
+            }
+            let has_ended = self.process.try_wait().map_or(true, |status| status.is_some());
+            if has_ended || start.elapsed() > SETUP_TIMEOUT {
+                let reason = last_lines(&self.work.join("setup"), |_| true);
+                return Err(format!("the sandbox could not be set up: {reason}"));
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        };
+        let mut lines = isolation.lines();
+        let own = std::fs::read_link("/proc/self/ns/net").map(|name| name.to_string_lossy().into_owned());
+        if own.ok().as_deref() == lines.next() {
+            return Err("the sandbox has the network of this machine".to_owned());
+        }
+        // Some kernels make tunnel devices in each namespace. They are down, and there is no route.
+        let interfaces: Vec<&str> = lines.filter_map(|line| line.split(':').next()).map(str::trim).collect();
+        let is_harmless = |name: &&str| {
+            ["lo", "tunl0", "sit0", "gre0", "gretap0", "erspan0", "ip6tnl0"].contains(name)
+                || ["ip_vti0", "ip6_vti0", "ip6gre0"].contains(name)
+        };
+        match interfaces.iter().find(|name| !is_harmless(name)) {
+            None => Ok(()),
+            Some(name) => Err(format!("the sandbox has the network interface {}", escaped_short(name.as_bytes()))),
+        }
+    }
+
+    /// Waits until `is_ready` returns a value.
+    ///
+    /// # Errors
+    /// The server ended, the time is over, or `stop` was set.
+    pub(crate) fn wait<T>(
+        &self,
+        timeout: Duration,
+        stop: &AtomicBool,
+        mut is_ready: impl FnMut() -> Option<T>,
+    ) -> Result<T, String> {
+        let start = Instant::now();
+        loop {
+            if let Some(value) = is_ready() {
+                return Ok(value);
+            }
+            if stop.load(Ordering::Relaxed) {
+                return Err("cancelled".to_owned());
+            }
+            if let Ok(status) = std::fs::read_to_string(self.work.join("exit")) {
+                return Err(format!("it ended with exit code {}: {}", status.trim(), self.errors()));
+            }
+            if start.elapsed() > timeout {
+                return Err(format!("it was not ready after {} seconds: {}", timeout.as_secs(), self.errors()));
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    /// The last errors in the log of the server, on one line.
+    pub(crate) fn errors(&self) -> String {
+        let marks =
+            ["level=error", "level=fatal", "failed to start", "\"level\":\"fatal\"", "\"level\":\"error\"", "panic"];
+        let errors = last_lines(&self.work.join("log"), |line| marks.iter().any(|mark| line.contains(mark)));
+        if errors.is_empty() { last_lines(&self.work.join("log"), |_| true) } else { errors }
+    }
+}
+
+impl Drop for Sandbox<'_> {
+    fn drop(&mut self) {
+        if let Some(mut control) = self.control.take() {
+            let _ = control.write_all(b"end\n");
+        }
+        let start = Instant::now();
+        while matches!(self.process.try_wait(), Ok(None)) {
+            if start.elapsed() > SETUP_TIMEOUT {
+                // The script hangs before it reads from the pipe. Killing `unshare` kills it, too.
+                let _ = self.process.kill();
+                let _ = self.process.wait();
+                return;
+            }
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
+}
+
+fn last_lines(path: &Path, is_wanted: impl Fn(&str) -> bool) -> String {
+    let mut log = Vec::new();
+    let read = File::open(path).and_then(|mut file| {
+        let length = file.metadata()?.len();
+        io::Seek::seek(&mut file, io::SeekFrom::Start(length.saturating_sub(LOG_BYTES as u64)))?;
+        file.take(LOG_BYTES as u64).read_to_end(&mut log)
+    });
+    let log = String::from_utf8_lossy(&log);
+    let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty() && is_wanted(line)).collect();
+    let last = lines.get(lines.len().saturating_sub(LOG_LINES)..).unwrap_or_default();
+    if read.is_err() { String::new() } else { escaped_short(last.join(" | ").as_bytes()) }
+}

@@ -1,0 +1,381 @@
+//! Restores the directory of a Swarm manager into an engine that can start no container.
+//!
+//! The only runtime is `/bin/false`, and the engine has no images: each alone keeps the restored services from running. The engine also has
+//! no network, so it reaches nobody. All three are checked before the engine reads the Swarm.
+
+use std::collections::{BTreeMap, HashSet};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+use veritar_backup::{Command, run_command};
+use veritar_core::{Limits, code, escaped_short};
+use veritar_probe::{Certificate, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockKey, unlock_key_file};
+use veritar_verify::document::Restored;
+use zeroize::Zeroizing;
+
+use super::sandbox::{Sandbox, find_program, find_programs, missing_for_sandbox};
+use super::unix_http::Server;
+use super::work_dir::WorkDir;
+use super::{Context, Failure, Rehearsal, RehearsalOptions, VerifiedArchive, input_output, not_possible};
+
+/// The name of the runtime that starts nothing.
+const RUNTIME: &str = "veritar-none";
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// An engine with a long log needs time to become the leader.
+const RESTORE_TIMEOUT: Duration = Duration::from_secs(120);
+/// In the sandbox, every port is free.
+const ADDRESS: &str = "127.0.0.1:2377";
+const KEY_FILE: &str = "certificates/swarm-node.key";
+/// Names in a message.
+const MAX_NAMES: usize = 5;
+
+pub(super) fn rehearse(
+    archive: VerifiedArchive<'_>,
+    context: &mut Context<'_>,
+    rehearsal: &mut Rehearsal,
+) -> Result<(), Failure> {
+    let options = context.options;
+    let mut captures = archive.outcome.rules.iter().flat_map(|set| &set.captures);
+    let written_by = captures.find(|(name, _)| name == "engine").map(|(_, version)| version.as_str());
+    let (dockerd, version) = find_engine(options, written_by)?;
+    rehearsal.engine = Some(format!("dockerd {version}"));
+    if let Some(backup) = written_by.filter(|backup| release(backup) != release(&version)) {
+        let message = format!("engine {backup} wrote the backup, and {version} restored it");
+        rehearsal.add(&code::REHEARSE_OTHER_VERSION, message);
+    }
+    let unlock_keys = context.secrets.unlock_keys();
+    let unlock_keys = unlock_keys.map_err(|error| Failure::InputOutput(error.to_string()))?;
+    let unlock_keys: Vec<UnlockKey> = unlock_keys.iter().filter_map(UnlockKey::parse).collect();
+
+    let work = options.work_dir()?;
+    let directory = work.path().join("data/swarm");
+    rehearsal.step("extract", || {
+        std::fs::create_dir(work.path().join("data")).map_err(input_output)?;
+        let mut root = None;
+        let extracted = context.extract(archive, &work, "data/swarm", |path: &[u8]| select(path, &mut root))?;
+        if extracted.files == 0 {
+            let message = "the archive has no directory of a Swarm manager";
+            return Err(Failure::Finding(&code::REHEARSE_NOT_RESTORED, message.to_owned()));
+        }
+        unlock(&directory, &unlock_keys)
+    })?;
+    let expected = read_objects(&directory, &options.read.limits)?;
+    let node = node_id(&directory)?;
+
+    let engine = rehearsal.step("start the engine", || Engine::start(&work, &dockerd, &version, options))?;
+    let restored = rehearsal.step("restore the cluster", || engine.restore(options))?;
+    if restored != node {
+        let message = format!("the engine has node {}, and the backup {node}", escaped_short(restored.as_bytes()));
+        return Err(Failure::Finding(&code::REHEARSE_NEW_CLUSTER, message));
+    }
+    let objects = rehearsal.check_step("list everything", || engine.objects(options))?;
+    compare_swarm(&expected, &objects, rehearsal);
+    engine.check_nothing_ran()
+}
+
+/// The program and version of the engine that fits the backup best: the one that wrote it, one of the same major and minor version, or the
+/// first.
+fn find_engine(options: &RehearsalOptions, written_by: Option<&str>) -> Result<(PathBuf, String), Failure> {
+    let package = "package docker.io, docker-ce or moby-engine";
+    let mut needed = vec![("containerd", "package containerd or containerd.io")];
+    needed.extend(options.dockerd.is_empty().then_some(("dockerd", package)));
+    let missing = missing_for_sandbox(&needed);
+    if !missing.is_empty() {
+        return Err(not_possible(missing.join("; ")));
+    }
+    let mut programs = options.dockerd.clone();
+    if programs.is_empty() {
+        programs.extend(find_programs("dockerd").filter_map(|path| path.canonicalize().ok()));
+        let mut known = HashSet::new();
+        programs.retain(|path| known.insert(path.clone()));
+    }
+    let fit = |version: &str| {
+        let Some(backup) = written_by else { return 0 };
+        let minor = |version: &str| release(version).split('.').take(2).map(str::to_owned).collect::<Vec<_>>();
+        u8::from(minor(version) == minor(backup)) + u8::from(release(version) == release(backup))
+    };
+    let mut best: Result<(PathBuf, String), Failure> = Err(not_possible("dockerd cannot be read"));
+    for program in programs {
+        // One that does not run is no reason to leave out the others.
+        let found = engine_version(&program, options).map(|version| (program, version));
+        let is_better = match (&best, &found) {
+            (Ok((_, known)), Ok((_, version))) => fit(version) > fit(known),
+            (best, _) => best.is_err(),
+        };
+        if is_better {
+            best = found;
+        }
+    }
+    best
+}
+
+/// The version that `dockerd --version` states.
+fn engine_version(dockerd: &Path, options: &RehearsalOptions) -> Result<String, Failure> {
+    let command = Command::new(dockerd).arg("--version").stall_timeout(START_TIMEOUT);
+    let mut output = Vec::new();
+    run_command(&command, &mut output, &options.stop, &mut |_| ()).map_err(|error| not_possible(error.to_string()))?;
+    let output = String::from_utf8_lossy(&output);
+    let version = output.split_whitespace().skip_while(|word| *word != "version").nth(1);
+    let version = version.map(|version| version.trim_end_matches(',').to_owned());
+    version.ok_or_else(|| not_possible(format!("`{}` states no version", command.describe())))
+}
+
+/// A version without what distributions append.
+fn release(version: &str) -> &str {
+    version.split(['+', '~', '-']).next().unwrap_or_default()
+}
+
+/// Selects the certificates and the Raft log of a manager, wherever its directory is in the archive. With the other files, the engine
+/// would look for its old cluster.
+fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, String> {
+    let starts = std::iter::once(0).chain(path.iter().enumerate().filter(|(_, b)| **b == b'/').map(|(at, _)| at + 1));
+    for start in starts {
+        let (before, rest) = path.split_at_checked(start).unwrap_or_default();
+        let parts: Vec<&[u8]> = rest.split(|byte| *byte == b'/').collect();
+        let is_needed = match parts[..] {
+            [b"certificates", name] => name.starts_with(b"swarm-"),
+            [b"raft", folder, name] => {
+                folder.starts_with(b"wal") && name.ends_with(b".wal")
+                    || folder.starts_with(b"snap") && name.ends_with(b".snap")
+            }
+            _ => false,
+        };
+        if is_needed {
+            return match root {
+                Some(root) if root.as_slice() != before => {
+                    Err("the archive has the directories of several Swarm nodes".to_owned())
+                }
+                _ => {
+                    *root = Some(before.to_vec());
+                    Ok(Some(rest.to_vec()))
+                }
+            };
+        }
+    }
+    Ok(None)
+}
+
+/// Takes the autolock off. Docker's own commands cannot restore a locked manager that had others.
+fn unlock(directory: &Path, keys: &[UnlockKey]) -> Result<(), Failure> {
+    let content = read(directory, KEY_FILE)?;
+    match unlock_key_file(&content, keys) {
+        Ok(None) => Ok(()),
+        // The file exists, and only its owner can read it.
+        Ok(Some(unlocked)) => std::fs::write(directory.join(KEY_FILE), unlocked.reveal()).map_err(input_output),
+        Err(_) => {
+            let message = "the Swarm is autolocked, and no given unlock key fits; set --unlock-key-file";
+            Err(Failure::Finding(&code::SWARM_UNLOCK_KEY_NEEDED, message.to_owned()))
+        }
+    }
+}
+
+fn read(directory: &Path, name: &str) -> Result<Zeroizing<Vec<u8>>, Failure> {
+    match std::fs::read(directory.join(name)) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            Err(not_restored(format!("the archive has no {name}")))
+        }
+        content => content.map(Zeroizing::new).map_err(input_output),
+    }
+}
+
+fn node_id(directory: &Path) -> Result<String, Failure> {
+    let certificate = read(directory, "certificates/swarm-node.crt")?;
+    let name = Certificate::from_pem(&certificate).and_then(|certificate| certificate.subject_attribute("CN"));
+    name.ok_or_else(|| not_restored("the certificate of the node has no name"))
+}
+
+fn not_restored(message: impl Into<String>) -> Failure {
+    Failure::Finding(&code::REHEARSE_NOT_RESTORED, message.into())
+}
+
+/// The objects in the Raft log of an extracted manager.
+fn read_objects(directory: &Path, limits: &Limits) -> Result<SwarmObjects, Failure> {
+    let mut store = SwarmStore::new(&read(directory, KEY_FILE)?)
+        .ok_or_else(|| not_restored("the key file has no key of the Raft log"))?;
+    let in_log = |reason: String| not_restored(format!("the Raft log cannot be read: {reason}"));
+    if let Some(newest) = raft_files(directory, "snap")?.last() {
+        store.add_snapshot(&std::fs::read(newest).map_err(input_output)?).map_err(in_log)?;
+    }
+    for log in raft_files(directory, "wal")? {
+        store.add_log(&std::fs::read(log).map_err(input_output)?, limits).map_err(in_log)?;
+    }
+    store.finish().map_err(in_log)
+}
+
+/// The sorted files in the newest folder of this kind: `wal-v3-encrypted` is newer than `wal`.
+fn raft_files(directory: &Path, kind: &str) -> Result<Vec<PathBuf>, Failure> {
+    let list = |directory: &Path| -> std::io::Result<Vec<PathBuf>> {
+        let entries = std::fs::read_dir(directory)?.map(|entry| Ok(entry?.path()));
+        let mut paths = entries.collect::<std::io::Result<Vec<_>>>()?;
+        paths.sort();
+        Ok(paths)
+    };
+    let folders = list(&directory.join("raft")).map_err(|_| not_restored("the archive has no Raft log"))?;
+    let is_kind =
+        |folder: &&PathBuf| folder.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(kind.as_bytes()));
+    folders.iter().rfind(is_kind).map_or_else(|| Ok(Vec::new()), |folder| list(folder).map_err(input_output))
+}
+
+struct Engine<'a> {
+    sandbox: Sandbox<'a>,
+    api: Server,
+}
+
+impl<'a> Engine<'a> {
+    fn start(work: &'a WorkDir, dockerd: &Path, version: &str, options: &RehearsalOptions) -> Result<Self, Failure> {
+        let path = |name: &str| work.path().join(name).into_os_string();
+        std::fs::write(path("daemon.json"), "{}").map_err(input_output)?;
+        let socket = path("docker.sock");
+        let mut host = OsString::from("unix://");
+        host.push(&socket);
+        let mut arguments: Vec<OsString> = vec!["--config-file".into(), path("daemon.json")];
+        arguments.extend(["--data-root".into(), path("data"), "--host".into(), host]);
+        arguments.extend(["--exec-root", "/run/docker", "--pidfile", "/run/docker.pid"].map(OsString::from));
+        arguments.extend(["--bridge=none", "--iptables=false", "--storage-driver=vfs"].map(OsString::from));
+        let runtime = format!("{RUNTIME}=/bin/false");
+        arguments.extend(["--add-runtime", &runtime, "--default-runtime", RUNTIME].map(OsString::from));
+        // Older engines do not know the option.
+        let major = version.split('.').next().and_then(|major| major.parse::<u32>().ok());
+        arguments.extend(major.is_some_and(|major| major >= 20).then(|| OsString::from("--ip6tables=false")));
+        // The engine does not start without the program `runc`, but never needs it.
+        // Archives of Docker have the right `containerd` beside `dockerd`.
+        let own = dockerd.with_file_name("containerd");
+        let containerd = if own.is_file() { Some(own) } else { find_program("containerd") };
+        let tools = [("containerd", containerd), ("runc", find_program("false"))];
+        let tools: Vec<_> = tools.into_iter().filter_map(|(name, tool)| Some((name, tool?))).collect();
+        let sandbox = Sandbox::start(work, dockerd, &arguments, &tools).map_err(not_possible)?;
+        let api = Server(socket.into());
+        let started = sandbox.wait(START_TIMEOUT, &options.stop, || api.get("/info").ok());
+        let info =
+            started.map_err(|reason| not_possible(format!("dockerd does not start in the sandbox: {reason}")))?;
+        let engine = Self { sandbox, api };
+        if info.get("DefaultRuntime").and_then(Value::as_str) != Some(RUNTIME) {
+            return Err(not_possible("the engine did not accept a runtime that starts nothing".to_owned()));
+        }
+        if engine.api.get("/images/json?all=1").ok() != Some(Value::Array(Vec::new())) {
+            return Err(not_possible("the engine has images, although its directory is new".to_owned()));
+        }
+        Ok(engine)
+    }
+
+    /// Makes a new cluster from the restored directory, and returns the ID of its node.
+    fn restore(&self, options: &RehearsalOptions) -> Result<String, Failure> {
+        let request = serde_json::json!({
+            "ListenAddr": ADDRESS, "AdvertiseAddr": ADDRESS, "ForceNewCluster": true,
+        });
+        let answer = self.api.request("POST /swarm/init", &request.to_string());
+        answer.map_err(|reason| match reason.contains("(status ") {
+            true => not_restored(reason),
+            // The engine crashed.
+            false => not_restored(format!("{reason}; its log ends with {}", self.sandbox.errors())),
+        })?;
+        let node = self.sandbox.wait(RESTORE_TIMEOUT, &options.stop, || {
+            self.api.get("/nodes").ok()?;
+            let info = self.api.get("/info").ok()?;
+            info.pointer("/Swarm/NodeID").and_then(Value::as_str).filter(|id| !id.is_empty()).map(str::to_owned)
+        });
+        node.map_err(|reason| not_restored(format!("the engine has no cluster: {reason}")))
+    }
+
+    fn objects(&self, options: &RehearsalOptions) -> Result<SwarmObjects, Failure> {
+        let mut objects = BTreeMap::new();
+        for kind in SwarmObjectKind::ALL {
+            let path = format!("/{}s", kind.as_str());
+            let listed = self.sandbox.wait(START_TIMEOUT, &options.stop, || self.api.get(&path).ok());
+            let listed = listed
+                .map_err(|reason| not_restored(format!("the engine does not list its {}s: {reason}", kind.as_str())))?;
+            let listed = listed.as_array().map(Vec::as_slice).unwrap_or_default();
+            objects.extend(listed.iter().filter_map(|object| listed_object(kind, object)));
+        }
+        Ok(objects)
+    }
+
+    fn check_nothing_ran(&self) -> Result<(), Failure> {
+        match self.api.get("/containers/json?all=1") {
+            Ok(Value::Array(containers)) if containers.is_empty() => Ok(()),
+            _ => {
+                let message = "the engine created containers of the restored services; please report this";
+                Err(not_possible(message))
+            }
+        }
+    }
+}
+
+/// An object as the engine lists it. `None` for networks of this node alone.
+fn listed_object(kind: SwarmObjectKind, object: &Value) -> Option<((SwarmObjectKind, String), SwarmObject)> {
+    let text = |path: &str| object.pointer(path).and_then(Value::as_str);
+    if kind == SwarmObjectKind::Network && text("/Scope") != Some("swarm") {
+        return None;
+    }
+    let id = text("/ID").or_else(|| text("/Id"))?;
+    let data = (kind == SwarmObjectKind::Config)
+        .then(|| Sha256::digest(STANDARD.decode(text("/Spec/Data").unwrap_or_default()).unwrap_or_default()).into());
+    let name = text("/Spec/Name").or_else(|| text("/Name")).unwrap_or_default().to_owned();
+    let version = object.pointer("/Version/Index").and_then(Value::as_u64).unwrap_or_default();
+    Some(((kind, id.to_owned()), SwarmObject { name, version, data }))
+}
+
+/// Compares the objects of the archive with those of the engine.
+pub fn compare_swarm(expected: &SwarmObjects, listed: &SwarmObjects, rehearsal: &mut Rehearsal) {
+    for kind in SwarmObjectKind::ALL {
+        let of_kind = |objects: &'_ SwarmObjects| -> Vec<((SwarmObjectKind, String), SwarmObject)> {
+            let objects = objects.iter().filter(|((found, _), _)| *found == kind);
+            objects.map(|(key, object)| (key.clone(), object.clone())).collect()
+        };
+        let (mut missing, mut different, mut total) = (Vec::new(), Vec::new(), 0);
+        for (key, object) in of_kind(expected) {
+            total += 1;
+            match listed.get(&key) {
+                None => missing.push(describe(&key.1, &object)),
+                Some(found) if !is_same(kind, &object, found) => different.push(describe(&key.1, &object)),
+                Some(_) => {}
+            }
+        }
+        let added: Vec<String> = of_kind(listed)
+            .into_iter()
+            .filter(|(key, _)| !expected.contains_key(key))
+            .map(|((_, id), object)| describe(&id, &object))
+            .collect();
+        let what = kind.as_str();
+        if !missing.is_empty() {
+            let message = format!("{} of {total} {what}s are missing: {}", missing.len(), names(&missing));
+            rehearsal.add(&code::REHEARSE_MISSING, message);
+        }
+        if !different.is_empty() {
+            let message =
+                format!("{} of {total} {what}s differ from the backup: {}", different.len(), names(&different));
+            rehearsal.add(&code::REHEARSE_DIFFERENT, message);
+        }
+        if !added.is_empty() {
+            let message = format!("{} {what}s are not in the backup: {}", added.len(), names(&added));
+            rehearsal.add(&code::REHEARSE_DIFFERENT, message);
+        }
+        let restored = total - (missing.len() + different.len()) as u64;
+        rehearsal.restored.push(Restored { what: what.into(), expected: total, restored });
+    }
+}
+
+/// A restored manager updates the state of services and nodes, which increases their version. Networks are listed without one.
+fn is_same(kind: SwarmObjectKind, expected: &SwarmObject, found: &SwarmObject) -> bool {
+    let has_version = match kind {
+        SwarmObjectKind::Secret | SwarmObjectKind::Config => found.version == expected.version,
+        SwarmObjectKind::Service | SwarmObjectKind::Node => found.version >= expected.version,
+        SwarmObjectKind::Network => true,
+    };
+    has_version && found.name == expected.name && found.data == expected.data
+}
+
+fn describe(id: &str, object: &SwarmObject) -> String {
+    escaped_short(if object.name.is_empty() { id } else { &object.name }.as_bytes())
+}
+
+fn names(names: &[String]) -> String {
+    let listed = names.get(..MAX_NAMES).unwrap_or(names).join(", ");
+    let more = names.len().saturating_sub(MAX_NAMES);
+    if more > 0 { format!("{listed} and {more} more") } else { listed }
+}

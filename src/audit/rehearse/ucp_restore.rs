@@ -1,0 +1,131 @@
+//! Runs UCP's own restore in a temporary Swarm, with the images of UCP on this machine.
+//!
+//! Unlike elsewhere, containers run here: those of UCP, as root, but without a network and on a read-only file system.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs::File;
+use std::path::Path;
+use std::time::Duration;
+
+use veritar_backup::{Command, run_command};
+use veritar_core::code::{self, Severity};
+use veritar_core::escaped_short;
+use veritar_verify::document::Restored;
+use veritar_verify::{ArchiveReader, Error};
+
+use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
+use super::{Context, Failure, Rehearsal, RehearsalOptions, VerifiedArchive, input_output, not_possible};
+
+/// Repositories of the image, by the names that the vendors gave it.
+const REPOSITORIES: [&str; 2] = ["mirantis/ucp", "docker/ucp"];
+/// How a container is named among what was restored.
+pub(super) const CONTAINER: &str = "container";
+/// UCP starts a dozen containers, one after another.
+const TIMEOUT: Duration = Duration::from_mins(30);
+
+/// Starts an engine with the saved images, and runs the restore with image `$2` as the manual says. Each file says that a step is done.
+const SCRIPT: &str = r#"
+set -eu
+cd "$1"
+export DOCKER_HOST="unix://$1/docker.sock" DOCKER_CONFIG="$1/tmp"
+dockerd --config-file "$1/daemon.json" --data-root "$1/images" --host "$DOCKER_HOST" --exec-root /run/docker --pidfile /run/docker.pid \
+    --bridge=none --iptables=false --storage-driver=vfs --cgroup-parent "/${1##*/}" &
+until docker version --format '{{.Server.Version}}' >version 2>/dev/null; do
+    kill -0 $!
+    sleep 0.1
+done
+docker load --quiet --input images.tar
+docker swarm init --advertise-addr 127.0.0.1 --listen-addr 127.0.0.1
+: >started
+docker run --rm --interactive --name ucp --security-opt label=disable --volume "$1/docker.sock:/var/run/docker.sock" "$2" restore <backup.tar
+docker ps --format '{{.Names}}' >containers
+: >restored
+wait
+"#;
+
+/// Runs the restore, and looks for `containers`, which the archive describes.
+pub(super) fn rehearse(
+    archive: VerifiedArchive<'_>,
+    containers: &BTreeSet<String>,
+    context: &mut Context<'_>,
+    rehearsal: &mut Rehearsal,
+) -> Result<(), Failure> {
+    let options = context.options;
+    let package = "package docker.io, docker-ce or moby-engine";
+    let missing = missing_for_sandbox(&["dockerd", "docker", "containerd", "runc"].map(|name| (name, package)));
+    if !missing.is_empty() {
+        return Err(not_possible(missing.join("; ")));
+    }
+    let mut captures = archive.outcome.rules.iter().flat_map(|set| &set.captures);
+    let version = captures.find(|(name, _)| name == "version").map_or("latest", |(_, version)| version.as_str());
+    // Its name is also that of the cgroup of the containers, which is removed with it.
+    let work = options.work_dir()?;
+    let image = rehearsal.check_step("copy the images", || save_images(version, work.path(), options))?;
+    rehearsal.step("decrypt", || copy_tar(archive, &work.path().join("backup.tar"), context))?;
+
+    std::fs::write(work.path().join("daemon.json"), "{}").map_err(input_output)?;
+    let tools = ["dockerd", "docker", "containerd", "containerd-shim", "containerd-shim-runc-v2", "runc", "sleep"];
+    let tools: Vec<_> = tools.iter().filter_map(|name| Some((*name, find_program(name)?))).collect();
+    let shell = find_program("sh").unwrap_or_else(|| "/bin/sh".into());
+    let arguments: [OsString; 5] = ["-c".into(), SCRIPT.into(), "ucp".into(), work.path().into(), image.clone().into()];
+    let sandbox = Sandbox::start(&work, &shell, &arguments, &tools).map_err(not_possible)?;
+    let wait_for = |name: &str, code| {
+        let path = work.path().join(name);
+        let done = sandbox.wait(TIMEOUT, &options.stop, || path.exists().then_some(()));
+        done.map_err(|reason| Failure::Finding(code, format!("{image}: {reason}")))
+    };
+    rehearsal.step("start a new Swarm", || wait_for("started", &code::REHEARSE_NOT_POSSIBLE))?;
+    rehearsal.step("run the restore of UCP", || wait_for("restored", &code::REHEARSE_NOT_RESTORED))?;
+
+    let running = std::fs::read_to_string(work.path().join("containers")).map_err(input_output)?;
+    let running: BTreeSet<&str> = running.lines().collect();
+    let missing: Vec<String> = containers
+        .iter()
+        .filter(|name| !running.contains(name.as_str()))
+        .map(|name| escaped_short(name.as_bytes()))
+        .collect();
+    let expected = containers.len() as u64;
+    if !missing.is_empty() {
+        let message = format!("{} of {expected} containers of UCP do not run: {}", missing.len(), missing.join(", "));
+        rehearsal.add(&code::REHEARSE_MISSING, message);
+    }
+    rehearsal.restored.push(Restored { what: CONTAINER.into(), expected, restored: expected - missing.len() as u64 });
+    Ok(())
+}
+
+/// Saves the images of this version in `work`, and returns the name of the one that restores.
+fn save_images(version: &str, work: &Path, options: &RehearsalOptions) -> Result<String, Failure> {
+    let docker = |arguments: &[&str]| {
+        let mut output = Vec::new();
+        let command = Command::new("docker").args(arguments);
+        run_command(&command, &mut output, &options.stop, &mut |_| ()).map_err(|error| error.to_string())?;
+        Ok::<_, String>(String::from_utf8_lossy(&output).into_owned())
+    };
+    let is_here = |image: &str| docker(&["image", "inspect", "--format", "{{.Id}}", "--", image]).is_ok();
+    let names = REPOSITORIES.map(|repository| format!("{repository}:{version}"));
+    let image = names.iter().find(|image| is_here(image));
+    let image = image.ok_or_else(|| not_possible(format!("this machine has no image {}", names.join(" or "))))?;
+    // The image lists those of the other containers.
+    let listed = docker(&["run", "--rm", "--network", "none", image, "images", "--list"]).map_err(not_possible)?;
+    let images: BTreeSet<&str> =
+        listed.split_whitespace().chain([image.as_str()]).filter(|image| is_here(image)).collect();
+    let target = work.join("images.tar");
+    let save: Vec<&str> =
+        ["save", "--output", target.to_str().unwrap_or_default(), "--"].into_iter().chain(images).collect();
+    docker(&save).map_err(not_possible)?;
+    Ok(image.clone())
+}
+
+/// Writes the archive without its compression and encryption.
+fn copy_tar(archive: VerifiedArchive<'_>, target: &Path, context: &mut Context<'_>) -> Result<(), Failure> {
+    let failed = |error: Error| Failure::InputOutput(error.to_string());
+    let reader = ArchiveReader::open((archive.open)(), &context.options.read, context.secrets).map_err(failed)?;
+    let mut file = File::create_new(target).map_err(input_output)?;
+    let copied = reader.copy_to(&mut file).map_err(failed)?.try_map(|written| written.map_err(input_output))?;
+    let (outcome, _) = copied.settle().into_parts();
+    if outcome.all_findings().any(|finding| finding.severity == Severity::Error) {
+        return Err(Failure::InputOutput("the archive could not be read a second time".to_owned()));
+    }
+    Ok(())
+}

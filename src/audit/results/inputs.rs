@@ -1,0 +1,102 @@
+//! What a result depends on: the archive with the records beside it, and the settings of the run. It counts as long as both are the same.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use blake3::Hasher;
+use veritar_io::{ArchivePath, add_times, add_times_if_there, file_version};
+use veritar_verify::{FolderChecksums, ReadOptions, VerifyOptions, records_in_shared_lists, sidecar_paths};
+
+/// Where the containers of a job find their files.
+pub const JOB_FILES: &str = "/run/secrets/veritar";
+
+/// The settings outside of [`VerifyOptions`] that a verdict depends on.
+#[derive(Debug, Clone, Copy)]
+pub struct ReadSettings<'a> {
+    /// The path of the archive inside other archives, outermost first.
+    pub inside: &'a [Vec<u8>],
+    /// The files that hold passphrases.
+    pub passphrase_files: &'a [PathBuf],
+    /// The files that hold the unlock keys of swarms.
+    pub unlock_key_files: &'a [PathBuf],
+    /// The files that hold OpenPGP secret keys.
+    pub secret_key_files: &'a [PathBuf],
+    /// Whether the passphrase comes from a command, a credential or a file descriptor, and so may differ in each run.
+    pub has_changing_secret: bool,
+}
+
+/// Changes whenever the archive is written or replaced, or what the records beside it say. All machines that share a folder see the same.
+///
+/// That of a listed object is from the time of the list. So if it is replaced before it is read, its result does not count: the next list
+/// shows another version.
+pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io::Result<String> {
+    let mut hasher = Hasher::new();
+    match archive {
+        ArchivePath::StandardInput => return Err(io::ErrorKind::InvalidInput.into()),
+        ArchivePath::File(path) => {
+            let file = std::fs::metadata(path)?;
+            if !file.is_file() && !file.is_dir() {
+                return Err(io::Error::other("a pipe or device has no results"));
+            }
+            add_times(&mut hasher, path, &file)?;
+            let records: Vec<ArchivePath> = sidecar_paths(archive, checksums).collect();
+            records.iter().filter_map(ArchivePath::file).for_each(|record| add_times_if_there(&mut hasher, record));
+        }
+        ArchivePath::Object(folder) if folder.url.is_folder() => {
+            for (path, object) in folder.below()? {
+                hasher.update(format!("{path} {:?} ", object.info).as_bytes());
+            }
+        }
+        ArchivePath::Object(object) => {
+            let Some(info) = object.find() else { return Err(io::ErrorKind::NotFound.into()) };
+            if info.version.is_none() && info.modified.is_none() {
+                return Err(io::Error::other("its server does not say when it changes, so it has no result"));
+            }
+            hasher.update(format!("{info:?}").as_bytes());
+            for record in sidecar_paths(archive, checksums) {
+                let info = if let ArchivePath::Object(record) = record { record.find() } else { None };
+                hasher.update(format!(" {info:?}").as_bytes());
+            }
+        }
+    }
+    // A new line about another archive changes nothing.
+    for list in records_in_shared_lists(archive, checksums) {
+        hasher.update(format!(" {:?} {:?}", list.digests(), list.unreadable_reason()).as_bytes());
+    }
+    Ok(hasher.finalize().to_string())
+}
+
+/// A digest of everything besides the archive that its verdict depends on. Of secrets, it covers only the names and times of their files:
+/// a digest of a passphrase would help to guess it.
+pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> String {
+    let mut hasher = Hasher::new();
+    let mut add = |bytes: &[u8]| {
+        hasher.update(&bytes.len().to_le_bytes()).update(bytes);
+    };
+    let mut add_all = |name: &str, values: &[&[u8]]| {
+        add(format!("{name} {}", values.len()).as_bytes());
+        values.iter().for_each(|value| add(value));
+    };
+    add_all("version", &[env!("CARGO_PKG_VERSION").as_bytes()]);
+    add_all("rules", &options.rules.iter().flat_map(|rules| rules.texts()).map(str::as_bytes).collect::<Vec<_>>());
+    // Everything but what has no effect on the verdict, or differs from run to run.
+    let read = ReadOptions { threads: 1, now: None, progress: Arc::default(), ..options.read.clone() };
+    let judged = format!("{:?}", VerifyOptions { read, rules: Vec::new(), ..options.clone() });
+    add_all("options", &[judged.as_bytes()]);
+    add_all("certificates", &options.read.trust.certificates.iter().map(Vec::as_slice).collect::<Vec<_>>());
+    add_all("inside", &reading.inside.iter().map(Vec::as_slice).collect::<Vec<_>>());
+    for (name, paths) in [
+        ("passphrases", reading.passphrase_files),
+        ("unlock keys", reading.unlock_key_files),
+        ("secret keys", reading.secret_key_files),
+    ] {
+        // The files of a job are written whenever a container starts. Their names change with the files that they were made from.
+        let version = |path: &PathBuf| {
+            if path.starts_with(JOB_FILES) { path.to_string_lossy().into_owned() } else { file_version(path) }
+        };
+        let versions: Vec<String> = paths.iter().map(version).collect();
+        add_all(name, &versions.iter().map(String::as_bytes).collect::<Vec<_>>());
+    }
+    hasher.finalize().to_string()
+}

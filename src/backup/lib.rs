@@ -1,0 +1,145 @@
+//! Runs backups, verifies each archive while it is written, publishes it, and deletes old ones.
+//!
+//! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
+//!
+//! ```text
+//! swarm, images ──► a directory, packed as tar ──┐
+//! ucp, dtr, msr ──► the output of a command ─────┼─► compress, encrypt ──┬─► publish
+//! ucp_api ────────► a file that UCP wrote ───────┤                       └─► verify the same bytes
+//! command ────────► any of these three ──────────┘
+//! ```
+//!
+//! A [`Product`], such as [`Swarm`], only knows what to run and which bytes are the archive. [`back_up`] does the rest for all
+//! products. It compresses, encrypts and verifies the bytes, gives the archive its final name in the [`Target`] only if it
+//! passed, and writes a receipt. A [`Pruner`] applies a [`Retention`] policy, and [`Status`] summarises the receipts.
+//!
+//! # Example
+//!
+//! This backs up the output of a command into a new directory.
+//!
+//! ```
+//! use std::sync::Arc;
+//! use std::time::Duration;
+//!
+//! use jiff::{Timestamp, tz::TimeZone};
+//! use veritar_backup::{BackupContext, BackupOptions, Command, CommandBackup, CommandOptions, OnFailure, back_up};
+//! use veritar_core::KnownSecrets;
+//! use veritar_verify::VerifyOptions;
+//! # std::env::set_current_dir("../..")?;
+//!
+//! let target = tempfile::tempdir()?;
+//! let mut product = CommandBackup::new(CommandOptions {
+//!     name: "ucp".to_owned(),
+//!     command: Some(Command::new("cat").arg("corpus/good/ucp-mke-3.4.5.tar")),
+//!     path: None,
+//!     suffix: None,
+//!     target: None,
+//! });
+//! let options = BackupOptions {
+//!     target: target.path().into(),
+//!     required_mount: None,
+//!     lock_timeout: Duration::ZERO,
+//!     name: None,
+//!     series: None,
+//!     plan_entry: None,
+//!     encoding: Default::default(),
+//!     verify: VerifyOptions::default(),
+//!     can_decrypt: true,
+//!     read_back: false,
+//!     object_lock: None,
+//!     redundancy: None,
+//!     retention: Default::default(),
+//!     on_failure: OnFailure::Keep,
+//! };
+//! let now = Timestamp::now().to_zoned_datetime(TimeZone::UTC);
+//! let context = BackupContext::new(Arc::default(), now, Arc::new(|_progress| {}));
+//!
+//! let result = back_up(&mut product, &options, &context, &mut KnownSecrets::default());
+//! assert!(result.receipt.has_passed());
+//! assert!(target.path().join(&result.receipt.archive).is_file());
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Design
+//!
+//! **Publishing.** On a disk, an archive is a hidden file until it has passed. In an object store, it is an unfinished upload.
+//! Publishing, retention and the results of audits use both through the trait [`Files`].
+//!
+//! **Deletion.** One function without input or output, [`plan_deletions`], decides about every deletion. Each deletion carries a
+//! witness: a newer archive that is kept, is intact now, backs up the same thing, opens with the same secret and is not much
+//! smaller. A renamed host and a clone look alike until the earlier name writes again. Each receipt therefore records its
+//! lineage, so that the answer does not change when receipts are pruned.
+//!
+//! **The path of a command.** veritar deletes `--path` only with proof that everything in it was created during the run, and that
+//! no mount around it has changed (`command/created.rs`). After a crash there is no such proof, so later runs only warn.
+//!
+//! **Downtime.** A stopped engine is restarted by a second process in its own systemd unit, which is not stopped together with
+//! veritar. The engine runs again before the target is written or the verdict is awaited (`swarm/downtime.rs`). SEIPD v1 packets
+//! are written here because sequoia's writer took twice as long, and an engine may be stopped meanwhile.
+//!
+//! **PAR2.** The receipt names the PAR2 files before they are written, so it never has to change. Files that a crash leaves behind
+//! are deleted with the archive, and `status` notices missing ones. Recovery blocks are computed in stripes, so memory does not
+//! grow with the archive.
+
+mod client;
+mod command;
+mod context;
+mod docker;
+mod dtr;
+mod encrypt;
+mod error;
+mod http;
+mod images;
+mod known_errors;
+mod kubernetes;
+mod msr;
+mod naming;
+mod order;
+mod ping;
+mod pipeline;
+mod product;
+mod product_file;
+mod publish;
+mod receipt;
+mod run;
+mod secret_change;
+mod series;
+mod status;
+mod swarm;
+mod ucp;
+mod ucp_api;
+
+pub use command::{CommandBackup, CommandOptions, command_family};
+pub use context::BackupContext;
+pub use dtr::{Dtr, DtrOptions, UcpTrust};
+pub use encrypt::{ArchiveEncoding, CertificateFile, Compression, Encryption, SeipdVersion};
+pub use error::BackupError;
+pub use http::TrustedCas;
+pub use images::{ImageSource, Images, ImagesOptions};
+pub use kubernetes::KubernetesCluster;
+pub use msr::{Msr, MsrOptions};
+pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, plausible_times};
+pub use ping::{PingEvent, PingUrl};
+pub use pipeline::{BackupOptions, BackupResult, OnFailure, Preview, back_up, preview};
+pub use product::{PlannedStep, Product, rules_for};
+pub use publish::{
+    Expired, Files, History, Pruner, PublishError, Retention, Target, TargetFolder, held_archives, leave_trace,
+};
+pub use receipt::receipt_of_refusal;
+pub use run::{Command, CommandProgress, ProgressHandler, isolated, run_command};
+pub use status::{Expectations, Status, write_status, write_status_metrics};
+pub use swarm::{Swarm, SwarmOptions, run_restart_helper};
+pub use ucp::{Ucp, UcpOptions};
+pub use ucp_api::{UcpApi, UcpApiOptions, UcpApiTiming};
+
+// Only the tests, benchmarks and fuzz targets use these.
+pub use encrypt::{CertificateError, EncryptError};
+pub use kubernetes::VolumeSource;
+pub use product::{Inspection, ProductFormat, ProductReport};
+pub use publish::{
+    ArchiveCondition, ArchiveWriter, Inventory, KeepReason, PendingArchive, PublishedArchive, RESERVE_BYTES, ReadBack,
+    StoredArchive, WrittenArchive, check_mounted, expired_failed, plan_deletions,
+};
+pub use run::{CommandError, CommandFailure, CommandRun, ExitStatus, MAX_STDERR_BYTES, REDACTED};
+pub use secret_change::{EarlierArchives, Opening, compare_secrets};
+pub use series::join_series;

@@ -1,0 +1,59 @@
+//! The terms that all crates of veritar share.
+//!
+//! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
+//!
+//! This crate performs no input or output, and depends on no other part of veritar.
+//!
+//! - A [`Finding`] is one observation about an archive, such as a wrong checksum. It has a [`Location`] and a
+//!   [`Code`](code::Code). The module [`code`] lists every code with its severity, its reason and its remedy.
+//! - An [`Entry`] describes a member of an archive, independent of the archive's format.
+//! - [`Limits`] bounds every length, count, depth and ratio that an archive can demand.
+//! - A [`Secret`] holds a passphrase or key and zeroes it when it is dropped. A [`SecretProvider`] supplies secrets on demand.
+//! - [`escaped`] makes bytes from an archive safe to print, and [`decode_text`] reads text files in the encodings that
+//!   editors produce.
+//! - [`ChecksumLines`] parses checksum files such as `SHA256SUMS`.
+//!
+//! # Example
+//!
+//! Names in an archive can contain anything, so they are escaped before they become part of a message.
+//!
+//! ```
+//! use veritar_core::code::{self, Severity};
+//! use veritar_core::{Finding, Location, escaped};
+//!
+//! let name = b"notes\n.txt";
+//! let message = format!("the archive ends inside {}", escaped(name));
+//! let finding = Finding::new(&code::TAR_TRUNCATED, Location::whole(), message);
+//!
+//! assert_eq!(finding.severity, Severity::Error);
+//! assert!(!finding.message.contains('\n'));
+//! ```
+
+mod checksum;
+pub mod code;
+mod condition;
+mod entry;
+mod finding;
+mod hash_index;
+mod header_fields;
+mod integer;
+mod limits;
+mod location;
+mod secret;
+mod text;
+
+pub use checksum::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, bytes_from_hex, unix_name};
+pub use condition::Condition;
+pub use entry::{Attribute, Entry, EntryKind, Timestamp, UNKNOWN_SIZE, known_size, normalized, parent_path};
+pub use finding::{CappedFindings, Finding, sort_by_location};
+pub use hash_index::{HashIndex, KeyHash};
+pub use header_fields::{HeaderFields, Region, ToHeaderFields};
+pub use integer::{be_u16, be_u32, bytes_at, le_u16, le_u32, le_u64, to_u64, to_usize};
+pub use limits::{Limits, UnknownLimit};
+pub use location::{Depth, Location, MAX_PATH_BYTES, clipped_path};
+pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretProvider};
+pub use text::{
+    Charset, CharsetGuesser, DURATION_HELP, TextDecoder, TextReader, composed, composed_text, decode_text, decode_utf8,
+    escaped, escaped_message, escaped_path, escaped_short, from_hex, hex, human_bytes, human_duration, is_plain,
+    parse_duration, read_escape, shell_quoted, unescaped,
+};

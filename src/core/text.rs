@@ -1,0 +1,325 @@
+//! Text that is safe to print (escaping, hexadecimal, sizes), text from files, and names in old character sets.
+//!
+//! Names and messages can carry bytes from an archive. What is printed here moves no cursor, changes no colour, breaks no
+//! line and reverses no text; every escape can be read back.
+
+mod charset;
+mod code_pages;
+mod decode;
+mod unescape;
+
+use std::borrow::Cow;
+use std::fmt;
+use std::io::Write as _;
+use std::path::Path;
+use std::time::Duration;
+
+use unicode_normalization::{IsNormalized, UnicodeNormalization as _, is_nfc_quick};
+
+pub use charset::{Charset, CharsetGuesser};
+pub use decode::{TextDecoder, TextReader, decode_text, decode_utf8};
+pub use unescape::{read_escape, unescaped};
+
+/// Escapes everything in `bytes` that is not plain text: invalid UTF-8, control and formatting characters, backslashes.
+pub fn escaped(bytes: &[u8]) -> Escaped<'_> {
+    Escaped(bytes)
+}
+
+/// Escapes a path.
+pub fn escaped_path(path: &Path) -> Escaped<'_> {
+    escaped(path.as_os_str().as_encoded_bytes())
+}
+
+/// Escapes a message for output. Names in it were escaped when it was written, so backslashes stay as they are.
+pub fn escaped_message(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for character in text.chars() {
+        if is_plain(character) || character == '\\' {
+            shown.push(character);
+        } else {
+            // Writing to a string cannot fail.
+            let _ = write_escaped(&mut shown, character);
+        }
+    }
+    shown
+}
+
+/// Escapes a name and cuts it where it is too long for a message.
+pub fn escaped_short(bytes: &[u8]) -> String {
+    const MAX_BYTES: usize = 512;
+    match bytes.get(..MAX_BYTES) {
+        Some(start) if bytes.len() > MAX_BYTES => format!("{}… ({} bytes)", escaped(start), bytes.len()),
+        _ => escaped(bytes).to_string(),
+    }
+}
+
+/// A text with composed accents (NFC). macOS writes `é` in file names as two characters, other systems as one.
+pub fn composed_text(text: &str) -> Cow<'_, str> {
+    let is_composed = text.is_ascii() || is_nfc_quick(text.chars()) == IsNormalized::Yes;
+    if is_composed { Cow::Borrowed(text) } else { Cow::Owned(text.nfc().collect()) }
+}
+
+/// The same for a name. Bytes that are not UTF-8 stay as they are.
+pub fn composed(name: &[u8]) -> Cow<'_, [u8]> {
+    if name.is_ascii() || name.utf8_chunks().all(|chunk| is_nfc_quick(chunk.valid().chars()) == IsNormalized::Yes) {
+        return Cow::Borrowed(name);
+    }
+    let mut bytes = Vec::with_capacity(name.len());
+    for chunk in name.utf8_chunks() {
+        bytes.extend(composed_text(chunk.valid()).bytes());
+        bytes.extend(chunk.invalid());
+    }
+    Cow::Owned(bytes)
+}
+
+/// Quotes a word for bash. The result has only characters that print as themselves, so it can be copied from any output.
+pub fn shell_quoted(word: &str) -> String {
+    let is_safe = |character: char| character.is_ascii_alphanumeric() || "%+,-./:=@_".contains(character);
+    let is_literal = |character: char| character != '\'' && (is_plain(character) || character == '\\');
+    if !word.is_empty() && word.chars().all(is_safe) {
+        return word.to_owned();
+    }
+    if word.chars().all(is_literal) {
+        return format!("'{word}'");
+    }
+    let mut quoted = "$'".to_owned();
+    for character in word.chars() {
+        // Here, a backslash is special, and bash replaces exclamation marks by earlier commands.
+        if is_literal(character) && !matches!(character, '\\' | '!') {
+            quoted.push(character);
+        } else {
+            for byte in character.encode_utf8(&mut [0; 4]).bytes() {
+                quoted.push_str(&format!("\\x{byte:02x}"));
+            }
+        }
+    }
+    quoted.push('\'');
+    quoted
+}
+
+/// A size in binary units with one decimal: `82.9 KiB`.
+pub fn human_bytes(bytes: u64) -> String {
+    let units = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
+    let (mut value, mut unit) = (bytes, None);
+    let mut rest = 0;
+    for name in units {
+        if value < 1024 {
+            break;
+        }
+        rest = value % 1024;
+        value /= 1024;
+        unit = Some(name);
+    }
+    match unit {
+        None => format!("{bytes} bytes"),
+        Some(unit) => format!("{value}.{} {unit}", rest * 10 / 1024),
+    }
+}
+
+/// Lower-case hexadecimal digits.
+pub fn hex(bytes: &[u8]) -> String {
+    const DIGITS: [u8; 16] = *b"0123456789abcdef";
+    let mut text = Vec::with_capacity(2 * bytes.len());
+    for byte in bytes {
+        text.extend([DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]]);
+    }
+    // Hexadecimal digits are valid UTF-8.
+    String::from_utf8(text).unwrap_or_default()
+}
+
+/// 32 bytes from 64 hexadecimal digits.
+pub fn from_hex(digits: &[u8]) -> Option<[u8; 32]> {
+    let value = |digit: u8| char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok());
+    let mut bytes = [0; 32];
+    if digits.len() != 2 * bytes.len() {
+        return None;
+    }
+    for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
+        let [high, low] = pair else { return None };
+        *byte = value(*high)? << 4 | value(*low)?;
+    }
+    Some(bytes)
+}
+
+/// The result of [`escaped`].
+#[derive(Debug, Clone, Copy)]
+pub struct Escaped<'a>(&'a [u8]);
+
+impl Escaped<'_> {
+    /// Appends the text to `out`.
+    pub fn append_to(self, out: &mut Vec<u8>) {
+        if is_plain_ascii(self.0) {
+            out.extend_from_slice(self.0);
+        } else {
+            // Writing to memory cannot fail.
+            let _ = write!(out, "{self}");
+        }
+    }
+}
+
+/// Whether all bytes are printable ASCII other than the backslash, as in nearly every name. Checks eight bytes at a time.
+fn is_plain_ascii(bytes: &[u8]) -> bool {
+    const ONES: u64 = 0x0101_0101_0101_0101;
+    const SPACES: u64 = ONES * 0x20;
+    const BACKSLASHES: u64 = ONES * 0x5C;
+    const TOPS: u64 = ONES * 0x80;
+    let is_plain = |eight: &[u8; 8]| {
+        let word = u64::from_le_bytes(*eight);
+        let below_space = word.wrapping_sub(SPACES) & !word;
+        let above_tilde = word.wrapping_add(ONES) | word;
+        let rest = word ^ BACKSLASHES;
+        let backslash = rest.wrapping_sub(ONES) & !rest;
+        (below_space | above_tilde | backslash) & TOPS == 0
+    };
+    match bytes.last_chunk() {
+        Some(last) => is_plain(last) && bytes.as_chunks().0.iter().all(is_plain),
+        None => bytes.iter().all(|byte| (b' '..=b'~').contains(byte) && *byte != b'\\'),
+    }
+}
+
+impl fmt::Display for Escaped<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if is_plain_ascii(self.0)
+            && let Ok(text) = std::str::from_utf8(self.0)
+        {
+            return f.write_str(text);
+        }
+        for chunk in self.0.utf8_chunks() {
+            let text = chunk.valid();
+            if text.chars().all(is_plain) {
+                f.write_str(text)?;
+            } else {
+                for character in text.chars() {
+                    write_escaped(f, character)?;
+                }
+            }
+            for byte in chunk.invalid() {
+                write!(f, "\\x{byte:02x}")?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn write_escaped(f: &mut dyn fmt::Write, character: char) -> fmt::Result {
+    match character {
+        '\n' => f.write_str("\\n"),
+        '\r' => f.write_str("\\r"),
+        '\t' => f.write_str("\\t"),
+        '\\' => f.write_str("\\\\"),
+        _ if is_plain(character) => f.write_char(character),
+        _ if u32::from(character) < 0x80 => write!(f, "\\x{:02x}", u32::from(character)),
+        _ => write!(f, "\\u{{{:x}}}", u32::from(character)),
+    }
+}
+
+/// Whether a character prints as itself and has no other effect.
+pub fn is_plain(character: char) -> bool {
+    match character {
+        '\\' => false,
+        // Characters that change the direction of text, are invisible, or are no characters.
+        '\u{200B}'..='\u{200F}' | '\u{2028}'..='\u{202E}' | '\u{2060}'..='\u{206F}' | '\u{FEFF}' | '\u{061C}' => false,
+        '\u{FFF9}'..='\u{FFFF}' | '\u{E0000}'..='\u{E007F}' => false,
+        _ => !character.is_control(),
+    }
+}
+
+/// A duration in its two largest units.
+pub fn human_duration(seconds: i64) -> String {
+    let mut left = seconds.max(0);
+    let mut parts = Vec::new();
+    for (length, name) in [(86_400, "day"), (3_600, "hour"), (60, "minute")] {
+        let number = left / length;
+        left %= length;
+        if number > 0 && parts.len() < 2 {
+            parts.push(format!("{number} {name}{}", if number == 1 { "" } else { "s" }));
+        }
+    }
+    if parts.is_empty() { "less than a minute".to_owned() } else { parts.join(" ") }
+}
+
+/// How durations are written, for messages about those that [`parse_duration`] refuses.
+pub const DURATION_HELP: &str =
+    "give a number and a unit, such as 90s, 15m, 26h, 2d or 1w; without a unit, it is a number of days";
+
+/// Parses a duration such as `90s`, `15m`, `26h`, `2d` or `1w`; a number without a unit is one of days.
+pub fn parse_duration(text: &str) -> Option<Duration> {
+    let is_unit = |letter: char| !letter.is_ascii_digit() && letter != '.';
+    let (number, unit) = text.split_at(text.find(is_unit).unwrap_or(text.len()));
+    let unit_seconds = match unit.trim_start() {
+        "s" => 1,
+        "m" => 60,
+        "h" => 3_600,
+        "" | "d" => 86_400,
+        "w" => 604_800,
+        _ => return None,
+    };
+    let number: f64 = number.parse().ok().filter(|number| *number <= f64::from(u32::MAX))?;
+    Duration::try_from_secs_f64(number * f64::from(unit_seconds)).ok().filter(|duration| !duration.is_zero())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_have_units() {
+        for (text, seconds) in [
+            ("1", 86_400),
+            ("2d", 172_800),
+            ("26h", 93_600),
+            ("120m", 7_200),
+            ("1w", 604_800),
+            ("90s", 90),
+            ("1.5h", 5_400),
+            ("8 d", 691_200),
+        ] {
+            assert_eq!(parse_duration(text), Some(Duration::from_secs(seconds)), "{text}");
+        }
+        assert_eq!(parse_duration("0.01s"), Some(Duration::from_millis(10)));
+        for text in
+            ["", "h", ".", "0", "0s", "-1", "-1h", "26H", "1 day", "1h30m", "1.2.3h", "1e3s", "inf", "99999999999"]
+        {
+            assert_eq!(parse_duration(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn only_plain_characters_are_printed_as_they_are() {
+        for (bytes, shown) in [
+            (&b"plain/name.txt"[..], "plain/name.txt"),
+            ("Öl/日本".as_bytes(), "Öl/日本"),
+            (b"a\nb\rc\td", "a\\nb\\rc\\td"),
+            (b"\x1b[31mred", "\\x1b[31mred"),
+            (b"back\\slash", "back\\\\slash"),
+            (b"\xff\xfe", "\\xff\\xfe"),
+            ("a\u{202E}b".as_bytes(), "a\\u{202e}b"),
+            ("a\u{9b}b".as_bytes(), "a\\u{9b}b"),
+            (b"\0", "\\x00"),
+            (b"\x7f", "\\x7f"),
+        ] {
+            assert_eq!(escaped(bytes).to_string(), shown);
+            let mut out = b"> ".to_vec();
+            escaped(bytes).append_to(&mut out);
+            assert_eq!(out, [b"> ", shown.as_bytes()].concat());
+        }
+    }
+
+    #[test]
+    fn eight_bytes_at_a_time_are_seen_as_each_by_itself() {
+        for length in [1, 7, 8, 9, 15, 16, 17, 33] {
+            for place in 0..length {
+                for other in [b'a', b' ', b'~', b'\\', b'\0', 0x7f, 0x80, 0xff] {
+                    for byte in 0..=255 {
+                        let mut bytes = vec![b'['; length];
+                        bytes[length / 2] = other;
+                        bytes[place] = byte;
+                        let each = bytes.iter().all(|byte| matches!(byte, b' '..=b'[' | b']'..=b'~'));
+                        assert_eq!(is_plain_ascii(&bytes), each, "{}", bytes.escape_ascii());
+                    }
+                }
+            }
+        }
+        assert!(is_plain_ascii(b""));
+    }
+}

@@ -1,0 +1,116 @@
+//! Removes compression and encryption from an archive, in any order and at any depth.
+//!
+//! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
+//!
+//! [`open_layers`] detects each layer by its first bytes and returns a [`LayerStack`]. Its innermost [`Layer`] is a source of
+//! the decoded bytes. Damage is not an error: it ends the stream early, and [`Layer::close`] describes it in a [`LayerReport`].
+//! Nothing that was read from a layer is verified until the layer has been closed.
+//!
+//! [`open_salvaged`] decodes as much as possible of a damaged archive, and [`diagnose`] recognises archives that a terminal or a
+//! text conversion has changed. This crate knows nothing about the members of an archive. The one exception is the salvaging of
+//! deflate, which uses the fixed fields of tar headers to recover lost bytes.
+//!
+//! # Example
+//!
+//! ```
+//! use std::io::Write;
+//!
+//! use flate2::{Compression, write::GzEncoder};
+//! use veritar_core::{KnownSecrets, Limits};
+//! use veritar_envelope::{Format, Integrity, TrustPolicy, Unwrapped, open_layers};
+//! use veritar_io::MemorySource;
+//!
+//! let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+//! encoder.write_all(b"content")?;
+//! let source = Box::new(MemorySource::new(encoder.finish()?));
+//!
+//! let threads = 1;
+//! let mut secrets = KnownSecrets::default();
+//! let opened = open_layers(source, &Limits::default(), &TrustPolicy::default(), &mut secrets, threads)?;
+//! let Unwrapped::Readable(mut stack) = opened else { panic!("gzip needs no secret") };
+//! assert_eq!(stack.layer.peek(7)?, b"content");
+//!
+//! // Only now is the checksum known to be right.
+//! let reports = stack.layer.close()?;
+//! assert_eq!((reports[0].format, reports[0].integrity), (Format::Gzip, Integrity::Verified));
+//! # Ok::<(), std::io::Error>(())
+//! ```
+//!
+//! # Design
+//!
+//! **Compression.** veritar parses the framing, checksums and trailers itself, so that reports can state them and limits apply
+//! before memory is allocated. Libraries decode one block, stream or frame at a time. Deflate is decoded by zlib-rs. Intel's
+//! ISA-L needs about a tenth less processor time, but it accepts streams that gzip rejects, and its output before damage depends
+//! on how the input is split into chunks.
+//!
+//! **OpenPGP.** sequoia handles keys, AEAD and signatures. veritar parses the packets itself, because sequoia refuses GnuPG's
+//! packet 20 and first partial chunks of less than 512 bytes. It also has its own bulk CFB decryption, which is three to four times
+//! as fast. If the passphrase check at the start of a message fails, veritar decrypts the end of the message separately. A valid
+//! MDC packet there proves that the passphrase is right and that the message is damaged.
+//!
+//! **Limits.** After a limit has stopped a layer, the truncation errors inside that layer are dropped. The verdict is then
+//! *inconclusive* instead of *fail*.
+//!
+//! **Salvage.** Each layer is first decoded to its end, so that a damaged layer can be searched for every place where decoding
+//! can resume. The content carries its proved and lost ranges from layer to layer. Salvaged content never leads to a verdict.
+//!
+//! **Threads.** With more than one thread, each layer runs on its own thread behind a queue of eight chunks. From six threads on,
+//! workers guess the content of gzip sections without knowing the preceding window. One decoder still goes through the whole file,
+//! and adopts a guess when it reaches the first block of that guess. All errors and limits come from this decoder.
+#![deny(clippy::as_conversions, clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::panic)]
+
+mod bomb_guard;
+mod bzip2;
+mod codec;
+mod compress;
+mod frames;
+mod gzip;
+mod inflater;
+mod layer;
+mod layer_report;
+mod lz4;
+mod lzip;
+mod mangled;
+mod openpgp;
+mod parallel_inflate;
+mod salvage;
+mod salvaged;
+mod sniff;
+mod stack;
+mod threaded;
+mod trust;
+mod untrusted;
+mod xz;
+mod zip;
+mod zstd;
+mod zstd_encoder;
+
+pub use gzip::gzip_header_bytes;
+pub use layer::{Layer, OpenedLayer};
+pub use layer_report::{Format, Integrity, LayerReport};
+pub use mangled::{
+    DIAGNOSIS_BYTES, LineEndingCounts, MAX_EMPTY_ARCHIVE_BYTES, MissingHeader, all_zeros, describe_unknown, diagnose,
+    diagnose_missing_header, diagnose_zero_start, find_headers, quoted_log_line,
+};
+pub use openpgp::{
+    DetachedSignatures, MessageKey, MessageOutput, SignatureResult, WriteContent, has_secret_key, has_unknown_key,
+    public_certificates,
+};
+pub use salvage::deflate::{BlockCodes, DEFLATE_WINDOW, DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY};
+pub use salvage::{SalvageContext, SalvagedArchive, message_key, open_salvaged};
+pub use salvaged::Proof;
+pub use sniff::{is_bbolt, sniff};
+pub use stack::{LayerStack, Unwrapped, open_in_parallel, open_layer, open_layers};
+pub use trust::TrustPolicy;
+pub use untrusted::{discard_untrusted, is_complete};
+pub use zstd_encoder::{ZstdEncoder, zstd_levels};
+
+// Only the tests, benchmarks and fuzz targets use these.
+pub use bzip2::open_bzip2;
+pub use compress::open_compress;
+pub use gzip::open_gzip;
+pub use lz4::open_lz4;
+pub use lzip::open_lzip;
+pub use openpgp::{MessageEncoding, detect_message, open_openpgp};
+pub use xz::open_xz;
+pub use zstd::open_zstd;

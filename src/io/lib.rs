@@ -1,0 +1,53 @@
+//! Reads bytes from files, pipes and object stores.
+//!
+//! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
+//!
+//! - An [`ArchivePath`] says where an archive or directory is: on a disk, in an object store, or on standard input. It can
+//!   list a directory and name the files next to an archive, so that other crates treat all locations alike.
+//! - A [`Source`] is a stream of bytes that is read once. It lends its next bytes without a copy, and hands out larger pieces
+//!   as shared [`Chunk`]s. [`open_file`] and [`Object`] create sources, and so does [`MemorySource`].
+//! - [`ReadAt`] reads in any order, which repairs need.
+//!
+//! A short read means that the input has ended. Only real failures of the disk or network are errors.
+//!
+//! # Example
+//!
+//! ```
+//! use veritar_io::{MemorySource, Source};
+//!
+//! let mut source = MemorySource::new(&b"header and payload"[..]);
+//!
+//! // Peeking does not consume anything.
+//! assert!(source.peek(6)?.starts_with(b"header"));
+//! source.skip(11)?;
+//!
+//! let chunk = source.take(100)?.expect("seven bytes are left");
+//! assert_eq!(&chunk.bytes[..], b"payload");
+//! assert!(source.take(100)?.is_none());
+//! # Ok::<(), std::io::Error>(())
+//! ```
+//!
+//! # Design
+//!
+//! - Regular files are mapped into memory. If a mapped file is truncated, reading it raises SIGBUS. A signal handler then
+//!   replaces the missing pages with zeros, and [`Source::check_unchanged`] fails.
+//! - Objects are read in ranges ahead of the reader. Every request is pinned to the ETag of the object, so an object that
+//!   is replaced meanwhile gives an error instead of mixed content. This is the only asynchronous code in veritar.
+//! - Without the feature `object-store`, [`ObjectUrl`] is a type without values. Other crates therefore need no conditional code.
+//! - A [`StoredObject`] keeps the listing in which it was found, so that asking for a missing sidecar file needs no request. If
+//!   the object has been replaced since the listing, the object and its sidecar files are requested again.
+
+mod path;
+mod source;
+#[cfg(feature = "tls")]
+mod tls;
+
+pub use path::{ArchivePath, Child, StoredObject, add_times, add_times_if_there, file_version, read_up_to};
+pub use source::{
+    BackgroundFold, BufferPool, BufferedSource, CHUNK_BYTES, Chunk, ChunkStream, MemorySource, Object, ObjectInfo,
+    ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer, ReadAhead, ReadAt, ReaderStream, STORE_WARNINGS, Scratch,
+    SizedFile, Source, SourceReader, SplitSource, Upload, WARM_PIECE_BYTES, for_each_warm_piece, leading_zeros,
+    modified_time, open_file, prefetch, prefetch_next_piece, touch_pages, whole_content, zeros,
+};
+#[cfg(feature = "tls")]
+pub use tls::tls_provider;

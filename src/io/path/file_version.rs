@@ -1,0 +1,37 @@
+//! Versions of files by their sizes and times, so that nothing is read to know whether they changed.
+
+use std::fs::Metadata;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use blake3::Hasher;
+
+/// Adds the size and times of a file, or of all files in the data folder of an engine.
+pub fn add_times(hasher: &mut Hasher, path: &Path, file: &Metadata) -> io::Result<()> {
+    if file.is_dir() {
+        let mut entries = std::fs::read_dir(path)?.collect::<io::Result<Vec<_>>>()?;
+        entries.sort_by_key(std::fs::DirEntry::file_name);
+        return entries.iter().try_for_each(|entry| add_times(hasher, &entry.path(), &entry.metadata()?));
+    }
+    // The system sets the second time itself, whatever a program does to the first.
+    let times = [file.mtime(), file.mtime_nsec(), file.ctime(), file.ctime_nsec()];
+    hasher.update(format!("{} {times:?} ", file.len()).as_bytes());
+    Ok(())
+}
+
+/// Like [`add_times`], for a file that may be missing. Its absence also changes the digest.
+pub fn add_times_if_there(hasher: &mut Hasher, path: &Path) {
+    let file = std::fs::metadata(path).ok().filter(Metadata::is_file);
+    if file.is_none_or(|file| add_times(hasher, path, &file).is_err()) {
+        hasher.update(b"none ");
+    }
+}
+
+/// Changes whenever the file at `path` is written or replaced by another one. It says nothing about the content, which may be secret.
+pub fn file_version(path: &Path) -> String {
+    let mut hasher = Hasher::new();
+    hasher.update(path.as_os_str().as_encoded_bytes());
+    add_times_if_there(&mut hasher, path);
+    hasher.finalize().to_string()
+}

@@ -1,0 +1,217 @@
+//! Credentials of Google Cloud for programs that another provider identifies, such as jobs of GitHub Actions. The library has none.
+//!
+//! ```text
+//! identity token of the provider ──► token of Google ──► token of a service account, if the file names one
+//! ```
+//! <https://google.aip.dev/auth/4117> describes the files and requests.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fmt, io};
+
+use async_trait::async_trait;
+use object_store::client::HttpRequest;
+use object_store::gcp::GcpCredential;
+use object_store::signer::Method;
+use object_store::{CredentialProvider, Error, HeaderValue};
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+
+use super::client::http_client;
+use super::settings::check_url;
+
+const SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
+
+/// The longest lifetime of a token.
+const LIFETIME: Duration = Duration::from_mins(60);
+
+/// Requests that are under way need a token for a while.
+const RENEWED_BEFORE: Duration = Duration::from_mins(5);
+
+/// Characters of a reason that are shown.
+const MAX_REASON_CHARS: usize = 200;
+
+/// An account of another identity provider.
+pub(super) struct ExternalAccount {
+    file: File,
+    /// The last token, and when it expires.
+    known: Mutex<Option<(Arc<GcpCredential>, Instant)>>,
+}
+
+/// The fields of the file that are used.
+#[derive(Deserialize)]
+struct File {
+    audience: String,
+    subject_token_type: String,
+    token_url: String,
+    service_account_impersonation_url: Option<String>,
+    credential_source: Source,
+}
+
+/// Where the identity token is: in a file, or at an address.
+#[derive(Deserialize)]
+struct Source {
+    file: Option<PathBuf>,
+    url: Option<String>,
+    #[serde(default)]
+    headers: BTreeMap<String, String>,
+    #[serde(default)]
+    format: Format,
+}
+
+#[derive(Default, Deserialize)]
+struct Format {
+    /// Where the token is, if it is in a JSON document.
+    subject_token_field_name: Option<String>,
+}
+
+impl ExternalAccount {
+    pub(super) fn parse(file: Value) -> Result<Self, String> {
+        // The message of the parser could show a secret.
+        let file: File =
+            serde_json::from_value(file).map_err(|_| "a field is missing or has another type".to_owned())?;
+        let source = &file.credential_source;
+        if source.file.is_none() && source.url.is_none() {
+            return Err(
+                "its identity token comes from a program or certificate, and not from a file or address".to_owned()
+            );
+        }
+        let addresses = [Some(&file.token_url), file.service_account_impersonation_url.as_ref(), source.url.as_ref()];
+        for address in addresses.into_iter().flatten() {
+            check_url("a URL in the file", address).map_err(|error| error.to_string())?;
+        }
+        Ok(Self { file, known: Mutex::new(None) })
+    }
+
+    /// The current token, or a new one.
+    pub(super) async fn credential(&self) -> io::Result<Arc<GcpCredential>> {
+        let mut known = self.known.lock().await;
+        if let Some((credential, end)) = &*known
+            && Instant::now() + RENEWED_BEFORE < *end
+        {
+            return Ok(Arc::clone(credential));
+        }
+        let (bearer, lifetime) = self.new_token().await?;
+        let credential = Arc::new(GcpCredential { bearer });
+        *known = Some((Arc::clone(&credential), Instant::now() + lifetime));
+        Ok(credential)
+    }
+
+    /// A new token, and how long it is valid.
+    async fn new_token(&self) -> io::Result<(String, Duration)> {
+        let File { audience, subject_token_type, token_url, .. } = &self.file;
+        let exchange = [
+            ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
+            ("requested_token_type", "urn:ietf:params:oauth:token-type:access_token"),
+            ("audience", audience),
+            ("scope", SCOPE),
+            ("subject_token_type", subject_token_type),
+            ("subject_token", &self.identity_token().await?),
+        ];
+        let form = reqwest::Url::parse_with_params("http://form", exchange).map_err(io::Error::other)?;
+        let form = (form.query().unwrap_or_default().to_owned(), "application/x-www-form-urlencoded");
+        let answer = send(Method::POST, token_url, &[], Some(form)).await?;
+        let token = field(&answer, "access_token", token_url)?;
+        let Some(url) = &self.file.service_account_impersonation_url else {
+            let answer = serde_json::from_slice::<Value>(&answer).unwrap_or_default();
+            let seconds = answer.get("expires_in").and_then(Value::as_u64);
+            return Ok((token, seconds.map_or(LIFETIME, Duration::from_secs).min(LIFETIME)));
+        };
+        let wanted = json!({ "scope": [SCOPE], "lifetime": format!("{}s", LIFETIME.as_secs()) });
+        let authorization = [(AUTHORIZATION, format!("Bearer {token}"))];
+        let answer = send(Method::POST, url, &authorization, Some((wanted.to_string(), "application/json"))).await?;
+        Ok((field(&answer, "accessToken", url)?, LIFETIME))
+    }
+
+    /// The token by which the other provider identifies this program.
+    async fn identity_token(&self) -> io::Result<String> {
+        let Source { file, url, headers, format } = &self.file.credential_source;
+        let (answer, place) = match (file, url) {
+            (Some(path), _) => {
+                let failed =
+                    |error| io::Error::other(format!("failed to read the identity token {}: {error}", path.display()));
+                (std::fs::read(path).map_err(failed)?, "the file")
+            }
+            (None, url) => {
+                let url = url.as_deref().unwrap_or_default();
+                let headers = headers.iter().filter_map(|(name, value)| Some((name.parse().ok()?, value.clone())));
+                let headers: Vec<(HeaderName, String)> = headers.collect();
+                (send(Method::GET, url, &headers, None).await?, url)
+            }
+        };
+        match &format.subject_token_field_name {
+            Some(name) => field(&answer, name, place),
+            None => Ok(String::from_utf8_lossy(&answer).trim().to_owned()),
+        }
+    }
+}
+
+/// Sends a request, perhaps with a body of a content type, and returns the body of the answer. Errors name only the host, because an address
+/// can contain secrets.
+async fn send(
+    method: Method,
+    url: &str,
+    headers: &[(HeaderName, String)],
+    body: Option<(String, &'static str)>,
+) -> io::Result<Vec<u8>> {
+    let failed = |reason: &str| {
+        let message = format!("{} gave no token for Google Cloud: {reason}", host(url));
+        io::Error::new(io::ErrorKind::PermissionDenied, message)
+    };
+    let (body, content_type) = body.map_or((String::new(), None), |(body, kind)| (body, Some(kind)));
+    let mut request = HttpRequest::new(body.into());
+    *request.method_mut() = method;
+    *request.uri_mut() = url.parse().map_err(|_| failed("its address is invalid"))?;
+    if let Some(content_type) = content_type {
+        request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    }
+    for (name, value) in headers {
+        let value = HeaderValue::from_str(value).map_err(|_| failed("a header in the file is invalid"))?;
+        request.headers_mut().insert(name, value);
+    }
+    let answer = http_client()?.execute(request).await.map_err(|_| failed("no answer; check the network"))?;
+    let status = answer.status();
+    let body = answer.into_body().bytes().await.map_err(|_| failed("the answer was cut off"))?;
+    if status.is_success() {
+        return Ok(body.to_vec());
+    }
+    let reason = serde_json::from_slice::<Value>(&body).ok().and_then(|answer| {
+        let text = answer.get("error_description").or_else(|| answer.get("error")?.get("message"))?;
+        Some(text.as_str()?.chars().take(MAX_REASON_CHARS).collect::<String>())
+    });
+    let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+    Err(failed(&format!("it answered {status}{reason}; check the identity pool and its permissions")))
+}
+
+/// A token in a JSON document.
+fn field(document: &[u8], name: &str, place: &str) -> io::Result<String> {
+    let document = serde_json::from_slice::<Value>(document).ok();
+    let token = document.and_then(|document| document.get(name)?.as_str().map(str::to_owned));
+    token.ok_or_else(|| io::Error::other(format!("the answer of {} has no {name} with a token", host(place))))
+}
+
+fn host(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let authority = rest.split(['/', '?']).next().unwrap_or_default();
+    authority.rsplit('@').next().unwrap_or_default()
+}
+
+#[async_trait]
+impl CredentialProvider for ExternalAccount {
+    type Credential = GcpCredential;
+
+    async fn get_credential(&self) -> object_store::Result<Arc<GcpCredential>> {
+        self.credential().await.map_err(|error| Error::Generic { store: "GCS", source: Box::new(error) })
+    }
+}
+
+/// The headers can contain a secret.
+impl fmt::Debug for ExternalAccount {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ExternalAccount").finish_non_exhaustive()
+    }
+}

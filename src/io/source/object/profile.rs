@@ -1,0 +1,189 @@
+//! Reads the profile of the AWS command line: `~/.aws/credentials` and `~/.aws/config`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::{env, io};
+
+use super::settings::{variable, warn};
+
+/// Settings that the AWS command line gets keys with, in ways that only it supports.
+const INDIRECT_KEYS: [&str; 5] = ["role_arn", "login_session", "sso_session", "sso_start_url", "credential_process"];
+
+/// A profile.
+pub(super) struct Profile {
+    name: String,
+    /// Whether the user chose it.
+    pub(super) is_named: bool,
+    credentials: Sections,
+    config: Sections,
+}
+
+/// The settings of each section. One within another is `s3.endpoint_url`.
+type Sections = BTreeMap<String, BTreeMap<String, String>>;
+
+impl Profile {
+    /// The profile that `AWS_PROFILE` or `AWS_DEFAULT_PROFILE` names, or the default one if there is any.
+    pub(super) fn read() -> io::Result<Option<Self>> {
+        let named = ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"].into_iter().find_map(|name| Some((name, variable(name)?)));
+        let (chosen_by, name) = named.unwrap_or_else(|| ("", "default".to_owned()));
+        let is_named = !chosen_by.is_empty();
+        let profile = Self {
+            name,
+            is_named,
+            credentials: file("AWS_SHARED_CREDENTIALS_FILE", "credentials")?,
+            config: file("AWS_CONFIG_FILE", "config")?,
+        };
+        let exists = [&profile.credentials, &profile.config]
+            .iter()
+            .any(|file| file.contains_key(&profile.name) || file.contains_key(&profile.section()));
+        match (exists, is_named) {
+            (true, _) => Ok(Some(profile)),
+            (false, false) => Ok(None),
+            (false, true) => {
+                let name = &profile.name;
+                Err(io::Error::other(format!(
+                    "{chosen_by} is {name}, but ~/.aws/credentials and ~/.aws/config have no such profile"
+                )))
+            }
+        }
+    }
+
+    /// The name of its section in `config`.
+    fn section(&self) -> String {
+        format!("profile {}", self.name)
+    }
+
+    pub(super) fn get(&self, key: &str) -> Option<String> {
+        let sections = [(&self.credentials, &self.name), (&self.config, &self.section()), (&self.config, &self.name)];
+        sections.into_iter().find_map(|(file, section)| file.get(section)?.get(key).cloned())
+    }
+
+    /// The address of S3, which the profile can also set in a section for several services.
+    pub(super) fn endpoint(&self) -> Option<String> {
+        let of_services =
+            || self.config.get(&format!("services {}", self.get("services")?))?.get("s3.endpoint_url").cloned();
+        of_services().or_else(|| self.get("s3.endpoint_url")).or_else(|| self.get("endpoint_url"))
+    }
+
+    /// Fails if only the AWS command line can get the keys. It would use keys beside a role to assume that.
+    pub(super) fn check_has_keys(&self) -> io::Result<()> {
+        let Some(key) = INDIRECT_KEYS.into_iter().find(|key| self.get(key).is_some()) else { return Ok(()) };
+        let name = &self.name;
+        let advice = format!("run `eval \"$(aws configure export-credentials --profile {name} --format env)\"` first");
+        if self.get("aws_access_key_id").is_none() {
+            return Err(io::Error::other(format!("the AWS profile {name} gets its keys by {key}; {advice}")));
+        }
+        if key == "role_arn" {
+            warn(format!(
+                "the keys of the AWS profile {name} are used without its role_arn; to use the role, {advice}"
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// The file that a variable names, or the one in `~/.aws`. A missing file is empty.
+fn file(variable: &str, name: &str) -> io::Result<Sections> {
+    let path = match env::var_os(variable).filter(|path| !path.is_empty()) {
+        Some(path) => PathBuf::from(path),
+        None => match env::home_dir() {
+            Some(home) => home.join(".aws").join(name),
+            None => return Ok(Sections::new()),
+        },
+    };
+    let text = match std::fs::read_to_string(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Sections::new()),
+        text => text.map_err(|error| io::Error::other(format!("failed to read {}: {error}", path.display())))?,
+    };
+    // A line could contain a key, so only its number is shown.
+    let (sections, ignored) = sections(&text).map_err(|line| {
+        io::Error::other(format!("line {line} of {} is not valid in a file of AWS profiles", path.display()))
+    })?;
+    if let Some(line) = ignored {
+        warn(format!("line {line} of {} is ignored: it sets nothing", path.display()));
+    }
+    Ok(sections)
+}
+
+/// Parses a file. Also returns the number of the first line that sets nothing, or as an error that of one with half a section name.
+fn sections(text: &str) -> Result<(Sections, Option<usize>), usize> {
+    let (mut sections, mut section, mut parent) = (Sections::new(), "default".to_owned(), String::new());
+    let mut ignored = None;
+    for (index, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
+        let is_nested = line.starts_with([' ', '\t']) && !parent.is_empty();
+        let line =
+            [" #", " ;", "\t#", "\t;"].into_iter().fold(line, |line, sign| line.split(sign).next().unwrap_or(line));
+        let line = line.trim();
+        if line.is_empty() || line.starts_with(['#', ';']) {
+            continue;
+        }
+        if let Some(name) = line.strip_prefix('[') {
+            let name = name.strip_suffix(']').ok_or(index + 1)?;
+            section = name.replace('"', "").split_whitespace().collect::<Vec<_>>().join(" ");
+            sections.entry(section.clone()).or_default();
+            parent.clear();
+            continue;
+        }
+        let Some(sign) = line.find(['=', ':']) else {
+            ignored = ignored.or(Some(index + 1));
+            continue;
+        };
+        let (key, value) = line.split_at(sign);
+        let (key, value) = (key.trim().to_ascii_lowercase(), value.get(1..).unwrap_or_default().trim());
+        let key = if is_nested { format!("{parent}.{key}") } else { key };
+        if !is_nested {
+            // Settings of a service follow its name, which has no value.
+            parent = if value.is_empty() { key.clone() } else { String::new() };
+        }
+        if !value.is_empty() {
+            sections.entry(section.clone()).or_default().insert(key, value.to_owned());
+        }
+    }
+    Ok((sections, ignored))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn profile(config: &str, credentials: &str) -> Profile {
+        let [config, credentials] = [config, credentials].map(|text| sections(text).unwrap().0);
+        Profile { name: "dev".to_owned(), is_named: true, credentials, config }
+    }
+
+    /// The format is that of <https://docs.aws.amazon.com/sdkref/latest/guide/file-format.html>.
+    #[test]
+    fn services_have_endpoints_of_their_own() {
+        let config = "[default]\nregion = eu-west-1\n\n[profile \"dev\"]\r\nservices = local ; a comment\nregion=eu-central-1\n\
+                      endpoint_url = http://all:1\n  # indented\n[services local]\ndynamodb =\n  endpoint_url = http://dynamodb:8000\n\
+                      s3 =\n  endpoint_url = http://minio:9000\n  addressing_style = path\n";
+        let dev = profile(config, "");
+        assert_eq!(dev.endpoint().unwrap(), "http://minio:9000");
+        assert_eq!(dev.get("region").unwrap(), "eu-central-1");
+        assert_eq!(profile(&config.replace("s3 =", "sqs ="), "").endpoint().unwrap(), "http://all:1");
+        assert_eq!(
+            profile("[dev]\ns3 =\n\tendpoint_url = http://minio:9000", "").endpoint().unwrap(),
+            "http://minio:9000"
+        );
+        assert_eq!(sections("\n[dev"), Err(2));
+        let (dev, ignored) = sections("[dev]\nstray\nregion = eu-west-1\n").unwrap();
+        assert_eq!((ignored, &*dev["dev"]["region"]), (Some(2), "eu-west-1"));
+    }
+
+    #[test]
+    fn keys_of_the_profile_are_used() {
+        let keys = "[dev]\naws_access_key_id = key#1\naws_secret_access_key = hidden\n";
+        for config in [
+            "",
+            "[profile dev]\nrole_arn = arn:aws:iam::1:role/backup\nsource_profile = dev",
+            // Some programs store the keys of a session beside it.
+            "[profile dev]\nsso_session = main",
+        ] {
+            assert!(profile(config, keys).check_has_keys().is_ok(), "{config}");
+            assert_eq!(profile(config, "").check_has_keys().is_ok(), config.is_empty(), "{config}");
+        }
+        let login = profile("[profile dev]\nlogin_session = arn:aws:sts::1:assumed-role/admin/me", "");
+        assert!(login.check_has_keys().unwrap_err().to_string().contains("export-credentials --profile dev"));
+        assert_eq!(profile("", keys).get("aws_access_key_id").unwrap(), "key#1");
+    }
+}

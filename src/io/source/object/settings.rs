@@ -1,0 +1,124 @@
+//! Connects to stores with the credentials and settings that the tools of each cloud use: environment variables, files, and the
+//! services inside their machines.
+
+use std::collections::BTreeSet;
+use std::str::FromStr;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use std::{env, io};
+
+use object_store::http::HttpBuilder;
+use object_store::{CredentialProvider, HeaderValue, ObjectStore};
+
+use super::client::{WebConnector, client_options, retries};
+use super::error::explained;
+use super::url::Scheme;
+use super::{STORE_WARNINGS, azure, google, s3};
+
+/// Services that give credentials to the programs of a machine answer within milliseconds. Elsewhere, there is none.
+const CREDENTIAL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What a connection is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Access {
+    /// Also asks for the checksums of objects.
+    Read,
+    /// The library does not sign the header for checksums in these requests, so that S3 would refuse them.
+    WriteOrList,
+}
+
+/// The store with this bucket or container.
+pub(super) async fn bucket(scheme: Scheme, name: &str, access: Access) -> io::Result<Arc<dyn ObjectStore>> {
+    match scheme {
+        Scheme::S3 => {
+            let store = s3::store(name, access)?;
+            if !is_true("AWS_SKIP_SIGNATURE") {
+                let credential = check_credentials(&**store.credentials(), s3::ADVICE).await?;
+                // The library panics if they cannot be in a header.
+                let mut sent = [Some(&credential.key_id), credential.token.as_ref()].into_iter().flatten();
+                if sent.any(|text| HeaderValue::from_str(text).is_err()) {
+                    let message = "the credentials contain a line break or another invalid character; remove it";
+                    return Err(io::Error::new(io::ErrorKind::PermissionDenied, message));
+                }
+            }
+            Ok(Arc::new(store))
+        }
+        Scheme::Google => {
+            let store = google::store(name).await?;
+            if !is_set("STORAGE_EMULATOR_HOST") && !is_true("GOOGLE_SKIP_SIGNATURE") {
+                check_credentials(&**store.credentials(), google::ADVICE).await?;
+            }
+            Ok(Arc::new(store))
+        }
+        Scheme::Azure => {
+            let store = azure::store(name)?;
+            if !is_true("AZURE_SKIP_SIGNATURE") {
+                check_credentials(&**store.credentials(), azure::ADVICE).await?;
+            }
+            Ok(Arc::new(store))
+        }
+        Scheme::Http | Scheme::Https => Err(io::Error::other("a web server has no buckets; please report this")),
+    }
+}
+
+/// The file at a web address.
+pub(super) fn web_file(address: &str) -> io::Result<Arc<dyn ObjectStore>> {
+    let builder = HttpBuilder::new().with_url(address).with_retry(retries()).with_client_options(client_options()?);
+    Ok(Arc::new(builder.with_http_connector(WebConnector).build().map_err(|error| explained(&error))?))
+}
+
+/// Fails with `advice` if there are no credentials. The first request would only say that it was denied.
+async fn check_credentials<T>(provider: &dyn CredentialProvider<Credential = T>, advice: &str) -> io::Result<Arc<T>> {
+    match tokio::time::timeout(CREDENTIAL_TIMEOUT, provider.get_credential()).await {
+        Ok(Ok(credential)) => Ok(credential),
+        _ => Err(no_credentials(advice)),
+    }
+}
+
+pub(super) fn no_credentials(advice: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::PermissionDenied, format!("there are no credentials for it; {advice}"))
+}
+
+/// Fails if `address` is invalid, because the library would panic.
+pub(super) fn check_url(setting: &str, address: &str) -> io::Result<()> {
+    let is_valid =
+        reqwest::Url::parse(address).is_ok_and(|url| ["https", "http"].contains(&url.scheme()) && url.has_host());
+    if !is_valid || address.contains(char::is_whitespace) {
+        let message = format!("{setting} is not an address like https://minio.example:9000; correct or unset it");
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
+    }
+    Ok(())
+}
+
+/// The variables that begin with `prefix` and are settings of the library. Its own function also takes empty ones.
+pub(super) fn variables<Key: FromStr>(prefix: &str) -> impl Iterator<Item = (Key, String)> {
+    env::vars_os().filter_map(move |(name, value)| {
+        let name = name.to_str().filter(|name| name.starts_with(prefix))?.to_ascii_lowercase();
+        let value = value.into_string().ok().filter(|value| !value.is_empty())?;
+        Some((name.parse().ok()?, value))
+    })
+}
+
+/// Passes a warning on. It is about all connections, so once is enough.
+pub(super) fn warn(message: String) {
+    static GIVEN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut given = GIVEN.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(show) = STORE_WARNINGS.get().filter(|_| !given.contains(&message)) {
+        show(&message);
+        given.insert(message);
+    }
+}
+
+/// The value of a variable. One that is set to nothing is not set.
+pub(super) fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+pub(super) fn is_set(name: &str) -> bool {
+    variable(name).is_some()
+}
+
+/// Whether a variable is set, and not to `false`.
+pub(super) fn is_true(name: &str) -> bool {
+    variable(name).is_some_and(|value| !["0", "false", "off", "no", "n"].contains(&&*value.to_ascii_lowercase()))
+}

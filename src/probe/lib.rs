@@ -1,0 +1,95 @@
+//! Checks the content of members while it streams past: keys, certificates, databases, logs, images and JSON.
+//!
+//! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
+//!
+//! A [`Probe`] sees the content of one member, in pieces of any size. Its [`ProbeResult`] has three parts:
+//!
+//! - A **fault** ([`ContentFault`]) is wrong in itself, such as a database page with a wrong checksum.
+//! - A **fact** is a value that rules can capture or test, such as a version number.
+//! - [`Evidence`] only has a meaning together with other members. A private key needs its certificate, and a link needs its
+//!   blob. Evidence is checked at the end of the archive.
+//!
+//! [`PROBES`] lists every [`ProbeKind`]. Rules choose the probes for each member, and a [`ProbeRunner`] feeds them.
+//! [`ContentCheck`] checks the members that no rule describes, choosing a probe by their first bytes.
+//!
+//! # Example
+//!
+//! ```
+//! use veritar_core::Limits;
+//! use veritar_probe::{ProbeInput, ProbeSettings, find_probe};
+//!
+//! let truncated = br#"{"nodes": [1, 2"#;
+//! let input = ProbeInput {
+//!     path: b"state.json",
+//!     size: 15,
+//!     settings: &ProbeSettings::new(),
+//!     limits: &Limits::default(),
+//!     restore_time: None,
+//! };
+//!
+//! let kind = find_probe("json").expect("this probe is built in");
+//! let mut probe = (kind.start)(&input);
+//! for piece in truncated.chunks(4) {
+//!     probe.update(piece);
+//! }
+//! assert_eq!(probe.finish().faults().len(), 1);
+//! ```
+//!
+//! # Design
+//!
+//! Nothing is hashed twice. A probe that needs the SHA-256 of its member asks the caller, who computes it anyway ([`DigestScope`]).
+//! Checksum files may use other algorithms, which are computed only while a rule set with `[[checksums]]` recognises the
+//! archive. CRC-32C is cheap, so it is also computed while no rule set has recognised the archive yet.
+#![deny(clippy::as_conversions, clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::panic)]
+
+mod archive;
+mod bbolt;
+mod by_content;
+mod catalog;
+mod checksums;
+mod content_buffer;
+mod digest;
+mod docker_inspect;
+mod etcd_snapshot;
+mod evidence;
+mod git_bundle;
+mod image;
+mod json;
+mod kind;
+mod pki;
+mod postgres;
+mod protobuf;
+mod raft;
+mod reference_graph;
+mod registry;
+mod restored;
+mod result;
+mod runner;
+mod secrets;
+mod settings;
+mod sql_dump;
+mod sqlite;
+mod swarm_state;
+mod text;
+
+pub use by_content::{ArchiveOpener, CheckedContent, ContentCheck, UnclaimedContent, judges_content};
+pub use catalog::{PROBES, find_probe};
+pub use checksums::{ArchiveFiles, BackupPart, ChecksumAlgorithms, ChecksumComparison, ChecksumHasher, member_probe};
+pub use content_buffer::ContentBuffer;
+pub use evidence::{ComparedFault, Evidence, MemberEvidence};
+pub use kind::{DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
+pub use pki::{Certificate, check_folders, check_issued};
+pub use raft::{
+    SwarmKeyFile, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockError, UnlockKey, check_nodes,
+    unlock_key_file,
+};
+pub use reference_graph::{BrokenReference, ReferenceGraph};
+pub use result::{ContentFault, ExpectedDigest, ProbeResult};
+pub use runner::{ProbeRunner, ProbeSpec};
+pub use secrets::SecretScanner;
+pub use sqlite::{DatabaseLog, Databases, LogKind, LogReader, Tagged};
+
+// Only the tests, benchmarks and fuzz targets use these.
+pub use pki::{PairCheck, PublicHalf, check_issuer, check_key};
+pub use raft::{Leftover, NodeFiles, NodeReport, RaftSnapshot, WalFile, check_node};
+pub use secrets::SCANNED_BYTES;

@@ -1,0 +1,80 @@
+//! Renders verdicts and listings, for people and for programs.
+//!
+//! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
+//!
+//! An [`ArchiveReport`] holds the outcome for one archive, or the reason why there is none. [`write_text`] writes it for people.
+//! [`archive_record`] turns it into the record of the JSON report. The formats for pipelines, such as [`write_junit`],
+//! [`write_sarif`] and [`write_prometheus`], are written from these records. A [`ListingWriter`] lists members in a
+//! [`ListingFormat`].
+//!
+//! Every byte that comes from an archive is escaped. Text is written unchanged unless it is passed to [`TextWriter::prose`] or
+//! [`TextWriter::headline`]. These wrap only on a terminal and never inside backticks, so a command can always be copied.
+//!
+//! # Example
+//!
+//! ```
+//! use veritar_core::KnownSecrets;
+//! use veritar_report::{ArchiveReport, report_document, write_json, write_text};
+//! use veritar_verify::{VerifyOptions, verify};
+//! # std::env::set_current_dir("../..")?;
+//!
+//! let outcome = verify("corpus/good/ucp-mke-3.4.5.tar", &VerifyOptions::default(), &mut KnownSecrets::default())?;
+//! let reports = [ArchiveReport::Outcome(Box::new(outcome))];
+//!
+//! let (mut text, verbose) = (Vec::new(), false);
+//! write_text(&mut text, &reports, verbose)?;
+//! assert!(String::from_utf8(text)?.contains("PASS"));
+//!
+//! let mut json = Vec::new();
+//! write_json(&mut json, &report_document(&reports))?;
+//! assert_eq!(serde_json::from_slice::<serde_json::Value>(&json)?["verdict"], "pass");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod archive_report;
+mod diff;
+mod earlier;
+mod evidence;
+mod found;
+mod frame;
+mod github;
+mod html;
+mod json;
+mod junit;
+mod layers;
+mod lines;
+mod listing;
+mod pipeline;
+mod prometheus;
+mod prose;
+mod sarif;
+mod schema;
+mod summary;
+mod text;
+
+pub use archive_report::{ArchiveReport, empty_folder};
+pub use diff::{Compared, ComparedSides, DiffResult, write_diff};
+pub use earlier::is_report;
+pub use evidence::{Claim, SigningKey, write_intoto};
+pub use found::{FoundMember, write_found, write_found_lines};
+pub use frame::{ListedFrame, write_frame};
+pub use github::{write_github, write_github_summary};
+pub use html::{Headline, write_html};
+pub use json::{
+    JsonLines, archive_record, diff_document, frame_object, layers_document, report_document, write_json,
+    write_json_pretty,
+};
+pub use junit::write_junit;
+pub use layers::write_layers;
+pub use lines::{write_archive_lines, write_summary_line};
+pub use listing::{
+    ArchiveFile, Columns, DecodedNames, EntryResult, Extras, FilePosition, ListingFormat, ListingLine, ListingWriter,
+    Precision,
+};
+pub use pipeline::{ReportedArchives, VerificationRun};
+pub use prometheus::{Metric, Metrics, with_run_label, write_prometheus};
+pub use prose::{TextOutput, TextWriter};
+pub use sarif::write_sarif;
+pub use schema::{diff_schema, receipt_schema, report_schema, rules_schema, schema_of};
+pub use summary::Summary;
+pub use text::{DIMMED, GREEN, RED, YELLOW, explain_finding, styled_verdict, write_code, write_message, write_text};

@@ -1,0 +1,158 @@
+//! Findings of the extraction check, grouped so that rule sets can apply their policies.
+
+use veritar_core::code::{Code, Severity};
+use veritar_core::{CappedFindings, Depth, Entry, Finding, Location, to_u64};
+
+/// The rule-set policy that applies to a finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum FindingTopic {
+    /// The path itself is unsafe: `archive.paths`, and a warning without a rule set.
+    UnsafePath,
+    /// An absolute path, from which nearly all programs remove the slash: `archive.paths`, at most a warning.
+    AbsolutePath,
+    /// A member is written to another place than its path says: `archive.paths`.
+    Destination,
+    /// A link points outside, but nothing is written through it: not reported if `archive.paths` allows any path.
+    LinkTarget,
+    /// A path appears twice: `archive.unique`.
+    Duplicate,
+    /// Everything else: no policy.
+    Other,
+}
+
+/// Findings with the same topic, code and severity.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FindingGroup {
+    /// The policy that applies.
+    pub topic: FindingTopic,
+    /// The first findings, in the order of the archive.
+    pub findings: Vec<Finding>,
+    /// Number of findings past the limit, which were dropped.
+    pub dropped: u64,
+}
+
+impl FindingGroup {
+    /// Code and severity of the findings, if there are any.
+    pub fn code_and_severity(&self) -> Option<(&'static Code, Severity)> {
+        self.findings.first().map(|finding| (finding.code, finding.severity))
+    }
+
+    /// The findings, and a note about dropped ones.
+    pub fn into_findings(self) -> Vec<Finding> {
+        let code_and_severity = self.code_and_severity();
+        let mut findings = CappedFindings::new(to_u64(self.findings.len()));
+        findings.extend(self.findings);
+        if let Some((code, severity)) = code_and_severity {
+            findings.add_dropped(code, severity, self.dropped);
+        }
+        findings.finish(&Location::whole())
+    }
+}
+
+/// Collects findings into groups of limited size.
+#[derive(Debug)]
+pub(super) struct FindingCollector {
+    max_findings: u64,
+    groups: Vec<FindingGroup>,
+}
+
+impl FindingCollector {
+    pub(super) fn new(max_findings: u64) -> Self {
+        Self { max_findings: max_findings.max(1), groups: Vec::new() }
+    }
+
+    /// Adds a finding about one member. Past the limit, it is only counted.
+    pub(super) fn add(
+        &mut self,
+        topic: FindingTopic,
+        code: &'static Code,
+        severity: Severity,
+        entry: &Entry<'_>,
+        message: impl FnOnce() -> String,
+    ) {
+        self.add_with(topic, code, severity, || Finding::new(code, location(entry), message()).with_severity(severity));
+    }
+
+    pub(super) fn add_finding(&mut self, topic: FindingTopic, finding: Finding) {
+        self.add_with(topic, finding.code, finding.severity, || finding);
+    }
+
+    fn add_with(
+        &mut self,
+        topic: FindingTopic,
+        code: &'static Code,
+        severity: Severity,
+        finding: impl FnOnce() -> Finding,
+    ) {
+        let max_findings = self.max_findings;
+        match self.group(topic, code, severity) {
+            None => self.groups.push(FindingGroup { topic, findings: vec![finding()], dropped: 0 }),
+            Some(group) if to_u64(group.findings.len()) < max_findings => group.findings.push(finding()),
+            Some(group) => group.dropped = group.dropped.saturating_add(1),
+        }
+    }
+
+    /// Counts findings of an existing group that the caller dropped.
+    pub(super) fn add_dropped(&mut self, topic: FindingTopic, code: &'static Code, severity: Severity, dropped: u64) {
+        if let Some(group) = self.group(topic, code, severity) {
+            group.dropped = group.dropped.saturating_add(dropped);
+        }
+    }
+
+    fn group(&mut self, topic: FindingTopic, code: &'static Code, severity: Severity) -> Option<&mut FindingGroup> {
+        let key = Some((code, severity));
+        self.groups.iter_mut().find(|group| group.topic == topic && group.code_and_severity() == key)
+    }
+
+    /// All groups. `depth` is the layer that the offsets of the entries refer to.
+    pub(super) fn finish(mut self, depth: Depth) -> Vec<FindingGroup> {
+        for finding in self.groups.iter_mut().flat_map(|group| &mut group.findings) {
+            finding.location.depth = depth;
+        }
+        self.groups
+    }
+}
+
+/// Counts members that share a property, for one finding with the first few of them.
+#[derive(Debug, Default)]
+pub(super) struct MemberTally {
+    count: u64,
+    examples: Vec<String>,
+    first: Location,
+}
+
+impl MemberTally {
+    /// Counts a member. `example` describes it in the message.
+    pub(super) fn add(&mut self, entry: &Entry<'_>, example: impl FnOnce() -> String) {
+        const MAX_EXAMPLES: usize = 3;
+        if self.count == 0 {
+            self.first = location(entry);
+        }
+        self.count = self.count.saturating_add(1);
+        if self.examples.len() < MAX_EXAMPLES {
+            self.examples.push(example());
+        }
+    }
+
+    /// The finding, if any member was counted. `one` or `many` follows their number.
+    pub(super) fn into_finding(
+        self,
+        code: &'static Code,
+        severity: Severity,
+        one: &str,
+        many: &str,
+    ) -> Option<Finding> {
+        let more = match self.count.saturating_sub(to_u64(self.examples.len())) {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        let property = if self.count == 1 { one } else { many };
+        let message = || format!("{} {property}: {}{more}", self.count, self.examples.join(", "));
+        (self.count > 0).then(|| Finding::new(code, self.first.clone(), message()).with_severity(severity))
+    }
+}
+
+/// The location of an entry. [`FindingCollector::finish`] sets the depth.
+pub(super) fn location(entry: &Entry<'_>) -> Location {
+    Location::at(Depth::default(), entry.offset).of_entry(entry.path)
+}

@@ -1,0 +1,142 @@
+//! Checks of single members, regardless of all others: type, mode, name and modification time.
+
+use veritar_core::code::{self, Severity};
+use veritar_core::{Entry, EntryKind, escaped_short};
+
+use super::findings::{FindingCollector, FindingTopic, MemberTally};
+use super::names::{NameIssue, name_issue};
+
+/// How far in the future a modification time may be: a day allows for any wrong time zone.
+const MAX_CLOCK_SKEW_SECONDS: i64 = 24 * 60 * 60;
+
+const SET_ID: u32 = 0o6000;
+const STICKY: u32 = 0o1000;
+const WORLD_WRITABLE: u32 = 0o002;
+
+/// Members with unusual properties.
+#[derive(Debug, Default)]
+pub(super) struct MemberChecks {
+    /// Seconds since 1970.
+    now: Option<i64>,
+    absolute: MemberTally,
+    devices: MemberTally,
+    fifos: MemberTally,
+    set_id: MemberTally,
+    world_writable: MemberTally,
+    control_characters: MemberTally,
+    leading_dashes: MemberTally,
+    reserved_names: MemberTally,
+    in_future: MemberTally,
+    before_1970: MemberTally,
+}
+
+impl MemberChecks {
+    pub(super) fn new(now: Option<i64>) -> Self {
+        Self { now, ..Self::default() }
+    }
+
+    pub(super) fn set_now(&mut self, now: i64) {
+        self.now = Some(now);
+    }
+
+    /// Checks an entry. `name` is the last component of its path.
+    pub(super) fn check(&mut self, entry: &Entry<'_>, name: &[u8]) {
+        self.check_name(entry, name);
+        let path = || escaped_short(entry.path);
+        // Python stores the top folder as `/` if its name is empty. All programs extract it as `.`.
+        let is_top = entry.kind == EntryKind::Directory && entry.path == b"/";
+        if entry.path.starts_with(b"/") && !is_top {
+            self.absolute.add(entry, path);
+        }
+        match entry.kind {
+            // Overlay file systems mark deleted files with device 0/0.
+            EntryKind::Character if entry.device == Some((0, 0)) => self.fifos.add(entry, path),
+            EntryKind::Fifo => self.fifos.add(entry, path),
+            EntryKind::Character | EntryKind::Block => self.devices.add(entry, path),
+            // A sticky directory lets users delete only their own files, and set-group-ID only passes the group on.
+            EntryKind::Directory if entry.mode & (WORLD_WRITABLE | STICKY) == WORLD_WRITABLE => {
+                self.world_writable.add(entry, path);
+            }
+            _ if entry.kind.is_file() => {
+                if entry.mode & SET_ID != 0 {
+                    self.set_id.add(entry, path);
+                }
+                if entry.mode & WORLD_WRITABLE != 0 {
+                    self.world_writable.add(entry, path);
+                }
+            }
+            _ => {}
+        }
+        let seconds = entry.mtime.seconds;
+        if seconds < 0 {
+            self.before_1970.add(entry, path);
+        } else if self.now.is_some_and(|now| seconds > now.saturating_add(MAX_CLOCK_SKEW_SECONDS)) {
+            self.in_future.add(entry, path);
+        }
+    }
+
+    /// Checks one component of an entry's path.
+    pub(super) fn check_name(&mut self, entry: &Entry<'_>, name: &[u8]) {
+        let tally = match name_issue(name) {
+            None => return,
+            Some(NameIssue::ControlCharacter) => &mut self.control_characters,
+            Some(NameIssue::LeadingDash) => &mut self.leading_dashes,
+            Some(NameIssue::ReservedOnWindows) => &mut self.reserved_names,
+        };
+        tally.add(entry, || escaped_short(entry.path));
+    }
+
+    pub(super) fn finish(self, findings: &mut FindingCollector) {
+        let (warning, info) = (Severity::Warning, Severity::Info);
+        let (one, many) =
+            ("absolute path, extracted without its first slash", "absolute paths, extracted without their first slash");
+        if let Some(finding) = self.absolute.into_finding(&code::ENTRY_UNSAFE_PATH, warning, one, many) {
+            findings.add_finding(FindingTopic::AbsolutePath, finding);
+        }
+        for (tally, code, severity, one, many) in [
+            (self.devices, &code::ENTRY_SPECIAL, warning, "device", "devices"),
+            (self.fifos, &code::ENTRY_SPECIAL, info, "FIFO or whiteout", "FIFOs or whiteouts"),
+            (
+                self.set_id,
+                &code::ENTRY_SET_ID,
+                warning,
+                "set-user-ID or set-group-ID file",
+                "set-user-ID or set-group-ID files",
+            ),
+            (self.world_writable, &code::ENTRY_OPEN, warning, "world-writable member", "world-writable members"),
+            (
+                self.control_characters,
+                &code::ENTRY_ODD_NAME,
+                warning,
+                "name with control characters or bidirectional marks",
+                "names with control characters or bidirectional marks",
+            ),
+            (
+                self.leading_dashes,
+                &code::ENTRY_ODD_NAME,
+                info,
+                "name that starts with `-` or `~`",
+                "names that start with `-` or `~`",
+            ),
+            (
+                self.reserved_names,
+                &code::ENTRY_RESERVED_NAME,
+                info,
+                "name that Windows reserves or changes",
+                "names that Windows reserves or changes",
+            ),
+            (
+                self.in_future,
+                &code::ENTRY_TIME,
+                warning,
+                "member modified in the future",
+                "members modified in the future",
+            ),
+            (self.before_1970, &code::ENTRY_TIME, info, "member modified before 1970", "members modified before 1970"),
+        ] {
+            if let Some(finding) = tally.into_finding(code, severity, one, many) {
+                findings.add_finding(FindingTopic::Other, finding);
+            }
+        }
+    }
+}

@@ -1,0 +1,541 @@
+//! Predicts what extracting an archive would do, without extracting it.
+//!
+//! A harmless path may be written through a symbolic link that comes before it, and a unique name may collide with
+//! another one on macOS or Windows. So each entry is compared with all earlier ones:
+//!
+//! ```text
+//! entry ──► names, members   its own path, type, mode and time
+//!       ──► path_index       duplicates, conflicting types and collisions     15 bytes per path
+//!       ──► symlinks         where it is written, and where links point       limited memory and time
+//! ```
+//!
+//! If a reader that follows links like the system does can write outside the extraction directory, there is an error.
+//! The directory is assumed to be empty before. Memory is limited by `unique-paths` and `symlink-bytes`; a finding says
+//! where such a limit was reached.
+//!
+//! # Severities
+//! - **Written outside**: error. A member that goes through a link to the outside overwrites foreign files, as in
+//!   CPython before its filters (CVE-2025-4517), in node-tar by hard links, and in GNU tar by two archives
+//!   (CVE-2025-45582). This holds for directories, too: creating one over a link changes the mode of the link's target.
+//! - **Symbolic link to the outside**, with nothing written through it: warning. System backups are full of absolute
+//!   links, but a second archive extracted to the same directory would follow them.
+//! - **Hard link** to nothing, to a directory or to a later member: error, because it cannot be created. To a symbolic
+//!   link: warning, because systems disagree whether to follow it, or error if that leads outside.
+//! - **Written over another member** through a link: counts as a duplicate, and as an error if every reader does so, because
+//!   the restored member is not the one that its path shows.
+//! - **Two types at one path**: error for a file and a directory, because no reader extracts both; warning for a link.
+//! - **Collisions**: warning. Where the backup was made, both paths existed, but on macOS and Windows one is lost, or a
+//!   link is taken for a directory (CVE-2026-23950).
+//! - **Devices, set-user-ID and world-writable files, control characters, future times**: warning, because product
+//!   backups do not have them. FIFOs, whiteouts, leading dashes, names reserved on Windows and times before 1970 are
+//!   common: info.
+
+mod findings;
+mod members;
+mod names;
+mod path_index;
+mod path_watch;
+mod symlinks;
+
+pub use findings::{FindingGroup, FindingTopic};
+pub use path_watch::PathWatch;
+
+use std::borrow::Cow;
+
+use veritar_core::code::{self, Severity};
+use veritar_core::{Depth, Entry, EntryKind, Finding, KeyHash, Limits, Location, escaped_short, normalized, to_u64};
+
+use findings::{FindingCollector, MemberTally, location};
+use members::MemberChecks;
+use names::unsafe_reason;
+use path_index::{Collision, PathIndex, PathKind, Previous};
+use symlinks::{ExtractedPath, SymlinkTable};
+
+/// Checks the entries of an archive, in their order. [`Self::finish`] returns the findings.
+#[derive(Debug)]
+pub struct ExtractionCheck {
+    paths: PathIndex,
+    symlinks: SymlinkTable,
+    members: MemberChecks,
+    findings: FindingCollector,
+    max_findings: u64,
+    /// The parents of longer or deeper paths are not checked one by one.
+    max_path_bytes: u64,
+    max_path_depth: u64,
+    /// The directory of the last entry, if no link and no file is on the way. The next entry is probably there, too.
+    plain_directory: ExtractedPath,
+    /// Hard links whose target has not come yet: the hash and the name of the target.
+    unresolved: Vec<(KeyHash, String, Location)>,
+    unresolved_dropped: u64,
+    written_through_links: MemberTally,
+    links_outside: MemberTally,
+    endless_links: MemberTally,
+    collisions: MemberTally,
+}
+
+impl ExtractionCheck {
+    /// Starts with an empty directory. `now` is in seconds since 1970; without it, no time counts as future.
+    pub fn new(limits: &Limits, now: Option<i64>) -> Self {
+        Self {
+            paths: PathIndex::new(limits),
+            symlinks: SymlinkTable::new(limits),
+            members: MemberChecks::new(now),
+            findings: FindingCollector::new(limits.findings_per_code),
+            max_findings: limits.findings_per_code.max(1),
+            max_path_bytes: limits.path_bytes_warn,
+            max_path_depth: limits.path_depth,
+            plain_directory: ExtractedPath::default(),
+            unresolved: Vec::new(),
+            unresolved_dropped: 0,
+            written_through_links: MemberTally::default(),
+            links_outside: MemberTally::default(),
+            endless_links: MemberTally::default(),
+            collisions: MemberTally::default(),
+        }
+    }
+
+    /// Sets the current time, in seconds since 1970.
+    pub fn set_now(&mut self, now: i64) {
+        self.members.set_now(now);
+    }
+
+    /// Checks the next entry.
+    pub fn entry(&mut self, entry: &Entry<'_>) {
+        self.entry_at(entry, &normalized(entry.path));
+    }
+
+    /// Checks the next entry, whose [`normalized`] path is `path`.
+    pub fn entry_at(&mut self, entry: &Entry<'_>, path: &[u8]) {
+        let unsafe_reason = unsafe_reason(entry.path);
+        if let Some(reason) = unsafe_reason {
+            self.report(FindingTopic::UnsafePath, &code::ENTRY_UNSAFE_PATH, entry, reason);
+        }
+        let kind = match entry.kind {
+            EntryKind::Directory => PathKind::Directory,
+            EntryKind::Symlink => PathKind::Symlink,
+            EntryKind::Character | EntryKind::Block | EntryKind::Fifo => PathKind::Special,
+            _ => PathKind::File,
+        };
+        let (parent, name) = match path.iter().rposition(|byte| *byte == b'/') {
+            Some(slash) => {
+                (path.get(..slash).unwrap_or_default(), path.get(slash.saturating_add(1)..).unwrap_or_default())
+            }
+            None => (&[][..], path),
+        };
+        self.members.check(entry, name);
+        let previous = self.paths.add_member(self.paths.hash(path), kind);
+        let earlier = match previous {
+            Previous::Kind(PathKind::LinkedFile) => {
+                Some("an earlier member was written to the same path through a link")
+            }
+            Previous::Kind(previous) if previous.is_member() => Some("an earlier member has the same path"),
+            _ => None,
+        };
+        let is_same_folder = matches!((kind, previous), (PathKind::Directory, Previous::Kind(PathKind::Directory)));
+        if let Some(message) = earlier.filter(|_| !is_same_folder && !entry.is_link_to_itself(path)) {
+            self.report(FindingTopic::Duplicate, &code::ENTRY_DUPLICATE, entry, message);
+        }
+        if matches!(previous, Previous::Nothing | Previous::Kind(PathKind::LinkedFile)) {
+            self.check_collision(entry, path);
+        }
+        if path.is_empty() {
+            return;
+        }
+        let has_plain_parent = unsafe_reason.is_none() && self.check_parents(entry, parent);
+        let follows_links = self.follow(entry, path, name, previous, has_plain_parent);
+        if let (Previous::Kind(previous), false) = (previous, follows_links) {
+            self.check_kind(entry, previous, kind);
+        }
+        if kind != PathKind::Directory {
+            self.leave_plain_directory(path);
+        } else if has_plain_parent && !follows_links {
+            self.symlinks.move_without_links(&mut self.plain_directory, path);
+        }
+    }
+
+    /// All findings, by topic. `depth` is the layer that the offsets of the entries refer to.
+    pub fn finish(mut self, depth: Depth) -> Vec<FindingGroup> {
+        self.report_unresolved();
+        let Self { mut findings, members, paths, symlinks, .. } = self;
+        for (topic, tally, code, one, many) in [
+            (
+                FindingTopic::LinkTarget,
+                self.links_outside,
+                &code::ENTRY_LINK_OUTSIDE,
+                "symbolic link points outside the extraction directory",
+                "symbolic links point outside the extraction directory",
+            ),
+            (
+                FindingTopic::Other,
+                self.endless_links,
+                &code::ENTRY_LINK_LOOP,
+                "symbolic link is part of a loop or of too long a chain",
+                "symbolic links are part of a loop or of too long a chain",
+            ),
+            (
+                FindingTopic::Other,
+                self.written_through_links,
+                &code::ENTRY_THROUGH_LINK,
+                "member is written through a symbolic link",
+                "members are written through symbolic links",
+            ),
+            (
+                FindingTopic::Other,
+                self.collisions,
+                &code::ENTRY_COLLISION,
+                "path collides with another one on macOS or Windows",
+                "paths collide with others on macOS or Windows",
+            ),
+        ] {
+            if let Some(finding) = tally.into_finding(code, Severity::Warning, one, many) {
+                findings.add_finding(topic, finding);
+            }
+        }
+        members.finish(&mut findings);
+        if paths.untracked > 0 {
+            let message = format!(
+                "only {} paths were checked for duplicates, {} were not; raise --limit unique-paths",
+                paths.len(),
+                paths.untracked
+            );
+            let finding = Finding::new(&code::LIMIT_REACHED, Location::whole(), message);
+            findings.add_finding(FindingTopic::Duplicate, finding);
+        }
+        if symlinks.untracked > 0 {
+            let message = format!(
+                "{} symbolic links were not tracked; members may be written through them; raise --limit symlink-bytes",
+                symlinks.untracked
+            );
+            findings.add_finding(FindingTopic::Other, Finding::new(&code::LIMIT_REACHED, Location::whole(), message));
+        }
+        let mut groups = findings.finish(depth);
+        // Within a topic, a limit comes first, because it restricts the others.
+        let is_limit = |group: &FindingGroup| {
+            group.code_and_severity().is_some_and(|(code, _)| std::ptr::eq(code, &code::LIMIT_REACHED))
+        };
+        groups.sort_by_key(|group| (group.topic, !is_limit(group)));
+        groups
+    }
+
+    /// Adds a finding with the severity of its code.
+    fn report(&mut self, topic: FindingTopic, code: &'static code::Code, entry: &Entry<'_>, message: &str) {
+        self.findings.add(topic, code, code.severity, entry, || message.to_owned());
+    }
+
+    /// Reports a member that is written, or linked, outside the extraction directory.
+    fn report_outside(&mut self, entry: &Entry<'_>, message: &str) {
+        self.report(FindingTopic::Destination, &code::ENTRY_WRITTEN_OUTSIDE, entry, message);
+    }
+
+    /// Reports a member whose destination is unknown.
+    fn report_endless(&mut self, entry: &Entry<'_>, what: &str) {
+        let message = || format!("{what} a loop or too long a chain of symbolic links; raise --limit symlink-steps");
+        self.findings.add(FindingTopic::Destination, &code::ENTRY_LINK_LOOP, Severity::Error, entry, message);
+    }
+
+    /// Whether no link and no file is known on the way to `parent`. Adds those parents that are not members themselves.
+    fn check_parents(&mut self, entry: &Entry<'_>, parent: &[u8]) -> bool {
+        if parent.is_empty() || contains(parent, self.plain_directory.path()) {
+            return true;
+        }
+        let mut blocking = None;
+        // Hashing each parent takes quadratic time, so only paths within the limits are checked.
+        let depth = to_u64(parent.split(|byte| *byte == b'/').count());
+        let is_checked = to_u64(parent.len()) <= self.max_path_bytes && depth <= self.max_path_depth;
+        let mut directory = if is_checked { parent } else { &[] };
+        while !directory.is_empty() {
+            match self.paths.add_implied(self.paths.hash(directory), PathKind::ImpliedDirectory) {
+                Previous::Nothing => {
+                    self.check_collision(entry, directory);
+                    let name = directory.rsplit(|byte| *byte == b'/').next().unwrap_or(directory);
+                    self.members.check_name(entry, name);
+                }
+                Previous::Unknown => {}
+                Previous::Kind(PathKind::File | PathKind::Special) => {
+                    blocking = Some(directory);
+                    break;
+                }
+                Previous::Kind(_) => break,
+            }
+            directory = parent_of(directory);
+        }
+        let is_plain = self.symlinks.move_without_links(&mut self.plain_directory, parent);
+        if let (true, Some(path)) = (is_plain, blocking) {
+            let message = || format!("parent {} is an earlier member, but not a directory", escaped_short(path));
+            self.findings.add(FindingTopic::Other, &code::ENTRY_KIND_CHANGED, Severity::Error, entry, message);
+        }
+        is_plain
+    }
+
+    /// Determines where a member is written. Returns whether that is through a link.
+    fn follow(
+        &mut self,
+        entry: &Entry<'_>,
+        path: &[u8],
+        name: &[u8],
+        previous: Previous,
+        has_plain_parent: bool,
+    ) -> bool {
+        let is_link = matches!(entry.kind, EntryKind::Symlink | EntryKind::Hardlink);
+        if has_plain_parent && !is_link {
+            if self.symlinks.is_empty() {
+                return false;
+            }
+            let depth = path.iter().filter(|byte| **byte == b'/').count();
+            if !self.symlinks.may_contain(&self.plain_directory, depth, name) {
+                return false;
+            }
+        }
+        // Where the member is created. If a link is already there and stays, content and mode go to its target instead.
+        let created = self.symlinks.resolve(&ExtractedPath::default(), path, false);
+        let is_on_link =
+            entry.kind != EntryKind::Symlink && created.inside.iter().any(|place| self.symlinks.is_link(place));
+        let target = is_on_link.then(|| self.symlinks.resolve(&ExtractedPath::default(), path, true));
+        let written = target.as_ref().unwrap_or(&created);
+        let follows_links = written.follows_links || written.is_endless;
+        if written.leads_outside && follows_links {
+            self.report_outside(entry, "written through a symbolic link that leads outside the extraction directory");
+        } else if written.is_endless {
+            self.report_endless(entry, "written through");
+        } else if follows_links && entry.kind.is_file() && !self.leads_to_directory(path, &written.inside) {
+            let message = || "written through a symbolic link to a directory that no earlier member makes".to_owned();
+            self.findings.add(FindingTopic::Other, &code::ENTRY_THROUGH_LINK, Severity::Error, entry, message);
+        } else if follows_links {
+            let place = written.inside.first();
+            let place = place.map_or_else(String::new, |place| format!(" to {}", escaped_short(place.path())));
+            self.written_through_links.add(entry, || format!("{}{place}", escaped_short(path)));
+        }
+        // Unless links or readers leave a choice, the place is certain.
+        let is_certain = target.is_none() && created.follows_links && created.inside.len() == 1;
+        let targets = target.iter().flat_map(|target| &target.inside);
+        let targets = targets.filter(|place| created.inside.iter().all(|known| known.path() != place.path()));
+        self.check_overwritten(entry, path, created.inside.iter().chain(targets), is_certain);
+        match entry.kind {
+            EntryKind::Symlink => self.add_symlink(entry, &created.inside, previous),
+            EntryKind::Hardlink => self.add_hard_link(entry, path, &created.inside, previous),
+            EntryKind::Directory => created.inside.iter().for_each(|place| self.symlinks.mark_replaced(place)),
+            _ => {}
+        }
+        follows_links
+    }
+
+    /// Whether an earlier member made the directory that a link on the way of `path` to one of `places` points to.
+    fn leads_to_directory(&self, path: &[u8], places: &[ExtractedPath]) -> bool {
+        let is_made = |directory: &[u8]| directory.is_empty() || self.paths.kind(self.paths.hash(directory)).is_some();
+        let target = |place: &ExtractedPath| {
+            let (mut path, mut place) = (path, place.path());
+            // The directories below the link are made with the member.
+            while path.contains(&b'/')
+                && path.rsplit(|byte| *byte == b'/').next() == place.rsplit(|byte| *byte == b'/').next()
+            {
+                (path, place) = (parent_of(path), parent_of(place));
+            }
+            place.to_vec()
+        };
+        self.paths.untracked > 0 || places.iter().any(|place| is_made(&target(place)))
+    }
+
+    /// Reports an earlier member with another path that this one replaces, because `places` lead there, and adds them to the index.
+    fn check_overwritten<'p>(
+        &mut self,
+        entry: &Entry<'_>,
+        path: &[u8],
+        places: impl Iterator<Item = &'p ExtractedPath>,
+        is_certain: bool,
+    ) {
+        let mut overwritten = None;
+        for place in places.filter(|place| place.path() != path) {
+            if self.add_linked(place, entry.kind) {
+                overwritten = overwritten.or(Some(place));
+            }
+        }
+        let Some(place) = overwritten else { return };
+        let message = format!("replaces the earlier member {}", escaped_short(place.path()));
+        if is_certain {
+            let (topic, code) = (FindingTopic::Destination, &code::ENTRY_THROUGH_LINK);
+            self.findings.add(topic, code, Severity::Error, entry, || format!("{message}, through a symbolic link"));
+        }
+        self.report(FindingTopic::Duplicate, &code::ENTRY_DUPLICATE, entry, &message);
+    }
+
+    /// Adds the place where a member was written through a link, and its parents. Returns whether another member was there.
+    fn add_linked(&mut self, place: &ExtractedPath, kind: EntryKind) -> bool {
+        let mut path = place.path();
+        let mut kind = if kind == EntryKind::Directory { PathKind::ImpliedDirectory } else { PathKind::LinkedFile };
+        let previous = self.paths.add_implied(self.paths.hash(path), kind);
+        let is_replaced = matches!(previous, Previous::Kind(previous) if !previous.is_directory());
+        // Hashing each parent takes quadratic time, as in `check_parents`.
+        let is_checked = to_u64(path.len()) <= self.max_path_bytes;
+        let mut is_new = previous == Previous::Nothing && is_checked;
+        while is_new {
+            path = parent_of(path);
+            kind = PathKind::ImpliedDirectory;
+            is_new = !path.is_empty() && self.paths.add_implied(self.paths.hash(path), kind) == Previous::Nothing;
+        }
+        is_replaced
+    }
+
+    /// Forgets the plain directory if it is at or below `path`, where something else is now.
+    fn leave_plain_directory(&mut self, path: &[u8]) {
+        if contains(path, self.plain_directory.path()) {
+            self.plain_directory.clear();
+        }
+    }
+
+    /// Adds a symbolic link at its places, and checks where it points.
+    fn add_symlink(&mut self, entry: &Entry<'_>, places: &[ExtractedPath], previous: Previous) {
+        let (mut leads_outside, mut is_endless) = (false, false);
+        for place in places {
+            // Systems may refuse to replace an earlier file or directory by a link.
+            let is_other = |kind| kind != PathKind::Symlink;
+            let may_be_replaced = matches!(previous, Previous::Kind(kind) if is_other(kind))
+                || self.paths.kind(self.paths.hash(place.path())).is_some_and(is_other);
+            self.symlinks.add(place, entry.link, may_be_replaced);
+            self.leave_plain_directory(place.path());
+            let target = self.resolve_link(place, entry.link);
+            leads_outside |= target.leads_outside;
+            is_endless |= target.is_endless;
+        }
+        let example = || format!("{} -> {}", escaped_short(entry.path), escaped_short(entry.link));
+        if leads_outside {
+            self.links_outside.add(entry, example);
+        } else if is_endless {
+            self.endless_links.add(entry, example);
+        }
+    }
+
+    /// Resolves the target of a symbolic link at `place`.
+    fn resolve_link(&mut self, place: &ExtractedPath, target: &[u8]) -> symlinks::Resolution {
+        let mut directory = place.clone();
+        directory.pop();
+        self.symlinks.resolve(&directory, target, true)
+    }
+
+    /// Checks the target of a hard link.
+    fn add_hard_link(&mut self, entry: &Entry<'_>, path: &[u8], places: &[ExtractedPath], previous: Previous) {
+        // In an archive with absolute paths, such a target is another member.
+        let is_absolute = entry.link.starts_with(b"/") && !entry.path.starts_with(b"/");
+        if is_absolute || unsafe_reason(entry.link).is_some() {
+            let message = "hard link to a target outside the extraction directory";
+            self.report(FindingTopic::UnsafePath, &code::ENTRY_UNSAFE_PATH, entry, message);
+            // Readers that remove the slash at the start look for the rest in the archive.
+            if !is_absolute || unsafe_reason(entry.link).is_some() {
+                return;
+            }
+        }
+        let target = normalized(entry.link);
+        if target.is_empty() {
+            return self.report(FindingTopic::Other, &code::ENTRY_HARDLINK, entry, "hard link without a target");
+        }
+        let mut target_paths = vec![Cow::Borrowed(&*target)];
+        if !self.symlinks.is_empty() {
+            let resolved = self.symlinks.resolve(&ExtractedPath::default(), &target, false);
+            if resolved.leads_outside {
+                let message = "hard link to a target outside the extraction directory, through a symbolic link";
+                return self.report_outside(entry, message);
+            }
+            if resolved.is_endless {
+                return self.report_endless(entry, "hard link whose target path goes through");
+            }
+            let symlink_targets: Vec<Box<[u8]>> =
+                resolved.inside.iter().flat_map(|place| self.symlinks.targets(place)).collect();
+            if !symlink_targets.is_empty() {
+                return self.link_to_symlink(entry, &target, &symlink_targets, places);
+            }
+            target_paths.extend(resolved.inside.into_iter().map(|place| Cow::Owned(place.path().to_vec())));
+        }
+        // The index already contains the hard link itself.
+        let is_itself = *target == *path && !matches!(previous, Previous::Kind(kind) if kind.is_member());
+        let kinds = target_paths.iter().filter_map(|path| self.paths.kind(self.paths.hash(path)));
+        let kinds: Vec<PathKind> = kinds.filter(|_| !is_itself).collect();
+        let name = || escaped_short(entry.link);
+        if kinds.iter().any(|kind| kind.is_directory()) {
+            let message = format!("hard link to {}, a directory, which no system allows", name());
+            self.report(FindingTopic::Other, &code::ENTRY_HARDLINK, entry, &message);
+        } else if kinds.is_empty() && self.paths.untracked == 0 {
+            if to_u64(self.unresolved.len()) < self.max_findings {
+                self.unresolved.push((self.paths.hash(&target), name(), location(entry)));
+            } else {
+                self.unresolved_dropped = self.unresolved_dropped.saturating_add(1);
+            }
+        }
+    }
+
+    /// Adds a hard link to a symbolic link. Some systems link to the symbolic link itself, others to its target.
+    fn link_to_symlink(
+        &mut self,
+        entry: &Entry<'_>,
+        target: &[u8],
+        symlink_targets: &[Box<[u8]>],
+        places: &[ExtractedPath],
+    ) {
+        let mut leads_outside = self.symlinks.resolve(&ExtractedPath::default(), target, true).leads_outside;
+        for place in places {
+            for target in symlink_targets {
+                self.symlinks.add(place, target, false);
+                leads_outside |= self.resolve_link(place, target).leads_outside;
+            }
+            self.leave_plain_directory(place.path());
+        }
+        if leads_outside {
+            self.report_outside(entry, "hard link to a symbolic link that leads outside the extraction directory");
+        } else {
+            let message =
+                || format!("hard link to {}, a symbolic link; some systems use its target", escaped_short(entry.link));
+            self.findings.add(FindingTopic::Other, &code::ENTRY_HARDLINK, Severity::Warning, entry, message);
+        }
+    }
+
+    /// Reports hard links whose target did not come before them.
+    fn report_unresolved(&mut self) {
+        let (topic, code) = (FindingTopic::Other, &code::ENTRY_HARDLINK);
+        for (target, name, location) in std::mem::take(&mut self.unresolved) {
+            let message = if self.paths.kind(target).is_some_and(PathKind::is_member) {
+                format!("hard link to {name}, which comes later in the archive")
+            } else {
+                format!("hard link to {name}, which is not in the archive")
+            };
+            self.findings.add_finding(topic, Finding::new(code, location, message));
+        }
+        self.findings.add_dropped(topic, code, code.severity, self.unresolved_dropped);
+    }
+
+    /// Checks whether macOS or Windows take a new path for an earlier one.
+    fn check_collision(&mut self, entry: &Entry<'_>, path: &[u8]) {
+        if let Some(collision) = self.paths.find_collision(path) {
+            self.collisions.add(entry, || match collision {
+                Collision::With(other) => format!("{} with {}", escaped_short(path), escaped_short(&other)),
+                Collision::WithUnnamed => format!("{} with an earlier one", escaped_short(path)),
+            });
+        }
+    }
+
+    /// Checks a member's type against what was at its path before.
+    fn check_kind(&mut self, entry: &Entry<'_>, previous: PathKind, kind: PathKind) {
+        let previous_name = match previous {
+            PathKind::LinkedFile => return,
+            PathKind::ImpliedDirectory if kind == PathKind::Directory => return,
+            _ if previous == kind => return,
+            PathKind::ImpliedDirectory => "the directory of earlier members",
+            PathKind::Directory => "an earlier directory",
+            PathKind::Symlink => "an earlier symbolic link",
+            PathKind::Special => "an earlier device or FIFO",
+            PathKind::File => "an earlier file",
+        };
+        // A directory may replace a link, or stay behind it. Nothing replaces a directory with content.
+        let is_conflict = previous.is_directory() != kind.is_directory() && previous != PathKind::Symlink;
+        let severity = if is_conflict { Severity::Error } else { Severity::Warning };
+        let message = || format!("{} has the path of {previous_name}", entry.kind.as_str());
+        self.findings.add(FindingTopic::Other, &code::ENTRY_KIND_CHANGED, severity, entry, message);
+    }
+}
+
+/// Whether `path` is `directory` or below it.
+fn contains(directory: &[u8], path: &[u8]) -> bool {
+    path.strip_prefix(directory).is_some_and(|rest| rest.is_empty() || rest.starts_with(b"/"))
+}
+
+/// The path without its last component; empty for a single one.
+fn parent_of(path: &[u8]) -> &[u8] {
+    path.iter().rposition(|byte| *byte == b'/').and_then(|end| path.get(..end)).unwrap_or_default()
+}

@@ -1,0 +1,164 @@
+//! An index of all paths so far, with the type at each: 15 bytes per path.
+//!
+//! Paths that macOS or Windows may take for another one (capitals, non-ASCII letters, trailing dots) cost about 20 bytes
+//! more, for a hash of the folded path and the position of its text. All others are their own folded form, so the first
+//! hash finds them.
+
+use veritar_core::{HashIndex, KeyHash, Limits};
+
+use super::names::{folded, is_folded};
+
+/// Memory for the text of folded paths, to name them in messages.
+const MAX_TEXT_BYTES: usize = 4 << 20;
+/// Text kept of one path; its length is stored in a byte.
+const MAX_NAME_BYTES: usize = 160;
+/// Position of a text that was not kept.
+const NO_TEXT: u32 = u32::MAX;
+
+/// What extraction creates at a path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) enum PathKind {
+    /// A directory that is not a member, but contains one.
+    #[default]
+    ImpliedDirectory,
+    /// A file that a member with another path wrote through a symbolic link.
+    LinkedFile,
+    Directory,
+    File,
+    Symlink,
+    /// A device or FIFO.
+    Special,
+}
+
+impl PathKind {
+    /// Whether the path is that of a member.
+    pub(super) fn is_member(self) -> bool {
+        !matches!(self, Self::ImpliedDirectory | Self::LinkedFile)
+    }
+
+    pub(super) fn is_directory(self) -> bool {
+        matches!(self, Self::ImpliedDirectory | Self::Directory)
+    }
+}
+
+/// What was at a path before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Previous {
+    Nothing,
+    Kind(PathKind),
+    /// The index is full.
+    Unknown,
+}
+
+/// An earlier path that macOS or Windows take for the same one.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Collision {
+    With(Vec<u8>),
+    /// Its text was not kept.
+    WithUnnamed,
+}
+
+#[derive(Debug)]
+pub(super) struct PathIndex {
+    kinds: HashIndex<PathKind>,
+    max_paths: usize,
+    /// Position in `texts` of the first path with a folded form, by the hash of that form.
+    folded: HashIndex<[u8; 4]>,
+    /// Paths, each after a byte with its length.
+    texts: Vec<u8>,
+    /// Members that are not in the index because it is full.
+    pub(super) untracked: u64,
+}
+
+impl PathIndex {
+    pub(super) fn new(limits: &Limits) -> Self {
+        Self {
+            kinds: HashIndex::default(),
+            max_paths: usize::try_from(limits.unique_paths).unwrap_or(usize::MAX),
+            folded: HashIndex::default(),
+            texts: Vec::new(),
+            untracked: 0,
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.kinds.len()
+    }
+
+    pub(super) fn hash(&self, path: &[u8]) -> KeyHash {
+        self.kinds.hash(path)
+    }
+
+    pub(super) fn kind(&self, path: KeyHash) -> Option<PathKind> {
+        self.kinds.get(path)
+    }
+
+    fn is_full(&self) -> bool {
+        self.len() >= self.max_paths
+    }
+
+    /// Adds a member, and returns what was at its path.
+    pub(super) fn add_member(&mut self, path: KeyHash, kind: PathKind) -> Previous {
+        if self.is_full() && self.kind(path).is_none() {
+            self.untracked = self.untracked.saturating_add(1);
+            return Previous::Unknown;
+        }
+        self.kinds.insert(path, kind).map_or(Previous::Nothing, Previous::Kind)
+    }
+
+    /// Adds a path that is not a member, unless something is there already.
+    pub(super) fn add_implied(&mut self, path: KeyHash, kind: PathKind) -> Previous {
+        match self.kind(path) {
+            Some(previous) => Previous::Kind(previous),
+            None if self.is_full() => Previous::Unknown,
+            None => {
+                self.kinds.insert(path, kind);
+                Previous::Nothing
+            }
+        }
+    }
+
+    /// Adds the folded form of a new path, and returns an earlier path with the same one.
+    pub(super) fn find_collision(&mut self, path: &[u8]) -> Option<Collision> {
+        let is_plain = is_folded(path);
+        if is_plain && self.folded.is_empty() {
+            return None;
+        }
+        let form = if is_plain { None } else { Some(folded(path)) };
+        // A path that is its own folded form is only in `kinds`.
+        let plain = form.as_ref().filter(|form| *form != path && self.kind(self.hash(form)).is_some());
+        let plain = plain.map(|form| Collision::With(form.clone()));
+        let hash = self.folded.hash(form.as_deref().unwrap_or(path));
+        match self.folded.get(hash) {
+            Some(position) => {
+                let position = u32::from_ne_bytes(position);
+                let other = self.text(position).map_or(Collision::WithUnnamed, |text| Collision::With(text.to_vec()));
+                plain.or(Some(other))
+            }
+            None => {
+                if !is_plain && self.folded.len() < self.max_paths {
+                    let position = self.keep_text(path);
+                    self.folded.insert(hash, position.to_ne_bytes());
+                }
+                plain
+            }
+        }
+    }
+
+    fn keep_text(&mut self, path: &[u8]) -> u32 {
+        let text = path.get(..MAX_NAME_BYTES).unwrap_or(path);
+        let Ok(position) = u32::try_from(self.texts.len()) else { return NO_TEXT };
+        let Ok(length) = u8::try_from(text.len()) else { return NO_TEXT };
+        if self.texts.len().saturating_add(text.len()) >= MAX_TEXT_BYTES {
+            return NO_TEXT;
+        }
+        self.texts.push(length);
+        self.texts.extend_from_slice(text);
+        position
+    }
+
+    fn text(&self, position: u32) -> Option<&[u8]> {
+        let (length, rest) = self.texts.get(usize::try_from(position).ok()?..)?.split_first()?;
+        rest.get(..usize::from(*length))
+    }
+}

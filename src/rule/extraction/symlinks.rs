@@ -1,0 +1,371 @@
+//! The symbolic links of an archive, and where a path leads through them.
+//!
+//! A link is stored under the path where extraction creates it, which differs from its own path if that goes through
+//! another link. Extractors disagree on a second member at the same path: GNU tar replaces a link, CPython follows or
+//! keeps it. So a link keeps all targets it was ever given, and one that a directory may have replaced counts as both.
+//! A path therefore resolves to a set of places, and leads outside if one of them does.
+//!
+//! Links, branches and memory are limited, and results say where a limit was reached. The length of a path does not
+//! stop the search at PATH_MAX: checkers that give up there take paths for safe that are not (CVE-2025-4517).
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::hash::{BuildHasher as _, Hasher as _, RandomState};
+
+use veritar_core::{Limits, normalized, to_u64, to_usize};
+
+use super::names::has_drive_letter;
+
+/// Places that one path may resolve to.
+const MAX_PLACES: usize = 16;
+/// Components read for one path, per link that may be followed.
+const COMPONENTS_PER_LINK: u64 = 128;
+/// Branches of one path, per link that may be followed. Links with several targets multiply them.
+const BRANCHES_PER_LINK: u64 = 4;
+/// Work that every path adds to what all paths together may take, per link that may be followed. Most take less than their own
+/// length, which is not counted.
+const WORK_PER_LINK: u64 = 2;
+/// Paths that may take as much work as one path can, before the others must save some.
+const EXPENSIVE_PATHS: u64 = 128;
+/// Bytes copied in the time that one component takes.
+const BYTES_PER_COMPONENT: usize = 32;
+/// PATH_MAX on Linux. No system creates a link with a longer target.
+const MAX_TARGET_BYTES: usize = 4 << 10;
+/// Memory of a link besides its texts.
+const OVERHEAD_BYTES: usize = 96;
+
+/// A path inside the extraction directory, with the end and the hash of each leading part.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ExtractedPath {
+    path: Vec<u8>,
+    parts: Vec<(usize, u64)>,
+}
+
+impl ExtractedPath {
+    pub(super) fn path(&self) -> &[u8] {
+        &self.path
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.path.clear();
+        self.parts.clear();
+    }
+
+    fn hash(&self) -> u64 {
+        self.parts.last().map_or(0, |(_, hash)| *hash)
+    }
+
+    /// Removes the last component. Returns false if there is none.
+    pub(super) fn pop(&mut self) -> bool {
+        let has_popped = self.parts.pop().is_some();
+        self.path.truncate(self.parts.last().map_or(0, |(end, _)| *end));
+        has_popped
+    }
+}
+
+/// All links that were created at one path.
+#[derive(Debug)]
+struct Symlink {
+    path: Box<[u8]>,
+    targets: Vec<Box<[u8]>>,
+    /// Whether something other than a link was there, too.
+    may_be_replaced: bool,
+}
+
+/// Where a path leads.
+#[derive(Debug, Default)]
+pub(super) struct Resolution {
+    /// Places inside the extraction directory.
+    pub(super) inside: Vec<ExtractedPath>,
+    pub(super) leads_outside: bool,
+    /// Whether it has a loop or reaches a limit.
+    pub(super) is_endless: bool,
+    /// Whether it goes through any link.
+    pub(super) follows_links: bool,
+}
+
+impl Resolution {
+    fn add(&mut self, place: ExtractedPath) {
+        if self.inside.iter().any(|known| known.path == place.path) {
+            return;
+        }
+        if self.inside.len() < MAX_PLACES {
+            self.inside.push(place);
+        } else {
+            self.is_endless = true;
+        }
+    }
+}
+
+/// All symbolic links so far.
+#[derive(Debug)]
+pub(super) struct SymlinkTable {
+    hasher: RandomState,
+    links: HashMap<u64, Vec<Symlink>>,
+    bytes: u64,
+    max_bytes: u64,
+    max_steps: u64,
+    /// Components that may still be read for all paths together. Without this limit, a small archive with many members behind
+    /// many links takes minutes.
+    work_left: u64,
+    max_path_bytes: usize,
+    /// Links that are not in the table because it is full.
+    pub(super) untracked: u64,
+}
+
+/// One way to resolve a path, while it is being followed.
+struct Branch<'a> {
+    place: ExtractedPath,
+    /// Paths still to follow; the last one first.
+    rest: Vec<&'a [u8]>,
+    links_followed: u64,
+}
+
+impl<'a> Branch<'a> {
+    /// The next component, without empty ones and `.`.
+    fn next_component(&mut self) -> Option<&'a [u8]> {
+        while let Some(path) = self.rest.pop() {
+            let end = path.iter().position(|byte| *byte == b'/').unwrap_or(path.len());
+            let (component, after) = path.split_at_checked(end).unwrap_or((path, &[]));
+            if let Some(after) = after.get(1..).filter(|after| !after.is_empty()) {
+                self.rest.push(after);
+            }
+            if !component.is_empty() && component != b"." {
+                return Some(component);
+            }
+        }
+        None
+    }
+
+    /// Whether no component is left. Stored targets and the paths of members have no `.` that could follow.
+    fn is_at_end(&self) -> bool {
+        self.rest.iter().all(|path| matches!(path, [] | [b'.']))
+    }
+}
+
+impl SymlinkTable {
+    pub(super) fn new(limits: &Limits) -> Self {
+        Self {
+            hasher: RandomState::new(),
+            links: HashMap::new(),
+            bytes: 0,
+            max_bytes: limits.symlink_bytes,
+            max_steps: limits.symlink_steps,
+            work_left: limits.symlink_steps.saturating_mul(COMPONENTS_PER_LINK).saturating_mul(EXPENSIVE_PATHS),
+            max_path_bytes: to_usize(limits.path_bytes),
+            untracked: 0,
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.links.is_empty()
+    }
+
+    /// Appends a component to `place`.
+    fn push(&self, place: &mut ExtractedPath, component: &[u8]) {
+        let hash = self.hash(place.hash(), component);
+        if !place.path.is_empty() {
+            place.path.push(b'/');
+        }
+        place.path.extend_from_slice(component);
+        place.parts.push((place.path.len(), hash));
+    }
+
+    /// The hash of a path, from that of its parent.
+    fn hash(&self, parent: u64, component: &[u8]) -> u64 {
+        let mut hasher = self.hasher.build_hasher();
+        hasher.write_u64(parent);
+        hasher.write(component);
+        hasher.finish()
+    }
+
+    /// Whether there may be a link called `name` in the directory that the first `depth` components of `place` form.
+    pub(super) fn may_contain(&self, place: &ExtractedPath, depth: usize, name: &[u8]) -> bool {
+        let parent = depth.checked_sub(1).map_or(Some(0), |last| place.parts.get(last).map(|(_, hash)| *hash));
+        parent.is_none_or(|parent| self.links.contains_key(&self.hash(parent, name)))
+    }
+
+    /// Moves `place` to `path`, which has no `..`. Stops before a component that may be a link,
+    /// and returns false.
+    pub(super) fn move_without_links(&self, place: &mut ExtractedPath, path: &[u8]) -> bool {
+        let contains_path = |place: &ExtractedPath| {
+            path.strip_prefix(place.path()).is_some_and(|rest| rest.starts_with(b"/") || rest.is_empty())
+        };
+        while !place.path.is_empty() && !contains_path(place) {
+            place.pop();
+        }
+        let rest = path.get(place.path.len()..).unwrap_or_default();
+        for component in rest.split(|byte| *byte == b'/').filter(|component| !component.is_empty()) {
+            self.push(place, component);
+            if self.links.contains_key(&place.hash()) {
+                place.pop();
+                return false;
+            }
+        }
+        true
+    }
+
+    fn get(&self, place: &ExtractedPath) -> Option<&Symlink> {
+        self.links.get(&place.hash())?.iter().find(|link| *link.path == *place.path())
+    }
+
+    pub(super) fn is_link(&self, place: &ExtractedPath) -> bool {
+        self.get(place).is_some()
+    }
+
+    /// The targets of the link at `place`, if there is one.
+    pub(super) fn targets(&self, place: &ExtractedPath) -> Vec<Box<[u8]>> {
+        self.get(place).map(|link| link.targets.clone()).unwrap_or_default()
+    }
+
+    /// Adds a link. `may_be_replaced` means that another member had the path `place` before.
+    pub(super) fn add(&mut self, place: &ExtractedPath, target: &[u8], may_be_replaced: bool) {
+        // Systems end the target at a NUL.
+        let target = target.split(|byte| *byte == 0).next().unwrap_or_default();
+        if target.is_empty() {
+            return;
+        }
+        // A longer target is cut, and then counts as endless.
+        let target = target.get(..MAX_TARGET_BYTES).unwrap_or(target);
+        let target = &*without_dots(target);
+        let known = self.links.get_mut(&place.hash());
+        let known = known.and_then(|links| links.iter_mut().find(|link| *link.path == *place.path()));
+        let mut cost = target.len().saturating_add(OVERHEAD_BYTES);
+        if let Some(link) = &known {
+            if link.targets.iter().any(|other| **other == *target) {
+                return;
+            }
+        } else {
+            cost = cost.saturating_add(place.path.len());
+        }
+        let bytes = self.bytes.saturating_add(to_u64(cost));
+        if bytes > self.max_bytes {
+            self.untracked = self.untracked.saturating_add(1);
+            return;
+        }
+        self.bytes = bytes;
+        if let Some(link) = known {
+            link.may_be_replaced |= may_be_replaced;
+            link.targets.push(target.into());
+        } else {
+            let link = Symlink { path: place.path().into(), targets: vec![target.into()], may_be_replaced };
+            self.links.entry(place.hash()).or_default().push(link);
+        }
+    }
+
+    /// Notes that a directory may have replaced the link at `place`.
+    pub(super) fn mark_replaced(&mut self, place: &ExtractedPath) {
+        let links = self.links.get_mut(&place.hash());
+        if let Some(link) = links.and_then(|links| links.iter_mut().find(|link| *link.path == *place.path())) {
+            link.may_be_replaced = true;
+        }
+    }
+
+    /// Follows `path` from `base`. A link at the very end is only followed if `follow_last` is set.
+    pub(super) fn resolve(&mut self, base: &ExtractedPath, path: &[u8], follow_last: bool) -> Resolution {
+        let own_work = to_u64(path.len());
+        let earned = self.max_steps.saturating_mul(WORK_PER_LINK).saturating_add(own_work);
+        self.work_left = self.work_left.saturating_add(earned);
+        let available = self.work_left.min(self.max_steps.saturating_mul(COMPONENTS_PER_LINK));
+        let mut left = available;
+        let resolution = self.resolve_within(&mut left, base, path, follow_last);
+        self.work_left = self.work_left.saturating_sub(available.saturating_sub(left));
+        resolution
+    }
+
+    /// Reads at most `components_left` components.
+    fn resolve_within(
+        &self,
+        components_left: &mut u64,
+        base: &ExtractedPath,
+        path: &[u8],
+        follow_last: bool,
+    ) -> Resolution {
+        let mut resolution = Resolution::default();
+        if is_absolute_anywhere(path) {
+            resolution.leads_outside = true;
+            return resolution;
+        }
+        let mut branches_left = self.max_steps.saturating_mul(BRANCHES_PER_LINK);
+        let mut branches = vec![Branch { place: base.clone(), rest: vec![path], links_followed: 0 }];
+        while let Some(mut branch) = branches.pop() {
+            loop {
+                let Some(component) = branch.next_component() else {
+                    resolution.add(branch.place);
+                    break;
+                };
+                let path_bytes = branch.place.path.len().saturating_add(component.len());
+                if *components_left == 0 || path_bytes > self.max_path_bytes {
+                    resolution.is_endless = true;
+                    return resolution;
+                }
+                *components_left = components_left.saturating_sub(1);
+                if component == b".." {
+                    if branch.place.pop() {
+                        continue;
+                    }
+                    resolution.leads_outside = true;
+                    break;
+                }
+                self.push(&mut branch.place, component);
+                let Some(link) = self.get(&branch.place) else { continue };
+                if !follow_last && branch.is_at_end() {
+                    continue;
+                }
+                resolution.follows_links = true;
+                if branch.links_followed >= self.max_steps {
+                    resolution.is_endless = true;
+                } else {
+                    let copied = branch.place.path.len().saturating_mul(link.targets.len()) / BYTES_PER_COMPONENT;
+                    *components_left = components_left.saturating_sub(to_u64(copied));
+                    follow(link, &branch, &mut branches, &mut branches_left, &mut resolution);
+                }
+                if !link.may_be_replaced {
+                    break;
+                }
+            }
+        }
+        resolution
+    }
+}
+
+/// Adds a branch for each target of a link.
+fn follow<'a>(
+    link: &'a Symlink,
+    branch: &Branch<'a>,
+    branches: &mut Vec<Branch<'a>>,
+    branches_left: &mut u64,
+    resolution: &mut Resolution,
+) {
+    for target in &link.targets {
+        if is_absolute_anywhere(target) {
+            resolution.leads_outside = true;
+        } else if target.len() >= MAX_TARGET_BYTES || *branches_left == 0 {
+            resolution.is_endless = true;
+        } else {
+            *branches_left = branches_left.saturating_sub(1);
+            let (mut place, mut rest) = (branch.place.clone(), branch.rest.clone());
+            place.pop();
+            rest.push(target);
+            branches.push(Branch { place, rest, links_followed: branch.links_followed.saturating_add(1) });
+        }
+    }
+}
+
+/// A link target without empty components and `.`, which lead nowhere. `.` itself remains.
+fn without_dots(target: &[u8]) -> Cow<'_, [u8]> {
+    if target.len() >= MAX_TARGET_BYTES || is_absolute_anywhere(target) {
+        return Cow::Borrowed(target);
+    }
+    let short = normalized(target);
+    if short.is_empty() { Cow::Borrowed(b".") } else { short }
+}
+
+/// Whether a path leads outside from any directory: it is absolute, or it is on Windows, or uses backslashes to go up.
+fn is_absolute_anywhere(path: &[u8]) -> bool {
+    if path.starts_with(b"/") || path.starts_with(b"\\") || has_drive_letter(path) {
+        return true;
+    }
+    // `a\..` stays inside, but telling it apart is not worth the effort.
+    path.contains(&b'\\') && path.split(|byte| matches!(byte, b'/' | b'\\')).any(|part| part == b"..")
+}

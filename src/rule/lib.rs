@@ -1,0 +1,104 @@
+//! Checks the members of an archive against rule files, which describe what the backup of a product must contain.
+//!
+//! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
+//!
+//! [`parse_rules`] turns a rule file into a [`RuleSet`], and [`built_in_rules`] returns those of the directory `rules`. A
+//! [`RuleEvaluator`] sees the members one by one and requests probes for some of them. At the end it returns an [`Evaluation`]
+//! with the findings. Apart from the order of the findings and the extraction check, the result does not depend on the order
+//! of the members.
+//!
+//! [`ExtractionCheck`] predicts what extracting the archive would do, such as writing outside the target directory. [`Draft`]
+//! proposes a rule file from healthy archives. This crate never reads an archive itself.
+//!
+//! # Example
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use veritar_core::{Depth, Entry, EntryKind, Limits};
+//! use veritar_rule::{ArchiveFacts, EndMarker, RuleEvaluator, RuleSelection, parse_rules};
+//!
+//! let text = r#"
+//!     schema = 1
+//!     id = "shop"
+//!     title = "backup of the shop"
+//!     product = "shop"
+//!
+//!     [[entry]]
+//!     id = "orders"
+//!     path = "orders.csv"
+//!     why = "the orders cannot be restored without it"
+//! "#;
+//! let limits = Limits::default();
+//! let rules = Arc::new(parse_rules("shop.toml", text, &limits)?);
+//!
+//! let mut evaluator = RuleEvaluator::new(vec![rules], RuleSelection::Named, Depth::default(), &limits);
+//! evaluator.entry(&Entry::new(b"customers.csv", EntryKind::File));
+//! let evaluation = evaluator.finish(&ArchiveFacts {
+//!     encrypted: false,
+//!     entries: 1,
+//!     is_complete: true,
+//!     end_marker: EndMarker::Complete,
+//!     trailing_bytes: 0,
+//!     file_name: None,
+//!     bytes: 10_240,
+//!     previous_bytes: None,
+//! });
+//!
+//! assert!(evaluation.findings.iter().any(|finding| finding.rule.as_deref() == Some("shop#orders")));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Design
+//!
+//! - People restore a directory, not an archive. A rule set with `[root]` therefore keeps a separate state for each such
+//!   directory (`roots.rs`), and the directories in use decide the verdict (`selection.rs`). The matcher reports where the root
+//!   of a match is, so one pass is enough.
+//! - All rule sets watch from the first member on, in one automaton, and the product is recognised at the end.
+//! - A built-in rule file is parsed only when a member matches one of its patterns, which `outline.txt` lists. Parsing all of
+//!   them took longer than the rest of the start-up.
+//! - A link that leads out of the archive is only a warning unless something is written through it, because system backups
+//!   are full of such links.
+
+mod catalog;
+mod check;
+mod condition;
+mod draft;
+mod evaluation;
+mod evaluator;
+mod expression_set;
+mod extraction;
+mod folder;
+mod judgement;
+mod kind;
+mod matcher;
+mod outline;
+mod parse;
+mod path_matchers;
+mod pattern;
+mod problem;
+mod relations;
+mod roots;
+mod selection;
+mod sequence;
+mod set;
+mod set_findings;
+mod set_state;
+mod table;
+
+pub use catalog::{
+    ARCHIVE_ONLY, RULE_SCHEMA, RULE_TEMPLATE, base_rules, built_in_rules, find_built_in, is_known_product,
+    single_file_rules,
+};
+pub use draft::{Draft, DraftError, DraftInfo, MAX_DRAFT_ARCHIVES, Proposal, expected_minimum};
+pub use evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, CoverageStatus, EndMarker, Evaluation, RuleSelection};
+pub use evaluator::{ProbeRequest, RuleEvaluator};
+pub use extraction::{ExtractionCheck, FindingGroup, FindingTopic, PathWatch};
+pub use folder::BackupFolder;
+pub use parse::{parse_rules, parse_rules_with};
+pub use problem::{Problems, RuleErrors, RuleProblem};
+pub use set::RuleSet;
+pub use table::{Spanned, TableReader, closest, parse_toml};
+
+// Only the tests, benchmarks and fuzz targets use these.
+pub use catalog::BUILT_IN_FILES;

@@ -1,0 +1,38 @@
+//! What receipts and reports say about the content of an archive as a whole.
+
+use veritar_core::from_hex;
+
+use crate::digest::HashAlgorithms;
+use crate::document::reported_archives;
+
+/// The content digest of an archive, and the number of its members.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ContentSummary {
+    /// The content digest.
+    pub sha256: [u8; 32],
+    /// The digests of members that it is computed from.
+    pub hashes: HashAlgorithms,
+    /// Number of members.
+    pub members: u64,
+}
+
+impl ContentSummary {
+    /// Reads a receipt of `veritar backup`, or a JSON report on one archive.
+    ///
+    /// # Errors
+    /// Why it has no summary.
+    pub fn from_json(json: &[u8]) -> Result<Self, String> {
+        let archives = reported_archives(json)?;
+        let [archive] = archives.as_slice() else {
+            return Err(match archives.len() {
+                0 => "not a receipt or report by veritar".to_owned(),
+                count => format!("a report on {count} archives; only reports on one can be compared"),
+            });
+        };
+        let digest = archive.content.as_ref().and_then(|digests| from_hex(digests.get("sha256")?.as_bytes()));
+        let sha256 = digest.ok_or("it has no content digest, because the archive could not be read or hashed")?;
+        let has = |name| archive.digests.contains_key(name);
+        let hashes = HashAlgorithms { sha256: has("sha256") || !has("blake3"), blake3: has("blake3") };
+        Ok(Self { sha256, hashes, members: archive.entries })
+    }
+}

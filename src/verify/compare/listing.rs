@@ -1,0 +1,164 @@
+//! Reads listings by `--format jsonl` again.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, Read as _};
+use std::ops::ControlFlow;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use veritar_core::{Attribute, Entry, EntryKind, Timestamp, UNKNOWN_SIZE, from_hex};
+
+use crate::digest::Digests;
+use crate::document::TextOrBytes;
+
+/// A longer line is no member: pax headers, which hold the longest fields, have up to 1 MiB.
+const MAX_LINE_BYTES: u64 = 16 << 20;
+
+/// Why a listing could not be read.
+#[derive(Debug, thiserror::Error)]
+pub enum ListingError {
+    /// Reading failed.
+    #[error(transparent)]
+    Input(#[from] io::Error),
+    /// A line is no member.
+    #[error("line {line} is not a member of a listing: {reason}")]
+    Line {
+        /// Its number, from 1.
+        line: u64,
+        /// Why the line was rejected.
+        reason: String,
+    },
+}
+
+/// The fields that `--format jsonl` writes.
+#[derive(Deserialize)]
+struct MemberLine {
+    path: TextOrBytes<'static>,
+    kind: String,
+    #[serde(default = "unknown_size")]
+    size: u64,
+    #[serde(default = "unknown_size")]
+    stored_size: u64,
+    mode: String,
+    uid: u64,
+    gid: u64,
+    uname: TextOrBytes<'static>,
+    gname: TextOrBytes<'static>,
+    mtime: String,
+    link: Option<TextOrBytes<'static>>,
+    device: Option<[u64; 2]>,
+    #[serde(default)]
+    attributes: Vec<[TextOrBytes<'static>; 2]>,
+    offset: u64,
+    archive: Option<u64>,
+    #[serde(default)]
+    digests: BTreeMap<String, String>,
+}
+
+fn unknown_size() -> u64 {
+    UNKNOWN_SIZE
+}
+
+/// Whether a file that starts like this is a listing by `--format jsonl`.
+pub fn is_jsonl(start: &[u8]) -> bool {
+    start.starts_with(b"{\"path\":") || start.starts_with(b"{\"finding\":")
+}
+
+/// Whether a file that starts like this is a listing in a format that cannot be read again.
+pub fn is_other_listing(start: &[u8]) -> bool {
+    start.starts_with(b"#mtree\n") || start.starts_with(b"path,kind,size,")
+}
+
+/// Reads a listing, and passes each member with its digests to `receive`, until that returns `Break`.
+///
+/// # Errors
+/// [`ListingError`].
+pub fn read_jsonl(
+    mut input: impl BufRead,
+    mut receive: impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
+) -> Result<(), ListingError> {
+    let mut text = Vec::new();
+    for line in 1.. {
+        text.clear();
+        if input.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut text)? == 0 {
+            break;
+        }
+        if text.trim_ascii().is_empty() {
+            continue;
+        }
+        if read_member(&text, &mut receive).map_err(|reason| ListingError::Line { line, reason })?.is_break() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn read_member(
+    line: &[u8],
+    receive: &mut impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
+) -> Result<ControlFlow<()>, String> {
+    #[derive(Deserialize)]
+    struct FindingLine {
+        #[serde(rename = "finding")]
+        _finding: IgnoredAny,
+    }
+    #[derive(Deserialize)]
+    struct FileLine {
+        #[serde(rename = "archive_file")]
+        _file: IgnoredAny,
+    }
+    let member = serde_json::from_slice(line);
+    if member.is_err() && serde_json::from_slice::<FileLine>(line).is_ok() {
+        return Ok(ControlFlow::Continue(()));
+    }
+    let member: MemberLine = member.map_err(|error| {
+        if serde_json::from_slice::<FindingLine>(line).is_ok() {
+            return "it is a finding; listings with --anomalies do not have all members".to_owned();
+        }
+        let is_cut = error.is_eof() || !line.ends_with(b"\n");
+        format!("{error}{}", if is_cut { "; the listing is truncated" } else { "" })
+    })?;
+    let kind = EntryKind::from_word(&member.kind).ok_or_else(|| format!("unknown kind {:?}", member.kind))?;
+    let mode = u32::from_str_radix(&member.mode, 8).map_err(|_| format!("invalid mode {:?}", member.mode))?;
+    let mtime = time(&member.mtime).ok_or_else(|| format!("invalid mtime {:?}", member.mtime))?;
+    let (path, uname, gname) = (member.path.into_bytes()?, member.uname.into_bytes()?, member.gname.into_bytes()?);
+    let link = member.link.map(TextOrBytes::into_bytes).transpose()?.unwrap_or_default();
+    let attributes = member
+        .attributes
+        .into_iter()
+        .map(|[name, value]| Ok(Attribute { name: name.into_bytes()?, value: value.into_bytes()? }));
+    let attributes: Vec<Attribute> = attributes.collect::<Result<_, String>>()?;
+    let digest = |name: &str| {
+        let digits = member.digests.get(name);
+        digits.map(|digits| from_hex(digits.as_bytes()).ok_or_else(|| format!("invalid {name} digest"))).transpose()
+    };
+    let digests = Digests { sha256: digest("sha256")?, blake3: digest("blake3")?, ..Digests::default() };
+    let entry = Entry {
+        size: member.size,
+        stored_size: member.stored_size,
+        mode,
+        uid: member.uid,
+        gid: member.gid,
+        uname: &uname,
+        gname: &gname,
+        mtime,
+        link: &link,
+        device: member.device.map(|[major, minor]| (major, minor)),
+        attributes: &attributes,
+        offset: member.offset,
+        archive: member.archive.map_or(0, |number| number.saturating_sub(1)),
+        ..Entry::new(&path, kind)
+    };
+    Ok(receive(&entry, digests))
+}
+
+/// Parses a time as listings write it.
+fn time(text: &str) -> Option<Timestamp> {
+    if let Some(seconds) = text.strip_prefix('@') {
+        return Some(Timestamp { seconds: seconds.parse().ok()?, nanoseconds: 0 });
+    }
+    let time: jiff::Timestamp = text.parse().ok()?;
+    let nanoseconds = time.as_nanosecond().rem_euclid(1_000_000_000);
+    let seconds = time.as_nanosecond().div_euclid(1_000_000_000);
+    Some(Timestamp { seconds: i64::try_from(seconds).ok()?, nanoseconds: u32::try_from(nanoseconds).ok()? })
+}

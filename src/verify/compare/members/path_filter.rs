@@ -1,0 +1,140 @@
+//! Patterns for the paths of members, as people type them.
+
+use std::fmt;
+
+use globset::{Candidate, GlobBuilder, GlobSet, GlobSetBuilder};
+use veritar_core::{composed, composed_text};
+
+/// Selects paths.
+#[derive(Debug, Clone, Default)]
+pub struct PathFilter {
+    /// Empty if all paths are selected.
+    only: GlobSet,
+    excluded: GlobSet,
+    excluded_patterns: Vec<String>,
+}
+
+/// A pattern that cannot be used.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct InvalidPattern {
+    /// The pattern.
+    pub pattern: String,
+    /// Why the pattern is invalid.
+    pub reason: String,
+}
+
+impl fmt::Display for InvalidPattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "invalid pattern {:?}: {}", self.pattern, self.reason)
+    }
+}
+
+impl PathFilter {
+    /// Selects paths that match any of `only`, if there are any, and none of `excluded`. A pattern selects all that is below it, too.
+    ///
+    /// # Errors
+    /// A pattern is invalid.
+    pub fn new(only: &[String], excluded: &[String]) -> Result<Self, InvalidPattern> {
+        let excluded_patterns = excluded.to_vec();
+        Ok(Self { only: globs(only, true, false)?, excluded: globs(excluded, true, false)?, excluded_patterns })
+    }
+
+    /// The patterns of paths that are left out.
+    pub fn excluded(&self) -> &[String] {
+        &self.excluded_patterns
+    }
+
+    /// Selects paths that match `pattern`, and nothing below them.
+    ///
+    /// # Errors
+    /// The pattern is invalid.
+    pub fn exactly(pattern: &str, ignore_case: bool) -> Result<Self, InvalidPattern> {
+        let only = globs(&[pattern.to_owned()], false, ignore_case)?;
+        Ok(Self { only, ..Self::default() })
+    }
+
+    /// Whether a normalised path is selected.
+    pub fn matches(&self, path: &[u8]) -> bool {
+        if self.only.is_empty() && self.excluded.is_empty() {
+            return true;
+        }
+        let path = composed(path);
+        let path = Candidate::from_bytes(&*path);
+        (self.only.is_empty() || self.only.is_match_candidate(&path)) && !self.excluded.is_match_candidate(&path)
+    }
+}
+
+fn globs(patterns: &[String], with_content: bool, ignore_case: bool) -> Result<GlobSet, InvalidPattern> {
+    let mut set = GlobSetBuilder::new();
+    for pattern in patterns {
+        let invalid = |reason: String| InvalidPattern { pattern: pattern.clone(), reason };
+        let pattern = &*composed_text(pattern);
+        let typed = pattern.strip_prefix("./").unwrap_or(pattern);
+        let trimmed = typed.trim_matches('/');
+        if trimmed.is_empty() || trimmed == "." {
+            return Err(invalid("it is empty; `**` matches every path".to_owned()));
+        }
+        // A name without a slash can be in any folder.
+        let is_name = !typed.trim_end_matches('/').contains('/') && typed.len() == pattern.len();
+        let whole = if is_name { format!("**/{trimmed}") } else { trimmed.to_owned() };
+        let below = with_content.then(|| format!("{whole}/**"));
+        for text in [Some(whole), below].into_iter().flatten() {
+            let glob = GlobBuilder::new(&text)
+                .literal_separator(true)
+                .backslash_escape(true)
+                .empty_alternates(true)
+                .case_insensitive(ignore_case)
+                .build();
+            set.add(glob.map_err(|error| invalid(error.kind().to_string()))?);
+        }
+    }
+    set.build().map_err(|error| InvalidPattern { pattern: patterns.join(" "), reason: error.kind().to_string() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_match_in_every_folder_and_paths_from_the_root() {
+        let filter = |pattern: &str| PathFilter::exactly(pattern, false).unwrap();
+        for (pattern, matching, others) in [
+            ("hosts", &["hosts", "etc/hosts", "a/b/hosts"][..], &["hosts/x", "etc/hosts2"][..]),
+            ("etc/hosts", &["etc/hosts"], &["a/etc/hosts"]),
+            ("/hosts", &["hosts"], &["etc/hosts"]),
+            ("./hosts", &["hosts"], &["etc/hosts"]),
+            ("etc/", &["etc", "a/etc"], &["etc/hosts"]),
+            ("*.pem", &["a.pem", "x/y/b.pem"], &["a.pem/c"]),
+            ("etc/*", &["etc/a"], &["etc/a/b"]),
+            ("etc/**", &["etc/a", "etc/a/b"], &["x/etc/a"]),
+            ("{a,b}.txt", &["a.txt", "x/b.txt"], &["c.txt"]),
+        ] {
+            for path in matching {
+                assert!(filter(pattern).matches(path.as_bytes()), "{pattern} {path}");
+            }
+            for path in others {
+                assert!(!filter(pattern).matches(path.as_bytes()), "{pattern} {path}");
+            }
+        }
+        assert!(filter("a*z").matches(b"a\xff\xfez"));
+        // macOS writes accents as characters of their own.
+        for (pattern, path) in [("caf\u{e9}", "x/cafe\u{301}"), ("cafe\u{301}", "x/caf\u{e9}")] {
+            assert!(filter(pattern).matches(path.as_bytes()), "{pattern}");
+        }
+        assert!(!filter("HOSTS").matches(b"hosts") && PathFilter::exactly("HOSTS", true).unwrap().matches(b"hosts"));
+        for invalid in ["", "/", "./", "[", "{a"] {
+            assert!(PathFilter::exactly(invalid, false).is_err(), "{invalid}");
+        }
+    }
+
+    #[test]
+    fn folders_stand_for_what_they_contain() {
+        let filter = PathFilter::new(&["etc".to_owned()], &["*.log".to_owned()]).unwrap();
+        for (path, is_selected) in
+            [("etc", true), ("etc/a/b", true), ("var/x", false), ("etc/x.log", false), ("etc/x.log/y", false)]
+        {
+            assert_eq!(filter.matches(path.as_bytes()), is_selected, "{path}");
+        }
+    }
+}

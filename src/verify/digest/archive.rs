@@ -1,0 +1,248 @@
+//! Size, digests and detached signatures of the archive file itself, computed while something else reads it.
+//!
+//! Every byte is hashed once and in order, whatever the reader takes, skips or leaves. A mapped file is hashed by a thread of
+//! its own that does not wait for the reader.
+
+use std::io;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::thread::JoinHandle;
+
+use bytes::Bytes;
+use veritar_envelope::{DetachedSignatures, SignatureResult};
+use veritar_io::{BackgroundFold, CHUNK_BYTES, Chunk, Source};
+
+use super::{DigestHasher, Digests, HashAlgorithms, LegacyAlgorithms, LegacyDigests, LegacyHasher};
+
+/// Size and digests of an archive file; complete once the source was read to its end and closed.
+#[derive(Debug, Clone, Default)]
+pub struct ArchiveDigests {
+    results: Arc<OnceLock<Results>>,
+    position: Arc<AtomicU64>,
+}
+
+#[derive(Debug, Default)]
+struct Results {
+    digests: Digests,
+    legacy: LegacyDigests,
+    signatures: Vec<Vec<SignatureResult>>,
+}
+
+/// Computes digests of the archive file and verifies its detached signatures.
+#[derive(Clone)]
+pub struct ArchiveHasher {
+    is_needed: bool,
+    digests: DigestHasher,
+    legacy: LegacyHasher,
+    signatures: Vec<DetachedSignatures>,
+}
+
+impl ArchiveHasher {
+    /// A hasher for these digests and signatures.
+    #[must_use]
+    pub fn new(hashes: HashAlgorithms, signatures: Vec<DetachedSignatures>) -> Self {
+        let is_needed = hashes.any() || !signatures.is_empty();
+        Self { is_needed, digests: DigestHasher::new(hashes), legacy: LegacyHasher::default(), signatures }
+    }
+
+    /// The same, which computes these digests, too.
+    #[must_use]
+    pub fn with_legacy(self, hashes: LegacyAlgorithms) -> Self {
+        Self { is_needed: self.is_needed || hashes.any(), legacy: LegacyHasher::new(hashes), ..self }
+    }
+
+    fn update(&mut self, bytes: &[u8]) {
+        self.digests.update(bytes);
+        self.legacy.update(bytes);
+        self.signatures.iter_mut().for_each(|signatures| signatures.update(bytes));
+    }
+
+    fn finish(self) -> Results {
+        let signatures = self.signatures.into_iter().map(DetachedSignatures::verify).collect();
+        Results { digests: self.digests.finish(), legacy: self.legacy.finish(), signatures }
+    }
+}
+
+impl ArchiveDigests {
+    /// The digests, once the source is closed.
+    #[must_use]
+    pub fn digests(&self) -> Option<Digests> {
+        self.results.get().map(|results| results.digests)
+    }
+
+    /// MD5 and SHA-1, once the source is closed.
+    #[must_use]
+    pub fn legacy_digests(&self) -> &[(&'static str, String)] {
+        self.results.get().map_or(&[], |results| &results.legacy)
+    }
+
+    /// The results for each signature file, once the source is closed.
+    #[must_use]
+    pub fn signatures(&self) -> &[Vec<SignatureResult>] {
+        self.results.get().map_or(&[], |results| &results.signatures)
+    }
+
+    /// Bytes read so far.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.position.load(Ordering::Relaxed)
+    }
+}
+
+/// Wraps `source` so that its bytes are counted and hashed as they are read.
+#[must_use]
+pub fn hash_source(
+    source: Box<dyn Source>,
+    hasher: ArchiveHasher,
+    threads: usize,
+) -> (Box<dyn Source>, ArchiveDigests) {
+    let archive = ArchiveDigests::default();
+    (hash_source_into(source, hasher, threads, archive.clone()), archive)
+}
+
+/// Like [`hash_source`], but delivers the result to a handle that the caller has made before.
+#[must_use]
+pub(crate) fn hash_source_into(
+    source: Box<dyn Source>,
+    hasher: ArchiveHasher,
+    threads: usize,
+    archive: ArchiveDigests,
+) -> Box<dyn Source> {
+    // Asking for all bytes keeps their pages in memory: only where they are hashed.
+    let hashing = match hasher.is_needed.then(|| source.shared_bytes()).flatten() {
+        _ if !hasher.is_needed => Hashing::None,
+        Some(bytes) if threads > 1 => match FileHasher::start(bytes.clone(), hasher.clone()) {
+            Ok(thread) => Hashing::Thread(thread),
+            Err(_) => Hashing::AtEnd(bytes, hasher),
+        },
+        Some(bytes) => Hashing::AtEnd(bytes, hasher),
+        None => Hashing::Passing(BackgroundFold::new(hasher, ArchiveHasher::update, THREAD_NAME, threads)),
+    };
+    Box::new(HashedSource { source, hashing: Some(hashing), archive, threads })
+}
+
+const THREAD_NAME: &str = "archive-hash";
+
+enum Hashing {
+    None,
+    /// A thread hashes the mapped file.
+    Thread(FileHasher),
+    /// The mapped file is hashed in this thread, when the source is closed.
+    AtEnd(Bytes, ArchiveHasher),
+    /// Chunks are hashed as the reader takes them.
+    Passing(BackgroundFold<ArchiveHasher>),
+}
+
+/// Hashes a mapped file on a thread of its own, which ends early if this is dropped.
+struct FileHasher {
+    thread: Option<JoinHandle<ArchiveHasher>>,
+    is_cancelled: Arc<AtomicBool>,
+}
+
+impl FileHasher {
+    fn start(bytes: Bytes, mut hasher: ArchiveHasher) -> io::Result<Self> {
+        let is_cancelled = Arc::<AtomicBool>::default();
+        let cancelled = Arc::clone(&is_cancelled);
+        let thread = std::thread::Builder::new().name(THREAD_NAME.to_owned()).spawn(move || {
+            for piece in bytes.chunks(CHUNK_BYTES) {
+                if cancelled.load(Ordering::Relaxed) {
+                    break;
+                }
+                hasher.update(piece);
+            }
+            hasher
+        })?;
+        Ok(Self { thread: Some(thread), is_cancelled })
+    }
+
+    fn finish(mut self) -> io::Result<ArchiveHasher> {
+        let hasher = self.thread.take().and_then(|thread| thread.join().ok());
+        hasher.ok_or_else(|| io::Error::other("the thread that hashes the archive panicked; please report this"))
+    }
+}
+
+impl Drop for FileHasher {
+    fn drop(&mut self) {
+        self.is_cancelled.store(true, Ordering::Relaxed);
+    }
+}
+
+struct HashedSource {
+    source: Box<dyn Source>,
+    /// Taken when the source is closed.
+    hashing: Option<Hashing>,
+    archive: ArchiveDigests,
+    threads: usize,
+}
+
+impl Source for HashedSource {
+    fn position(&self) -> u64 {
+        self.source.position()
+    }
+
+    fn peek(&mut self, wanted: usize) -> io::Result<&[u8]> {
+        self.source.peek(wanted)
+    }
+
+    fn take(&mut self, at_most: usize) -> io::Result<Option<Chunk>> {
+        let chunk = self.source.take(at_most)?;
+        if let Some(chunk) = &chunk {
+            if let Some(Hashing::Passing(hasher)) = &mut self.hashing {
+                hasher.push(chunk.bytes.clone());
+            }
+            self.archive.position.store(self.source.position(), Ordering::Relaxed);
+        }
+        Ok(chunk)
+    }
+
+    fn skip(&mut self, count: u64) -> io::Result<u64> {
+        if !matches!(self.hashing, Some(Hashing::Passing(_))) {
+            let skipped = self.source.skip(count)?;
+            self.archive.position.store(self.source.position(), Ordering::Relaxed);
+            return Ok(skipped);
+        }
+        let mut skipped = 0;
+        while skipped < count {
+            let at_most = usize::try_from(count - skipped).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES);
+            match self.take(at_most)? {
+                Some(chunk) => skipped += chunk.bytes.len() as u64,
+                None => break,
+            }
+        }
+        Ok(skipped)
+    }
+
+    fn is_in_memory(&self) -> bool {
+        self.source.is_in_memory()
+    }
+
+    fn reads_ahead(&self) -> bool {
+        self.source.reads_ahead()
+    }
+
+    fn prefetch_pages(&mut self) {
+        // While the file is hashed, its pages are read anyway.
+        if self.threads > 1 && matches!(self.hashing, Some(Hashing::None)) {
+            self.source.prefetch_pages();
+        }
+    }
+
+    fn check_unchanged(&mut self) -> io::Result<()> {
+        let results = match self.hashing.take() {
+            None => None,
+            Some(Hashing::None) => Some(Results::default()),
+            Some(Hashing::Thread(thread)) => Some(thread.finish()?.finish()),
+            Some(Hashing::AtEnd(bytes, mut hasher)) => {
+                hasher.update(&bytes);
+                Some(hasher.finish())
+            }
+            Some(Hashing::Passing(hasher)) => Some(hasher.finish()?.finish()),
+        };
+        if let Some(results) = results {
+            // Set once only: `hashing` was taken above.
+            let _ = self.archive.results.set(results);
+        }
+        // Last, because the hashing read the source as well.
+        self.source.check_unchanged()
+    }
+}

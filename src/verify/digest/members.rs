@@ -1,0 +1,478 @@
+//! Digests of the members, computed by a pool of workers while the archive is read.
+//!
+//! Most members are hashed in batches, two at a time. The pieces of a larger one form a queue of their own, which one worker at a
+//! time hashes in order while the others hash other members. Results come back in the order of the archive.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+use veritar_archive::WorkerPool;
+use veritar_io::zeros;
+
+use super::{DigestHasher, Digests, HashAlgorithms, sha256_of_each};
+
+/// Members up to this size are hashed in batches. Larger ones would hold too much memory until they are complete.
+const BATCHED_MEMBER_BYTES: u64 = 1 << 20;
+/// Bytes of a full batch: several members, so that most of the time two of them are hashed together.
+const BATCH_BYTES: usize = 1 << 20;
+/// Members of a full batch.
+const BATCH_MEMBERS: usize = 512;
+/// Memory that a member in a batch takes besides its content. The content is a piece of a buffer from a pipe, and keeps all of it:
+/// headers and padding, too.
+const BUFFERED_HEADER_BYTES: usize = 1 << 10;
+/// Results that may wait for an earlier one, at about 250 bytes each.
+const MAX_PENDING: usize = 1 << 14;
+/// Bytes of the values that may wait with them.
+const MAX_PENDING_BYTES: usize = 4 << 20;
+
+/// The content of a member that will be hashed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HashedContent {
+    /// Its size in bytes.
+    pub bytes: u64,
+    /// If set, [`Digests::sha256_before_trailer`] is computed too: without this many bytes at the end.
+    pub trailer_bytes: Option<u64>,
+}
+
+impl HashedContent {
+    /// Content of `bytes` bytes that is hashed as a whole only.
+    #[must_use]
+    pub fn new(bytes: u64) -> Self {
+        Self { bytes, trailer_bytes: None }
+    }
+
+    fn hasher(self, hashes: HashAlgorithms) -> DigestHasher {
+        match self.trailer_bytes {
+            Some(trailer) => DigestHasher::with_prefix(hashes, self.bytes.saturating_sub(trailer)),
+            None => DigestHasher::new(hashes),
+        }
+    }
+
+    fn hash(self, hashes: HashAlgorithms, pieces: &[Bytes]) -> Digests {
+        let mut hasher = self.hasher(hashes);
+        pieces.iter().for_each(|piece| hasher.update(piece));
+        hasher.finish()
+    }
+}
+
+/// Computes the digests of members and returns them in the order of the archive, each with the `T` that was passed in.
+pub struct MemberHasher<T> {
+    hashes: HashAlgorithms,
+    workers: Option<WorkerPool>,
+    results: Arc<Results<T>>,
+    batch: Vec<BatchedMember>,
+    batch_bytes: usize,
+    current: Current,
+    next: u64,
+}
+
+/// A member that is hashed with others.
+struct BatchedMember {
+    number: u64,
+    content: HashedContent,
+    pieces: Vec<Bytes>,
+}
+
+/// The member whose content is being passed in.
+enum Current {
+    /// None, or one without content to hash.
+    None,
+    /// No data yet.
+    Empty(u64, HashedContent),
+    /// Hashed in the caller's thread.
+    Local(u64, Box<DigestHasher>),
+    /// Kept until it is complete.
+    Batched(BatchedMember),
+    /// Hashed by the workers.
+    Queued(Arc<MemberQueue>),
+}
+
+struct Results<T> {
+    pending: Mutex<Pending<T>>,
+    arrived: Condvar,
+}
+
+struct Pending<T> {
+    /// Number of the member in the first slot.
+    first: u64,
+    slots: VecDeque<Slot<T>>,
+    /// Bytes of all values in `slots`.
+    bytes: usize,
+    /// Whether a worker panicked, so that some result will never arrive.
+    is_failed: bool,
+}
+
+/// A worker panicked while it hashed a member: a defect of this program.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("a hashing thread panicked; please report this")]
+#[non_exhaustive]
+pub struct HashingPanicked;
+
+/// Wakes up the reader if the worker that holds this panics.
+struct FailOnPanic<'r, T>(&'r Results<T>);
+
+impl<T> Drop for FailOnPanic<'_, T> {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.0.lock().is_failed = true;
+            self.0.arrived.notify_all();
+        }
+    }
+}
+
+struct Slot<T> {
+    value: T,
+    bytes: usize,
+    /// `None` until the result arrives; `Some(None)` where there are no digests.
+    result: Option<Option<Digests>>,
+}
+
+impl<T> Pending<T> {
+    fn is_full(&self) -> bool {
+        self.slots.len() > MAX_PENDING || self.bytes > MAX_PENDING_BYTES
+    }
+
+    /// Whether the next result has yet to arrive.
+    fn is_next_missing(&self) -> bool {
+        self.slots.front().is_some_and(|slot| slot.result.is_none())
+    }
+
+    fn pop(&mut self) -> Option<(T, Option<Digests>)> {
+        if self.is_next_missing() {
+            return None;
+        }
+        let slot = self.slots.pop_front()?;
+        self.first += 1;
+        self.bytes = self.bytes.saturating_sub(slot.bytes);
+        Some((slot.value, slot.result.flatten()))
+    }
+}
+
+impl<T> Results<T> {
+    fn lock(&self) -> MutexGuard<'_, Pending<T>> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn put(&self, results: impl IntoIterator<Item = (u64, Option<Digests>)>) {
+        let mut pending = self.lock();
+        for (number, digests) in results {
+            let index = usize::try_from(number - pending.first).unwrap_or(usize::MAX);
+            if let Some(slot) = pending.slots.get_mut(index) {
+                slot.result = Some(digests);
+            }
+        }
+        drop(pending);
+        self.arrived.notify_all();
+    }
+}
+
+impl<T: Send + 'static> MemberHasher<T> {
+    /// Computes `hashes` of each member, on `workers` if there are any.
+    #[must_use]
+    pub fn new(hashes: HashAlgorithms, workers: Option<WorkerPool>) -> Self {
+        let pending = Pending { first: 0, slots: VecDeque::new(), bytes: 0, is_failed: false };
+        Self {
+            hashes,
+            workers,
+            results: Arc::new(Results { pending: Mutex::new(pending), arrived: Condvar::new() }),
+            batch: Vec::new(),
+            batch_bytes: 0,
+            current: Current::None,
+            next: 0,
+        }
+    }
+
+    /// Starts a member. `value` comes back with its digests and takes `value_bytes` of memory; without `content` there is
+    /// nothing to hash, and the digests are `None`. Call [`MemberHasher::ready`] until it returns `None` before the next.
+    pub fn begin(&mut self, value: T, value_bytes: usize, content: Option<HashedContent>) {
+        // A member that never ended must not block the results after it.
+        self.end(false);
+        let number = self.next;
+        self.next += 1;
+        let result = match content {
+            Some(content) => {
+                self.current = Current::Empty(number, content);
+                None
+            }
+            None => Some(None),
+        };
+        let mut pending = self.results.lock();
+        pending.slots.push_back(Slot { value, bytes: value_bytes, result });
+        pending.bytes = pending.bytes.saturating_add(value_bytes);
+        if pending.is_full() {
+            drop(pending);
+            self.flush();
+        }
+    }
+
+    /// Adds content to the current member.
+    pub fn data(&mut self, bytes: &Bytes) {
+        if let Current::Empty(number, content) = self.current {
+            match &self.workers {
+                None => self.current = Current::Local(number, Box::new(content.hasher(self.hashes))),
+                Some(_) if content.bytes <= BATCHED_MEMBER_BYTES => {
+                    self.current = Current::Batched(BatchedMember { number, content, pieces: Vec::new() });
+                }
+                Some(workers) => {
+                    let queue = MemberQueue::new(number, content.hasher(self.hashes), workers.clone());
+                    self.current = Current::Queued(queue);
+                }
+            }
+        }
+        match &mut self.current {
+            Current::Local(_, hasher) => hasher.update(bytes),
+            Current::Batched(member) => member.pieces.push(bytes.clone()),
+            Current::Queued(queue) => MemberQueue::push(queue, &self.results, bytes.clone()),
+            Current::Empty(..) | Current::None => {}
+        }
+    }
+
+    /// Adds a hole to the current member: zeros that the archive does not store.
+    pub fn hole(&mut self, bytes: u64) {
+        zeros(bytes).for_each(|piece| self.data(&piece));
+    }
+
+    /// Ends the current member. One that is not complete has no digests.
+    pub fn end(&mut self, is_complete: bool) {
+        match std::mem::replace(&mut self.current, Current::None) {
+            Current::Local(number, hasher) => self.results.put([(number, is_complete.then(|| hasher.finish()))]),
+            Current::Batched(member) if is_complete => self.add_to_batch(member),
+            Current::Batched(member) => self.results.put([(member.number, None)]),
+            Current::Queued(queue) => MemberQueue::close(&queue, &self.results, is_complete),
+            // No data: complete for an empty file, and for no other.
+            Current::Empty(number, content) => {
+                let digests = (is_complete && content.bytes == 0).then(|| content.hash(self.hashes, &[]));
+                self.results.put([(number, digests)]);
+            }
+            Current::None => {}
+        }
+    }
+
+    /// The next result, if it has arrived. Blocks only where too many results are pending, and never for the current member.
+    pub fn ready(&mut self) -> Option<(T, Option<Digests>)> {
+        let mut pending = self.results.lock();
+        let is_current_only = pending.slots.len() <= 1;
+        while pending.is_full() && pending.is_next_missing() && !is_current_only && !pending.is_failed {
+            pending = self.results.arrived.wait(pending).unwrap_or_else(PoisonError::into_inner);
+        }
+        pending.pop()
+    }
+
+    /// Waits for the next result; `None` after the last. The current member ends here, as incomplete.
+    ///
+    /// # Errors
+    /// A hashing thread panicked.
+    pub fn wait(&mut self) -> Result<Option<(T, Option<Digests>)>, HashingPanicked> {
+        self.end(false);
+        // The last batch is not worth waking up a worker: most archives have only one.
+        if let Some((batch, _)) = self.take_batch() {
+            self.results.put(hash_batch(&batch, self.hashes));
+        }
+        let mut pending = self.results.lock();
+        while pending.is_next_missing() {
+            if pending.is_failed {
+                return Err(HashingPanicked);
+            }
+            pending = self.results.arrived.wait(pending).unwrap_or_else(PoisonError::into_inner);
+        }
+        Ok(pending.pop())
+    }
+
+    fn add_to_batch(&mut self, member: BatchedMember) {
+        let bytes: usize = member.pieces.iter().map(Bytes::len).sum();
+        if let Some(workers) = &self.workers {
+            workers.budget().spend(bytes + BUFFERED_HEADER_BYTES);
+        }
+        self.batch_bytes += bytes;
+        self.batch.push(member);
+        if self.batch_bytes >= BATCH_BYTES || self.batch.len() >= BATCH_MEMBERS {
+            self.flush();
+        }
+    }
+
+    /// Passes the batch to the workers.
+    fn flush(&mut self) {
+        let (Some(workers), Some((batch, held))) = (self.workers.clone(), self.take_batch()) else { return };
+        let (results, hashes, budget) = (Arc::clone(&self.results), self.hashes, workers.budget().clone());
+        workers.spawn(move || {
+            let _guard = FailOnPanic(&*results);
+            let digests = hash_batch(&batch, hashes);
+            drop(batch);
+            budget.refund(held);
+            results.put(digests);
+        });
+    }
+
+    /// The batch, if there is any, and the bytes that it takes from the budget.
+    fn take_batch(&mut self) -> Option<(Vec<BatchedMember>, usize)> {
+        let batch = std::mem::take(&mut self.batch);
+        let held = std::mem::take(&mut self.batch_bytes) + batch.len() * BUFFERED_HEADER_BYTES;
+        (!batch.is_empty()).then_some((batch, held))
+    }
+}
+
+/// The digests of all members of a batch.
+fn hash_batch(batch: &[BatchedMember], hashes: HashAlgorithms) -> Vec<(u64, Option<Digests>)> {
+    if hashes != HashAlgorithms::SHA256 || batch.iter().any(|member| member.content.trailer_bytes.is_some()) {
+        let hash = |member: &BatchedMember| (member.number, Some(member.content.hash(hashes, &member.pieces)));
+        return batch.iter().map(hash).collect();
+    }
+    let messages: Vec<&[Bytes]> = batch.iter().map(|member| member.pieces.as_slice()).collect();
+    let digests =
+        sha256_of_each(&messages).into_iter().map(|digest| Digests { sha256: Some(digest), ..Digests::default() });
+    batch.iter().zip(digests).map(|(member, digests)| (member.number, Some(digests))).collect()
+}
+
+/// The pieces of one member, hashed in order by one worker at a time.
+struct MemberQueue {
+    number: u64,
+    workers: WorkerPool,
+    state: Mutex<MemberQueueState>,
+}
+
+struct MemberQueueState {
+    pieces: VecDeque<Bytes>,
+    hasher: Option<DigestHasher>,
+    /// Whether a worker runs this queue or is about to.
+    is_running: bool,
+    /// Set after the last piece: whether the member is complete.
+    closed: Option<bool>,
+}
+
+impl MemberQueue {
+    fn new(number: u64, hasher: DigestHasher, workers: WorkerPool) -> Arc<Self> {
+        let state = MemberQueueState { pieces: VecDeque::new(), hasher: Some(hasher), is_running: false, closed: None };
+        Arc::new(Self { number, workers, state: Mutex::new(state) })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, MemberQueueState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn push<T: Send + 'static>(this: &Arc<Self>, results: &Arc<Results<T>>, bytes: Bytes) {
+        this.workers.budget().spend(bytes.len());
+        Self::change(this, results, |state| state.pieces.push_back(bytes));
+    }
+
+    fn close<T: Send + 'static>(this: &Arc<Self>, results: &Arc<Results<T>>, is_complete: bool) {
+        Self::change(this, results, |state| state.closed = Some(is_complete));
+    }
+
+    fn change<T: Send + 'static>(
+        this: &Arc<Self>,
+        results: &Arc<Results<T>>,
+        change: impl FnOnce(&mut MemberQueueState),
+    ) {
+        let mut state = this.lock();
+        change(&mut state);
+        let was_running = std::mem::replace(&mut state.is_running, true);
+        // The pool runs the job in this thread if there is no other.
+        drop(state);
+        if !was_running {
+            let (queue, results) = (Arc::clone(this), Arc::clone(results));
+            this.workers.spawn(move || queue.run(&results));
+        }
+    }
+
+    fn run<T>(&self, results: &Results<T>) {
+        let _guard = FailOnPanic(results);
+        let mut hasher = self.lock().hasher.take();
+        loop {
+            let mut state = self.lock();
+            let pieces = std::mem::take(&mut state.pieces);
+            if pieces.is_empty() {
+                match state.closed {
+                    Some(is_complete) => {
+                        drop(state);
+                        let digests = hasher.filter(|_| is_complete).map(DigestHasher::finish);
+                        results.put([(self.number, digests)]);
+                    }
+                    None => {
+                        state.hasher = hasher;
+                        state.is_running = false;
+                    }
+                }
+                return;
+            }
+            drop(state);
+            for piece in pieces {
+                if let Some(hasher) = &mut hasher {
+                    hasher.update(&piece);
+                }
+                let bytes = piece.len();
+                drop(piece);
+                self.workers.budget().refund(bytes);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn content_without_its_trailer_has_a_digest_of_its_own() {
+        let bytes: Vec<u8> = (0..200_000_u32).map(|number| (number % 251) as u8).collect();
+        for (length, without) in [(0_usize, 0_usize), (10, 0), (10, 4), (10, 10), (10, 32), (200_000, 32), (65_536, 1)]
+        {
+            let whole = &bytes[..length];
+            let front = DigestHasher::of(HashAlgorithms::SHA256, &whole[..length.saturating_sub(without)]).sha256;
+            for workers in [None, WorkerPool::new(2)] {
+                for cut in [1_000, 65_536, 200_000] {
+                    let content = HashedContent { bytes: length as u64, trailer_bytes: Some(without as u64) };
+                    let mut members = MemberHasher::new(HashAlgorithms::NONE, workers.clone());
+                    members.begin((), 0, Some(content));
+                    whole.chunks(cut).for_each(|piece| members.data(&Bytes::copy_from_slice(piece)));
+                    members.end(true);
+                    let digests =
+                        members.wait().unwrap().and_then(|((), digests)| digests).expect("the content was whole");
+                    assert_eq!(digests.sha256_before_trailer, front, "{length} without {without} in pieces of {cut}");
+                    assert_eq!(digests.sha256, DigestHasher::of(HashAlgorithms::SHA256, whole).sha256);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn pending_values_are_bounded_in_bytes() {
+        const VALUE_BYTES: usize = 1 << 20;
+        let mut members = MemberHasher::new(HashAlgorithms::SHA256, WorkerPool::new(2));
+        // One small file fills no batch; all behind it waits for its digest.
+        members.begin(0, 1, Some(HashedContent::new(1)));
+        members.data(&Bytes::from_static(b"x"));
+        members.end(true);
+        let mut given = Vec::new();
+        for number in 1..200 {
+            members.begin(number, VALUE_BYTES, None);
+            while let Some((value, _)) = members.ready() {
+                given.push(value);
+            }
+            let waiting = members.results.lock().bytes;
+            assert!(waiting <= MAX_PENDING_BYTES + VALUE_BYTES, "{waiting} bytes wait behind {number} members");
+        }
+        while let Some((value, _)) = members.wait().unwrap() {
+            given.push(value);
+        }
+        assert_eq!(given, (0..200).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn a_panicking_worker_is_an_error_for_the_reader() {
+        let workers = WorkerPool::new(2).expect("two threads");
+        let mut members = MemberHasher::new(HashAlgorithms::SHA256, Some(workers.clone()));
+        members.begin((), 0, Some(HashedContent::new(u64::MAX)));
+        let results = Arc::clone(&members.results);
+        workers.spawn(move || {
+            let _guard = FailOnPanic(&*results);
+            panic!("on purpose");
+        });
+        while !members.results.lock().is_failed {
+            std::thread::yield_now();
+        }
+        // The member is still in the first slot: its result would never arrive.
+        members.current = Current::None;
+        assert_eq!(members.wait(), Err(HashingPanicked));
+    }
+}

@@ -1,0 +1,147 @@
+//! Digests of the archive file and of its members, computed while the bytes are read.
+
+mod archive;
+mod content;
+mod legacy;
+mod members;
+mod sha256_pairs;
+
+pub(crate) use archive::hash_source_into;
+pub use archive::{ArchiveDigests, ArchiveHasher, hash_source};
+pub use content::ContentHasher;
+pub(crate) use legacy::LegacyHasher;
+pub use legacy::{LegacyAlgorithms, LegacyDigests, LegacyMemberHasher};
+pub use members::{HashedContent, HashingPanicked, MemberHasher};
+
+pub(crate) use sha256_pairs::sha256_of_each;
+
+use sha2::{Digest as _, Sha256};
+use veritar_core::hex;
+use veritar_io::for_each_warm_piece;
+
+/// The digests to compute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct HashAlgorithms {
+    /// SHA-256.
+    pub sha256: bool,
+    /// BLAKE3 with 32 bytes of output.
+    pub blake3: bool,
+}
+
+impl std::ops::BitOr for HashAlgorithms {
+    type Output = Self;
+
+    /// The digests of both.
+    fn bitor(self, other: Self) -> Self {
+        Self { sha256: self.sha256 || other.sha256, blake3: self.blake3 || other.blake3 }
+    }
+}
+
+impl HashAlgorithms {
+    /// No digest.
+    pub const NONE: Self = Self { sha256: false, blake3: false };
+    /// SHA-256 only.
+    pub const SHA256: Self = Self { sha256: true, blake3: false };
+
+    /// Whether there is a digest to compute.
+    #[must_use]
+    pub fn any(self) -> bool {
+        self.sha256 || self.blake3
+    }
+}
+
+/// The digests of some content, each only if it was asked for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Digests {
+    /// SHA-256.
+    pub sha256: Option<[u8; 32]>,
+    /// BLAKE3.
+    pub blake3: Option<[u8; 32]>,
+    /// SHA-256 without the last bytes, for content that ends with a digest of itself.
+    pub sha256_before_trailer: Option<[u8; 32]>,
+}
+
+impl Digests {
+    /// The name and hexadecimal value of each digest.
+    pub fn named(&self) -> impl Iterator<Item = (&'static str, String)> {
+        [("sha256", self.sha256), ("blake3", self.blake3)]
+            .into_iter()
+            .filter_map(|(name, digest)| Some((name, hex(&digest?))))
+    }
+}
+
+/// Computes several digests of the same bytes.
+#[derive(Clone)]
+pub struct DigestHasher {
+    sha256: Option<Sha256>,
+    blake3: Option<Box<blake3::Hasher>>,
+    prefix: Prefix,
+}
+
+/// The start of the content, if it has a digest of its own.
+#[derive(Clone, Copy)]
+enum Prefix {
+    None,
+    /// Ends after this many more bytes.
+    Remaining(u64),
+    Digest([u8; 32]),
+}
+
+impl DigestHasher {
+    /// A hasher for these digests.
+    #[must_use]
+    pub fn new(hashes: HashAlgorithms) -> Self {
+        Self {
+            sha256: hashes.sha256.then(Sha256::new),
+            blake3: hashes.blake3.then(|| Box::new(blake3::Hasher::new())),
+            prefix: Prefix::None,
+        }
+    }
+
+    /// The same, which also computes the SHA-256 of the first `bytes` bytes.
+    #[must_use]
+    pub fn with_prefix(hashes: HashAlgorithms, bytes: u64) -> Self {
+        Self { prefix: Prefix::Remaining(bytes), ..Self::new(HashAlgorithms { sha256: true, ..hashes }) }
+    }
+
+    /// Adds bytes.
+    pub fn update(&mut self, bytes: &[u8]) {
+        if let Some(sha256) = &mut self.sha256 {
+            let mut rest = bytes;
+            if let Prefix::Remaining(remaining) = &mut self.prefix {
+                match usize::try_from(*remaining).ok().and_then(|remaining| bytes.split_at_checked(remaining)) {
+                    Some((prefix, after)) => {
+                        for_each_warm_piece(prefix, |piece| sha256.update(piece));
+                        self.prefix = Prefix::Digest(sha256.clone().finalize().into());
+                        rest = after;
+                    }
+                    None => *remaining -= bytes.len() as u64,
+                }
+            }
+            for_each_warm_piece(rest, |piece| sha256.update(piece));
+        }
+        if let Some(blake3) = &mut self.blake3 {
+            blake3.update(bytes);
+        }
+    }
+
+    /// The digests of all bytes added.
+    #[must_use]
+    pub fn finish(mut self) -> Digests {
+        // An empty prefix is complete only now.
+        self.update(&[]);
+        Digests {
+            sha256_before_trailer: if let Prefix::Digest(digest) = self.prefix { Some(digest) } else { None },
+            sha256: self.sha256.map(|hasher| hasher.finalize().into()),
+            blake3: self.blake3.map(|hasher| *hasher.finalize().as_bytes()),
+        }
+    }
+
+    /// The digests of `bytes`.
+    #[must_use]
+    pub fn of(hashes: HashAlgorithms, bytes: &[u8]) -> Digests {
+        let mut hasher = Self::new(hashes);
+        hasher.update(bytes);
+        hasher.finish()
+    }
+}

@@ -1,0 +1,158 @@
+//! SHA-256 of several messages, two at a time.
+//!
+//! Each step of SHA-256 needs the result of the one before, so a processor with instructions for it waits much of the time. It fills
+//! these gaps if the blocks of two messages take turns (`cargo bench --bench whole -- sha256`).
+
+use std::slice::from_ref;
+
+use bytes::Bytes;
+use sha2::block_api::compress256;
+use veritar_io::{WARM_PIECE_BYTES, prefetch_next_piece};
+
+const BLOCK_BYTES: usize = 64;
+const PIECE_BLOCKS: usize = WARM_PIECE_BYTES / BLOCK_BYTES;
+
+/// FIPS 180-4, section 5.3.3.
+const INITIAL_STATE: [u32; 8] =
+    [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
+
+/// The digest of each message. A message may consist of several pieces.
+#[must_use]
+pub(crate) fn sha256_of_each(messages: &[&[Bytes]]) -> Vec<[u8; 32]> {
+    let mut digests = vec![[0; 32]; messages.len()];
+    let mut waiting = messages.iter().zip(&mut digests).map(|(pieces, digest)| Message::new(pieces, digest));
+    let (mut one, mut other) = (waiting.next(), waiting.next());
+    while let (Some(first), Some(second)) = (&mut one, &mut other) {
+        let count = first.blocks.len().min(second.blocks.len()).min(PIECE_BLOCKS);
+        for (block, other_block) in first.take(count).iter().zip(second.take(count)) {
+            compress256(&mut first.state, from_ref(block));
+            compress256(&mut second.state, from_ref(other_block));
+        }
+        if first.is_at_end() {
+            one = waiting.next();
+        }
+        if second.is_at_end() {
+            other = waiting.next();
+        }
+    }
+    for mut message in one.into_iter().chain(other) {
+        while !message.is_at_end() {
+            let blocks = message.take(message.blocks.len().min(PIECE_BLOCKS));
+            compress256(&mut message.state, blocks);
+        }
+    }
+    digests
+}
+
+/// A message of which some blocks were processed.
+struct Message<'m> {
+    state: [u32; 8],
+    /// Whole blocks of the current piece.
+    blocks: &'m [[u8; BLOCK_BYTES]],
+    pieces: std::slice::Iter<'m, Bytes>,
+    /// The start of a block that continues in the next piece.
+    partial: [u8; BLOCK_BYTES],
+    partial_bytes: usize,
+    bytes: u64,
+    digest: &'m mut [u8; 32],
+}
+
+impl<'m> Message<'m> {
+    fn new(pieces: &'m [Bytes], digest: &'m mut [u8; 32]) -> Self {
+        let pieces = pieces.iter();
+        Self {
+            state: INITIAL_STATE,
+            blocks: &[],
+            pieces,
+            partial: [0; BLOCK_BYTES],
+            partial_bytes: 0,
+            bytes: 0,
+            digest,
+        }
+    }
+
+    /// Takes the next blocks, and asks for those after them.
+    fn take(&mut self, count: usize) -> &'m [[u8; BLOCK_BYTES]] {
+        let (taken, rest) = self.blocks.split_at(count);
+        prefetch_next_piece(rest.as_flattened());
+        self.blocks = rest;
+        taken
+    }
+
+    /// Continues with the next piece if there are no blocks left. After the last one, it stores the digest and returns true.
+    fn is_at_end(&mut self) -> bool {
+        while self.blocks.is_empty() {
+            let Some(piece) = self.pieces.next() else {
+                self.finish();
+                return true;
+            };
+            self.bytes += piece.len() as u64;
+            let missing = if self.partial_bytes == 0 { 0 } else { BLOCK_BYTES - self.partial_bytes };
+            let (start, rest) = piece.split_at(missing.min(piece.len()));
+            self.add_partial(start);
+            let (blocks, end) = rest.as_chunks();
+            self.blocks = blocks;
+            self.add_partial(end);
+        }
+        false
+    }
+
+    /// Adds bytes to the partial block, which they do not exceed.
+    fn add_partial(&mut self, bytes: &[u8]) {
+        let free = self.partial.iter_mut().skip(self.partial_bytes);
+        free.zip(bytes).for_each(|(free, byte)| *free = *byte);
+        self.partial_bytes += bytes.len();
+        if self.partial_bytes == BLOCK_BYTES {
+            compress256(&mut self.state, from_ref(&self.partial));
+            self.partial_bytes = 0;
+        }
+    }
+
+    /// Adds the padding: a one bit, zeros, and the length in bits as the last eight bytes of a block.
+    fn finish(&mut self) {
+        const LENGTH_BYTES: usize = 8;
+        let length = (self.bytes * 8).to_be_bytes();
+        self.add_partial(&[0x80]);
+        let used = self.partial_bytes;
+        let zeros = if used + LENGTH_BYTES <= BLOCK_BYTES { 0 } else { BLOCK_BYTES - used };
+        self.add_partial(&[0; BLOCK_BYTES][..zeros]);
+        let zeros = BLOCK_BYTES - LENGTH_BYTES - self.partial_bytes;
+        self.add_partial(&[0; BLOCK_BYTES][..zeros]);
+        self.add_partial(&length);
+        for (bytes, word) in self.digest.as_chunks_mut().0.iter_mut().zip(self.state) {
+            *bytes = word.to_be_bytes();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sha2::{Digest as _, Sha256};
+
+    use super::*;
+
+    #[test]
+    fn digests_are_those_of_single_messages() {
+        let bytes = Bytes::from((0..40_000_u32).map(|number| (number * 7 % 251) as u8).collect::<Vec<_>>());
+        // Lengths around those of a block, its padding, and a piece.
+        let lengths = [0, 1, 55, 56, 63, 64, 65, 119, 120, 128, 4095, 4096, 4097, 12_345, 40_000, 3, 0];
+        for piece_bytes in [1, 37, 64, 100, 4096, 40_000] {
+            let messages: Vec<Vec<Bytes>> = lengths
+                .iter()
+                .map(|length| {
+                    let message = bytes.slice(..*length);
+                    (0..*length)
+                        .step_by(piece_bytes)
+                        .map(|at| message.slice(at..(at + piece_bytes).min(*length)))
+                        .collect()
+                })
+                .collect();
+            for count in 0..=messages.len() {
+                let messages: Vec<&[Bytes]> = messages.iter().take(count).map(Vec::as_slice).collect();
+                let expected: Vec<[u8; 32]> =
+                    lengths.iter().take(count).map(|length| Sha256::digest(&bytes[..*length]).into()).collect();
+                assert_eq!(sha256_of_each(&messages), expected, "{count} messages in pieces of {piece_bytes}");
+            }
+        }
+    }
+}

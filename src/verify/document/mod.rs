@@ -1,0 +1,192 @@
+//! The JSON documents that veritar writes and reads again. Each has one type, from which its schema comes, too.
+//!
+//! Documents are stored for years: within a version, fields are added, never changed or removed. A field that came later has a default and
+//! is optional in the schema, even if it is always written.
+
+mod archive;
+mod archive_origin;
+mod blobs;
+mod lineage;
+mod receipt;
+mod receipt_sizes;
+mod receipt_writing;
+mod rehearsal;
+mod series;
+
+use std::borrow::Cow;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use veritar_core::decode_text;
+
+pub use archive::{
+    Accounts, ArchiveRecord, Compared, Coverage, Finding, Inventory, LastRehearsal, Layer, ReceiptSummary, Rule,
+    SecretMember, SecretOptions, Secrets, Unverified, is_origin,
+};
+pub(crate) use blobs::first;
+pub use blobs::{Blob, RegistryBlobs, TaggedImage};
+pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
+pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
+pub use receipt_writing::{MAX_RECEIPT_BYTES, named_family};
+pub use rehearsal::{RehearsalReport, RehearsedArchive, Restored, Step};
+pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};
+
+/// The name by which reports identify veritar. It must not change, because stored reports are recognised by it.
+pub const TOOL_NAME: &str = "veritar";
+
+/// The report on one or several archives. `A` is a list of them.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Document")]
+pub struct Report<A> {
+    schema: u32,
+    tool: Tool,
+    verdict: Overall,
+    /// Start of the verification (RFC 3339).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub started: Option<Timestamp>,
+    /// End of the verification (RFC 3339).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub finished: Option<Timestamp>,
+    /// The archives.
+    pub archives: A,
+    /// Files in the given folders that were not verified, because nothing shows that they are backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unchecked: Vec<String>,
+}
+
+impl<A> Report<A> {
+    /// The report on `archives`, whose verdict is `verdict`.
+    pub fn new(verdict: Overall, archives: A) -> Self {
+        Self {
+            schema: 1,
+            tool: Tool::default(),
+            verdict,
+            started: None,
+            finished: None,
+            archives,
+            unchecked: Vec::new(),
+        }
+    }
+}
+
+/// The archives in a document by veritar, whatever it says about them together: a report, an audit or a receipt.
+#[derive(Debug, Deserialize)]
+struct AnyDocument {
+    tool: Tool,
+    #[serde(default)]
+    archives: Option<Vec<ArchiveRecord>>,
+    #[serde(default)]
+    report: Option<Box<AnyDocument>>,
+}
+
+/// The archives in a report, an audit or a receipt.
+///
+/// # Errors
+/// Why it is none of them.
+pub fn reported_archives(json: &[u8]) -> Result<Vec<ArchiveRecord>, String> {
+    let document: AnyDocument = serde_json::from_slice(&decode_text(json)).map_err(|error| match error.classify() {
+        serde_json::error::Category::Data => format!("not a receipt or report by veritar: {error}"),
+        _ => format!("invalid JSON: {error}"),
+    })?;
+    let archives = document.report.and_then(|report| report.archives).or(document.archives);
+    archives.filter(|_| document.tool.is_this()).ok_or_else(|| "not a receipt or report by veritar".to_owned())
+}
+
+/// The program that wrote a document.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Tool {
+    name: Cow<'static, str>,
+    #[serde(default)]
+    version: Cow<'static, str>,
+}
+
+/// This program.
+impl Default for Tool {
+    fn default() -> Self {
+        Self { name: Cow::Borrowed(TOOL_NAME), version: Cow::Borrowed(env!("CARGO_PKG_VERSION")) }
+    }
+}
+
+impl Tool {
+    /// Whether it is this program, in any version.
+    pub fn is_this(&self) -> bool {
+        self.name == TOOL_NAME
+    }
+}
+
+/// The verdict on one or several archives.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Overall {
+    /// All pass.
+    Pass,
+    /// At least one fails.
+    Fail,
+    /// At least one is inconclusive, none fails.
+    Inconclusive,
+    /// At least one could not be read, none fails.
+    #[default]
+    Error,
+}
+
+impl Overall {
+    /// All verdicts, in the order of counts.
+    pub const ALL: [Self; 4] = [Self::Pass, Self::Fail, Self::Inconclusive, Self::Error];
+
+    /// The name used in every output.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Pass => "pass",
+            Self::Fail => "fail",
+            Self::Inconclusive => "inconclusive",
+            Self::Error => "error",
+        }
+    }
+}
+
+/// Text, or bytes that are not valid UTF-8.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum TextOrBytes<'a> {
+    /// Valid UTF-8.
+    Text(Cow<'a, str>),
+    /// Anything else.
+    Bytes {
+        /// The bytes in base64.
+        bytes: String,
+    },
+}
+
+impl<'a> TextOrBytes<'a> {
+    /// The text or the bytes.
+    pub fn of(bytes: &'a [u8]) -> Self {
+        match std::str::from_utf8(bytes) {
+            Ok(text) => Self::Text(Cow::Borrowed(text)),
+            Err(_) => Self::Bytes { bytes: BASE64_STANDARD.encode(bytes) },
+        }
+    }
+
+    /// The same without a reference.
+    pub fn into_owned(self) -> TextOrBytes<'static> {
+        match self {
+            Self::Text(text) => TextOrBytes::Text(Cow::Owned(text.into_owned())),
+            Self::Bytes { bytes } => TextOrBytes::Bytes { bytes },
+        }
+    }
+
+    /// The bytes.
+    ///
+    /// # Errors
+    /// They are not in base64.
+    pub fn into_bytes(self) -> Result<Vec<u8>, String> {
+        match self {
+            Self::Text(text) => Ok(text.into_owned().into_bytes()),
+            Self::Bytes { bytes } => BASE64_STANDARD.decode(bytes).map_err(|error| format!("invalid base64: {error}")),
+        }
+    }
+}

@@ -1,0 +1,361 @@
+//! The receipt of a backup, `NAME.manifest.json`, and the report beside a failed one.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize};
+use veritar_core::code::Severity;
+use veritar_core::decode_text;
+
+use super::{ArchiveRecord, Overall, ReceiptSummary, Report, Tool};
+
+/// The receipt of a backup: the commands that ran, the result and the verifier's report. Times are RFC 3339.
+///
+/// It contains no secrets, and text from elsewhere is escaped.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Receipt {
+    #[serde(default)]
+    schema: u32,
+    #[serde(default)]
+    tool: Tool,
+    /// What was backed up.
+    #[serde(default)]
+    pub product: String,
+    /// File name of the archive; empty if the run ended before it was chosen.
+    pub archive: String,
+    /// The series that the archive belongs to, such as `swarm-HOST`.
+    #[serde(default)]
+    pub family: String,
+    /// Sequence number within the family. It orders archives, because clocks can be set back.
+    #[serde(default)]
+    pub sequence: u64,
+    /// The machine that wrote it; `null` if the series belongs to all machines, and in receipts of the first release.
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "Option::is_none")]
+    pub machine: Option<Machine>,
+    /// The entry of the plan that wrote it, if several entries of that plan share the series.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan_entry: Option<String>,
+    /// The secrets that open the archive; `null` in receipts of the first release.
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "Option::is_none")]
+    pub secret: Option<SecretId>,
+    /// Start time of the run.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    pub created: Timestamp,
+    /// End time of the run; in a receipt, when the archive was complete.
+    #[serde(default)]
+    #[schemars(with = "Option<String>")]
+    pub finished: Option<Timestamp>,
+    /// The verdict on the archive; `error` if it is incomplete.
+    #[serde(default)]
+    pub verdict: Overall,
+    /// Size of the archive; 0 if it is incomplete.
+    pub bytes: u64,
+    /// Size of the archive's content before compression, if the archive passed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content_bytes: Option<u64>,
+    /// The content sizes of the good backups before this one, the oldest first. They are repeated here because
+    /// retention deletes the receipts of those backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier_content_bytes: Vec<u64>,
+    /// Digests of the archive file.
+    #[serde(default)]
+    pub digests: BTreeMap<String, String>,
+    /// What is known about the backup and its source, such as `host`.
+    #[serde(default)]
+    pub facts: BTreeMap<String, String>,
+    /// Compression and encryption.
+    #[serde(default)]
+    pub sealed: Option<EncodingInfo>,
+    /// The first bytes of an archive that is encrypted with OpenPGP, in base64: all before the first byte of ciphertext. These are the
+    /// session-key packets and the start of the encrypted packet, without which nothing can be decrypted. Only the file beside the archive has
+    /// them, because passphrases can be tried on them as on the archive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encryption_header: Option<String>,
+    /// The PAR2 files of the archive, if any were requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redundancy: Option<Redundancy>,
+    /// The bytes that were verified.
+    #[serde(default, deserialize_with = "if_known")]
+    pub verified: Option<VerifiedBytes>,
+    /// Whether the archive was read back from the disk before it was published.
+    #[serde(default)]
+    pub read_back: bool,
+    /// The lock of the archive in an object store, if one was requested.
+    #[serde(default)]
+    pub object_lock: Option<LockInfo>,
+    /// The commands that ran.
+    #[serde(default)]
+    pub ran: Vec<CommandInfo>,
+    /// Warnings.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+    /// The warnings that the last good backup of the series did not have, those of the verification included: what someone should look
+    /// at although the archive is good.
+    #[serde(default)]
+    #[schemars(skip_serializing_if = "Vec::is_empty")]
+    pub new_warnings: Vec<String>,
+    /// Errors. With the verdict `pass`, they do not affect the archive.
+    #[serde(default)]
+    pub troubles: Vec<String>,
+    /// The verification report, in the format of `verify --format json`.
+    #[serde(default)]
+    pub report: Option<Report<Vec<ArchiveRecord>>>,
+}
+
+/// The machine that wrote a backup. Hosts can share a name.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Machine {
+    /// Digest of its identifier.
+    pub id: String,
+    /// Its host name.
+    pub host: String,
+    /// Whether the receipts of the series that name no machine belong to this one, because it has continued them first.
+    #[serde(default)]
+    pub owns_unnamed: bool,
+    /// A number that stays the same when the host is renamed, and differs between clones with one identifier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lineage: Option<u64>,
+    /// The names that the host had before, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_hosts: Vec<String>,
+    /// The last start of the machine. Two machines that run at the same time are not one renamed host.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<Boot>,
+}
+
+/// One start of a machine's kernel.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Boot {
+    /// Digest of the random identifier that the kernel chose.
+    pub id: String,
+    /// When the kernel started (RFC 3339).
+    #[schemars(with = "String")]
+    pub started: Timestamp,
+}
+
+/// Stands for the secrets that open an archive, and says nothing about them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SecretId {
+    /// A random number. Archives that the same secrets open have the same one.
+    pub id: String,
+    /// The first backup with them (RFC 3339).
+    #[schemars(with = "String")]
+    pub since: Timestamp,
+    /// The identifiers of further archives of the series that these secrets were seen to open.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub also_opens: Vec<String>,
+    /// Digests of the keys that the archive is encrypted to.
+    #[serde(default)]
+    pub recipients: Vec<String>,
+    /// Digest of the unlock key without which the content is of no use.
+    #[serde(default)]
+    pub unlock_key: Option<String>,
+}
+
+/// The lock of an archive in an object store.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct LockInfo {
+    /// `governance` or `compliance`.
+    pub mode: Cow<'static, str>,
+    /// When it ends; `null` as long as the archive is not locked.
+    #[serde(default)]
+    #[schemars(with = "Option<String>")]
+    pub until: Option<Timestamp>,
+}
+
+/// The PAR2 files beside an archive. They are written after the receipt, so they are missing if the run ended before.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Redundancy {
+    /// The requested size of the recovery data, in percent of the archive.
+    pub percent: u8,
+    /// Size of a block.
+    pub block_bytes: u64,
+    /// Blocks of the archive.
+    pub blocks: usize,
+    /// How many damaged blocks can be replaced.
+    pub recovery_blocks: usize,
+    /// Their file names.
+    pub files: Vec<String>,
+}
+
+/// Compression and encryption of the archive.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct EncodingInfo {
+    /// `none`, or the format of the compression.
+    pub compression: Cow<'static, str>,
+    /// `none`, or the format of the encryption.
+    pub encryption: Cow<'static, str>,
+    /// Number of passphrases; each can decrypt the archive.
+    #[serde(default)]
+    pub passphrases: usize,
+    /// Certificate files; the owner of each can decrypt the archive.
+    #[serde(default)]
+    pub certificates: Vec<String>,
+}
+
+/// The bytes that were verified.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum VerifiedBytes {
+    /// The archive file.
+    AsWritten,
+    /// The archive before compression and encryption, because there is no key to decrypt it. Of the archive file, only the
+    /// digests are known.
+    #[serde(rename = "before-sealing")]
+    BeforeEncryption,
+}
+
+/// A command that ran.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct CommandInfo {
+    /// Its purpose.
+    pub says: String,
+    /// The shell command, without secrets.
+    pub command: String,
+    /// When it started.
+    pub started: String,
+    /// How long it ran.
+    pub seconds: Option<f64>,
+    /// Its exit status.
+    pub end: String,
+    /// Bytes of its standard output.
+    pub bytes: u64,
+    /// The last lines of its standard error.
+    pub said: Vec<String>,
+}
+
+impl Receipt {
+    /// The receipt of a run that has just started.
+    pub fn new(product: &str, created: Timestamp) -> Self {
+        Self { schema: 1, product: product.to_owned(), created, ..Self::default() }
+    }
+
+    /// Parses a receipt of any release.
+    ///
+    /// # Errors
+    /// It is damaged, or no receipt.
+    pub fn parse(json: &[u8]) -> Result<Self, serde_json::Error> {
+        serde_json::from_slice(&decode_text(json))
+    }
+
+    /// The same without what grows with the archive and the number of commands: there can be thousands of receipts.
+    pub fn without_details(mut self) -> Self {
+        self.ran = Vec::new();
+        for archive in self.report.iter_mut().flat_map(|report| &mut report.archives) {
+            *archive = ArchiveRecord { bytes: archive.bytes, accounts: archive.accounts, ..ArchiveRecord::default() };
+        }
+        self
+    }
+
+    /// A fact by its name; empty if it is unknown.
+    pub fn fact(&self, name: &str) -> &str {
+        self.facts.get(name).map_or("", String::as_str)
+    }
+
+    /// The [identifier](SecretId::id) of its secrets as it is stored. It is empty in some receipts of earlier releases.
+    pub fn stored_secret_id(&self) -> &str {
+        self.secret.as_ref().map_or("", |secret| &secret.id)
+    }
+
+    /// The [identifier](SecretId::id) of its secrets. Receipts without one share an identifier within their family.
+    pub fn secret_id(&self) -> Cow<'_, str> {
+        match self.stored_secret_id() {
+            "" => Cow::Owned(format!("first:{}", self.family)),
+            id => Cow::Borrowed(id),
+        }
+    }
+
+    /// Whether the receipts show that one secret opens both this archive and that of `other`.
+    pub fn secret_opens(&self, other: &Self) -> bool {
+        let other_id = other.secret_id();
+        let mut further_ids = self.secret.iter().flat_map(|secret| &secret.also_opens);
+        let has_same_id = self.secret_id() == other_id || further_ids.any(|id| *id == other_id);
+
+        // An identifier is inherited while secrets are added and removed, so two archives can share it and no secret.
+        let has_common_recipient = self.recipients().iter().any(|recipient| other.recipients().contains(recipient));
+        let needs_no_known_secret = other.is_unencrypted() || other.secret.is_none();
+        has_same_id && (has_common_recipient || needs_no_known_secret || !(self.needs_a_key() || other.needs_a_key()))
+    }
+
+    /// Digests of the keys that the archive is encrypted to. Receipts of the first releases have none.
+    pub fn recipients(&self) -> &[String] {
+        self.secret.as_ref().map_or(&[], |secret| &secret.recipients)
+    }
+
+    /// Whether the receipt says that the archive is not encrypted.
+    pub fn is_unencrypted(&self) -> bool {
+        self.sealed.as_ref().is_some_and(|sealed| sealed.encryption == "none")
+    }
+
+    /// Whether only the keys of its recipients open the archive, and no passphrase.
+    fn needs_a_key(&self) -> bool {
+        !self.recipients().is_empty() && self.sealed.as_ref().is_none_or(|sealed| sealed.passphrases == 0)
+    }
+
+    /// Sorts the receipts of a series. The sequence number comes first, because clocks can be set back.
+    pub fn order_in_series(&self) -> (u64, Timestamp, &str) {
+        (self.sequence, self.created, &self.archive)
+    }
+
+    /// The name of the host that wrote the archive, if the receipt names a machine.
+    pub fn host(&self) -> Option<&str> {
+        self.machine.as_ref().map(|machine| machine.host.as_str())
+    }
+
+    /// What is known about its origin: the facts, and the name and identifier of the machine as `host` and `machine`.
+    pub fn origin(&self) -> BTreeMap<String, String> {
+        let mut facts = self.facts.clone();
+        if let Some(machine) = &self.machine {
+            facts.entry("host".to_owned()).or_insert_with(|| machine.host.clone());
+            facts.insert("machine".to_owned(), machine.id.clone());
+        }
+        facts
+    }
+
+    /// Whether the archive passed.
+    pub fn has_passed(&self) -> bool {
+        self.verdict == Overall::Pass
+    }
+
+    /// Whether a lock was requested, and the archive has none.
+    pub fn is_unlocked(&self) -> bool {
+        self.object_lock.as_ref().is_some_and(|lock| lock.until.is_none())
+    }
+
+    /// The first error of the run, or else the first finding that fails its archive.
+    pub fn first_error(&self) -> Option<&str> {
+        let mut findings = self.archive_report().into_iter().flat_map(|archive| &archive.findings);
+        let finding = findings.find(|finding| finding.severity == Severity::Error);
+        self.troubles.first().or(finding.map(|finding| &finding.message)).map(String::as_str)
+    }
+
+    /// The verifier's report on the archive.
+    pub fn archive_report(&self) -> Option<&ArchiveRecord> {
+        self.report.as_ref()?.archives.first()
+    }
+
+    /// The size of the archive's content before compression, if it is known. Receipts of earlier releases have it only
+    /// in their report.
+    pub fn content_size(&self) -> Option<u64> {
+        self.content_bytes.or_else(|| Some(self.archive_report()?.accounts?.payload_bytes))
+    }
+}
+
+impl From<Receipt> for ReceiptSummary {
+    fn from(receipt: Receipt) -> Self {
+        let facts = receipt.origin();
+        let Receipt { product, family, sequence, created, bytes, .. } = receipt;
+        Self { product, series: family, sequence, created, bytes, facts, ended: false }
+    }
+}
+
+/// Later releases may verify something else.
+fn if_known<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<VerifiedBytes>, D::Error> {
+    let value = serde_json::Value::deserialize(deserializer)?;
+    Ok(VerifiedBytes::deserialize(value).ok())
+}

@@ -1,0 +1,66 @@
+//! Compares the size of a backup with the sizes of the earlier backups of its series.
+
+use veritar_core::human_bytes;
+
+use super::{Receipt, VerifiedBytes};
+
+/// The number of earlier backups that show what size is usual.
+const MAX_COMPARED: usize = 9;
+
+impl Receipt {
+    /// Copies the sizes of the last good backups into this receipt. `series` lists the oldest receipt first.
+    pub fn inherit_sizes(&mut self, series: &[Receipt]) {
+        let mut sizes = Vec::new();
+        for earlier in series.iter().filter(|earlier| earlier.has_passed()) {
+            // A receipt that carries a history also knows the backups whose receipts are gone.
+            if !earlier.earlier_content_bytes.is_empty() {
+                sizes.clone_from(&earlier.earlier_content_bytes);
+            }
+            sizes.extend(earlier.content_size());
+        }
+        sizes.drain(..sizes.len().saturating_sub(MAX_COMPARED));
+        self.earlier_content_bytes = sizes;
+    }
+
+    /// Whether the size of this product's backups says how much data they hold. The log of a swarm shrinks regularly,
+    /// because the engine replaces it with a snapshot.
+    pub fn has_steady_size(&self) -> bool {
+        self.product != "swarm"
+    }
+
+    /// The median size of the earlier backups, if this backup holds less than half as much.
+    pub fn usual_size_if_shrunk(&self) -> Option<u64> {
+        let mut sizes = self.earlier_content_bytes.clone();
+        sizes.sort_unstable();
+        let usual = *sizes.get(sizes.len().checked_sub(1)? / 2)?;
+        (self.has_steady_size() && self.content_size()? < usual / 2).then_some(usual)
+    }
+
+    /// Records the size of a good archive's content, and warns if it is much less than usual.
+    pub fn set_content_bytes(&mut self, bytes: u64) {
+        self.content_bytes = Some(bytes);
+        if let Some(usual) = self.usual_size_if_shrunk() {
+            self.add_warning(format!(
+                "the data shrank: {} instead of {} as usual; check whether something is missing, while older archives still have it",
+                human_bytes(bytes),
+                human_bytes(usual)
+            ));
+        }
+    }
+
+    /// The verified size of an earlier archive, for the rule `min-size-ratio`. `None` if the sizes are not comparable: it did
+    /// not pass, or its compression, encryption or verification differ.
+    pub fn comparable_bytes(&self, previous: &Self) -> Option<u64> {
+        let (before, now) = (previous.sealed.as_ref()?, self.sealed.as_ref()?);
+        let is_comparable = previous.has_passed()
+            && before.compression == now.compression
+            && before.encryption == now.encryption
+            && previous.verified == self.verified;
+        match previous.verified? {
+            _ if !is_comparable => None,
+            VerifiedBytes::AsWritten => Some(previous.bytes),
+            // `bytes` is the compressed size; only the report has the size before.
+            VerifiedBytes::BeforeEncryption => Some(previous.archive_report()?.bytes),
+        }
+    }
+}

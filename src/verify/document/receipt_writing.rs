@@ -1,0 +1,79 @@
+//! Fills in a receipt and serializes it.
+
+use std::borrow::Cow;
+
+use jiff::Timestamp;
+use veritar_io::ObjectLock;
+
+use super::{LockInfo, Receipt, VerifiedBytes};
+
+/// Limit for a receipt: far more than a report with many findings needs.
+pub const MAX_RECEIPT_BYTES: u64 = 16 << 20;
+
+impl Receipt {
+    /// Puts the backup into the series that the user has named. Such a series belongs to all machines.
+    pub fn set_named_series(&mut self, name: &str) {
+        self.family = named_family(&self.product, name);
+        self.machine = None;
+    }
+
+    /// The JSON document.
+    pub fn to_json(&self) -> Vec<u8> {
+        // Cannot fail: all map keys are strings.
+        let serialize = |receipt: &Self| {
+            let mut json = serde_json::to_vec_pretty(receipt).unwrap_or_default();
+            json.push(b'\n');
+            json
+        };
+        let json = serialize(self);
+        if json.len() as u64 <= MAX_RECEIPT_BYTES {
+            return json;
+        }
+        // A report with very many findings must not prevent the archive from being published.
+        let mut short = self.clone();
+        short.report = None;
+        short.warnings.push("the verification report was omitted because it is too large".to_owned());
+        serialize(&short)
+    }
+
+    /// Records a fact about the backup, such as its host.
+    pub fn add_fact(&mut self, name: &str, value: String) {
+        self.facts.insert(name.to_owned(), value);
+    }
+
+    /// Adds a warning, unless it is there already.
+    pub fn add_warning(&mut self, warning: String) {
+        if !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
+    }
+
+    /// Records which bytes were verified, and warns if these were not the stored ones.
+    pub fn set_verified(&mut self, verified: VerifiedBytes) {
+        self.verified = Some(verified);
+        if verified == VerifiedBytes::BeforeEncryption {
+            self.add_warning(
+                "the archive was verified before its encryption, because only the recipients can decrypt it".to_owned(),
+            );
+        }
+    }
+
+    /// Notes that the archive is to be locked. Until it is, `veritar status` does not count it.
+    pub fn set_object_lock(&mut self, lock: Option<ObjectLock>) {
+        self.object_lock = lock.map(|lock| LockInfo { mode: Cow::Borrowed(lock.mode.as_str()), until: None });
+    }
+
+    /// Records the end of the object lock.
+    pub fn set_locked_until(&mut self, end: Timestamp) {
+        if let Some(lock) = &mut self.object_lock {
+            lock.until = Some(end);
+            let locked = format!("until {end} ({})", lock.mode);
+            self.add_fact("locked", locked);
+        }
+    }
+}
+
+/// The family of the backups of `product` in a series that the user has named.
+pub fn named_family(product: &str, series: &str) -> String {
+    format!("{product}/{series}")
+}

@@ -1,0 +1,126 @@
+//! Finds archives, gives each its verdict, and repairs damaged ones.
+//!
+//! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
+//!
+//! [`verify()`] reads an [`Archive`] once through all its layers, feeds the members to the hashers, probes and rules, and returns
+//! an [`Outcome`] with a [`Verdict`]. A damaged archive is a result, not an [`Error`]. [`walk()`], [`read_members`] and
+//! [`member_digests`] read an archive without applying rules. Their result is [`Unsettled`] until every layer has been checked.
+//!
+//! | part | main items | job |
+//! |---|---|---|
+//! | `search` | [`FoundArchives`] | Finds the backups in directories and object stores. |
+//! | `records` | [`sidecar_records`] | Reads the receipts, checksum files and signatures next to an archive. |
+//! | `digest` | [`Digests`], [`MemberHasher`] | Hashes the archive and its members. |
+//! | `compare` | [`Record`], [`MemberComparison`] | Compares an archive with recorded digests, and members with members. |
+//! | [`document`] | [`document::Receipt`] | Defines the JSON documents that veritar writes and reads again. |
+//! | `parity`, `repair` | `write_parity`, `repair` | Write PAR2 files and repair archives. They need the feature `parity`. |
+//!
+//! # Example
+//!
+//! ```
+//! use veritar_core::KnownSecrets;
+//! use veritar_io::MemorySource;
+//! use veritar_verify::{Archive, Verdict, VerifyOptions, verify};
+//! # std::env::set_current_dir("../..")?;
+//!
+//! let mut bytes = std::fs::read("corpus/good/ucp-mke-3.4.5.tar")?;
+//! bytes.truncate(bytes.len() / 2);
+//! let archive = Archive::from_source("half.tar", Box::new(MemorySource::new(bytes)));
+//!
+//! let outcome = verify(archive, &VerifyOptions::default(), &mut KnownSecrets::default())?;
+//! assert_eq!(outcome.verdict, Verdict::Fail);
+//! assert!(outcome.findings.iter().any(|finding| finding.code.id == "tar/truncated"));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Design
+//!
+//! - The same data should get the same verdict wherever it is stored. A directory that a rule set recognises is packed while it is
+//!   read (`folder.rs`). Sidecar files that belong to the backup are read like further members (`beside.rs`). A member that no rule
+//!   describes is checked like a file of its own (`member_archive.rs`).
+//! - The content digest covers the type, path, size, link target and content of every member. It does not depend on the layers
+//!   around them. MD5 and SHA-1 are only computed for listings, and are kept out of [`Digests`].
+//! - Hashing takes nine tenths of the time for a plain tar. `--archive-hash none` halves it.
+//! - A salvaged archive has new, valid checksums, so it would pass. It is therefore marked in a global header.
+//! - A repaired archive is encrypted with the session key of the damaged one, because the certificates of its recipients are
+//!   rarely at hand during a restore.
+
+mod archive;
+mod backup_manifest;
+mod beside;
+mod compare;
+mod digest;
+pub mod document;
+mod error;
+mod folder;
+mod member_archive;
+mod member_content;
+mod members;
+mod nested;
+mod objects;
+mod options;
+mod outcome;
+#[cfg(feature = "parity")]
+mod parity;
+mod reader;
+mod records;
+#[cfg(feature = "parity")]
+mod recovery;
+mod registry;
+mod relaxed;
+#[cfg(feature = "parity")]
+mod repair;
+mod search;
+mod secret_members;
+mod settle;
+mod severity_overrides;
+mod verification;
+mod verifier;
+
+pub use archive::Archive;
+pub use backup_manifest::BackupManifest;
+pub use compare::members::{
+    ComparedMember, Difference, DifferenceCounts, Differences, InvalidPattern, MemberComparison, NamePattern, Owner,
+    PathFilter, Property, TooManyMembers,
+};
+pub use compare::{
+    ChecksumList, ChecksumScope, Comparison, ContentSummary, ListingError, Record, is_jsonl, is_other_listing,
+    read_jsonl,
+};
+pub use digest::{
+    ArchiveDigests, ArchiveHasher, ContentHasher, DigestHasher, Digests, HashAlgorithms, HashedContent,
+    HashingPanicked, LegacyAlgorithms, LegacyDigests, LegacyMemberHasher, MemberHasher,
+};
+pub use error::{Damaged, Error};
+pub use member_content::{Member, read_members};
+pub use members::{MemberDigest, MemberDigester, member_digests};
+pub use nested::{OuterArchive, OuterArchives, share_protection};
+pub use options::{Progress, ReadOptions};
+pub use outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
+#[cfg(feature = "parity")]
+pub use parity::{ParityLayout, Percent, write_parity};
+pub use reader::{ArchiveReader, walk};
+pub use records::{
+    FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, detached_signatures, par2_base,
+    paths_in_checksum_lists, records_in_shared_lists, resolved_path, sidecar_paths, sidecar_records,
+};
+#[cfg(feature = "parity")]
+pub use repair::{
+    BitEvidence, ExpectedMembers, NewArchive, Recovered, Repair, RepairChange, RepairError, RepairRequest, Repaired,
+    assess_members, repair, write_salvaged_tar,
+};
+pub use search::{FoundArchives, HOLD_SUFFIX, has_archive_suffix};
+pub use settle::{ReadOutcome, Settled, Unsettled};
+pub use severity_overrides::{SeverityLocked, SeverityOverrides};
+pub use verification::{VerifyOptions, verify, verify_inside, verify_with_digests};
+
+// An outcome contains these. They are repeated here so that reports need no dependency on the readers.
+pub use veritar_archive::WalkSummary;
+pub use veritar_archive::tar::ByteCounts;
+pub use veritar_envelope::LayerReport;
+
+// Only the tests, benchmarks and fuzz targets use these.
+pub use digest::hash_source;
+#[cfg(feature = "parity")]
+pub use parity::{Parity, ParityAssessment, ParityError};
+pub use records::recorded_start;

@@ -1,0 +1,146 @@
+//! Finds the intact packets in a PAR2 file, whatever lies between them.
+//!
+//! ```text
+//! magic (8) │ length (8) │ MD5 of the rest (16) │ set (16) │ type (16) │ body
+//! ```
+
+#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::as_conversions)]
+
+use std::io;
+
+use md5::{Digest as _, Md5};
+use parmesan::packet::{TYPE_FILE_DESC, TYPE_IFSC, TYPE_MAIN, TYPE_RECOVERY};
+use veritar_core::{bytes_at, le_u32, le_u64, to_u64, to_usize};
+use veritar_io::ReadAt;
+
+/// An MD5, which also serves as an identifier.
+pub(super) type Hash = [u8; 16];
+
+pub(super) const MAGIC: &[u8] = b"PAR2\0PKT";
+
+const HEADER_BYTES: u64 = 64;
+
+/// The MD5 of a packet covers it from here.
+const HASHED_FROM: u64 = 32;
+
+/// The header and the exponent.
+pub(super) const RECOVERY_HEADER_BYTES: u64 = 68;
+
+/// Limit for other packets than recovery blocks. The largest has 20 bytes for each of 32768 blocks.
+const MAX_BODY_BYTES: u64 = 1 << 20;
+
+/// Bytes read at a time to find packets, and to check large ones.
+const SEARCH_BYTES: u64 = 64 << 10;
+const READ_BYTES: u64 = 4 << 20;
+
+/// Damaged packets may add up to this many times the size of their file. Each of them can claim all the rest of it.
+const MAX_REREADS: u64 = 8;
+
+pub(super) enum Packet {
+    /// The block size and the files of the set.
+    Main(Vec<u8>),
+    /// Name, size and MD5 of a file.
+    Description(Vec<u8>),
+    /// The checksums of a file's blocks.
+    Checksums(Vec<u8>),
+    /// Where the data of a recovery block is.
+    Recovery { exponent: u32, offset: u64, bytes: u64 },
+}
+
+/// Passes the intact packets of `file` to `receive`, each with its set, as long as that returns true. Without `with_recovery`, recovery blocks
+/// are skipped unread.
+pub(super) fn scan(
+    file: &dyn ReadAt,
+    with_recovery: bool,
+    mut receive: impl FnMut(Hash, Packet) -> bool,
+) -> io::Result<()> {
+    let mut window = Window { file, start: 0, bytes: Vec::new() };
+    let (mut position, mut budget) = (0, file.size().saturating_mul(MAX_REREADS));
+    while let Some(start) = window.find_magic(position)? {
+        position = start.saturating_add(to_u64(MAGIC.len()));
+        let header = window.read(start, RECOVERY_HEADER_BYTES)?;
+        let (length, exponent) = (le_u64(header, 8), le_u32(header, 64));
+        let [Some(md5), Some(set), Some(kind)] = [16, 32, 48].map(|offset| bytes_at::<16>(header, offset)) else {
+            break;
+        };
+        let (end, body_bytes) = (start.saturating_add(length), length.saturating_sub(HEADER_BYTES));
+        let is_recovery = kind == TYPE_RECOVERY;
+        if body_bytes == 0 || length % 4 != 0 || end > file.size() || !is_recovery && body_bytes > MAX_BODY_BYTES {
+            continue;
+        }
+        if is_recovery && !with_recovery {
+            position = end;
+            continue;
+        }
+        if length > budget {
+            continue;
+        }
+        if window.md5(start.saturating_add(HASHED_FROM), end)? != md5 {
+            budget = budget.saturating_sub(length);
+            continue;
+        }
+        position = end;
+        let mut body = || window.read(start.saturating_add(HEADER_BYTES), body_bytes).map(<[u8]>::to_vec);
+        let packet = match kind {
+            TYPE_MAIN => Packet::Main(body()?),
+            TYPE_FILE_DESC => Packet::Description(body()?),
+            TYPE_IFSC => Packet::Checksums(body()?),
+            TYPE_RECOVERY => {
+                let offset = start.saturating_add(RECOVERY_HEADER_BYTES);
+                Packet::Recovery { exponent, offset, bytes: end.saturating_sub(offset) }
+            }
+            _ => continue,
+        };
+        if !receive(set, packet) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// The part of a file that was read last. In a store, each read is a request.
+struct Window<'a> {
+    file: &'a dyn ReadAt,
+    start: u64,
+    bytes: Vec<u8>,
+}
+
+impl Window<'_> {
+    /// All that is known from `offset` on: at least `wanted` bytes, unless the file ends.
+    fn rest(&mut self, offset: u64, wanted: u64) -> io::Result<&[u8]> {
+        let left = self.file.size().saturating_sub(offset);
+        let end = self.start.saturating_add(to_u64(self.bytes.len()));
+        if offset < self.start || offset.saturating_add(wanted.min(left)) > end {
+            self.bytes.resize(to_usize(wanted.max(SEARCH_BYTES).min(left)), 0);
+            self.start = offset;
+            self.file.read_padded(offset, u64::MAX, &mut self.bytes)?;
+        }
+        Ok(self.bytes.get(to_usize(offset.saturating_sub(self.start))..).unwrap_or_default())
+    }
+
+    fn read(&mut self, offset: u64, wanted: u64) -> io::Result<&[u8]> {
+        let rest = self.rest(offset, wanted)?;
+        Ok(rest.get(..to_usize(wanted)).unwrap_or(rest))
+    }
+
+    fn find_magic(&mut self, mut offset: u64) -> io::Result<Option<u64>> {
+        loop {
+            let rest = self.rest(offset, HEADER_BYTES)?;
+            if to_u64(rest.len()) < HEADER_BYTES {
+                return Ok(None);
+            }
+            match memchr::memmem::find(rest, MAGIC) {
+                Some(found) => return Ok(Some(offset.saturating_add(to_u64(found)))),
+                None => offset = offset.saturating_add(to_u64(rest.len().saturating_sub(MAGIC.len()))),
+            }
+        }
+    }
+
+    fn md5(&mut self, start: u64, end: u64) -> io::Result<Hash> {
+        let mut md5 = Md5::new();
+        for offset in (start..end).step_by(to_usize(READ_BYTES)) {
+            md5.update(self.read(offset, end.saturating_sub(offset).min(READ_BYTES))?);
+        }
+        Ok(md5.finalize().into())
+    }
+}

@@ -1,0 +1,145 @@
+//! Puts the packets of PAR2 files together as recovery sets, and checks that they fit each other.
+
+#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::as_conversions)]
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use parmesan::gf16::{MAX_INPUT_BLOCKS, ORDER};
+use veritar_core::{bytes_at, escaped_short, le_u32, le_u64, to_u64, to_usize};
+
+use super::packet::{Hash, Packet};
+
+/// Limit for all that is kept of the packets. A set with the most files and long names needs about half of it.
+const MAX_KEPT_BYTES: usize = 64 << 20;
+
+/// About what a packet takes in memory besides its body.
+const ENTRY_BYTES: usize = 128;
+
+/// The MD5 and the CRC-32 of a block.
+const CHECKSUM_BYTES: usize = 20;
+
+/// Files, and the recovery blocks for them.
+pub(super) struct RecoverySet {
+    pub(super) block_bytes: u64,
+    /// In the order in which their blocks are numbered.
+    pub(super) files: Vec<CoveredFile>,
+    /// By their exponents.
+    pub(super) recovery: BTreeMap<u32, RecoveryBlock>,
+}
+
+pub(super) struct CoveredFile {
+    pub(super) name: Vec<u8>,
+    pub(super) bytes: u64,
+    pub(super) md5: Hash,
+    pub(super) blocks: Vec<BlockChecksums>,
+}
+
+/// Of a block; the last one is padded with zeros.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct BlockChecksums {
+    pub(super) crc: u32,
+    pub(super) md5: Hash,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct RecoveryBlock {
+    /// The number of its PAR2 file.
+    pub(super) volume: usize,
+    pub(super) offset: u64,
+    bytes: u64,
+}
+
+/// The intact packets of some PAR2 files, each once.
+#[derive(Default)]
+pub(super) struct Packets {
+    pub(super) sets: BTreeMap<Hash, SetPackets>,
+    kept_bytes: usize,
+}
+
+#[derive(Default)]
+pub(super) struct SetPackets {
+    main: Option<Vec<u8>>,
+    /// By the identifier of their file.
+    descriptions: BTreeMap<Hash, Vec<u8>>,
+    checksums: BTreeMap<Hash, Vec<u8>>,
+    recovery: BTreeMap<u32, RecoveryBlock>,
+}
+
+impl Packets {
+    /// Returns whether there is room for more.
+    pub(super) fn add(&mut self, set: Hash, packet: Packet, volume: usize) -> bool {
+        let set = self.sets.entry(set).or_default();
+        let keep = |bodies: &mut BTreeMap<Hash, Vec<u8>>, body: Vec<u8>| {
+            let (file, bytes) = (bytes_at(&body, 0).unwrap_or_default(), body.len());
+            bodies.insert(file, body).map_or(Some(bytes), |old| bytes.checked_sub(old.len()).filter(|more| *more > 0))
+        };
+        let added = match packet {
+            Packet::Main(body) => set.main.is_none().then(|| set.main.insert(body).len()),
+            Packet::Description(body) => keep(&mut set.descriptions, body),
+            Packet::Checksums(body) => keep(&mut set.checksums, body),
+            // Powers repeat after `ORDER` steps.
+            Packet::Recovery { exponent, offset, bytes } => {
+                let exponent = exponent.checked_rem(ORDER).unwrap_or(0);
+                set.recovery.insert(exponent, RecoveryBlock { volume, offset, bytes }).is_none().then_some(0)
+            }
+        };
+        self.kept_bytes = self.kept_bytes.saturating_add(added.map_or(0, |bytes| bytes.saturating_add(ENTRY_BYTES)));
+        self.kept_bytes <= MAX_KEPT_BYTES
+    }
+}
+
+impl SetPackets {
+    /// Whether the set covers a file with this name; `None` as long as not all of its files are known.
+    pub(super) fn covers(&self, name: &[u8]) -> Option<bool> {
+        if self.descriptions.values().any(|body| name_in(body) == name) {
+            return Some(true);
+        }
+        file_ids(self.main.as_ref()?).all(|id| self.descriptions.contains_key(&id)).then_some(false)
+    }
+
+    /// Joins the packets into a set, or says why they are unusable. Blocks larger than `max_block_bytes` are refused, because
+    /// padding them would take too long.
+    pub(super) fn assemble(mut self, max_block_bytes: u64) -> Result<RecoverySet, String> {
+        let main = self.main.ok_or("no main packet is intact")?;
+        let block_bytes = le_u64(&main, 0);
+        if block_bytes == 0 || !block_bytes.is_multiple_of(4) || block_bytes > max_block_bytes {
+            return Err(format!("invalid block size {block_bytes}"));
+        }
+        let ids: Vec<Hash> = file_ids(&main).collect();
+        if ids.len() != to_usize(le_u32(&main, 8)) || ids.iter().collect::<BTreeSet<_>>().len() != ids.len() {
+            return Err("invalid list of files in the main packet".to_owned());
+        }
+        let (mut files, mut total) = (Vec::new(), 0_u64);
+        for id in ids {
+            let description = self.descriptions.get(&id).ok_or("no description of one of the files is intact")?;
+            let (name, bytes) = (name_in(description).to_vec(), le_u64(description, 48));
+            let count = bytes.div_ceil(block_bytes);
+            total = total.saturating_add(count);
+            if total > to_u64(MAX_INPUT_BLOCKS) {
+                return Err(format!("the files have more than {MAX_INPUT_BLOCKS} blocks"));
+            }
+            let listed = self.checksums.get(&id).and_then(|body| body.get(16..)).unwrap_or_default();
+            let block = |entry: &[u8; CHECKSUM_BYTES]| BlockChecksums {
+                md5: bytes_at(entry, 0).unwrap_or_default(),
+                crc: le_u32(entry, 16),
+            };
+            let blocks: Vec<BlockChecksums> = listed.as_chunks().0.iter().map(block).collect();
+            if to_u64(blocks.len()) != count {
+                return Err(format!("no list of the {count} blocks of {} is intact", escaped_short(&name)));
+            }
+            files.push(CoveredFile { name, bytes, md5: bytes_at(description, 16).unwrap_or_default(), blocks });
+        }
+        self.recovery.retain(|_, block| block.bytes == block_bytes);
+        Ok(RecoverySet { block_bytes, files, recovery: self.recovery })
+    }
+}
+
+/// The files that the recovery blocks cover. Others, which only have checksums, may follow.
+fn file_ids(main: &[u8]) -> impl Iterator<Item = Hash> {
+    main.get(12..).unwrap_or_default().as_chunks().0.iter().copied().take(to_usize(le_u32(main, 8)))
+}
+
+/// The name is padded with zeros.
+fn name_in(description: &[u8]) -> &[u8] {
+    description.get(56..).and_then(|name| name.split(|byte| *byte == 0).next()).unwrap_or_default()
+}

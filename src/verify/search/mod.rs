@@ -1,0 +1,219 @@
+//! Finds the backups in folders, on disk and in object stores: folders that rule sets recognise, and files by their names or first bytes.
+
+mod kind;
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use veritar_io::{ArchivePath, StoredObject};
+use veritar_rule::{BackupFolder, RuleSet, built_in_rules};
+
+use crate::compare::members::{InvalidPattern, PathFilter};
+use crate::records;
+
+pub(crate) use kind::{FileKind, kind_by_content, kind_by_name, kind_of};
+pub use kind::{HOLD_SUFFIX, has_archive_suffix};
+
+/// A pattern of `--exclude`.
+struct Exclusion {
+    pattern: String,
+    filter: PathFilter,
+    has_matched: bool,
+}
+
+/// Archives that were found, and files and folders that could not be read.
+#[derive(Default)]
+pub struct FoundArchives {
+    /// The backups, in the order of their names.
+    pub paths: Vec<ArchivePath>,
+    /// The files and directories that could not be read.
+    pub errors: Vec<(ArchivePath, io::Error)>,
+    /// Named folders in which there is none.
+    pub empty_folders: Vec<ArchivePath>,
+    /// Files and folders that `--exclude` leaves out.
+    pub excluded: Vec<ArchivePath>,
+    exclusions: Vec<Exclusion>,
+    /// Files in folders that are neither archives nor about one.
+    pub other_files: Vec<String>,
+    /// Manifests of PostgreSQL backups, whose data is in other files.
+    manifests: Vec<ArchivePath>,
+    /// Rule sets that recognise folders, besides the built-in ones.
+    own_rules: Vec<Arc<RuleSet>>,
+    /// Folders that were searched.
+    folders: BTreeSet<PathBuf>,
+    /// Objects whose content is that of no archive.
+    others: BTreeSet<ArchivePath>,
+}
+
+impl FoundArchives {
+    /// Prepares a search that skips the paths matching `exclude`. `own_rules` recognise directories that are backups, in
+    /// addition to the built-in rule sets.
+    ///
+    /// # Errors
+    /// One of the patterns is invalid.
+    pub fn new(exclude: &[String], own_rules: &[Arc<RuleSet>]) -> Result<Self, InvalidPattern> {
+        let mut found = Self { own_rules: own_rules.to_vec(), ..Self::default() };
+        for pattern in exclude {
+            let filter = PathFilter::new(std::slice::from_ref(pattern), &[])?;
+            found.exclusions.push(Exclusion { pattern: pattern.clone(), filter, has_matched: false });
+        }
+        Ok(found)
+    }
+
+    /// Folders stand for all archives in them, at any depth, in the order of their names. Other paths are taken as they are. In a later search,
+    /// objects that are no archives are not read again unless they have changed.
+    pub fn at(self, paths: &[ArchivePath]) -> Self {
+        let Self { others, exclusions, own_rules, .. } = self;
+        let mut found = Self { others, exclusions, own_rules, ..Self::default() };
+        for path in records::without_records(paths) {
+            match path.file().map(std::fs::metadata) {
+                Some(Err(error)) => found.errors.push((path.clone(), error)),
+                _ => found.add(path),
+            }
+        }
+        found.add_lone_manifests();
+        found
+    }
+
+    /// The same, but paths that cannot be read are taken as archives, too: their verification says why.
+    pub fn with_unreadable(mut self, paths: &[ArchivePath]) -> Self {
+        records::without_records(paths).for_each(|path| self.add(path));
+        self.add_lone_manifests();
+        self
+    }
+
+    /// Adds the manifests without an archive beside them, because a backup is missing there. Their verification says so.
+    fn add_lone_manifests(&mut self) {
+        let folder = |path: &ArchivePath| path.name().rsplit_once('/').map(|(folder, _)| folder.to_owned());
+        let unreadable = || self.errors.iter().map(|(path, _)| path);
+        let archives = || self.paths.iter().chain(&self.excluded).chain(unreadable());
+        // A folder can be a backup itself.
+        let used: BTreeSet<String> = archives().filter_map(folder).chain(archives().map(ArchivePath::name)).collect();
+        let manifests = std::mem::take(&mut self.manifests).into_iter();
+        self.paths.extend(manifests.filter(|path| folder(path).is_none_or(|folder| !used.contains(&folder))));
+    }
+
+    /// The patterns that have excluded nothing so far.
+    pub fn unused_patterns(&self) -> impl Iterator<Item = &str> {
+        self.exclusions.iter().filter(|exclusion| !exclusion.has_matched).map(|exclusion| exclusion.pattern.as_str())
+    }
+
+    /// Whether a path in a named folder is excluded.
+    fn is_excluded(&mut self, below: &[u8]) -> bool {
+        let mut is_excluded = false;
+        for exclusion in self.exclusions.iter_mut().filter(|exclusion| exclusion.filter.matches(below)) {
+            (exclusion.has_matched, is_excluded) = (true, true);
+        }
+        is_excluded
+    }
+
+    fn add(&mut self, path: &ArchivePath) {
+        match path {
+            ArchivePath::Object(object) => self.add_object(object),
+            _ if path.is_folder() => self.add_named_folder(path),
+            _ => self.paths.push(path.clone()),
+        }
+    }
+
+    /// Whether these are the typed paths themselves, without any from folders.
+    pub fn are(&self, typed: &[ArchivePath]) -> bool {
+        self.paths.iter().map(ArchivePath::name).eq(typed.iter().map(ArchivePath::name))
+    }
+
+    /// Adds an object, or the backups in a folder: its URL ends with a slash, or there is no object with this name.
+    fn add_object(&mut self, object: &StoredObject) {
+        let url = &object.url;
+        let found = if url.is_folder() { Err(io::ErrorKind::NotFound.into()) } else { url.object() };
+        let is_object = found.is_ok();
+        match found {
+            Ok(found) => {
+                self.paths.push(ArchivePath::Object(StoredObject::new(url.clone(), Some(found.info()))));
+                // An object can have the name of a folder, and would hide its archives.
+                if url.is_web() || url.file_name().contains('.') {
+                    return;
+                }
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !url.is_web() => {}
+            Err(error) => return self.errors.push((object.clone().into(), error)),
+        }
+        let folder = StoredObject::new(url.folder(), None);
+        match folder.listed() {
+            // Who may read one object may not list all.
+            Err(error) if is_object && error.kind() == io::ErrorKind::PermissionDenied => {}
+            Err(error) => self.errors.push((folder.into(), error)),
+            Ok(folder) if folder.is_empty() && is_object => {}
+            // Its verification says that it does not exist.
+            Ok(folder) if folder.is_empty() && !url.is_folder() => self.paths.push(object.clone().into()),
+            Ok(folder) => self.add_named_folder(&folder.into()),
+        }
+    }
+
+    fn add_named_folder(&mut self, folder: &ArchivePath) {
+        let count = |found: &Self| (found.paths.len(), found.errors.len());
+        let before = count(self);
+        if self.add_folder(folder, b"", false) && count(self) == before {
+            self.empty_folders.push(folder.clone());
+        }
+    }
+
+    /// Adds the backups in a folder, whose path in the named one is `below`. Of a folder in a backup, only folders count that are backups
+    /// themselves. Returns whether it was searched for the first time.
+    fn add_folder(&mut self, folder: &ArchivePath, below: &[u8], is_in_backup: bool) -> bool {
+        // A link to a folder above would lead in circles.
+        let real_path = folder.file().and_then(|folder| folder.canonicalize().ok());
+        if real_path.is_some_and(|path| !self.folders.insert(path)) {
+            return false;
+        }
+        let mut children = match folder.children() {
+            Ok(children) => children,
+            Err(error) => {
+                self.errors.push((folder.clone(), error));
+                return true;
+            }
+        };
+        let path_of = |name: &[u8]| [below, if below.is_empty() { b"" } else { b"/" }, name].concat();
+        children.retain(|child| {
+            let is_excluded = self.is_excluded(&path_of(&child.name));
+            self.excluded.extend(is_excluded.then(|| child.path.clone()));
+            !is_excluded
+        });
+        let own_rules = std::mem::take(&mut self.own_rules);
+        let backup = BackupFolder::find(built_in_rules().iter().chain(&own_rules), &children);
+        // It is judged as a whole, apart from backups that someone keeps in it.
+        let is_whole = backup.as_ref().is_some_and(|backup| backup.path_in_archives().is_some());
+        self.paths.extend(is_whole.then(|| folder.clone()));
+        let has_part = |name: &[u8]| backup.as_ref().is_some_and(|backup| backup.has_part(name));
+        children.retain(|child| !has_part(&child.name) && (child.is_folder || is_whole || !is_in_backup));
+        self.own_rules = own_rules;
+        for child in children {
+            if child.is_folder {
+                self.add_folder(&child.path, &path_of(&child.name), is_in_backup || is_whole);
+                continue;
+            }
+            match self.kind_of(&child.path) {
+                Ok(FileKind::Backup) => self.paths.push(child.path),
+                Ok(FileKind::Other) if !is_whole => self.other_files.push(child.path.name()),
+                Ok(_) if child.name == records::POSTGRES_MANIFEST.as_bytes() => self.manifests.push(child.path),
+                Ok(_) => {}
+                Err(error) => self.errors.push((child.path, error)),
+            }
+        }
+        true
+    }
+
+    fn kind_of(&mut self, path: &ArchivePath) -> io::Result<FileKind> {
+        match kind_by_name(path) {
+            Some(kind) => Ok(kind),
+            None if self.others.contains(path) => Ok(FileKind::Other),
+            None => {
+                let kind = kind_by_content(path)?;
+                if kind == FileKind::Other && path.file().is_none() {
+                    self.others.insert(path.clone());
+                }
+                Ok(kind)
+            }
+        }
+    }
+}

@@ -1,0 +1,406 @@
+//! Verifies one archive, from its bytes to the verdict.
+//!
+//! The verdict waits until every layer is closed, and ignores what was read inside a layer that failed its authentication.
+
+use std::io;
+use std::sync::Arc;
+
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{CappedFindings, Finding, Location, SecretProvider, sort_by_location};
+use veritar_envelope::Format;
+use veritar_io::ArchivePath;
+use veritar_rule::{
+    ARCHIVE_ONLY, AppliedRuleSet, Evaluation, RuleEvaluator, RuleSelection, RuleSet, built_in_rules, single_file_rules,
+};
+
+use crate::archive::Archive;
+use crate::backup_manifest::{BackupManifest, comparison};
+use crate::beside::add_members;
+use crate::compare::members::PathFilter;
+use crate::error::Error;
+use crate::folder::{PackedFolder, set_in_use};
+use crate::members::MemberDigest;
+use crate::nested::{OuterArchive, OuterArchives, share_protection};
+use crate::options::ReadOptions;
+use crate::outcome::{Outcome, Secrets, Verdict};
+use crate::reader::ArchiveReader;
+use crate::relaxed::RelaxedChecks;
+use crate::settle::ReadOutcome;
+use crate::severity_overrides::SeverityOverrides;
+use crate::verifier::{Verified, Verifier};
+
+/// How to verify an archive. The default recognises the product by its built-in rule sets.
+#[derive(Debug, Clone)]
+pub struct VerifyOptions {
+    /// How to read the archive.
+    pub read: ReadOptions,
+    /// The rule sets to judge by.
+    pub rules: Vec<Arc<RuleSet>>,
+    /// Whether all rule sets apply, or the one that recognises the archive.
+    pub selection: RuleSelection,
+    /// Whether warnings fail the archive.
+    pub fail_on_warning: bool,
+    /// Severities that replace those of codes and rules.
+    pub severities: SeverityOverrides,
+    /// Size of the previous backup, for rules that compare with it.
+    pub previous_bytes: Option<u64>,
+    /// Databases, dumps and archives among the members are judged even if no rule set describes them: those that this selects.
+    pub judged_content: PathFilter,
+}
+
+impl Default for VerifyOptions {
+    fn default() -> Self {
+        Self {
+            read: ReadOptions::default(),
+            rules: built_in_rules().to_vec(),
+            selection: RuleSelection::Auto,
+            fail_on_warning: false,
+            severities: SeverityOverrides::default(),
+            previous_bytes: None,
+            judged_content: PathFilter::default(),
+        }
+    }
+}
+
+/// Verifies `archive`: reads every byte, checks every layer, and judges the content by rules.
+///
+/// ```
+/// use veritar::{KnownSecrets, Secret, Verdict, VerifyOptions};
+/// # std::env::set_current_dir("../..")?;
+///
+/// let passphrase = std::fs::read("corpus/passphrase")?.trim_ascii_end().to_vec();
+/// let mut secrets = KnownSecrets { passphrases: vec![Secret::new(passphrase)], ..KnownSecrets::default() };
+/// let outcome = veritar::verify("corpus/kept/ucp-mke-3.4.5.tar.gpg", &VerifyOptions::default(), &mut secrets)?;
+/// for finding in &outcome.findings {
+///     println!("{}: {}", finding.code.id, finding.message);
+/// }
+/// assert_eq!(outcome.verdict, Verdict::Pass);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+/// The archive could not be read at all. A damaged one is an [`Outcome`].
+pub fn verify(
+    archive: impl Into<Archive>,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Outcome, Error> {
+    Ok(read(archive.into(), options, secrets, false)?.conclude(options))
+}
+
+/// The same as [`verify()`], with the [`hashes`](ReadOptions::hashes) of all members from the same reading. There are none if the content
+/// may be forged.
+///
+/// # Errors
+/// The archive could not be read at all.
+pub fn verify_with_digests(
+    archive: impl Into<Archive>,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<(Outcome, Vec<MemberDigest>), Error> {
+    let mut read = read(archive.into(), options, secrets, true)?;
+    let members = read.verified.as_mut().map(|verified| std::mem::take(&mut verified.members));
+    Ok((read.conclude(options), members.unwrap_or_default()))
+}
+
+/// An archive that was read, but not judged yet.
+#[derive(Default)]
+pub(crate) struct ReadArchive {
+    pub(crate) outcome: ReadOutcome,
+    /// `None` if there was no tar, or its content cannot be trusted.
+    pub(crate) verified: Option<Verified>,
+    pub(crate) file_name: Option<String>,
+    /// When the archive file was last modified, in seconds since 1970.
+    pub(crate) modified: Option<i64>,
+    /// The file beside the archive that lists its members.
+    pub(crate) manifest: Option<String>,
+    /// Whether a log of SQLite is beside the file.
+    pub(crate) has_write_ahead_log: bool,
+    /// What is to be said about the files beside it.
+    pub(crate) beside: Vec<Finding>,
+    /// Why the folder that was read may be a mixture.
+    pub(crate) in_use: Option<String>,
+    /// Where the archive file is, if it is no stream.
+    pub(crate) place: Option<ArchivePath>,
+}
+
+/// Reads an archive together with what lies beside it and belongs to it, or a folder that is a backup.
+fn read(
+    archive: Archive,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+    lists_members: bool,
+) -> Result<ReadArchive, Error> {
+    let Some(path) = archive.place.clone() else { return read_alone(archive, options, secrets, lists_members) };
+    let input_error = |error| Error::Input { archive: path.name(), error };
+    if let Some(folder) = PackedFolder::at(&path, &options.rules).map_err(input_error)? {
+        let read = |packed, needs_digests| read_alone(packed, options, secrets, lists_members || needs_digests);
+        let mut read = folder.read(&archive.lists, read)?;
+        if !archive.records.is_empty() {
+            let message =
+                "not compared with the given digests: a folder has none; put their list into it, as SHA256SUMS";
+            let finding = Finding::new(&code::SOURCE_NOT_COMPARED, Location::whole(), message);
+            read.beside.push(finding.with_severity(Severity::Error));
+        }
+        return Ok(read);
+    }
+    if path.is_folder() {
+        let message = "it is a folder, and no backup that a rule set recognises; name a backup in it";
+        return Err(input_error(io::Error::other(message)));
+    }
+    let archive = archive.with_neighbours(&options.read)?;
+    let mut archive = read_alone(archive, options, secrets, lists_members)?;
+    if let Some(evaluator) = archive.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
+        let (beside, has_unread_log) = add_members(evaluator, &path, &options.read).map_err(input_error)?;
+        (archive.beside, archive.has_write_ahead_log) = (beside, archive.has_write_ahead_log || has_unread_log);
+    }
+    Ok(ReadArchive { place: Some(path), ..archive })
+}
+
+pub(crate) fn read_alone(
+    mut archive: Archive,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+    lists_members: bool,
+) -> Result<ReadArchive, Error> {
+    let (file_name, modified) = (archive.file_name().map(str::to_owned), archive.modified());
+    let (manifest, has_write_ahead_log) = (archive.manifest.take(), archive.has_write_ahead_log);
+    let (is_member, backup_time) = (archive.is_member, archive.backup_time);
+    let reader = ArchiveReader::open_for(archive, &options.read, secrets, true)?;
+    let read = &options.read;
+    let (rules, selection) = rules_for(&reader, options, is_member);
+    let mut evaluator = RuleEvaluator::new(rules, selection, reader.depth(), &read.limits);
+    if let Some(now) = read.now {
+        evaluator.set_clock(now);
+    }
+    if let Some(time) = read.effective_restore_time() {
+        evaluator.set_restore_time(time);
+    }
+    let mut verifier = Verifier::new(evaluator, read);
+    verifier.judge_content(options);
+    if lists_members {
+        verifier.list_members();
+    }
+    if let Some(manifest) = &manifest {
+        verifier.add_manifest(manifest);
+    }
+    let result = reader.walk(verifier)?.try_map(Verifier::finish)?;
+    let (mut outcome, mut verified) = result.settle().into_parts();
+    if let Some(now) = read.now {
+        outcome.records.discard_future_times(now);
+    }
+    if let Some(evaluator) = verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
+        if let Some(time) = backup_time.or(outcome.records.backup_time()) {
+            evaluator.set_backup_time(time);
+        }
+        if evaluator.needs_unlock_key() {
+            evaluator.set_unlock_keys(secrets.unlock_keys().map_err(Error::Secret)?);
+        }
+    }
+    let manifest = manifest.and_then(BackupManifest::into_name);
+    let read = ReadArchive { outcome, verified, file_name, ..ReadArchive::default() };
+    Ok(ReadArchive { modified, manifest, has_write_ahead_log, ..read })
+}
+
+/// The rule sets to judge by. With `none`, only damage counts; that of a database or a dump, which is no archive, is found by its own rules.
+fn rules_for(reader: &ArchiveReader, options: &VerifyOptions, is_member: bool) -> (Vec<Arc<RuleSet>>, RuleSelection) {
+    match options.rules.as_slice() {
+        // In an archive, only damage to it matters: it need not be a backup.
+        _ if is_member && (reader.is_single_file() || !reader.is_open()) => (Vec::new(), RuleSelection::Auto),
+        [only] if only.id() == ARCHIVE_ONLY && reader.is_single_file() => {
+            let sets = single_file_rules().map(|set| Arc::new(set.with_archive_rules_of(only)));
+            (sets.chain([Arc::clone(only)]).collect(), RuleSelection::AutoOrLast)
+        }
+        rules => (rules.to_vec(), options.selection),
+    }
+}
+
+/// Verifies the archive that is the member `inside` of `archive`, or a member of a member. Only the innermost is judged by rules.
+/// Returns the outcomes, outermost first, up to the first archive that could not be read or trusted.
+///
+/// # Errors
+/// One of the archives could not be read at all.
+pub fn verify_inside(
+    archive: Archive,
+    inside: &[Vec<u8>],
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Vec<Outcome>, Error> {
+    let archive = if inside.is_empty() { archive } else { archive.with_neighbours(&options.read)? };
+    let mut place = archive.place.clone();
+    let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
+    let mut innermost = innermost.map(|archive| read(archive, options, secrets, false));
+    // If an outer archive could not be read, that is why the inner one ended early: its error comes first.
+    let mut outer = outer.finish()?;
+    if let Some(Ok(innermost)) = &mut innermost {
+        share_protection(&mut outer, &mut innermost.outcome);
+    }
+    let mut outcomes = Vec::with_capacity(outer.len() + 1);
+    for OuterArchive { file_name, result } in outer {
+        let (outcome, content) = result.into_parts();
+        let is_member_read = content.as_ref().is_some_and(|content| content.is_member_read);
+        if let (Some(Ok(innermost)), Some(content)) = (&mut innermost, &content) {
+            innermost.has_write_ahead_log = content.has_write_ahead_log;
+        }
+        let verified = content.map(|content| Verified { inventory: content.inventory, ..Verified::default() });
+        let archive = ReadArchive { outcome, verified, file_name, place: place.take(), ..ReadArchive::default() };
+        outcomes.push(archive.conclude(options));
+        if !is_member_read {
+            return Ok(outcomes);
+        }
+    }
+    outcomes.extend(innermost.transpose()?.map(|innermost| innermost.conclude(options)));
+    Ok(outcomes)
+}
+
+impl ReadArchive {
+    /// Judges the archive.
+    pub(crate) fn conclude(self, options: &VerifyOptions) -> Outcome {
+        let Self {
+            outcome: mut read,
+            verified,
+            file_name,
+            modified,
+            manifest,
+            has_write_ahead_log,
+            beside,
+            in_use,
+            place,
+        } = self;
+        let Verified { evaluator, mut inventory, mut secrets, content, blobs, members: _ } =
+            verified.unwrap_or_default();
+        secrets.encrypted = read.summary.is_some() && read.is_encrypted();
+        if read.is_folder {
+            // The program needs its secrets there.
+            secrets = Secrets::default();
+            read.bytes = inventory.content_bytes;
+        }
+        let facts = read.facts(inventory.entries, file_name.clone(), options.previous_bytes);
+        let mut evaluation = evaluator.map_or_else(Evaluation::default, |evaluator| evaluator.finish(&facts));
+        if read.is_folder {
+            // Nothing is extracted.
+            evaluation.findings.retain(|finding| finding.code != &code::ENTRY_LINK_OUTSIDE);
+        }
+        if let Some(summary) = read.summary.filter(|summary| summary.format == Format::File) {
+            inventory.content_bytes = summary.counts.payload_bytes;
+            // A layer that ended early explains why the dump inside did.
+            let truncated = [&code::SQL_TRUNCATED, &code::SQLITE_TRUNCATED];
+            evaluation.findings.retain(|finding| facts.is_complete || !truncated.contains(&finding.code));
+        }
+        let is_applied = |set: &&Arc<RuleSet>| evaluation.rule_sets.iter().any(|applied| applied.id == set.id());
+        let mut lowered = options.rules.iter().filter(is_applied).flat_map(|set| set.lowered_severities());
+        if lowered.any(|(code, _)| code == &code::TAR_ZEROS_AT_END) {
+            let zeros = read.findings.iter_mut().filter(|finding| finding.code == &code::TAR_ZEROS_AT_END);
+            zeros.for_each(|finding| finding.severity = Severity::Info);
+        }
+        let is_reported = evaluation.findings.iter().any(|finding| finding.code == &code::RULE_NOT_ENCRYPTED);
+        let unused_secret = read.unused_secret().filter(|_| !evaluation.rule_sets.is_empty() && !is_reported);
+        let is_incremental = read.findings.iter().any(|finding| finding.code == &code::TAR_INCREMENTAL);
+        let is_judged = evaluation.rule_sets.iter().any(|set| set.id != ARCHIVE_ONLY);
+        let is_unknown = facts.is_complete && !options.rules.is_empty() && !is_judged;
+        let mut no_files = inventory.nothing_to_restore(is_unknown).filter(|_| !is_incremental);
+        if let Some(finding) = no_files.as_mut().filter(|_| is_unknown)
+            && let Some(at) = evaluation.findings.iter().position(|finding| finding.code == &code::RULES_NONE)
+        {
+            // No product makes such archives.
+            evaluation.findings.remove(at);
+            finding.severity = Severity::Error;
+        }
+        let wrong_suffix = file_name.and_then(|name| crate::archive::wrong_suffix(&name, &read.layers));
+        let is_live = has_write_ahead_log && evaluation.rule_sets.iter().any(|set| set.id == "sqlite");
+        let write_ahead_log = is_live.then(|| {
+            let message = "a file with the ending -wal is beside the database: it has changes that are not checked";
+            Finding::new(&code::SQLITE_LOG, Location::whole(), message)
+        });
+        let from_layers = read.layers.iter_mut().flat_map(|layer| std::mem::take(&mut layer.findings));
+        let all = from_layers
+            .chain(read.findings)
+            .chain(evaluation.findings)
+            .chain(unused_secret)
+            .chain(wrong_suffix)
+            .chain(no_files)
+            .chain(write_ahead_log)
+            .chain(beside);
+        let mut relaxed = RelaxedChecks::new(options);
+        let mut findings = CappedFindings::new(options.read.limits.findings_per_code);
+        findings.extend(all.map(|finding| relaxed.apply_severity(finding)));
+        let mut findings = findings.finish(&Location::whole());
+        sort_by_location(&mut findings);
+        let format = read.summary.map(|summary| if read.is_folder { Format::Folder } else { summary.format });
+        for Location { offset, entry, .. } in findings.iter_mut().map(|finding| &mut finding.location) {
+            match format {
+                // Offsets in the tar that a folder is read as mean nothing.
+                Some(Format::Folder) => *offset = None,
+                // A single file has no members.
+                Some(Format::File) if entry.take().is_some() => *offset = None,
+                _ => {}
+            }
+        }
+        let is_compared =
+            |set: &AppliedRuleSet| options.rules.iter().any(|known| known.id() == set.id && known.compares_checksums());
+        let is_compared = evaluation.rule_sets.iter().any(is_compared);
+        let manifest = manifest.map(|name| comparison(name, is_compared, &findings));
+        read.records.comparisons.extend(manifest);
+        let mut outcome = Outcome {
+            source: read.archive,
+            verdict: Verdict::of(&findings, options.fail_on_warning),
+            bytes: read.bytes,
+            modified,
+            newest_member: evaluation.newest_member,
+            digests: read.digests,
+            compared: read.records.comparisons,
+            content,
+            totals: read.summary.filter(|_| !read.is_folder).map(|summary| summary.counts),
+            layers: crate::outcome::layers(read.layers, format),
+            inventory,
+            secrets,
+            blobs,
+            relaxed: relaxed.finish(&evaluation.rule_sets),
+            rules: evaluation.rule_sets,
+            coverage: evaluation.coverage,
+            findings,
+        };
+        if let Some(message) = in_use {
+            set_in_use(&mut outcome, message);
+        }
+        #[cfg(feature = "parity")]
+        if let Some(place) = place {
+            crate::recovery::add_finding(&mut outcome, &place, options);
+        }
+        #[cfg(not(feature = "parity"))]
+        drop(place);
+        outcome
+    }
+}
+
+impl Outcome {
+    /// Adds what was found out after the archive was read, with the severity that the user set for it, and judges again.
+    pub fn add_finding(&mut self, finding: Finding, options: &VerifyOptions) {
+        let mut relaxed = RelaxedChecks::new(options);
+        self.findings.push(relaxed.apply_severity(finding));
+        self.relaxed.extend(relaxed.lowered());
+        self.judge(options);
+    }
+
+    /// Decides the verdict by the findings, after these have changed.
+    pub fn judge(&mut self, options: &VerifyOptions) {
+        self.verdict = Verdict::of(&self.findings, options.fail_on_warning);
+    }
+}
+
+impl Verdict {
+    /// The verdict of these findings. A warning does not fail an archive that cannot be decided.
+    #[doc(hidden)]
+    pub fn of(findings: &[Finding], fail_on_warning: bool) -> Self {
+        let errors = || findings.iter().filter(|finding| finding.severity == Severity::Error);
+        if errors().any(|finding| finding.code.on_error == OnError::Fail) {
+            Self::Fail
+        } else if errors().next().is_some() {
+            Self::Inconclusive
+        } else if fail_on_warning && findings.iter().any(|finding| finding.severity == Severity::Warning) {
+            Self::Fail
+        } else {
+            Self::Pass
+        }
+    }
+}
