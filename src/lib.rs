@@ -46,10 +46,10 @@ pub use veritar_rule::{
 pub use veritar_verify::document::RegistryBlobs;
 #[doc(inline)]
 pub use veritar_verify::{
-    Archive, BackupManifest, Comparison, Damaged, Digests, Error, FolderChecksums, HashAlgorithms, HashingPanicked,
-    InvalidPattern, Layer, Member, MemberCounts, MemberDigest, Outcome, PathFilter, Progress, ReadOptions, ReadOutcome,
-    Record, SecretMember, Secrets, Settled, SeverityLocked, SeverityOverrides, Unsettled, Verdict, VerifyOptions,
-    member_digests, read_members, verify, verify_with_digests, walk,
+    Archive, BackupManifest, Comparison, ContentCounts, Damaged, Digests, Error, FolderChecksums, HashAlgorithms,
+    HashingPanicked, InvalidPattern, Layer, Member, MemberCounts, MemberDigest, Outcome, PathFilter, Progress,
+    ReadOptions, ReadOutcome, Record, SecretMember, Secrets, Settled, SeverityLocked, SeverityOverrides, Unsettled,
+    Verdict, VerifyOptions, member_digests, read_members, verify, verify_with_digests, walk,
 };
 
 #[doc(inline)]

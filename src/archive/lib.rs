@@ -5,8 +5,8 @@
 //! - The module [`tar`] parses tar without any input or output, and writes headers. It is part of the released library.
 //! - [`walk_tar`] and [`walk_cpio`] read an archive from a source, and pass each member to a [`Sink`]. Every command reads
 //!   archives through these loops, and [`walk_tar`] is the hot path of the program. They return a [`WalkSummary`].
-//! - [`SingleFile`] recognises backups that are not archives, such as SQL dumps. [`walk_file`] presents such a file as an archive
-//!   with one member.
+//! - [`classify`] says what a file or member is, and [`treatment()`] says what that means where it was found. A backup that is
+//!   not an archive, such as an SQL dump, is a [`SingleFile`]. [`walk_file`] presents it as an archive with one member.
 //! - [`pack()`] writes a directory as a tar, and [`join_volumes`] joins the files of a multi-volume archive into one stream.
 //!
 //! # Example
@@ -59,11 +59,12 @@ mod walk;
 
 pub use cpio::CpioVariant;
 pub use detect::{
-    SQL_HEAD_BYTES, SingleFile, SqlProgram, detect_sql_dump, is_postgres_dump, is_sqlite, may_start_sql_dump,
+    ContentKind, FileName, HEAD_BYTES, Position, Promise, SQL_HEAD_BYTES, SingleFile, SqlProgram, Treatment, classify,
+    detect_sql_dump, is_postgres_dump, is_sqlite, may_start_sql_dump, treatment,
 };
 pub use pack::{
     ChangedFile, DatabaseFile, DatabaseLimits, DatabaseSnapshot, FileChange, PackError, PackOptions, PackSummary,
-    estimate_size, is_sqlite_file, pack, pack_all,
+    PathSelector, estimate_size, is_sqlite_file, pack, pack_all,
 };
 pub use walk::{
     COMPRESSED_SEGMENT, MemberAction, NoContent, Segment, Sink, Volume, VolumeLog, WalkOptions, WalkSummary,

@@ -45,6 +45,12 @@ pub use database::{DatabaseFile, DatabaseSnapshot, is_sqlite_file};
 pub use error::{ChangedFile, FileChange, PackError, SkipReason, SkippedFile};
 pub use estimate::estimate_size;
 
+/// Selects paths in an archive.
+pub trait PathSelector: std::fmt::Debug + Sync {
+    /// Whether it selects this path.
+    fn selects(&self, path: &[u8]) -> bool;
+}
+
 /// How to pack.
 #[derive(Debug, Clone)]
 pub struct PackOptions<'a> {
@@ -58,6 +64,8 @@ pub struct PackOptions<'a> {
     pub numeric_owner: bool,
     /// Device and inode of files to skip, such as the archive itself.
     pub exclude: Vec<(u64, u64)>,
+    /// Skips the entries whose path in the archive it selects.
+    pub exclude_paths: Option<&'a dyn PathSelector>,
     /// Packs the entries of a directory in descending order.
     pub reverse_order: bool,
     /// Waits for files that another program is just writing, and reads small ones again if they change meanwhile.
@@ -76,6 +84,7 @@ impl Default for PackOptions<'_> {
             attributes: true,
             numeric_owner: false,
             exclude: Vec::new(),
+            exclude_paths: None,
             reverse_order: false,
             wait_for_writers: false,
             databases: None,
@@ -247,6 +256,10 @@ impl Packer<'_, '_> {
         file_type: FileType,
     ) -> Result<Option<OpenDirectory>, PackError> {
         self.out.check_stop()?;
+        if self.options.exclude_paths.is_some_and(|excluded| excluded.selects(&self.path)) {
+            self.skip(SkipReason::Excluded);
+            return Ok(None);
+        }
         if file_type == FileType::Socket {
             self.skip(SkipReason::Socket);
             return Ok(None);

@@ -300,6 +300,10 @@ codes! {
         "trailing data after the compressed data",
         "something was appended, or a transfer wrote too much; some readers ignore it, others reject the whole file",
         "find out what wrote the data; if it is garbage, truncate the file at the given offset";
+    COMPRESSED_ZEROS = "compressed/zeros", Warning, Fail,
+        "long run of zeros between or after compressed streams",
+        "decompressors skip zeros as padding, but these do not fill a record, so a crash or a full disk may have left them in place of a stream",
+        "compare the file with another copy, or check that the content is complete";
     COMPRESSED_PADDING = "compressed/padding", Info, Fail,
         "zero padding after the compressed data",
         "tapes and block devices pad to their block size, and xz allows it; it is a warning where the format's own program exits with an error after decompressing everything",
@@ -465,6 +469,10 @@ codes! {
         "trailing data after the end-of-archive marker",
         "no reader checks it, so its meaning is unknown",
         "find out what wrote it; if it is garbage, truncate the file at the given offset";
+    TAR_LONG_PADDING = "tar/long-padding", Warning, Fail,
+        "more than 1 MiB of zeros after the end-of-archive marker",
+        "they may fill a very large tape record, but a crash or a full disk can also leave zeros in place of the last members",
+        "count the members with `veritar list`, and get another copy if some are missing";
     TAR_ZEROS_AT_END = "tar/zeros-at-end", Error, Inconclusive,
         "many zeros after the end-of-archive marker",
         "after a crash or on a full disk, a file can have its full size but zeros where its last members were; that looks like an early end",
@@ -639,6 +647,10 @@ codes! {
         "another cpio archive follows",
         "Linux extracts all archives of an initramfs, and veritar reads all; cpio programs stop after the first",
         "no action needed for an initramfs; otherwise split the file at the given offset to extract each part";
+    CPIO_ZEROS = "cpio/zeros", Warning, Fail,
+        "long run of zeros between or after cpio archives",
+        "readers skip zeros as padding, but these do not fill a record, so a crash or a full disk may have left them in place of an archive",
+        "compare the file with another copy, or check that the members are complete";
     CPIO_TRAILING = "cpio/trailing-data", Warning, Inconclusive,
         "trailing data after a cpio archive",
         "old programs fill the last record with leftovers; from 32 KiB on it is an error, because it may be an archive that was not checked",
@@ -725,6 +737,14 @@ codes! {
         "no rule set recognises this archive",
         "nothing says what the archive must contain, so its completeness was not checked",
         "choose a rule set with --rules ID (see `veritar rules list`), write one with `veritar rules init`, or pass intact archives of unknown products with `--allow-unknown`";
+    CONTENT_NO_BACKUP = "content/no-backup", Error, Fail,
+        "member is named like a backup but does not contain one",
+        "a command that fails often leaves an empty file, zeros or its error message under the name of the backup",
+        "check the exit status and the error output of the command that wrote the member, and run the backup again";
+    CONTENT_NOT_CHECKED = "content/not-checked", Info, Inconclusive,
+        "content of a member could not be checked",
+        "the member may be a backup, but it is encrypted with another secret, or veritar does not read its format",
+        "give the passphrase or key, or extract the member and test it with the program for its format";
     RULES_CONTENT = "rules/content", Info, Fail,
         "content is complete, although no rule set describes it",
         "databases and dumps are judged by their first bytes in any archive; whether others are missing, nothing says",
@@ -733,10 +753,10 @@ codes! {
         "several rule sets match; the most specific was used",
         "the verdict depends on this choice",
         "choose the rule set with --rules ID to be sure";
-    RULES_OTHER_PRODUCT = "rules/other-product", Error, Inconclusive,
-        "it is a damaged backup by the rules of another product",
-        "the archive has members of several products; one of them may have been added so that less strict rules are used",
-        "if it is a backup of one product, name its rule set with --rules ID; otherwise verify the parts one by one";
+    RULES_OTHER_PRODUCT = "rules/other-product", Info, Inconclusive,
+        "the rules of a second product find errors in the same members",
+        "every product that is recognised must pass its own rules, so that an added member cannot select less strict ones",
+        "see the errors of that rule set; if the archive is a backup of one product only, name its rule set with --rules ID";
     RULES_OTHER_ROOT = "rules/other-folder", Warning, Fail,
         "another folder in the archive is no good backup",
         "the verdict is about the folder that the product uses; this one beside or below it could not replace it",

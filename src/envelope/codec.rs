@@ -15,6 +15,8 @@ use crate::bomb_guard::BombGuard;
 use crate::layer::{Decoder, Layer};
 use crate::layer_report::{Format, Integrity, LayerReport};
 use crate::mangled;
+use crate::sniff::sniff;
+use veritar_core::is_record_padding;
 
 /// Input windows end at multiples of this offset, however the input was cut into chunks. A decoder that holds back some
 /// bytes then holds back the same ones every time, and its output does not depend on the chunks.
@@ -25,6 +27,12 @@ const LOG_LINE_BYTES: usize = 256;
 
 /// Bytes quoted of other trailing data.
 const QUOTED_BYTES: usize = 16;
+
+/// Fewer zeros after the last member are always taken for padding. It is the record size of tar.
+pub(crate) const MAX_SHORT_PADDING_BYTES: u64 = 10_240;
+
+/// The start of the cpio formats that Linux reads as an initramfs.
+const INITRAMFS_MAGIC: &[u8] = b"07070";
 
 /// One compressed format.
 pub(crate) trait Codec: Send {
@@ -64,6 +72,8 @@ pub(crate) fn open<C: Codec + 'static>(
         findings: CappedFindings::new(limits.findings_per_code),
         integrity: Integrity::Unchecked,
         member_count: 0,
+        is_initramfs: false,
+        copied_from: None,
         ended: false,
     };
     let pool = BufferPool::new(CHUNK_BYTES);
@@ -83,7 +93,13 @@ impl<C: Codec> ChunkStream for Decompressor<C> {
         let mut buffer = self.pool.buffer();
         let start = self.context.position();
         while !self.context.ended && !buffer.free().is_empty() {
-            self.codec.step(&mut self.context, &mut buffer)?;
+            match self.context.copied_from {
+                None => self.codec.step(&mut self.context, &mut buffer)?,
+                Some(_) => self.context.copy_input(&mut buffer)?,
+            }
+            if self.output_bytes == 0 {
+                self.context.is_initramfs = buffer.as_ref().starts_with(INITRAMFS_MAGIC);
+            }
         }
         self.output_bytes = self.output_bytes.saturating_add(to_u64(buffer.used()));
         // Limits are checked per full buffer, so that the offset of the finding does not depend on the input's chunks.
@@ -100,7 +116,8 @@ impl<C: Codec> ChunkStream for Decompressor<C> {
 
 impl<C: Codec> Decoder for Decompressor<C> {
     fn finish(self) -> io::Result<Vec<LayerReport>> {
-        let details = self.codec.details(&self.context);
+        let mut details = self.codec.details(&self.context);
+        details.extend(self.context.copied_from.map(|offset| ("ends at", offset.to_string())));
         let DecoderContext { inner, depth, findings, integrity, .. } = self.context;
         let report = LayerReport {
             integrity,
@@ -124,6 +141,11 @@ pub(crate) struct DecoderContext {
     findings: CappedFindings,
     integrity: Integrity,
     member_count: u64,
+    /// Whether the content begins like an initramfs. That is a sequence of archives, each of which is plain or has its own
+    /// compression.
+    is_initramfs: bool,
+    /// The offset of the next part of an initramfs. From there on, the input is passed on unchanged.
+    copied_from: Option<u64>,
     ended: bool,
 }
 
@@ -249,26 +271,76 @@ impl DecoderContext {
         self.ended = true;
     }
 
-    /// Reads everything after the last member, reports it as padding or trailing data, and ends the stream.
+    /// Whether the content is an initramfs, whose parts may be separated by any number of zeros.
+    pub(crate) fn is_initramfs(&self) -> bool {
+        self.is_initramfs
+    }
+
+    /// Warns about the `zeros` before the current position, unless they are at most `harmless` or fill a record. Returns
+    /// whether it did.
+    pub(crate) fn warn_about_zeros(&mut self, zeros: u64, harmless: u64, place: &str) -> bool {
+        let end = self.position();
+        let is_suspect = zeros > harmless && !is_record_padding(end, zeros);
+        if is_suspect {
+            self.add_finding(&code::COMPRESSED_ZEROS, end.saturating_sub(zeros), format!("{zeros} zeros {place}"));
+        }
+        is_suspect
+    }
+
+    /// Reports the `zeros` before the current position, which is the end of the input, and ends the stream.
+    pub(crate) fn end_with_zeros(&mut self, zeros: u64, format: &MemberFormat, integrity: Integrity) {
+        let place = format!("after the last {}", format.name);
+        if !self.warn_about_zeros(zeros, MAX_SHORT_PADDING_BYTES, &place) {
+            let location = Location::at(self.depth, self.position().saturating_sub(zeros));
+            let finding = Finding::new(format.padding, location, format!("{zeros} zeros {place}"));
+            self.findings.add(finding.with_severity(format.padding_severity));
+        }
+        self.end(integrity);
+    }
+
+    /// Passes input on unchanged, and ends the stream at the end of the input.
+    fn copy_input(&mut self, output: &mut PooledBuffer) -> io::Result<()> {
+        let Some(chunk) = self.inner.take(output.free().len())? else {
+            self.ended = true;
+            return Ok(());
+        };
+        if let Some(target) = output.free().get_mut(..chunk.bytes.len()) {
+            target.copy_from_slice(&chunk.bytes);
+            output.advance(chunk.bytes.len());
+        }
+        Ok(())
+    }
+
+    /// Reads everything after the last member, reports it as padding or trailing data, and ends the stream. The further
+    /// parts of an initramfs are passed on instead, to the reader of cpio.
     pub(crate) fn end_with_trailing_data(&mut self, format: &MemberFormat, integrity: Integrity) -> io::Result<()> {
-        let padding_offset = self.position();
         let zeros = self.skip_zeros()?;
-        let offset = self.position();
+        let (offset, is_initramfs) = (self.position(), self.is_initramfs);
         let head = self.peek(LOG_LINE_BYTES)?;
+        if head.is_empty() {
+            self.end_with_zeros(zeros, format, integrity);
+            return Ok(());
+        }
+
+        let is_plain_part = head.starts_with(INITRAMFS_MAGIC);
+        if is_initramfs && (is_plain_part || sniff(head).is_some_and(Format::is_compression)) {
+            self.warn_about_zeros(zeros, MAX_SHORT_PADDING_BYTES, "between two parts of an initramfs");
+            if self.integrity == Integrity::Unchecked {
+                // No checksum covers a plain part.
+                self.integrity = if is_plain_part { Integrity::Absent } else { integrity };
+            }
+            self.copied_from = Some(offset);
+            return Ok(());
+        }
+
         let start = mangled::quoted_log_line(head).map_or_else(
             || format!("starting with \"{}\"", escaped(head.get(..QUOTED_BYTES).unwrap_or(head))),
             |line| format!("log text starting with {line}"),
         );
         self.inner.skip(u64::MAX)?;
         let length = self.position().saturating_sub(offset);
-        if length == 0 {
-            let location = Location::at(self.depth, padding_offset);
-            let message = format!("{zeros} zeros after the last {}", format.name);
-            self.findings.add(Finding::new(format.padding, location, message).with_severity(format.padding_severity));
-        } else {
-            let message = format!("{length} bytes of trailing data after the last {}, {start}", format.name);
-            self.add_finding(format.trailing, offset, message);
-        }
+        let message = format!("{length} bytes of trailing data after the last {}, {start}", format.name);
+        self.add_finding(format.trailing, offset, message);
         self.end(integrity);
         Ok(())
     }

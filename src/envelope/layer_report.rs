@@ -27,6 +27,12 @@ pub enum Format {
 }
 
 impl Format {
+    /// Whether it is a compression format.
+    #[doc(hidden)]
+    pub fn is_compression(self) -> bool {
+        matches!(self, Self::Gzip | Self::Zstd | Self::Xz | Self::Bzip2 | Self::Lzip | Self::Lz4 | Self::Compress)
+    }
+
     /// The name used in every output.
     #[must_use]
     pub fn as_str(self) -> &'static str {

@@ -93,8 +93,8 @@ pub use mangled::{
     diagnose_missing_header, diagnose_zero_start, find_headers, quoted_log_line,
 };
 pub use openpgp::{
-    DetachedSignatures, MessageKey, MessageOutput, SignatureResult, WriteContent, has_secret_key, has_unknown_key,
-    public_certificates,
+    DetachedSignatures, MessageEncoding, MessageKey, MessageOutput, SignatureResult, WriteContent, detect_message,
+    has_secret_key, has_unknown_key, is_encrypted_message, public_certificates,
 };
 pub use salvage::deflate::{BlockCodes, DEFLATE_WINDOW, DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY};
 pub use salvage::{SalvageContext, SalvagedArchive, message_key, open_salvaged};
@@ -111,6 +111,6 @@ pub use compress::open_compress;
 pub use gzip::open_gzip;
 pub use lz4::open_lz4;
 pub use lzip::open_lzip;
-pub use openpgp::{MessageEncoding, detect_message, open_openpgp};
+pub use openpgp::open_openpgp;
 pub use xz::open_xz;
 pub use zstd::open_zstd;

@@ -145,7 +145,8 @@ impl Lz4 {
             context.fail_truncated(&part).map(|()| State::BetweenFrames)
         };
         let header = context.peek(4)?;
-        if header.is_empty() && frame.is_old {
+        // The old format has no end mark. No block has the size 0, so zeros are padding.
+        if frame.is_old && header.iter().all(|byte| *byte == 0) {
             return Ok(self.end_frame(&frame, offset, context));
         }
         let Some(size) = header.first_chunk().copied().map(u32::from_le_bytes) else { return truncated(context) };

@@ -10,7 +10,7 @@
 //!   blob. Evidence is checked at the end of the archive.
 //!
 //! [`PROBES`] lists every [`ProbeKind`]. Rules choose the probes for each member, and a [`ProbeRunner`] feeds them.
-//! [`ContentCheck`] checks the members that no rule describes, choosing a probe by their first bytes.
+//! [`damage_probe`] checks a database or dump without any rule, and [`ContentResults`] collects what it finds.
 //!
 //! # Example
 //!
@@ -48,6 +48,7 @@ mod by_content;
 mod catalog;
 mod checksums;
 mod content_buffer;
+mod content_results;
 mod digest;
 mod docker_inspect;
 mod etcd_snapshot;
@@ -72,10 +73,11 @@ mod sqlite;
 mod swarm_state;
 mod text;
 
-pub use by_content::{ArchiveOpener, CheckedContent, ContentCheck, UnclaimedContent, judges_content};
+pub use by_content::{damage_probe, database_log_probe, finds_all_damage, is_image_part};
 pub use catalog::{PROBES, find_probe};
 pub use checksums::{ArchiveFiles, BackupPart, ChecksumAlgorithms, ChecksumComparison, ChecksumHasher, member_probe};
 pub use content_buffer::ContentBuffer;
+pub use content_results::{CheckedContent, ContentResults, FaultyMember};
 pub use evidence::{ComparedFault, Evidence, MemberEvidence};
 pub use kind::{DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
 pub use pki::{Certificate, check_folders, check_issued};

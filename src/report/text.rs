@@ -260,6 +260,14 @@ fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     if let Some(content) = outcome.content_hex().filter(|_| outcome.inventory.entries > 0) {
         write_row(out, "content", &content)?;
     }
+    if let Some(counts) = outcome.content_counts() {
+        let files = if counts.checked == 1 { "file" } else { "files" };
+        let mut value = format!("the content of {} {files}", counts.checked);
+        if counts.not_checked > 0 {
+            let _ = write!(value, "; {} more could not be checked", counts.not_checked);
+        }
+        write_row(out, "checked", &value)?;
+    }
     if has_no_checksums(outcome) {
         out.prose(
             &fact_label("checksums"),

@@ -23,7 +23,7 @@ macro_rules! files {
 
 /// Name and text of every built-in rule file, in alphabetical order.
 pub const BUILT_IN_FILES: &[(&str, &str)] = files! {
-    "barman", "docker-archive", "docker-save", "dtr-2.0", "dtr-2.1", "dtr-2.10", "dtr-2.2", "dtr-2.9", "dtr-images-id",
+    "barman", "bbolt", "docker-archive", "docker-save", "dtr-2.0", "dtr-2.1", "dtr-2.10", "dtr-2.2", "dtr-2.9", "dtr-images-id",
     "dtr-images", "dtr", "etcd-backup-restore", "etcd-data", "etcd-snapshot", "gitlab", "harbor-settings", "hashicorp", "home-assistant-partial",
     "home-assistant-protected", "home-assistant", "k0s", "k3s-snapshots", "k3s", "mke-4", "msr-3", "msr-4-velero", "msr-4", "mydumper", "none",
     "oci-layout", "openshift-resources", "openshift", "pgbackrest", "postgres-custom", "postgres-data", "postgres-dump",
@@ -40,7 +40,7 @@ pub fn built_in_rules() -> &'static [Arc<RuleSet>] {
 
 /// The rule sets for files that are read like an archive with one member.
 pub fn single_file_rules() -> impl Iterator<Item = &'static Arc<RuleSet>> {
-    ["etcd-snapshot", "postgres-custom", "sql-dump", "sqlite"].into_iter().filter_map(find_built_in)
+    ["bbolt", "etcd-snapshot", "postgres-custom", "sql-dump", "sqlite"].into_iter().filter_map(find_built_in)
 }
 
 /// Whether a built-in rule set is for this product. Parses none of them.

@@ -53,6 +53,10 @@ pub struct Evaluation {
     pub rule_sets: Vec<AppliedRuleSet>,
     /// [`Finding::rule`] is `set#rule`, or `set#archive.key` for the keys of `[archive]`.
     pub findings: Vec<Finding>,
+    /// The findings that the content of members shows without any rule, unless a rule has reported them already.
+    pub content_findings: Vec<Finding>,
+    /// The number of members that only the probes of these rule sets have checked.
+    pub probed_members: u64,
     /// Which data of the product the archive contains.
     pub coverage: Vec<Coverage>,
     /// Modification time of the newest member, in seconds since 1970.

@@ -63,6 +63,7 @@
 mod catalog;
 mod check;
 mod condition;
+mod content_findings;
 mod draft;
 mod evaluation;
 mod evaluator;
@@ -73,6 +74,7 @@ mod judgement;
 mod kind;
 mod matcher;
 mod outline;
+mod overlaps;
 mod parse;
 mod path_matchers;
 mod pattern;

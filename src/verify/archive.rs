@@ -17,6 +17,7 @@ use crate::compare::Record;
 use crate::digest::{ArchiveDigests, ArchiveHasher, hash_source_into};
 use crate::error::Error;
 use crate::records::FolderChecksums;
+use crate::search::Exclusions;
 
 /// An archive to read, with the name it is reported by.
 pub struct Archive {
@@ -29,7 +30,7 @@ pub struct Archive {
     pub(crate) records: Vec<Record>,
     is_folder: bool,
     is_encrypted_later: bool,
-    pub(crate) is_member: bool,
+    pub(crate) exclusions: Arc<Exclusions>,
     pub(crate) manifest: Option<BackupManifest>,
     pub(crate) has_write_ahead_log: bool,
     /// When the backup that is writing this archive started, in seconds since 1970.
@@ -74,7 +75,7 @@ impl Archive {
             records: Vec::new(),
             is_folder: false,
             is_encrypted_later: false,
-            is_member: false,
+            exclusions: Arc::default(),
             manifest: None,
             has_write_ahead_log: false,
             backup_time: None,
@@ -166,6 +167,13 @@ impl Archive {
         Self { lists: Arc::clone(lists), ..self }
     }
 
+    /// Leaves out the excluded files, if the archive is a directory.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn excluding(self, exclusions: &Arc<Exclusions>) -> Self {
+        Self { exclusions: Arc::clone(exclusions), ..self }
+    }
+
     /// Adds recorded digests and signatures. The archive file is compared with them while it is read.
     #[must_use]
     pub fn compared_with(mut self, records: impl IntoIterator<Item = Record>) -> Self {
@@ -195,9 +203,9 @@ impl Archive {
         Self { path, ..Self::from_source(&name, source) }
     }
 
-    /// A member that no rule describes.
+    /// A member that is verified as an archive of its own.
     pub(crate) fn of_member(source: Box<dyn Source>) -> Self {
-        Self { is_member: true, is_encrypted_later: true, ..Self::from_source("", source) }
+        Self { is_encrypted_later: true, ..Self::from_source("", source) }
     }
 
     /// States whether the archive is read before it is encrypted.

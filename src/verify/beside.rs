@@ -11,9 +11,12 @@ use veritar_rule::RuleEvaluator;
 
 use crate::archive::Archive;
 use crate::backup_manifest::BackupManifest;
+use crate::content::ContentCheck;
 use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::records;
+use crate::verification::VerifyOptions;
+use veritar_probe::finds_all_damage;
 
 /// Maximum size of a `backup_manifest`. A database cluster with a million files has 200 MiB.
 const MANIFEST_BYTES: u64 = 1 << 30;
@@ -60,8 +63,9 @@ fn manifest(archive: &ArchivePath) -> io::Result<Option<BackupManifest>> {
 /// there is a log of which nothing was checked.
 pub(crate) fn add_members(
     evaluator: &mut RuleEvaluator,
+    by_content: &mut ContentCheck<'_>,
     archive: &ArchivePath,
-    options: &ReadOptions,
+    options: &VerifyOptions,
 ) -> io::Result<(Vec<Finding>, bool)> {
     let wanted = evaluator.beside();
     let (mut findings, mut has_unread_log) = (Vec::new(), false);
@@ -88,15 +92,23 @@ pub(crate) fn add_members(
         let mut content = file.reader()?;
         evaluator.entry_beside(&Entry { size, stored_size: size, ..Entry::new(&path, EntryKind::File) });
         let requests = evaluator.take_probe_requests();
-        let limits = &options.limits;
+        let limits = &options.read.limits;
         let start = |settings| ProbeInput { path: &path, size, settings, limits, restore_time: None };
         let mut probes: Vec<_> =
             requests.iter().map(|request| (request.spec().kind.start)(&start(&request.spec().settings))).collect();
+        let is_probed = requests.iter().any(|request| finds_all_damage(request.spec().kind));
+        if !is_probed && options.judged_content.matches(&path) {
+            by_content.begin(&path, size);
+        }
         let mut buffer = vec![0; CHUNK_BYTES];
         loop {
             let read = content.read(&mut buffer)?;
             let Some(bytes) = buffer.get(..read).filter(|bytes| !bytes.is_empty()) else { break };
             probes.iter_mut().for_each(|probe| probe.update(bytes));
+            by_content.data(bytes);
+        }
+        if let Some(content) = by_content.end(true).and_then(|result| result.content) {
+            evaluator.add_by_content(&path, 0, content);
         }
         for (request, probe) in requests.iter().zip(probes) {
             let result = Arc::new(probe.finish());

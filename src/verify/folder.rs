@@ -12,20 +12,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use veritar_archive::{ChangedFile, PackError, PackOptions, PackSummary, pack_all};
-use veritar_core::code::{self, Severity};
+use veritar_core::code::{self};
 use veritar_core::{Finding, Location, escaped, normalized};
 use veritar_io::{ArchivePath, Child};
 use veritar_rule::{BackupFolder, RuleSet, built_in_rules};
 
 use crate::archive::Archive;
+use crate::conclusion::ReadArchive;
 use crate::error::Error;
 use crate::members::MemberDigest;
 use crate::objects::pack_objects;
-use crate::outcome::{Outcome, Verdict};
 use crate::records::{self, FolderChecksums};
+use crate::search::Exclusions;
 use crate::search::{FileKind, kind_of};
 use crate::settle::ComparedRecords;
-use crate::verification::ReadArchive;
+use veritar_archive::PathSelector;
 
 /// A folder that is judged by the rules for backups of it.
 pub(crate) struct PackedFolder {
@@ -74,15 +75,18 @@ impl PackedFolder {
     pub(crate) fn read(
         self,
         lists: &FolderChecksums,
+        exclusions: &Exclusions,
         read: impl FnOnce(Archive, bool) -> Result<ReadArchive, Error>,
     ) -> Result<ReadArchive, Error> {
         let name = self.path.name();
         let input_error = |error| Error::Input { archive: name.clone(), error };
         let is_engine_running = self.path.file().is_some_and(is_engine_running);
+        let excluded =
+            ExcludedPaths { exclusions, directory: exclusions.relative_path(&self.path), prefix: &self.prefix };
         let (reader, writer) = io::pipe().map_err(input_error)?;
         let archive = Archive::of_folder(&name, reader);
         let (packed, archive) = std::thread::scope(|scope| {
-            let packer = scope.spawn(|| self.pack(writer));
+            let packer = scope.spawn(|| self.pack(&excluded, writer));
             let archive = read(archive, self.has_records);
             (packer.join(), archive)
         });
@@ -104,7 +108,7 @@ impl PackedFolder {
         let mut archive = archive?;
         let members = archive.verified.iter().flat_map(|verified| &verified.members);
         archive.beside = members.flat_map(|member| self.compare(member, lists)).collect();
-        Ok(ReadArchive { in_use, ..archive })
+        Ok(ReadArchive { in_use, excluded: exclusions.patterns().map(str::to_owned).collect(), ..archive })
     }
 
     /// Compares a file with the checksums beside it.
@@ -122,19 +126,43 @@ impl PackedFolder {
         mismatches.map(|finding| Finding { location: Location::whole().of_entry(&path), ..finding }).collect()
     }
 
-    fn pack(&self, mut out: PipeWriter) -> Result<PackSummary, PackError> {
+    fn pack(&self, excluded: &ExcludedPaths<'_>, mut out: PipeWriter) -> Result<PackSummary, PackError> {
         match &self.path {
-            ArchivePath::Object(folder) => pack_objects(folder, &self.prefix, &self.others, &mut out),
+            ArchivePath::Object(folder) => pack_objects(folder, &self.prefix, &self.others, excluded, &mut out),
             path => {
                 let others = self.others.iter().filter_map(|path| path.file()?.symlink_metadata().ok());
                 let exclude = others.map(|file| (file.dev(), file.ino())).collect();
-                let options = PackOptions { exclude, ..PackOptions::default() };
+                let options = PackOptions { exclude, exclude_paths: Some(excluded), ..PackOptions::default() };
                 let folder = path.file().unwrap_or(Path::new("."));
                 let mut folders = vec![(folder.to_owned(), self.prefix.clone())];
                 folders.extend(linked_parts(folder));
                 pack_all(&folders, &options, &mut out)
             }
         }
+    }
+}
+
+/// Applies the user's exclusions to the paths in a packed directory.
+#[derive(Debug)]
+pub(crate) struct ExcludedPaths<'a> {
+    exclusions: &'a Exclusions,
+    /// The path of the directory, as the patterns see it.
+    directory: Vec<u8>,
+    /// The path of the directory in the archive.
+    prefix: &'a [u8],
+}
+
+impl ExcludedPaths<'_> {
+    /// Whether a path is excluded that is relative to the packed directory.
+    pub(crate) fn contains(&self, below: &[u8]) -> bool {
+        self.exclusions.matching(&[&self.directory, below].concat()).next().is_some()
+    }
+}
+
+impl PathSelector for ExcludedPaths<'_> {
+    fn selects(&self, path: &[u8]) -> bool {
+        let path = normalized(path);
+        path.strip_prefix(self.prefix).is_some_and(|below| self.contains(below.strip_prefix(b"/").unwrap_or(below)))
     }
 }
 
@@ -161,11 +189,4 @@ fn is_engine_running(folder: &Path) -> bool {
 
 fn describe(file: &ChangedFile) -> String {
     format!("{} {}", escaped(&file.path), file.change)
-}
-
-/// Makes the verdict inconclusive. Problems remain as notes, because they may come from files that were being written.
-pub(crate) fn set_in_use(outcome: &mut Outcome, message: String) {
-    outcome.findings.iter_mut().for_each(|finding| finding.severity = Severity::Info);
-    outcome.findings.insert(0, Finding::new(&code::SOURCE_CHANGED, Location::whole(), message));
-    outcome.verdict = Verdict::Inconclusive;
 }

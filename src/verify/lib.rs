@@ -35,9 +35,10 @@
 //!
 //! # Design
 //!
-//! - The same data should get the same verdict wherever it is stored. A directory that a rule set recognises is packed while it is
-//!   read (`folder.rs`). Sidecar files that belong to the backup are read like further members (`beside.rs`). A member that no rule
-//!   describes is checked like a file of its own (`member_archive.rs`).
+//! - The same data gets the same verdict wherever it is stored. A directory that a rule set recognises is packed while it is read
+//!   (`folder.rs`). Sidecar files that belong to the backup are read like further members (`beside.rs`). Every member is classified
+//!   and checked like a file of its own (`content`), whether or not a rule describes it.
+//! - `grading.rs` is the one place that decides the final severity of a finding. No finding is removed.
 //! - The content digest covers the type, path, size, link target and content of every member. It does not depend on the layers
 //!   around them. MD5 and SHA-1 are only computed for listings, and are kept out of [`Digests`].
 //! - Hashing takes nine tenths of the time for a plain tar. `--archive-hash none` halves it.
@@ -49,11 +50,13 @@ mod archive;
 mod backup_manifest;
 mod beside;
 mod compare;
+mod conclusion;
+mod content;
 mod digest;
 pub mod document;
 mod error;
 mod folder;
-mod member_archive;
+mod grading;
 mod member_content;
 mod members;
 mod nested;
@@ -87,6 +90,7 @@ pub use compare::{
     ChecksumList, ChecksumScope, Comparison, ContentSummary, ListingError, Record, is_jsonl, is_other_listing,
     read_jsonl,
 };
+pub use content::ContentCounts;
 pub use digest::{
     ArchiveDigests, ArchiveHasher, ContentHasher, DigestHasher, Digests, HashAlgorithms, HashedContent,
     HashingPanicked, LegacyAlgorithms, LegacyDigests, LegacyMemberHasher, MemberHasher,
@@ -109,7 +113,7 @@ pub use repair::{
     BitEvidence, ExpectedMembers, NewArchive, Recovered, Repair, RepairChange, RepairError, RepairRequest, Repaired,
     assess_members, repair, write_salvaged_tar,
 };
-pub use search::{FoundArchives, HOLD_SUFFIX, has_archive_suffix};
+pub use search::{Exclusions, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
 pub use settle::{ReadOutcome, Settled, Unsettled};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
 pub use verification::{VerifyOptions, verify, verify_inside, verify_with_digests};

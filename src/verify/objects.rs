@@ -2,6 +2,7 @@
 
 use std::io::{self, BufWriter, Read as _, Write};
 
+use crate::folder::ExcludedPaths;
 use veritar_archive::tar::write::{end_marker_bytes, padding_bytes, write_header};
 use veritar_archive::{PackError, PackSummary};
 use veritar_core::{Entry, EntryKind, Timestamp};
@@ -16,12 +17,14 @@ pub(crate) fn pack_objects(
     folder: &StoredObject,
     prefix: &[u8],
     others: &[ArchivePath],
+    excluded: &ExcludedPaths<'_>,
     out: &mut dyn Write,
 ) -> Result<PackSummary, PackError> {
     let read_error = |path: &str, error| PackError::Read { path: path.into(), operation: "read", error };
     let mut objects = folder.below().map_err(|error| read_error("", error))?;
     objects
         .retain(|(_, object)| !others.iter().any(|other| matches!(other, ArchivePath::Object(one) if one == object)));
+    objects.retain(|(path, _)| !excluded.contains(path.as_bytes()));
     let mut tar = Tar { out: BufWriter::with_capacity(256 << 10, out), bytes: 0, folder: Vec::new() };
     let size = |object: &StoredObject| object.info.as_ref().map_or(0, |info| info.bytes);
     let mut left = objects.as_slice();

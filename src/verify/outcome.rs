@@ -3,7 +3,7 @@
 use std::fmt;
 
 use veritar_archive::tar::ByteCounts;
-use veritar_core::{Entry, EntryKind, Finding, Location, code, hex};
+use veritar_core::{Entry, EntryKind, Finding, hex};
 use veritar_envelope::{Format, Integrity, LayerReport};
 use veritar_rule::{AppliedRuleSet, Coverage};
 
@@ -149,19 +149,6 @@ pub struct MemberCounts {
 }
 
 impl MemberCounts {
-    /// The finding for an archive that restores nothing. If no rules describe it, empty files count as nothing: a program that packs the
-    /// folder in which its archive begins finds that there.
-    pub(crate) fn nothing_to_restore(&self, is_unknown: bool) -> Option<Finding> {
-        let has_only_directories = self.entries > 0 && self.directories == self.entries;
-        let has_content = self.content_bytes > 0 || self.links > 0 || self.others > 0;
-        let message = match self.files {
-            0 => "it has directories, and nothing in them",
-            _ => "all files in it are empty",
-        };
-        (has_only_directories || is_unknown && self.entries > 0 && !has_content)
-            .then(|| Finding::new(&code::TAR_NO_FILES, Location::whole(), message))
-    }
-
     pub(crate) fn count(&mut self, entry: &Entry<'_>) {
         self.entries += 1;
         self.content_bytes = self.content_bytes.saturating_add(entry.size);

@@ -23,6 +23,8 @@ use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
 use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
+use veritar_archive::{ContentKind, FileName, HEAD_BYTES, Position, Treatment, classify, treatment};
+use veritar_core::code;
 
 /// Reads `archive` and passes its members to `sink`, which comes back once the result is [settled](Unsettled::settle).
 ///
@@ -74,8 +76,8 @@ pub struct ArchiveReader {
     limits: Limits,
     salvage: bool,
     progress: Arc<Progress>,
-    is_single_file: bool,
-    is_cpio: bool,
+    /// The kind of the content inside the layers: a tar, a cpio archive or a single file.
+    kind: ContentKind,
     volumes: Option<VolumeLog>,
 }
 
@@ -90,13 +92,26 @@ impl ArchiveReader {
 
     /// The same as [`open`](Self::open). For a verdict on a mapped file, gzip may use all threads.
     pub(crate) fn open_for(
+        archive: Archive,
+        options: &ReadOptions,
+        secrets: &mut dyn SecretProvider,
+        is_verdict: bool,
+    ) -> Result<Self, Error> {
+        let file_name = archive.file_name().unwrap_or_default().to_owned();
+        let mut reader = Self::open_layers(archive, options, secrets, is_verdict)?;
+        reader.identify(FileName::new(file_name.as_bytes())).map_err(|error| reader.input_error(error))?;
+        Ok(reader)
+    }
+
+    /// Opens the layers of `archive`, without looking at the content inside them.
+    pub(crate) fn open_layers(
         mut archive: Archive,
         options: &ReadOptions,
         secrets: &mut dyn SecretProvider,
         is_verdict: bool,
     ) -> Result<Self, Error> {
         let name = archive.name().to_owned();
-        let (is_folder, is_member) = (archive.is_folder(), archive.is_member);
+        let is_folder = archive.is_folder();
         let mut outcome = ReadOutcome {
             archive: name.clone(),
             is_folder,
@@ -128,7 +143,6 @@ impl ArchiveReader {
             return Err(Error::Secret(error));
         }
         let input_error = |error| Error::Input { archive: name.clone(), error };
-        let (mut is_single_file, mut holds_cpio) = (false, false);
         let mut salvaged = None;
         let stack = match unwrapped.map_err(input_error)? {
             Unwrapped::Unreadable(layers) => {
@@ -138,35 +152,7 @@ impl ArchiveReader {
             }
             Unwrapped::Readable(mut stack) => {
                 (outcome.depth, salvaged) = (stack.depth, stack.salvaged.take());
-                let file = SingleFile::detect(&mut *stack.layer).map_err(input_error)?;
-                is_single_file = file.is_some();
-                // Among the members of a backup, cpio is as a rule an initramfs, and no backup itself.
-                let may_be_cpio = !is_single_file && !is_member;
-                holds_cpio = may_be_cpio && is_cpio(&mut *stack.layer, options.salvage).map_err(input_error)?;
-                let other = if file.is_some() || holds_cpio { Ok(None) } else { detect_non_tar(&mut *stack.layer) };
-                match other.map_err(input_error)? {
-                    None => {
-                        options.progress.start_walking();
-                        Some(stack)
-                    }
-                    // Archives have members of every kind. One without any content may have been cut.
-                    Some(_) if is_member => {
-                        if stack.layer.peek(1).map_err(input_error)?.is_empty() {
-                            outcome.layers = stack.layer.close().map_err(input_error)?;
-                        }
-                        None
-                    }
-                    // The walk searches for the next member.
-                    Some(_) if salvaged.is_some() && has_member(&mut *stack.layer).map_err(input_error)? => {
-                        options.progress.start_walking();
-                        Some(stack)
-                    }
-                    Some((code, message)) => {
-                        outcome.findings.push(Finding::new(code, Location::at(stack.depth, 0), message));
-                        outcome.layers = stack.layer.close().map_err(input_error)?;
-                        None
-                    }
-                }
+                Some(stack)
             }
         };
         let (limits, progress) = (options.limits.clone(), Arc::clone(&options.progress));
@@ -179,10 +165,68 @@ impl ArchiveReader {
             limits,
             salvage: options.salvage,
             progress,
-            is_single_file,
-            is_cpio: holds_cpio,
+            kind: ContentKind::Tar,
             volumes,
         })
+    }
+
+    /// Finds out how to read the content inside the layers. If it cannot be read, reports why and closes the layers.
+    fn identify(&mut self, name: FileName<'_>) -> io::Result<()> {
+        let Some(mut stack) = self.stack.take() else { return Ok(()) };
+        let name = if stack.formats.is_empty() { name } else { name.inside_layers() };
+        let layer = &mut *stack.layer;
+        let kind = classify(name, layer.peek(HEAD_BYTES)?, Position::Named);
+        // Damage can move or hide the first header, so the readers of cpio and tar get a closer look.
+        self.kind = match kind {
+            ContentKind::File(_) | ContentKind::Cpio => kind,
+            _ if is_cpio(layer, self.salvage)? => ContentKind::Cpio,
+            _ => match detect_non_tar(layer)? {
+                None => ContentKind::Tar,
+                // The walk searches for the next member.
+                Some(_) if self.salvaged.is_some() && has_member(layer)? => ContentKind::Tar,
+                Some((code, message)) => {
+                    let is_text = matches!(kind, ContentKind::ErrorMessage | ContentKind::ShortText);
+                    let is_failure = is_text && treatment(kind, name.promise(), Position::Named) == Treatment::Fail;
+                    let is_explained = code != &code::SOURCE_UNRECOGNISED;
+                    let code = if is_failure && !is_explained { &code::SOURCE_NO_ARCHIVE } else { code };
+                    self.outcome.findings.push(Finding::new(code, Location::at(stack.depth, 0), message));
+                    self.outcome.layers = stack.layer.close()?;
+                    return Ok(());
+                }
+            },
+        };
+        self.progress.start_walking();
+        self.stack = Some(stack);
+        Ok(())
+    }
+
+    /// States the kind of the content, which the caller has classified.
+    pub(crate) fn expect(&mut self, kind: ContentKind) {
+        self.kind = kind;
+    }
+
+    /// The next bytes of the content. There are none if the layers could not be opened.
+    pub(crate) fn peek(&mut self, wanted: usize) -> Result<&[u8], Error> {
+        let Some(stack) = &mut self.stack else { return Ok(&[]) };
+        stack.layer.peek(wanted).map_err(|error| Error::Input { archive: self.outcome.archive.clone(), error })
+    }
+
+    /// Consumes the next bytes of the content.
+    pub(crate) fn take(&mut self, at_most: usize) -> Result<Option<Chunk>, Error> {
+        let Some(stack) = &mut self.stack else { return Ok(None) };
+        stack.layer.take(at_most).map_err(|error| self.input_error(error))
+    }
+
+    /// Reads the layers to their end without walking the content, and returns what they report.
+    pub(crate) fn close(mut self) -> Result<ReadOutcome, Error> {
+        if let Some(stack) = self.stack.take() {
+            self.outcome.layers = stack.layer.close().map_err(|error| self.input_error(error))?;
+        }
+        Ok(Unsettled::new(self.finish(), ()).settle().outcome)
+    }
+
+    fn input_error(&self, error: io::Error) -> Error {
+        Error::Input { archive: self.outcome.archive.clone(), error }
     }
 
     /// The depth of the tar inside its layers.
@@ -205,7 +249,7 @@ impl ArchiveReader {
 
     /// Whether it is a file such as a database or a dump, which is read like an archive with one member.
     pub(crate) fn is_single_file(&self) -> bool {
-        self.is_single_file
+        matches!(self.kind, ContentKind::File(_))
     }
 
     /// Whether there is a tar to walk.
@@ -246,11 +290,11 @@ impl ArchiveReader {
         let findings = CappedFindings::new(self.limits.findings_per_code);
         let mut collector = FindingCollector { progress: &self.progress, sink: &mut sink, findings };
         let options = WalkOptions { limits: &self.limits, depth: stack.depth, salvage: self.salvage };
-        let summary = match SingleFile::detect(&mut *stack.layer).map_err(input_error)? {
-            Some(file) => walk_file(&mut *stack.layer, file, &mut collector),
-            None if self.is_cpio => walk_cpio(&mut stack.layer, options, &mut collector),
-            None if self.salvage => walk_salvaged_tar(&mut *stack.layer, options, &mut collector),
-            None => walk_tar(&mut *stack.layer, options, &mut collector),
+        let summary = match self.kind {
+            ContentKind::File(file) => walk_file(&mut *stack.layer, file, &mut collector),
+            ContentKind::Cpio => walk_cpio(&mut stack.layer, options, &mut collector),
+            _ if self.salvage => walk_salvaged_tar(&mut *stack.layer, options, &mut collector),
+            _ => walk_tar(&mut *stack.layer, options, &mut collector),
         };
         let summary = summary.map_err(input_error)?;
         if let Some(finding) = no_members_finding(&summary, stack.depth, collector.findings.is_empty()) {

@@ -6,26 +6,23 @@ use std::io;
 use std::sync::Arc;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{CappedFindings, Finding, Location, SecretProvider, sort_by_location};
-use veritar_envelope::Format;
-use veritar_io::ArchivePath;
-use veritar_rule::{
-    ARCHIVE_ONLY, AppliedRuleSet, Evaluation, RuleEvaluator, RuleSelection, RuleSet, built_in_rules, single_file_rules,
-};
+use veritar_core::{Finding, Location, SecretProvider};
+use veritar_rule::{ARCHIVE_ONLY, RuleEvaluator, RuleSelection, RuleSet, built_in_rules, single_file_rules};
 
 use crate::archive::Archive;
-use crate::backup_manifest::{BackupManifest, comparison};
+use crate::backup_manifest::BackupManifest;
 use crate::beside::add_members;
 use crate::compare::members::PathFilter;
+use crate::conclusion::ReadArchive;
+use crate::content::ContentCheck;
 use crate::error::Error;
-use crate::folder::{PackedFolder, set_in_use};
+use crate::folder::PackedFolder;
 use crate::members::MemberDigest;
 use crate::nested::{OuterArchive, OuterArchives, share_protection};
 use crate::options::ReadOptions;
-use crate::outcome::{Outcome, Secrets, Verdict};
+use crate::outcome::{Outcome, Verdict};
 use crate::reader::ArchiveReader;
 use crate::relaxed::RelaxedChecks;
-use crate::settle::ReadOutcome;
 use crate::severity_overrides::SeverityOverrides;
 use crate::verifier::{Verified, Verifier};
 
@@ -103,27 +100,6 @@ pub fn verify_with_digests(
     Ok((read.conclude(options), members.unwrap_or_default()))
 }
 
-/// An archive that was read, but not judged yet.
-#[derive(Default)]
-pub(crate) struct ReadArchive {
-    pub(crate) outcome: ReadOutcome,
-    /// `None` if there was no tar, or its content cannot be trusted.
-    pub(crate) verified: Option<Verified>,
-    pub(crate) file_name: Option<String>,
-    /// When the archive file was last modified, in seconds since 1970.
-    pub(crate) modified: Option<i64>,
-    /// The file beside the archive that lists its members.
-    pub(crate) manifest: Option<String>,
-    /// Whether a log of SQLite is beside the file.
-    pub(crate) has_write_ahead_log: bool,
-    /// What is to be said about the files beside it.
-    pub(crate) beside: Vec<Finding>,
-    /// Why the folder that was read may be a mixture.
-    pub(crate) in_use: Option<String>,
-    /// Where the archive file is, if it is no stream.
-    pub(crate) place: Option<ArchivePath>,
-}
-
 /// Reads an archive together with what lies beside it and belongs to it, or a folder that is a backup.
 fn read(
     archive: Archive,
@@ -135,7 +111,7 @@ fn read(
     let input_error = |error| Error::Input { archive: path.name(), error };
     if let Some(folder) = PackedFolder::at(&path, &options.rules).map_err(input_error)? {
         let read = |packed, needs_digests| read_alone(packed, options, secrets, lists_members || needs_digests);
-        let mut read = folder.read(&archive.lists, read)?;
+        let mut read = folder.read(&archive.lists, &archive.exclusions, read)?;
         if !archive.records.is_empty() {
             let message =
                 "not compared with the given digests: a folder has none; put their list into it, as SHA256SUMS";
@@ -151,13 +127,15 @@ fn read(
     let archive = archive.with_neighbours(&options.read)?;
     let mut archive = read_alone(archive, options, secrets, lists_members)?;
     if let Some(evaluator) = archive.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
-        let (beside, has_unread_log) = add_members(evaluator, &path, &options.read).map_err(input_error)?;
+        let mut content = ContentCheck::new(options, secrets);
+        let (beside, has_unread_log) = add_members(evaluator, &mut content, &path, options).map_err(input_error)?;
         (archive.beside, archive.has_write_ahead_log) = (beside, archive.has_write_ahead_log || has_unread_log);
     }
     Ok(ReadArchive { place: Some(path), ..archive })
 }
 
-pub(crate) fn read_alone(
+/// Reads an archive without looking for sidecar files.
+fn read_alone(
     mut archive: Archive,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
@@ -165,32 +143,15 @@ pub(crate) fn read_alone(
 ) -> Result<ReadArchive, Error> {
     let (file_name, modified) = (archive.file_name().map(str::to_owned), archive.modified());
     let (manifest, has_write_ahead_log) = (archive.manifest.take(), archive.has_write_ahead_log);
-    let (is_member, backup_time) = (archive.is_member, archive.backup_time);
+    let backup_time = archive.backup_time;
     let reader = ArchiveReader::open_for(archive, &options.read, secrets, true)?;
-    let read = &options.read;
-    let (rules, selection) = rules_for(&reader, options, is_member);
-    let mut evaluator = RuleEvaluator::new(rules, selection, reader.depth(), &read.limits);
-    if let Some(now) = read.now {
-        evaluator.set_clock(now);
+    let mut read = read_opened(reader, options, secrets, manifest.as_ref(), lists_members)?;
+
+    if let Some(now) = options.read.now {
+        read.outcome.records.discard_future_times(now);
     }
-    if let Some(time) = read.effective_restore_time() {
-        evaluator.set_restore_time(time);
-    }
-    let mut verifier = Verifier::new(evaluator, read);
-    verifier.judge_content(options);
-    if lists_members {
-        verifier.list_members();
-    }
-    if let Some(manifest) = &manifest {
-        verifier.add_manifest(manifest);
-    }
-    let result = reader.walk(verifier)?.try_map(Verifier::finish)?;
-    let (mut outcome, mut verified) = result.settle().into_parts();
-    if let Some(now) = read.now {
-        outcome.records.discard_future_times(now);
-    }
-    if let Some(evaluator) = verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
-        if let Some(time) = backup_time.or(outcome.records.backup_time()) {
+    if let Some(evaluator) = read.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
+        if let Some(time) = backup_time.or(read.outcome.records.backup_time()) {
             evaluator.set_backup_time(time);
         }
         if evaluator.needs_unlock_key() {
@@ -198,15 +159,40 @@ pub(crate) fn read_alone(
         }
     }
     let manifest = manifest.and_then(BackupManifest::into_name);
-    let read = ReadArchive { outcome, verified, file_name, ..ReadArchive::default() };
-    Ok(ReadArchive { modified, manifest, has_write_ahead_log, ..read })
+    Ok(ReadArchive { file_name, modified, manifest, has_write_ahead_log, ..read })
+}
+
+/// Reads the members of an archive whose layers are open. `secrets` are for encrypted members.
+pub(crate) fn read_opened(
+    reader: ArchiveReader,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+    manifest: Option<&BackupManifest>,
+    lists_members: bool,
+) -> Result<ReadArchive, Error> {
+    let read = &options.read;
+    let (rules, selection) = rules_for(&reader, options);
+    let mut evaluator = RuleEvaluator::new(rules, selection, reader.depth(), &read.limits);
+    if let Some(now) = read.now {
+        evaluator.set_clock(now);
+    }
+    if let Some(time) = read.effective_restore_time() {
+        evaluator.set_restore_time(time);
+    }
+    let mut verifier = Verifier::new(evaluator, options, secrets, reader.is_single_file());
+    if lists_members {
+        verifier.list_members();
+    }
+    if let Some(manifest) = manifest {
+        verifier.add_manifest(manifest);
+    }
+    let (outcome, verified) = reader.walk(verifier)?.try_map(Verifier::finish)?.settle().into_parts();
+    Ok(ReadArchive { outcome, verified, ..ReadArchive::default() })
 }
 
 /// The rule sets to judge by. With `none`, only damage counts; that of a database or a dump, which is no archive, is found by its own rules.
-fn rules_for(reader: &ArchiveReader, options: &VerifyOptions, is_member: bool) -> (Vec<Arc<RuleSet>>, RuleSelection) {
+fn rules_for(reader: &ArchiveReader, options: &VerifyOptions) -> (Vec<Arc<RuleSet>>, RuleSelection) {
     match options.rules.as_slice() {
-        // In an archive, only damage to it matters: it need not be a backup.
-        _ if is_member && (reader.is_single_file() || !reader.is_open()) => (Vec::new(), RuleSelection::Auto),
         [only] if only.id() == ARCHIVE_ONLY && reader.is_single_file() => {
             let sets = single_file_rules().map(|set| Arc::new(set.with_archive_rules_of(only)));
             (sets.chain([Arc::clone(only)]).collect(), RuleSelection::AutoOrLast)
@@ -242,7 +228,8 @@ pub fn verify_inside(
         if let (Some(Ok(innermost)), Some(content)) = (&mut innermost, &content) {
             innermost.has_write_ahead_log = content.has_write_ahead_log;
         }
-        let verified = content.map(|content| Verified { inventory: content.inventory, ..Verified::default() });
+        let verified =
+            content.map(|content| Verified { inventory: content.inventory, has_data: true, ..Verified::default() });
         let archive = ReadArchive { outcome, verified, file_name, place: place.take(), ..ReadArchive::default() };
         outcomes.push(archive.conclude(options));
         if !is_member_read {
@@ -251,126 +238,6 @@ pub fn verify_inside(
     }
     outcomes.extend(innermost.transpose()?.map(|innermost| innermost.conclude(options)));
     Ok(outcomes)
-}
-
-impl ReadArchive {
-    /// Judges the archive.
-    pub(crate) fn conclude(self, options: &VerifyOptions) -> Outcome {
-        let Self {
-            outcome: mut read,
-            verified,
-            file_name,
-            modified,
-            manifest,
-            has_write_ahead_log,
-            beside,
-            in_use,
-            place,
-        } = self;
-        let Verified { evaluator, mut inventory, mut secrets, content, blobs, members: _ } =
-            verified.unwrap_or_default();
-        secrets.encrypted = read.summary.is_some() && read.is_encrypted();
-        if read.is_folder {
-            // The program needs its secrets there.
-            secrets = Secrets::default();
-            read.bytes = inventory.content_bytes;
-        }
-        let facts = read.facts(inventory.entries, file_name.clone(), options.previous_bytes);
-        let mut evaluation = evaluator.map_or_else(Evaluation::default, |evaluator| evaluator.finish(&facts));
-        if read.is_folder {
-            // Nothing is extracted.
-            evaluation.findings.retain(|finding| finding.code != &code::ENTRY_LINK_OUTSIDE);
-        }
-        if let Some(summary) = read.summary.filter(|summary| summary.format == Format::File) {
-            inventory.content_bytes = summary.counts.payload_bytes;
-            // A layer that ended early explains why the dump inside did.
-            let truncated = [&code::SQL_TRUNCATED, &code::SQLITE_TRUNCATED];
-            evaluation.findings.retain(|finding| facts.is_complete || !truncated.contains(&finding.code));
-        }
-        let is_applied = |set: &&Arc<RuleSet>| evaluation.rule_sets.iter().any(|applied| applied.id == set.id());
-        let mut lowered = options.rules.iter().filter(is_applied).flat_map(|set| set.lowered_severities());
-        if lowered.any(|(code, _)| code == &code::TAR_ZEROS_AT_END) {
-            let zeros = read.findings.iter_mut().filter(|finding| finding.code == &code::TAR_ZEROS_AT_END);
-            zeros.for_each(|finding| finding.severity = Severity::Info);
-        }
-        let is_reported = evaluation.findings.iter().any(|finding| finding.code == &code::RULE_NOT_ENCRYPTED);
-        let unused_secret = read.unused_secret().filter(|_| !evaluation.rule_sets.is_empty() && !is_reported);
-        let is_incremental = read.findings.iter().any(|finding| finding.code == &code::TAR_INCREMENTAL);
-        let is_judged = evaluation.rule_sets.iter().any(|set| set.id != ARCHIVE_ONLY);
-        let is_unknown = facts.is_complete && !options.rules.is_empty() && !is_judged;
-        let mut no_files = inventory.nothing_to_restore(is_unknown).filter(|_| !is_incremental);
-        if let Some(finding) = no_files.as_mut().filter(|_| is_unknown)
-            && let Some(at) = evaluation.findings.iter().position(|finding| finding.code == &code::RULES_NONE)
-        {
-            // No product makes such archives.
-            evaluation.findings.remove(at);
-            finding.severity = Severity::Error;
-        }
-        let wrong_suffix = file_name.and_then(|name| crate::archive::wrong_suffix(&name, &read.layers));
-        let is_live = has_write_ahead_log && evaluation.rule_sets.iter().any(|set| set.id == "sqlite");
-        let write_ahead_log = is_live.then(|| {
-            let message = "a file with the ending -wal is beside the database: it has changes that are not checked";
-            Finding::new(&code::SQLITE_LOG, Location::whole(), message)
-        });
-        let from_layers = read.layers.iter_mut().flat_map(|layer| std::mem::take(&mut layer.findings));
-        let all = from_layers
-            .chain(read.findings)
-            .chain(evaluation.findings)
-            .chain(unused_secret)
-            .chain(wrong_suffix)
-            .chain(no_files)
-            .chain(write_ahead_log)
-            .chain(beside);
-        let mut relaxed = RelaxedChecks::new(options);
-        let mut findings = CappedFindings::new(options.read.limits.findings_per_code);
-        findings.extend(all.map(|finding| relaxed.apply_severity(finding)));
-        let mut findings = findings.finish(&Location::whole());
-        sort_by_location(&mut findings);
-        let format = read.summary.map(|summary| if read.is_folder { Format::Folder } else { summary.format });
-        for Location { offset, entry, .. } in findings.iter_mut().map(|finding| &mut finding.location) {
-            match format {
-                // Offsets in the tar that a folder is read as mean nothing.
-                Some(Format::Folder) => *offset = None,
-                // A single file has no members.
-                Some(Format::File) if entry.take().is_some() => *offset = None,
-                _ => {}
-            }
-        }
-        let is_compared =
-            |set: &AppliedRuleSet| options.rules.iter().any(|known| known.id() == set.id && known.compares_checksums());
-        let is_compared = evaluation.rule_sets.iter().any(is_compared);
-        let manifest = manifest.map(|name| comparison(name, is_compared, &findings));
-        read.records.comparisons.extend(manifest);
-        let mut outcome = Outcome {
-            source: read.archive,
-            verdict: Verdict::of(&findings, options.fail_on_warning),
-            bytes: read.bytes,
-            modified,
-            newest_member: evaluation.newest_member,
-            digests: read.digests,
-            compared: read.records.comparisons,
-            content,
-            totals: read.summary.filter(|_| !read.is_folder).map(|summary| summary.counts),
-            layers: crate::outcome::layers(read.layers, format),
-            inventory,
-            secrets,
-            blobs,
-            relaxed: relaxed.finish(&evaluation.rule_sets),
-            rules: evaluation.rule_sets,
-            coverage: evaluation.coverage,
-            findings,
-        };
-        if let Some(message) = in_use {
-            set_in_use(&mut outcome, message);
-        }
-        #[cfg(feature = "parity")]
-        if let Some(place) = place {
-            crate::recovery::add_finding(&mut outcome, &place, options);
-        }
-        #[cfg(not(feature = "parity"))]
-        drop(place);
-        outcome
-    }
 }
 
 impl Outcome {

@@ -1,7 +1,7 @@
 //! The parser: a state machine that splits a cpio archive into frames. Each state is named after what the parser waits for.
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Limits, escaped_short, to_u64};
+use veritar_core::{Limits, escaped_short, is_record_padding, to_u64};
 
 use super::header::{CpioVariant, Header, HeaderError, candidates};
 use crate::tar::{ByteCounts, EndMarker};
@@ -11,6 +11,12 @@ const MAGIC_BYTES: usize = 6;
 
 /// Old programs fill their last record with what was in the buffer. Records of `pax` have up to 32,256 bytes.
 const MAX_RECORD_BYTES: u64 = 32 << 10;
+
+/// Fewer zeros after an archive are always taken for padding. It is the record size of `pax`.
+const MAX_SHORT_PADDING_BYTES: u64 = 10_240;
+
+/// The size of the smallest archive with a member.
+const MIN_ARCHIVE_BYTES: usize = 236;
 
 /// The answer of [`Parser::step`].
 #[derive(Debug)]
@@ -95,6 +101,8 @@ pub(crate) struct Parser {
     end_marker: EndMarker,
     is_damaged: bool,
     has_salvaged: bool,
+    /// The number of zeros since the last archive.
+    zeros: u64,
     /// The last member: its path and size, the checksum in its header, and the sum of its bytes so far.
     path: Vec<u8>,
     size: u64,
@@ -211,7 +219,7 @@ impl Parser {
         remaining == 0
     }
 
-    /// After [`Step::OtherData`]: the input goes on with the decoded form of that data.
+    /// Expects zeros or another archive next. After [`Step::OtherData`], the input goes on with the decoded form of that data.
     pub(crate) fn resume(&mut self) {
         self.state = State::AwaitingArchive;
     }
@@ -303,11 +311,13 @@ impl Parser {
     fn read_after_archive<'a>(&mut self, input: &'a [u8], at_end: bool) -> Step<'a> {
         let zeros = input.iter().take_while(|byte| **byte == 0).count();
         if zeros > 0 {
+            self.zeros = self.zeros.saturating_add(to_u64(zeros));
             return self.consume(zeros, Frame::Trailer);
         }
         if input.len() < MAGIC_BYTES && !at_end {
             return Step::Need(MAGIC_BYTES);
         }
+        self.report_zeros();
         if input.is_empty() {
             self.state = State::Ended;
             return Step::End;
@@ -316,13 +326,34 @@ impl Parser {
             self.state = State::AwaitingEndOfInput { since: self.offset() };
             return Step::OtherData;
         };
+        if self.variant.is_some() {
+            self.report_further_archive(variant);
+        }
+        (self.variant, self.end_marker, self.state) = (Some(variant), EndMarker::Missing, State::AwaitingHeader);
+        self.read_header(input, at_end)
+    }
+
+    fn report_further_archive(&mut self, variant: CpioVariant) {
         self.counts.further_archives = self.counts.further_archives.saturating_add(1);
         let message = format!("archive {} of this file begins here", self.counts.further_archives.saturating_add(1));
         // Linux reads only the new variants. In others, a second archive is most likely a second run of a backup.
         let severity = if variant.is_new() { Severity::Info } else { Severity::Warning };
         self.add(&code::CPIO_FURTHER_ARCHIVE, severity, self.offset(), None, message);
-        (self.variant, self.end_marker, self.state) = (Some(variant), EndMarker::Missing, State::AwaitingHeader);
-        self.read_header(input, at_end)
+    }
+
+    /// Reports the zeros that end here, unless they are padding.
+    fn report_zeros(&mut self) {
+        let (end, zeros) = (self.offset(), std::mem::take(&mut self.zeros));
+        // Zeros at the start pad nothing. They may be an archive that was overwritten.
+        let is_at_start = zeros == end;
+        let is_padding = match is_at_start {
+            true => zeros < to_u64(MIN_ARCHIVE_BYTES),
+            false => zeros <= MAX_SHORT_PADDING_BYTES || is_record_padding(end, zeros),
+        };
+        if !is_padding {
+            let place = if is_at_start { "before the first archive" } else { "after an archive" };
+            self.report(&code::CPIO_ZEROS, end.saturating_sub(zeros), format!("{zeros} zeros {place}"));
+        }
     }
 
     fn read_trailing_data(&mut self, input: &[u8], since: u64) -> Step<'static> {

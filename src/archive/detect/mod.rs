@@ -1,14 +1,25 @@
-//! Recognises backups that are single files instead of archives: databases and their dumps.
+//! Says what some content is, and what that means where it was found.
+//!
+//! ```text
+//! name ────────► FileName ──► Promise ─────┐
+//!                   │                      ├─► treatment ──► check, fail, warn, cannot check, or skip
+//! first bytes ──► classify ─► ContentKind ─┘        ▲
+//!                                               Position
+//! ```
+//! Named files, directory searches and members all use [`classify`] and [`treatment()`].
 
+mod content;
+mod name;
 mod sql_dump;
 mod sql_words;
-
-use std::io;
+mod treatment;
 
 use veritar_envelope::is_bbolt;
-use veritar_io::Source;
 
+pub use content::{ContentKind, HEAD_BYTES, classify};
+pub use name::{FileName, Promise};
 pub use sql_dump::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump, may_start_sql_dump};
+pub use treatment::{Position, Treatment, treatment};
 
 /// A file that is no archive, but a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,17 +35,6 @@ pub enum SingleFile {
 }
 
 impl SingleFile {
-    /// Recognises the file by its first bytes.
-    ///
-    /// # Errors
-    /// The source could not be read.
-    pub fn detect(source: &mut dyn Source) -> io::Result<Option<Self>> {
-        if let Some(file) = Self::of_magic(source.peek(64)?) {
-            return Ok(Some(file));
-        }
-        Ok(Self::of_head(source.peek(SQL_HEAD_BYTES)?))
-    }
-
     /// Recognises the file by its first [`SQL_HEAD_BYTES`].
     #[must_use]
     pub fn of_head(head: &[u8]) -> Option<Self> {
@@ -50,12 +50,6 @@ impl SingleFile {
             Self::Sqlite => "SQLite database",
             Self::PostgresDump => "PostgreSQL dump",
         }
-    }
-
-    /// The same for a file that nobody calls a backup. Text of other kinds costs a look at its first line.
-    #[must_use]
-    pub fn of_any_head(head: &[u8]) -> Option<Self> {
-        Self::of_magic(head).or_else(|| may_start_sql_dump(head).then(|| Self::of_head(head)).flatten())
     }
 
     fn of_magic(head: &[u8]) -> Option<Self> {

@@ -90,6 +90,11 @@ pub enum AnomalyKind {
         /// Their number.
         bytes: u64,
     },
+    /// The zeros after the end-of-archive marker fill a record, but one of more than 1 MiB.
+    LongPadding {
+        /// Their number.
+        bytes: u64,
+    },
     /// The input does not end at a block.
     PartialBlock {
         /// Bytes in the last block.
@@ -237,6 +242,7 @@ impl AnomalyKind {
             Self::SecondArchive => &code::TAR_SECOND_ARCHIVE,
             Self::TrailingData { .. } => &code::TAR_TRAILING,
             Self::ZerosAtEnd { .. } => &code::TAR_ZEROS_AT_END,
+            Self::LongPadding { .. } => &code::TAR_LONG_PADDING,
             Self::PartialBlock { .. } => &code::TAR_PARTIAL_BLOCK,
             Self::NonZeroPadding => &code::TAR_PADDING,
             Self::PaxRecord(_) | Self::PaxValue(_) => &code::TAR_PAX_MALFORMED,
@@ -359,6 +365,7 @@ impl fmt::Display for AnomalyKind {
                 f,
                 "{bytes} bytes of zeros follow the end-of-archive marker, more than programs write; members may be lost in them"
             ),
+            Self::LongPadding { bytes } => write!(f, "{bytes} bytes of zeros follow the end-of-archive marker"),
             Self::PartialBlock { bytes } => write!(f, "archive ends in a partial block of {bytes} bytes"),
             Self::NonZeroPadding => f.write_str("padding is not zero"),
             Self::PaxRecord(error) => write!(f, "malformed pax record: {error}"),

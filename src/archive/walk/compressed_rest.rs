@@ -9,20 +9,19 @@ use veritar_io::{Chunk, MemorySource, Source};
 /// Bytes that show a format of compression.
 const HEAD_BYTES: usize = 64;
 
-/// If the rest of `layer` is compressed, replaces it with a layer that decompresses the rest, and returns true.
-pub(super) fn open(layer: &mut Box<dyn Layer>, depth: Depth, limits: &Limits) -> io::Result<bool> {
+/// The compression format that the rest of `layer` begins with.
+pub(super) fn format_of(layer: &mut dyn Source) -> io::Result<Option<Format>> {
     let head = layer.peek(HEAD_BYTES)?;
-    let format = sniff(head.get(..HEAD_BYTES).unwrap_or(head)).filter(is_compression);
-    let Some(format) = format.filter(|_| u64::from(depth.0) < limits.layers) else { return Ok(false) };
+    Ok(sniff(head.get(..HEAD_BYTES).unwrap_or(head)).filter(|format| format.is_compression()))
+}
+
+/// Replaces `layer` with a layer that decompresses its rest.
+pub(super) fn open(layer: &mut Box<dyn Layer>, format: Format, depth: Depth, limits: &Limits) -> io::Result<()> {
     let start = layer.position();
     let empty: Box<dyn Source> = Box::new(MemorySource::new(Vec::new()));
     let content = decompress(format, std::mem::replace(layer, Box::new(empty)), depth, limits)?;
     *layer = Box::new(CompressedRest { content, start });
-    Ok(true)
-}
-
-pub(super) fn is_compression(format: &Format) -> bool {
-    !matches!(format, Format::OpenPgp | Format::Zip)
+    Ok(())
 }
 
 /// Opens a layer that needs no secret.

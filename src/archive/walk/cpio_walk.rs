@@ -28,6 +28,10 @@ pub fn walk_cpio(layer: &mut Box<dyn Layer>, options: WalkOptions<'_>, sink: &mu
         is_open: false,
         is_over_limit: false,
     };
+    // An initramfs may begin with zeros. To salvage, they are taken for damage.
+    if !options.salvage && layer.peek(1)?.first() == Some(&0) {
+        walk.parser.resume();
+    }
     let mut needed = 1;
     while walk.action != MemberAction::Stop {
         let input = layer.peek(needed)?;
@@ -43,13 +47,7 @@ pub fn walk_cpio(layer: &mut Box<dyn Layer>, options: WalkOptions<'_>, sink: &mu
                 layer.skip(to_u64(bytes))?;
             }
             Step::Payload(bytes) => walk.payload(&mut **layer, bytes)?,
-            Step::OtherData => {
-                if compressed_rest::open(layer, walk.options.depth, options.limits)? {
-                    walk.options.depth = walk.options.depth.inner();
-                    walk.parser.resume();
-                    walk.sink.segment(&Segment { offset, bytes: 0, kind: COMPRESSED_SEGMENT });
-                }
-            }
+            Step::OtherData => walk.open_compressed_part(layer)?,
             Step::End => {
                 walk.end_archive();
                 break;
@@ -90,6 +88,22 @@ impl Walk<'_> {
             Frame::Trailer => "trailer",
             Frame::Lost => "lost",
         }
+    }
+
+    /// Continues with the decoded data if what follows an archive is compressed. Otherwise it is trailing data.
+    fn open_compressed_part(&mut self, layer: &mut Box<dyn Layer>) -> io::Result<()> {
+        let Some(format) = compressed_rest::format_of(&mut **layer)? else { return Ok(()) };
+        let (WalkOptions { limits, depth, .. }, offset) = (self.options, self.parser.offset());
+        if u64::from(depth.0) >= limits.layers {
+            let message = format!("a further {format} part is not read; raise --limit layers=N");
+            self.sink.finding(&Finding::new(&code::LIMIT_REACHED, Location::at(depth, offset), message));
+            return Ok(());
+        }
+        compressed_rest::open(layer, format, depth, limits)?;
+        self.options.depth = depth.inner();
+        self.parser.resume();
+        self.sink.segment(&Segment { offset, bytes: 0, kind: COMPRESSED_SEGMENT });
+        Ok(())
     }
 
     fn begin_member(&mut self, header: &Header<'_>) -> &'static str {

@@ -10,9 +10,13 @@ use veritar_envelope::{
 };
 use veritar_io::Source;
 
+use super::compressed_rest::decompress;
 use super::tar_walk::WalkSummary;
 use crate::cpio::{CpioVariant, find_header};
 use crate::tar::{BLOCK_BYTES, Dialect, RawHeader};
+use veritar_core::Limits;
+use veritar_envelope::sniff;
+use veritar_io::{MemorySource, leading_zeros};
 
 /// Bytes quoted of content that is no tar.
 const QUOTED_BYTES: usize = 48;
@@ -39,7 +43,21 @@ pub fn is_cpio(source: &mut dyn Source, salvage: bool) -> io::Result<bool> {
         let tar = find_headers(all, &RawHeader::is_header).next().unwrap_or(all.len());
         find_header(all.get(..tar).unwrap_or(all), None).is_some()
     };
-    Ok(CpioVariant::detect(head).is_some() || salvage && has_later_header())
+    Ok(CpioVariant::detect(head).is_some() || if salvage { has_later_header() } else { is_initramfs_after_zeros(head) })
+}
+
+/// Whether `head` has zeros, and then the first archive of an initramfs, plain or compressed.
+///
+/// The zeros may also have replaced whole members or archives. The parser warns if there are enough of them for that.
+fn is_initramfs_after_zeros(head: &[u8]) -> bool {
+    let zeros = leading_zeros(head);
+    let Some(rest) = head.get(zeros..).filter(|_| zeros > 0) else { return false };
+    let starts_archive = |bytes: &[u8]| CpioVariant::detect(bytes).is_some_and(CpioVariant::is_new);
+    let Some(format) = sniff(rest).filter(|format| format.is_compression()) else { return starts_archive(rest) };
+
+    let compressed: Box<dyn Source> = Box::new(MemorySource::new(rest.to_vec()));
+    let content = decompress(format, Box::new(compressed), Depth::default(), &Limits::default());
+    content.is_ok_and(|mut content| content.peek(BLOCK_BYTES).is_ok_and(starts_archive))
 }
 
 /// Checks the first bytes of `source`: `None` if they start a tar, damaged or not, otherwise what they are instead.

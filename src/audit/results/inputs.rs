@@ -16,6 +16,8 @@ pub const JOB_FILES: &str = "/run/secrets/veritar";
 pub struct ReadSettings<'a> {
     /// The path of the archive inside other archives, outermost first.
     pub inside: &'a [Vec<u8>],
+    /// The patterns of files that are left out of directories.
+    pub exclude: &'a [String],
     /// The files that hold passphrases.
     pub passphrase_files: &'a [PathBuf],
     /// The files that hold the unlock keys of swarms.

@@ -63,6 +63,8 @@ pub struct Results {
     run: String,
     checksums: Arc<FolderChecksums>,
     settings: String,
+    /// The patterns of files that are left out of directories.
+    exclude: Vec<String>,
     /// Whether a command or credential gives the passphrase, which may be another one each time.
     has_changing_secret: bool,
     role: Role,
@@ -134,6 +136,7 @@ impl Results {
             run: format!("{:016x}", RandomState::new().hash_one(std::process::id())),
             checksums: Arc::default(),
             settings: inputs::settings(options, reading),
+            exclude: reading.exclude.to_vec(),
             has_changing_secret: reading.has_changing_secret,
             role,
             started: Mutex::default(),
@@ -234,7 +237,12 @@ impl Results {
     }
 
     fn version(&self, archive: &ArchivePath) -> io::Result<String> {
-        inputs::version(archive, &self.checksums)
+        let version = inputs::version(archive, &self.checksums)?;
+        // With other exclusions, a directory has other content.
+        if archive.is_folder() && !self.exclude.is_empty() {
+            return Ok(format!("{version} without {:?}", self.exclude));
+        }
+        Ok(version)
     }
 
     /// The report on each archive as far as any run has verified it.

@@ -135,10 +135,10 @@ pub(crate) struct JudgeArgs {
     /// Rule set to apply, by ID or file (repeatable); `auto` detects the product, `none` checks only for damage [default: auto]
     #[arg(long, value_name = "ID|FILE", env = "VERITAR_RULES")]
     pub(crate) rules: Vec<String>,
-    /// Pass archives that `auto` does not recognise if they are intact
+    /// Pass archives that no rule set recognises, if they are intact and have something to restore
     #[arg(long)]
     pub(crate) allow_unknown: bool,
-    /// Do not judge databases, dumps and archives among the members that match, such as test data, unless a rule set describes them (repeatable)
+    /// Do not check the content of the members that match, such as test data, beyond what rules require (repeatable)
     #[arg(long, value_name = "PATTERN")]
     pub(crate) skip_content: Vec<String>,
     /// Folder with your own rule files, which `auto` selects from, too (repeatable; VERITAR_RULES_PATH takes several with colons)

@@ -19,7 +19,7 @@ use veritar_verify::document::{ArchiveRecord, Finding, Overall, Unverified, repo
 use crate::cli::args::audit::{Audit as AuditArgs, audit_options};
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::restore_options;
-use crate::cli::args::{self, VerdictFormat, options};
+use crate::cli::args::{VerdictFormat, options};
 use crate::cli::read::audit_run::{self, AuditRun, Reading};
 use crate::cli::read::search;
 use crate::cli::reports::{Reports, current_folder, pipeline_writer, write_evidence};
@@ -39,13 +39,13 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         None if args.merge => Role::Merge,
         None => Role::Alone,
     };
-    let open = |place: &ArchivePath| open_results(place, role, &verifying, &args.reading).map(Arc::new);
+    let open = |place: &ArchivePath| open_results(place, role, &verifying, args).map(Arc::new);
     let results = args.results.as_ref().map(open).transpose()?;
     if let (Role::Share(partition), Some(results)) = (role, &results) {
         return audit_run::share(args, partition, verifying, results);
     }
     let rehearsals = Rehearsals::read(&args.rehearsals)?;
-    let mut found = search::prepare(&args.search, &verifying.rules)?;
+    let mut found = search::prepare(&args.search, &args.paths, &verifying.rules)?;
     let is_long = role == Role::Alone || args.wait.is_some();
     let signals = if results.is_some() && is_long { Some(Signals::register_for_reading()?) } else { None };
     if let (Some(limit), Some(results), Some(signals)) = (args.wait, &results, &signals) {
@@ -112,11 +112,12 @@ fn open_results(
     place: &ArchivePath,
     role: Role,
     verifying: &VerifyOptions,
-    reading: &args::ReadArgs,
+    args: &AuditArgs,
 ) -> Result<Results, CliError> {
-    let keys = &reading.keys;
+    let keys = &args.reading.keys;
     let settings = ReadSettings {
-        inside: &options::inside(reading),
+        inside: &options::inside(&args.reading),
+        exclude: &args.search.exclude,
         passphrase_files: &keys.passphrase_file,
         unlock_key_files: &keys.unlock_key_file,
         secret_key_files: &keys.secret_key,
@@ -146,7 +147,8 @@ fn verify(
         audited = results.reports(&archives).map(|report| Some(packed.pack(report))).collect();
     } else {
         let from_stdin = archives.iter().any(ArchivePath::is_standard_input);
-        let run = AuditRun::new(&args.reading, from_stdin, options, results)?;
+        let exclusions = Arc::clone(search::prepare(&args.search, &args.paths, &[])?.exclusions());
+        let run = AuditRun::new(&args.reading, from_stdin, options, exclusions, results)?;
         run.verify(&archives, &args.reading.effort, signals, |index, reading| {
             if let (Some(place), Reading::Verified(report) | Reading::Known(report)) = (audited.get_mut(index), reading)
             {

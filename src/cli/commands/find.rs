@@ -109,7 +109,7 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
 
 /// The archives to search. What cannot be searched is reported.
 fn archives(args: &FindArgs, exit: &mut Exit) -> Result<Vec<ArchivePath>, CliError> {
-    let found = search::prepare(&args.search, &[])?.at(&args.archives);
+    let found = search::prepare(&args.search, &args.archives, &[])?.at(&args.archives);
     search::report_excluded(&found, &args.reading.effort);
     for (path, error) in &found.errors {
         output::print_error(&format!("failed to read {path}: {error}"));

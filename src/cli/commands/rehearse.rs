@@ -112,6 +112,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     let mut rehearsals = if missing.is_empty() {
         clean_up(&work_parent)?;
         let batch = Batch {
+            exclusions: Arc::default(),
             archives,
             records: GivenRecords::default(),
             checksums: Arc::default(),

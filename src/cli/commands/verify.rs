@@ -79,7 +79,9 @@ pub(crate) fn run(args: &Verify) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
     let mut options = options::verify_options(&args.judging, &args.reading, args.at.as_deref())?;
     options.previous_bytes = args.previous.as_deref().map(options::previous).transpose()?;
-    let found = search::prepare(&args.search, &options.rules)?.with_unreadable(&args.archives);
+    let found = search::prepare(&args.search, &args.archives, &options.rules)?
+        .failing_on_warnings(options.fail_on_warning)
+        .with_unreadable(&args.archives);
     let is_single = args.archives.len() == 1 && found.are(&args.archives);
     if args.digest.is_some() && !is_single {
         return Err(CliError::Usage("--digest takes one archive; use --checksums for several".to_owned()));
@@ -96,6 +98,7 @@ pub(crate) fn run(args: &Verify) -> Result<Exit, CliError> {
     search::report_excluded(&found, &args.reading.effort);
     search::report_other_files(&found, &args.reading.effort, args.verbose);
     let freshness = args.max_age.map(|max_age| Freshness::new(max_age, &found.paths));
+    let exclusions = Arc::clone(found.exclusions());
     let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single).with_unchecked(found.other_files);
     for (path, error) in found.errors {
         let (source, message) = (path.name(), format!("failed to read it: {error}"));
@@ -109,7 +112,7 @@ pub(crate) fn run(args: &Verify) -> Result<Exit, CliError> {
     let mut secret_error = None;
     let inside = options::inside(&args.reading);
     let (archives, secrets, checksums) = (found.paths, SharedSecrets::new(secrets), Arc::default());
-    let batch = Batch { archives, records, checksums, inside, options: options.clone(), secrets };
+    let batch = Batch { archives, records, checksums, exclusions, inside, options: options.clone(), secrets };
     batch.verify(&args.reading.effort, signals.as_ref(), |path, verified| {
         left -= 1;
         match verified.outcomes {

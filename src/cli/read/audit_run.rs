@@ -22,6 +22,7 @@ use crate::cli::args::{ReadArgs, RunArgs, options};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
+use veritar_verify::Exclusions;
 
 /// Shortest and longest time between two looks at the results of other runs. It grows with the time that they take.
 const WAIT_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
@@ -52,12 +53,13 @@ impl AuditRun {
         typed: &ReadArgs,
         from_stdin: bool,
         options: VerifyOptions,
+        exclusions: Arc<Exclusions>,
         results: Option<&Arc<Results>>,
     ) -> Result<Arc<Self>, CliError> {
         let secrets = SharedSecrets::new(Secrets::gather(&typed.keys, from_stdin)?);
         let (archives, records, inside) = (Vec::new(), GivenRecords::default(), options::inside(typed));
         let checksums = results.map(|results| results.checksums()).unwrap_or_default();
-        let batch = Batch { archives, records, checksums, inside, options, secrets };
+        let batch = Batch { archives, records, checksums, exclusions, inside, options, secrets };
         Ok(Arc::new(Self { batch, results: results.cloned() }))
     }
 
@@ -185,8 +187,8 @@ pub(crate) fn share(
         return Err(CliError::Usage("standard input cannot be shared; give files or folders".to_owned()));
     }
     let signals = Signals::register_for_reading()?;
-    let mut found = search::prepare(&args.search, &options.rules)?;
-    let run = AuditRun::new(&args.reading, false, options, Some(results))?;
+    let mut found = search::prepare(&args.search, &args.paths, &options.rules)?;
+    let run = AuditRun::new(&args.reading, false, options, Arc::clone(found.exclusions()), Some(results))?;
     let (mut seen, mut summary) = (BTreeSet::new(), Summary::default());
     loop {
         // Backups may end while others are verified, and runs that started at another time may have missed them.

@@ -16,6 +16,7 @@ use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::secrets::SharedSecrets;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 use crate::cli::terminal::signals::Signals;
+use veritar_verify::Exclusions;
 
 /// Archives up to this size are verified on one thread each.
 const SMALL_ARCHIVE_BYTES: u64 = 16 << 20;
@@ -36,6 +37,8 @@ pub(crate) struct Batch {
     pub(crate) records: GivenRecords,
     /// The lists of checksums in the folders of the archives.
     pub(crate) checksums: Arc<FolderChecksums>,
+    /// The files to leave out of directories that are one backup.
+    pub(crate) exclusions: Arc<Exclusions>,
     /// The members of members that `--inside` names.
     pub(crate) inside: Vec<Vec<u8>>,
     pub(crate) options: VerifyOptions,
@@ -75,7 +78,8 @@ impl Batch {
     }
 
     fn read(&self, path: &ArchivePath, options: &VerifyOptions) -> Result<Vec<Outcome>, Error> {
-        let archive = Archive::of(path).sharing(&self.checksums).compared_with(self.records.of(path));
+        let archive =
+            Archive::of(path).sharing(&self.checksums).excluding(&self.exclusions).compared_with(self.records.of(path));
         verify_inside(archive, &self.inside, options, &mut &self.secrets)
     }
 }

@@ -10,10 +10,18 @@ use veritar_verify::FoundArchives;
 use crate::cli::args::{RunArgs, SearchArgs};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
+use veritar_io::ArchivePath;
+use veritar_verify::Exclusions;
 
 /// Prepares a search. `own_rules` recognise directories that are backups, in addition to the built-in rule sets.
-pub(crate) fn prepare(typed: &SearchArgs, own_rules: &[Arc<RuleSet>]) -> Result<FoundArchives, CliError> {
-    FoundArchives::new(&typed.exclude, own_rules).map_err(|invalid| CliError::Usage(format!("--exclude: {invalid}")))
+pub(crate) fn prepare(
+    typed: &SearchArgs,
+    named: &[ArchivePath],
+    own_rules: &[Arc<RuleSet>],
+) -> Result<FoundArchives, CliError> {
+    let exclusions =
+        Exclusions::new(&typed.exclude, named).map_err(|invalid| CliError::Usage(format!("--exclude: {invalid}")))?;
+    Ok(FoundArchives::new(exclusions, own_rules))
 }
 
 /// Says how much `--exclude` left out, so that the user does not assume that it was checked.
@@ -39,6 +47,11 @@ pub(crate) fn warn_if_empty(found: &FoundArchives) {
 
 /// Says how many files were skipped because they do not look like backups. With `verbose`, also names them.
 pub(crate) fn report_other_files(found: &FoundArchives, typed: &RunArgs, verbose: bool) {
+    for suspect in &found.suspects {
+        output::print_warning(&format!(
+            "{suspect} contains no SQL; if it should be a dump, the command that wrote it has failed"
+        ));
+    }
     if typed.quiet {
         return;
     }

@@ -81,6 +81,8 @@ const OTHER_FILES: &[Signature] = &[
     (0, b"%PDF-", "a PDF document"),
     (0, b"\x89PNG\r\n\x1A\n", "a PNG image"),
     (0, b"\xFF\xD8\xFF\xE0\0\x10JFIF", "a JPEG image"),
+    (8, b"KBXf", "a keybox of GnuPG"),
+    (0, b"\x01gpg\x03", "the trust database of GnuPG"),
     (0, b"#mtree\n", "an mtree listing"),
     (0, b"-----BEGIN CERTIFICATE", "a PEM certificate"),
     (0, b"-----BEGIN OPENSSH PRIVATE KEY-----", "an OpenSSH private key"),
@@ -121,6 +123,8 @@ fn fits_short_magic(head: &[u8]) -> bool {
         [b'K', ..] => matches!(byte(4), 1..=3),
         // The upper byte of the size of a document.
         [0x6D, ..] => byte(7) == 0,
+        // The type of the first record of a keybox.
+        [0, ..] => byte(4) == 1,
         // 32 or 64 bits.
         [0x7F, ..] => matches!(byte(4), 1 | 2),
         _ => true,

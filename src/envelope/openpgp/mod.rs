@@ -58,8 +58,8 @@ pub use encrypt::{MessageOutput, WriteContent};
 pub use key_search::has_secret_key;
 pub use message_key::MessageKey;
 pub use signature::{DetachedSignatures, SignatureResult, has_unknown_key, public_certificates};
-pub use sniff::{MessageEncoding, detect_message};
-pub(crate) use sniff::{describe_non_message, is_encrypted_message};
+pub(crate) use sniff::describe_non_message;
+pub use sniff::{MessageEncoding, detect_message, is_encrypted_message};
 
 use std::io;
 

@@ -25,7 +25,7 @@ pub fn detect_message(head: &[u8]) -> Option<MessageEncoding> {
 }
 
 /// Whether a message with an encrypted session key starts with `head`. Other data looks like this less than once in 10^6 times.
-pub(crate) fn is_encrypted_message(head: &[u8]) -> bool {
+pub fn is_encrypted_message(head: &[u8]) -> bool {
     let ParsedHeader::Complete { header, used } = parse_header(head) else { return false };
     matches!((header.tag, head.get(used)), (tag::SKESK, Some(4)) | (tag::PKESK, Some(3))) && starts_message(head)
 }

@@ -18,6 +18,7 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{Depth, Limits, to_u64};
 use veritar_io::PooledBuffer;
 
+use crate::codec::MAX_SHORT_PADDING_BYTES;
 use crate::codec::{self, Codec, DecoderContext, MemberFormat};
 use crate::layer::Layer;
 use crate::layer_report::{Format, Integrity};
@@ -155,12 +156,15 @@ impl Xz {
     fn read_stream_padding(&self, context: &mut DecoderContext) -> io::Result<()> {
         let offset = context.position();
         let zeros = context.skip_zeros()?;
-        if zeros.checked_rem(4) != Some(0) {
+        if zeros.checked_rem(4) != Some(0) && !context.is_initramfs() {
             let message = format!("{zeros} zeros after an xz stream; padding must be a multiple of 4 bytes");
             context.check_failed(&code::COMPRESSED_TRAILING, offset, message);
         } else if context.peek(1)?.is_empty() {
-            context.add_finding(&code::COMPRESSED_PADDING, offset, format!("{zeros} zeros after the last xz stream"));
-            context.end(self.integrity());
+            context.end_with_zeros(zeros, &STREAM, self.integrity());
+        } else {
+            // The smallest stream with content has 52 bytes, so fewer zeros cannot have replaced one.
+            let harmless = if context.is_initramfs() { MAX_SHORT_PADDING_BYTES } else { 48 };
+            context.warn_about_zeros(zeros, harmless, "after an xz stream, before further data");
         }
         Ok(())
     }

@@ -61,6 +61,12 @@ impl ArchiveFiles {
         self.members.held_bytes() < MAX_EARLY_BYTES
     }
 
+    /// Whether there is room for more directories and links while no rule set recognises the archive. They are far fewer
+    /// than the files, and a server does not start without some of them.
+    pub fn has_early_room_for_directories(&self) -> bool {
+        self.members.held_bytes() < MAX_EARLY_BYTES.saturating_mul(2)
+    }
+
     /// States which parts of a PostgreSQL backup are in archives beside this one.
     pub fn set_beside(&mut self, parts: &[BackupPart]) {
         self.beside = Some(parts.iter().map(|part| part.stem().to_owned()).collect());

@@ -75,6 +75,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ("min-keys", "minimum number of keys; deleted ones do not count"),
     ],
     facts: &[
+        ("writer", "`other` for an intact bbolt database that has none of the buckets of etcd, otherwise `etcd`"),
         ("revision", "latest revision, as in `etcdctl snapshot status`"),
         ("keys", "total number of keys, etcd's own included, as in `etcdctl snapshot status`"),
         ("live-keys", "number of keys that are not deleted; only with `min-keys`"),
@@ -150,6 +151,13 @@ impl Probe for EtcdSnapshotProbe {
         let mut result = ProbeResult::default();
         let size = self.reader.bytes();
         let database = check_database(&self.reader, &mut result);
+        let has_no_buckets_of_etcd = |database: &Database<'_, Revisions>| {
+            database.is_complete && [KEY, MEMBERS, CLUSTER].into_iter().all(|id| database.bucket(id).is_none())
+        };
+        let is_of_other_program = result.faults().is_empty()
+            && size.is_multiple_of(SECTOR_BYTES)
+            && database.as_ref().is_some_and(has_no_buckets_of_etcd);
+        result.add_fact("writer", if is_of_other_program { "other" } else { "etcd" });
         // A missing digest is worth reporting only for a database.
         let is_database = database.is_some();
         match size.checked_rem(SECTOR_BYTES).filter(|_| size > 0 && self.has_digest) {

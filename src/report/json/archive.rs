@@ -23,6 +23,7 @@ use veritar_verify::{Comparison, MemberCounts, Outcome};
 
 use crate::archive_report::ArchiveReport;
 use crate::summary::Summary;
+use veritar_verify::document::ContentChecks;
 
 /// The document on `reports`.
 pub fn report_document(reports: &[ArchiveReport]) -> Report<Vec<ArchiveRecord>> {
@@ -71,6 +72,9 @@ fn of_outcome(outcome: &Outcome) -> ArchiveRecord {
         content: outcome.content_hex().map(|hex| BTreeMap::from([("sha256".to_owned(), hex)])),
         layers: outcome.layers.iter().map(layer).collect(),
         inventory: has_members.then(|| inventory(outcome)),
+        content_checks: outcome
+            .content_counts()
+            .map(|counts| ContentChecks { checked: counts.checked, not_checked: counts.not_checked }),
         secrets: has_members.then(|| secrets(outcome)),
         blobs: outcome.blobs.clone(),
         accounts: outcome.totals.map(accounts),
@@ -87,10 +91,12 @@ fn compared(comparison: &Comparison) -> Compared {
 }
 
 fn layer(layer: &veritar_verify::Layer) -> Layer {
+    // The details of the innermost layer are the counts of checked members, which have a field of their own here.
+    let details = layer.details.iter().filter(|_| layer.integrity.is_some());
     Layer {
         format: Cow::Borrowed(layer.format),
         integrity: layer.integrity.map(|integrity| Cow::Borrowed(integrity.as_str())),
-        details: layer.details.iter().map(|(name, value)| (Cow::Borrowed(*name), value.clone())).collect(),
+        details: details.map(|(name, value)| (Cow::Borrowed(*name), value.clone())).collect(),
     }
 }
 

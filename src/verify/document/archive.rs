@@ -57,6 +57,9 @@ pub struct ArchiveRecord {
     /// Its members.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub inventory: Option<Inventory>,
+    /// How many members had their content checked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub content_checks: Option<ContentChecks>,
     /// Private keys and tokens in it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secrets: Option<Secrets>,
@@ -164,6 +167,16 @@ pub struct Secrets {
     pub encrypted: bool,
     /// The first of them.
     pub list: Vec<SecretMember>,
+}
+
+/// How many members had their content checked. The other members are ordinary files, for which no check exists.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct ContentChecks {
+    /// Members whose content was checked, by a rule or as a database, dump, archive or compressed file.
+    pub checked: u64,
+    /// Members that may be backups but could not be checked, such as zip files or encrypted files without a secret that fits.
+    pub not_checked: u64,
 }
 
 /// A member that contains private keys or tokens.

@@ -23,8 +23,8 @@ use serde::{Deserialize, Serialize};
 use veritar_core::decode_text;
 
 pub use archive::{
-    Accounts, ArchiveRecord, Compared, Coverage, Finding, Inventory, LastRehearsal, Layer, ReceiptSummary, Rule,
-    SecretMember, SecretOptions, Secrets, Unverified, is_origin,
+    Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, LastRehearsal, Layer,
+    ReceiptSummary, Rule, SecretMember, SecretOptions, Secrets, Unverified, is_origin,
 };
 pub(crate) use blobs::first;
 pub use blobs::{Blob, RegistryBlobs, TaggedImage};

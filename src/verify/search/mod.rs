@@ -1,5 +1,6 @@
 //! Finds the backups in folders, on disk and in object stores: folders that rule sets recognise, and files by their names or first bytes.
 
+mod exclusions;
 mod kind;
 
 use std::collections::BTreeSet;
@@ -10,18 +11,12 @@ use std::sync::Arc;
 use veritar_io::{ArchivePath, StoredObject};
 use veritar_rule::{BackupFolder, RuleSet, built_in_rules};
 
-use crate::compare::members::{InvalidPattern, PathFilter};
 use crate::records;
+use veritar_archive::{FileName, Promise};
 
+pub use exclusions::Exclusions;
 pub(crate) use kind::{FileKind, kind_by_content, kind_by_name, kind_of};
 pub use kind::{HOLD_SUFFIX, has_archive_suffix};
-
-/// A pattern of `--exclude`.
-struct Exclusion {
-    pattern: String,
-    filter: PathFilter,
-    has_matched: bool,
-}
 
 /// Archives that were found, and files and folders that could not be read.
 #[derive(Default)]
@@ -34,7 +29,13 @@ pub struct FoundArchives {
     pub empty_folders: Vec<ArchivePath>,
     /// Files and folders that `--exclude` leaves out.
     pub excluded: Vec<ArchivePath>,
-    exclusions: Vec<Exclusion>,
+    exclusions: Arc<Exclusions>,
+    /// The patterns that have excluded something.
+    used_patterns: BTreeSet<String>,
+    /// Files that may be the remains of failed backups, next to real backups. They are also among `other_files`.
+    pub suspects: Vec<ArchivePath>,
+    /// Whether suspect files always count as backups.
+    is_strict: bool,
     /// Files in folders that are neither archives nor about one.
     pub other_files: Vec<String>,
     /// Manifests of PostgreSQL backups, whose data is in other files.
@@ -48,25 +49,28 @@ pub struct FoundArchives {
 }
 
 impl FoundArchives {
-    /// Prepares a search that skips the paths matching `exclude`. `own_rules` recognise directories that are backups, in
+    /// Prepares a search that skips the excluded paths. `own_rules` recognise directories that are backups, in
     /// addition to the built-in rule sets.
-    ///
-    /// # Errors
-    /// One of the patterns is invalid.
-    pub fn new(exclude: &[String], own_rules: &[Arc<RuleSet>]) -> Result<Self, InvalidPattern> {
-        let mut found = Self { own_rules: own_rules.to_vec(), ..Self::default() };
-        for pattern in exclude {
-            let filter = PathFilter::new(std::slice::from_ref(pattern), &[])?;
-            found.exclusions.push(Exclusion { pattern: pattern.clone(), filter, has_matched: false });
-        }
-        Ok(found)
+    pub fn new(exclusions: Exclusions, own_rules: &[Arc<RuleSet>]) -> Self {
+        Self { exclusions: Arc::new(exclusions), own_rules: own_rules.to_vec(), ..Self::default() }
+    }
+
+    /// Makes suspect files count as backups, so that they fail instead of causing a warning.
+    #[must_use]
+    pub fn failing_on_warnings(self, is_strict: bool) -> Self {
+        Self { is_strict, ..self }
+    }
+
+    /// The exclusions, which also apply inside the directories that are one backup.
+    pub fn exclusions(&self) -> &Arc<Exclusions> {
+        &self.exclusions
     }
 
     /// Folders stand for all archives in them, at any depth, in the order of their names. Other paths are taken as they are. In a later search,
     /// objects that are no archives are not read again unless they have changed.
     pub fn at(self, paths: &[ArchivePath]) -> Self {
-        let Self { others, exclusions, own_rules, .. } = self;
-        let mut found = Self { others, exclusions, own_rules, ..Self::default() };
+        let Self { others, exclusions, used_patterns, is_strict, own_rules, .. } = self;
+        let mut found = Self { others, exclusions, used_patterns, is_strict, own_rules, ..Self::default() };
         for path in records::without_records(paths) {
             match path.file().map(std::fs::metadata) {
                 Some(Err(error)) => found.errors.push((path.clone(), error)),
@@ -97,15 +101,14 @@ impl FoundArchives {
 
     /// The patterns that have excluded nothing so far.
     pub fn unused_patterns(&self) -> impl Iterator<Item = &str> {
-        self.exclusions.iter().filter(|exclusion| !exclusion.has_matched).map(|exclusion| exclusion.pattern.as_str())
+        self.exclusions.patterns().filter(|pattern| !self.used_patterns.contains(*pattern))
     }
 
     /// Whether a path in a named folder is excluded.
     fn is_excluded(&mut self, below: &[u8]) -> bool {
-        let mut is_excluded = false;
-        for exclusion in self.exclusions.iter_mut().filter(|exclusion| exclusion.filter.matches(below)) {
-            (exclusion.has_matched, is_excluded) = (true, true);
-        }
+        let matching: Vec<String> = self.exclusions.matching(below).map(str::to_owned).collect();
+        let is_excluded = !matching.is_empty();
+        self.used_patterns.extend(matching);
         is_excluded
     }
 
@@ -152,8 +155,19 @@ impl FoundArchives {
 
     fn add_named_folder(&mut self, folder: &ArchivePath) {
         let count = |found: &Self| (found.paths.len(), found.errors.len());
-        let before = count(self);
-        if self.add_folder(folder, b"", false) && count(self) == before {
+        let (before, earlier_suspects) = (count(self), self.suspects.len());
+        let is_new = self.add_folder(folder, b"", false);
+        let has_backups = count(self) != before;
+
+        // If there is nothing else to restore, the suspect files were meant as the backups.
+        let suspects = self.suspects.split_off(earlier_suspects);
+        if self.is_strict || !has_backups {
+            self.paths.extend(suspects);
+        } else {
+            self.other_files.extend(suspects.iter().map(ArchivePath::name));
+            self.suspects.extend(suspects);
+        }
+        if is_new && count(self) == before {
             self.empty_folders.push(folder.clone());
         }
     }
@@ -183,23 +197,35 @@ impl FoundArchives {
         let backup = BackupFolder::find(built_in_rules().iter().chain(&own_rules), &children);
         // It is judged as a whole, apart from backups that someone keeps in it.
         let is_whole = backup.as_ref().is_some_and(|backup| backup.path_in_archives().is_some());
-        self.paths.extend(is_whole.then(|| folder.clone()));
+        if is_whole {
+            self.paths.push(folder.clone());
+            // The patterns apply when the directory is packed, and its report lists them.
+            self.used_patterns.extend(self.exclusions.patterns().map(str::to_owned));
+        }
         let has_part = |name: &[u8]| backup.as_ref().is_some_and(|backup| backup.has_part(name));
         children.retain(|child| !has_part(&child.name) && (child.is_folder || is_whole || !is_in_backup));
         self.own_rules = own_rules;
+        let (mut suspects, mut has_dump_named_like_script) = (Vec::new(), false);
         for child in children {
             if child.is_folder {
                 self.add_folder(&child.path, &path_of(&child.name), is_in_backup || is_whole);
                 continue;
             }
             match self.kind_of(&child.path) {
-                Ok(FileKind::Backup) => self.paths.push(child.path),
+                Ok(FileKind::Backup) => {
+                    has_dump_named_like_script |= FileName::new(&child.name).promise() == Promise::Sql;
+                    self.paths.push(child.path);
+                }
+                Ok(FileKind::Suspect) if !is_whole => suspects.push(child.path),
                 Ok(FileKind::Other) if !is_whole => self.other_files.push(child.path.name()),
                 Ok(_) if child.name == records::POSTGRES_MANIFEST.as_bytes() => self.manifests.push(child.path),
                 Ok(_) => {}
                 Err(error) => self.errors.push((child.path, error)),
             }
         }
+        // Next to a real dump `shop.sql`, an empty `wiki.sql` is a dump that failed.
+        let list = if has_dump_named_like_script { &mut self.paths } else { &mut self.suspects };
+        list.extend(suspects);
         true
     }
 

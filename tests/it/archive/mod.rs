@@ -2,6 +2,7 @@
 
 mod ambiguous;
 mod cpio;
+mod initramfs;
 mod mangled;
 mod nested;
 mod other_formats;

@@ -126,6 +126,7 @@ fn facts_are_read_from_the_buckets() {
     assert!(has_valid_digest(&snapshot, &result));
     let facts: Vec<_> = result.facts().iter().map(|(name, value)| (name.as_ref(), value.as_str())).collect();
     let expected = [
+        ("writer", "etcd"),
         ("size", "40960"),
         ("txid", "8"),
         ("revision", "320"),

@@ -1210,8 +1210,13 @@ proptest! {
             let alone = evaluate(
                 vec![Arc::clone(find_built_in(&selected.id).unwrap())], RuleSelection::Auto, &members, &complete(&members), &Limits::default(),
             );
+            // Further products add the findings of their own rules.
+            let is_own = |rule: &String| rule.starts_with(&format!("{}#", selected.id));
             let rules = |evaluation: &Evaluation| -> Vec<Finding> {
-                evaluation.findings.iter().filter(|finding| ![&code::RULES_SEVERAL, &code::RULES_OTHER_PRODUCT].contains(&finding.code)).cloned().collect()
+                let own = evaluation.findings.iter().filter(|finding| finding.rule.as_ref().is_none_or(is_own));
+                // Findings about extraction name the strictest of the rule sets that apply.
+                let own = own.filter(|finding| together.rule_sets.len() == 1 || finding.code.area() != "entry");
+                own.filter(|finding| ![&code::RULES_SEVERAL, &code::RULES_OTHER_PRODUCT].contains(&finding.code)).cloned().collect()
             };
             prop_assert_eq!(rules(&together), rules(&alone));
         }

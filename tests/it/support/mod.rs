@@ -4,6 +4,7 @@ pub mod engine;
 pub mod launch;
 pub mod members;
 pub mod openpgp;
+pub mod random;
 pub mod recorded;
 pub mod rows;
 pub mod shell;

@@ -216,14 +216,8 @@ fn readme_and_expectations_match_the_archives() {
 }
 
 /// Codes that no archive of the corpus raises, and that their tests recognise by the message.
-const TESTED_BY_MESSAGE: [&str; 6] = [
-    "rehearse/not-possible",
-    "rehearse/unsafe-member",
-    "rules/other-product",
-    "tar/partial",
-    "tar/recovered",
-    "tar/size-overflow",
-];
+const TESTED_BY_MESSAGE: [&str; 5] =
+    ["rehearse/not-possible", "rehearse/unsafe-member", "tar/partial", "tar/recovered", "tar/size-overflow"];
 
 /// The text of all tests in a folder, without this file.
 fn sources_in(folder: &Path) -> String {

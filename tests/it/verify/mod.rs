@@ -1,5 +1,6 @@
 //! Verdicts on intact, damaged and hostile archives, and the repair of damaged ones.
 
+mod content;
 mod corpus;
 mod data_folders;
 mod gallery;
@@ -11,4 +12,6 @@ mod memory;
 pub mod parity;
 pub mod places;
 mod repair;
+mod same_verdict;
+mod several_products;
 mod verdicts;

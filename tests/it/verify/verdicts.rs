@@ -27,10 +27,11 @@ fn archives_without_content_are_no_backups() {
     for bytes in [directories, itself] {
         let codes = |outcome: &Outcome| -> Vec<_> {
             let problems = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
-            problems.map(|finding| finding.code.id).collect()
+            // The empty archive among the members has a warning of its own.
+            problems.map(|finding| finding.code.id).filter(|id| *id != "content/no-backup").collect()
         };
         let outcome = verify_source("backup.tar", whole(&bytes), 1);
-        assert_eq!((outcome.verdict, codes(&outcome)), (Verdict::Fail, vec!["tar/no-files"]));
+        assert_eq!((outcome.verdict, codes(&outcome)), (Verdict::Fail, vec!["rules/none-fit", "tar/no-files"]));
         let none = find_built_in("none").unwrap();
         let unjudged = VerifyOptions { rules: vec![Arc::clone(none)], selection: RuleSelection::Named, ..options(1) };
         let archive = Archive::from_source("backup.tar", whole(&bytes));

@@ -36,6 +36,8 @@ implements!(FolderChecksums: Default, Send, Sync);
 implements!(HashingPanicked: std::error::Error);
 implements!(Object: Send);
 implements!(RegistryBlobs: Clone, Default);
+has_fields! { veritar::ContentCounts { checked: u64, not_checked: u64 } }
+const _: fn(&veritar::Outcome) -> Option<veritar::ContentCounts> = veritar::Outcome::content_counts;
 implements!(Upload: std::io::Write);
 
 #[test]

@@ -4,6 +4,7 @@ use veritar_core::{to_u64, to_usize};
 
 use super::{AlternateChain, AnomalyKind, BLOCK_BYTES, EndMarker, Extensions, Frame, Parser, RawHeader, State, Step};
 use crate::tar::header::find_header;
+use veritar_core::MAX_RECORD_BYTES;
 
 /// By default, GNU tar writes records of 20 blocks. A volume ends after a record, and so does an archive whose writer was killed:
 /// without a label, they look the same.
@@ -101,8 +102,12 @@ impl Parser {
         self.report_wrapped_size();
         self.report_trailing_data(trailing_data);
         let zeros = self.offset.saturating_sub(since);
-        if trailing_data.is_none() && self.byte_counts.members > 0 && !fills_record(self.offset, zeros) {
-            self.report(since, AnomalyKind::ZerosAtEnd { bytes: zeros });
+        if trailing_data.is_none() && self.byte_counts.members > 0 {
+            if !fills_record(self.offset, zeros) {
+                self.report(since, AnomalyKind::ZerosAtEnd { bytes: zeros });
+            } else if zeros > MAX_RECORD_BYTES {
+                self.report(since, AnomalyKind::LongPadding { bytes: zeros });
+            }
         }
         let partial = self.offset.checked_rem(to_u64(BLOCK_BYTES)).unwrap_or(0);
         if partial > 0 && trailing_data.is_none() && self.end_marker == EndMarker::Complete {

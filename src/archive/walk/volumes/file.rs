@@ -8,7 +8,7 @@ use veritar_envelope::{Format, Layer, sniff};
 use veritar_io::{CHUNK_BYTES, MemorySource, Source};
 
 use crate::tar::{BLOCK_BYTES, RawHeader, VolumeHeader};
-use crate::walk::compressed_rest::{decompress, is_compression};
+use crate::walk::compressed_rest::decompress;
 
 /// Bytes that hold the headers of a volume, with two copies of a long path.
 const HEAD_BYTES: usize = 32 << 10;
@@ -50,7 +50,7 @@ impl OpenVolume {
 
     /// Whether it is compressed, and its content begins with a header. That is next to impossible for a later part by `split`.
     pub(super) fn is_compressed_tar(&mut self, limits: &Limits) -> io::Result<bool> {
-        let Some(format) = self.layer.filter(is_compression) else { return Ok(false) };
+        let Some(format) = self.layer.filter(|format| format.is_compression()) else { return Ok(false) };
         let head = self.content.peek(SAMPLE_BYTES).map_err(named(&self.name))?;
         let sample: Box<dyn Source> = Box::new(MemorySource::new(head.get(..SAMPLE_BYTES).unwrap_or(head).to_vec()));
         let mut content = decompress(format, Box::new(sample), Depth::default(), limits)?;
@@ -59,7 +59,7 @@ impl OpenVolume {
 
     /// Its content, if it is compressed.
     pub(super) fn decompressed(self, limits: &Limits) -> io::Result<Self> {
-        let Some(format) = self.layer.filter(is_compression) else { return Ok(self) };
+        let Some(format) = self.layer.filter(|format| format.is_compression()) else { return Ok(self) };
         Self::new(self.name, decompress(format, self.content, Depth::default(), limits)?)
     }
 

@@ -178,7 +178,7 @@ fn judge(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), CliError> {
     let found = without_rejected(found.paths, &args.paths);
     let archives: Vec<ArchivePath> = found.into_iter().map(absolute).collect();
     let mut records = vec![ArchiveRecord::default(); archives.len()];
-    AuditRun::new(&args.reading, false, verifying, None)?.verify(
+    AuditRun::new(&args.reading, false, verifying, std::sync::Arc::default(), None)?.verify(
         &archives,
         &args.reading.effort,
         None,

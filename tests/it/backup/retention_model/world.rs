@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+pub use crate::support::random::Random;
 use veritar_backup::Retention;
 
 pub const HOUR: i64 = 3600;
@@ -143,21 +144,7 @@ impl World {
     }
 }
 
-/// SplitMix64.
-pub struct Random(u64);
-
 impl Random {
-    pub fn new(seed: u64) -> Self {
-        Self(seed)
-    }
-
-    pub fn below(&mut self, count: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((mixed ^ (mixed >> 31)) % count as u64) as usize
-    }
-
     /// A policy with at least one rule. The counts are small, so that short histories delete archives.
     pub fn policy(&mut self) -> Retention {
         loop {

@@ -1,6 +1,6 @@
 //! The built-in rule sets, tested with generated backups of each product.
 
 mod dtr;
-mod sets;
+pub mod sets;
 mod swarm;
 pub mod ucp;

@@ -14,10 +14,11 @@ use crate::support::members::{add, each, put, rename, verify, without};
 use crate::support::{is_nightly, options, secrets, verify_file, verify_source, whole};
 
 /// Generates the members of an archive.
-type Good = fn() -> Vec<Member>;
+pub type Good = fn() -> Vec<Member>;
 
 /// For each set, an archive without errors. Only the directory of a worker always has one.
-const GOOD: &[(&str, Good)] = &[
+pub const GOOD: &[(&str, Good)] = &[
+    ("bbolt", || vec![Member::file("snapshot.db", crate::build::bbolt::sample(), 0o600, products::TIME)]),
     ("docker-archive", containers::docker_archive),
     ("docker-save", containers::docker_save),
     ("etcd-backup-restore", containers::etcd_backup_restore),
@@ -234,7 +235,7 @@ const fn case(
 }
 
 /// A dump by PostgreSQL 15.18 of the database `shop`, with other names of the same length in its header.
-fn custom_dump(database: &str, version: &str) -> Vec<Member> {
+pub fn custom_dump(database: &str, version: &str) -> Vec<Member> {
     let mut dump = std::fs::read(crate::support::corpus().join("kept/shop.pgdump")).unwrap();
     for (from, to) in [("shop", database), ("15.18", version)] {
         let at = dump.windows(from.len()).position(|bytes| bytes == from.as_bytes()).unwrap();
@@ -927,6 +928,12 @@ const UNBREAKABLE: &[(&[&str], &str)] = &[
     (&["mke-4", "msr-4"], "file-name"),
     (&["mke-4"], "snapshot-before-upgrade"),
     (&["msr-4"], "settings"),
+    // These rules only tell a database of etcd from that of another program; see `bbolt_of_another_program_passes`.
+    (&["bbolt", "etcd-snapshot"], "writer"),
+    (&["bbolt"], "database"),
+    (&["bbolt"], "structure"),
+    (&["bbolt"], "file-name"),
+    (&["bbolt"], "named-like-etcd"),
 ];
 
 #[test]

@@ -1,0 +1,180 @@
+//! Classifies content by its name and its first bytes.
+
+use std::ops::RangeInclusive;
+
+use veritar_core::code::{self, OnError};
+use veritar_envelope::{Format, MessageEncoding, detect_message, diagnose, is_encrypted_message, sniff};
+
+use super::name::{FileName, Promise, contains};
+use super::treatment::Position;
+use super::{SQL_HEAD_BYTES, SingleFile, SqlProgram, detect_sql_dump, may_start_sql_dump};
+use crate::cpio::CpioVariant;
+use crate::tar::{BLOCK_BYTES, RawHeader};
+
+/// The number of bytes that [`classify`] needs. It may get fewer only if the content is shorter.
+pub const HEAD_BYTES: usize = SQL_HEAD_BYTES;
+
+/// The number of bytes in which layers are detected.
+const LAYER_HEAD_BYTES: usize = 4096;
+
+/// The length of the message of a program. Fewer bytes of other data may be text by chance.
+const MESSAGE_BYTES: RangeInclusive<usize> = 6..=4096;
+
+/// Words that mark the first line of a text as an error message.
+const ERROR_WORDS: &[&str] =
+    &["error", "fatal", "failed", "denied", "refused", "not found", "no such", "cannot ", "can't ", "usage:"];
+
+/// The kind of the content of a file or member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ContentKind {
+    /// Compressed or encrypted data.
+    Layer,
+    /// Data that begins like a layer, but other data could do so by chance. Only the decoded content can confirm it.
+    PossibleLayer,
+    /// A tar archive, which may be damaged.
+    Tar,
+    /// A cpio archive, which may be damaged.
+    Cpio,
+    /// A database, or a dump that a known program wrote.
+    File(SingleFile),
+    /// SQL that a person or an unknown program wrote. Nothing marks its end.
+    Script,
+    /// An archive, image or encrypted file in a format that veritar does not read.
+    Unsupported,
+    /// No bytes at all.
+    Empty,
+    /// The first block has only zeros. The rest may or may not.
+    Zeros,
+    /// The error message of a program.
+    ErrorMessage,
+    /// Other short text.
+    ShortText,
+    /// Content that was changed or replaced in transit, such as a web page or an archive converted to UTF-16.
+    Mangled,
+    /// Content that is known not to be a backup, such as a long text, a picture or a public key.
+    Ordinary,
+    /// Binary data of an unknown format.
+    Unknown,
+}
+
+/// Classifies content. `head` has its first [`HEAD_BYTES`].
+///
+/// An archive may have millions of members. The expensive tests are therefore skipped for a member whose name promises
+/// nothing, and it is reported as [`ContentKind::Ordinary`].
+pub fn classify(name: FileName<'_>, head: &[u8], position: Position) -> ContentKind {
+    let head = head.get(..HEAD_BYTES).unwrap_or(head);
+    let has_plain_name = matches!(name.promise(), Promise::Nothing | Promise::Document);
+    let is_plain_member = position == Position::Member && has_plain_name;
+
+    if head.is_empty() {
+        return ContentKind::Empty;
+    }
+    if head.iter().take(BLOCK_BYTES).all(|byte| *byte == 0) {
+        return ContentKind::Zeros;
+    }
+    let known = layer(name, head)
+        .or_else(|| SingleFile::of_magic(head).map(ContentKind::File))
+        .or_else(|| container(head, has_plain_name && position != Position::Named, is_plain_member))
+        .or_else(|| sql(name, head, position));
+    match known {
+        Some(kind) => kind,
+        None if is_plain_member => ContentKind::Ordinary,
+        // Countless formats of documents and packages are zip files.
+        None if position == Position::Found && head.starts_with(b"PK") && name.is_unrelated() => ContentKind::Ordinary,
+        // A search must stay quick, and for such a name only the magic number of another format matters.
+        None if position == Position::Found && has_plain_name => {
+            other_content(name, head.get(..BLOCK_BYTES).unwrap_or(head))
+        }
+        None => other_content(name, head),
+    }
+}
+
+fn layer(name: FileName<'_>, head: &[u8]) -> Option<ContentKind> {
+    let head = head.get(..LAYER_HEAD_BYTES).unwrap_or(head);
+    let has_long_magic = match sniff(head)? {
+        Format::Compress => false,
+        Format::OpenPgp => is_encrypted_message(head) || detect_message(head) == Some(MessageEncoding::Armored),
+        _ => true,
+    };
+    Some(if has_long_magic || name.has_layer_suffix() { ContentKind::Layer } else { ContentKind::PossibleLayer })
+}
+
+/// Recognises tar and cpio. With `needs_intact_start`, a damaged first header is not accepted. With `needs_tar_magic`, the
+/// oldest tar format is not tried, because its checksum costs as much as hashing a small member.
+fn container(head: &[u8], needs_intact_start: bool, needs_tar_magic: bool) -> Option<ContentKind> {
+    let has_tar_magic = head.get(257..262) == Some(b"ustar");
+    let is_tar = (has_tar_magic || !needs_tar_magic) && RawHeader::first(head).is_some_and(RawHeader::is_valid);
+    if is_tar {
+        return Some(ContentKind::Tar);
+    }
+    // The shortest header that is written as text has 76 digits.
+    let may_be_cpio =
+        !needs_intact_start || head.get(..76).is_some_and(|header| header.iter().all(u8::is_ascii_hexdigit));
+    if may_be_cpio && CpioVariant::detect(head).is_some() && !RawHeader::is_header(head) {
+        return Some(ContentKind::Cpio);
+    }
+    // Text can mention the magic by chance, but a header has zeros.
+    let is_damaged_tar = !needs_intact_start && has_tar_magic && head.iter().take(BLOCK_BYTES).any(|byte| *byte == 0);
+    is_damaged_tar.then_some(ContentKind::Tar)
+}
+
+fn sql(name: FileName<'_>, head: &[u8], position: Position) -> Option<ContentKind> {
+    use Promise::{Dump, Sql, WrappedDump, WrappedPossibleDump};
+
+    // Documents quote dumps, and logs have the messages of the dump programs. So only a file that is called a dump may
+    // have other text before the dump, or instead of it.
+    let is_called_dump =
+        position == Position::Named || matches!(name.promise(), Dump | Sql | WrappedDump | WrappedPossibleDump);
+    if !is_called_dump && !may_start_sql_dump(head) {
+        return None;
+    }
+    match detect_sql_dump(head) {
+        Some(start) if start.program == SqlProgram::Unknown => Some(ContentKind::Script),
+        Some(start) if start.offset.is_some() || is_called_dump => Some(ContentKind::File(SingleFile::SqlDump)),
+        _ => None,
+    }
+}
+
+/// Classifies content that veritar cannot check.
+fn other_content(name: FileName<'_>, head: &[u8]) -> ContentKind {
+    let is_text = is_text(head);
+    let message = std::str::from_utf8(head).ok().filter(|_| is_text && MESSAGE_BYTES.contains(&head.len()));
+    let short_text = message.and_then(|text| short_text(name, text));
+    if short_text == Some(ContentKind::ErrorMessage) {
+        return ContentKind::ErrorMessage;
+    }
+    match diagnose(head, &RawHeader::is_header).map(|cause| cause.code) {
+        Some(code) if code == &code::SOURCE_NO_ARCHIVE => short_text.unwrap_or(ContentKind::Ordinary),
+        Some(code) if code == &code::OPENPGP_NO_MESSAGE => ContentKind::Ordinary,
+        Some(code) if code.on_error == OnError::Inconclusive => ContentKind::Unsupported,
+        Some(_) => ContentKind::Mangled,
+        None if is_text => short_text.unwrap_or(ContentKind::Ordinary),
+        None => ContentKind::Unknown,
+    }
+}
+
+/// Whether `head` is text, in UTF-8 or an older encoding.
+fn is_text(head: &[u8]) -> bool {
+    /// In fewer random bytes, control characters could be missing by chance.
+    const MIN_BYTES_WITHOUT_UTF_8: usize = 256;
+
+    let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && !matches!(byte, 0x08 | 0x1B);
+    !head.iter().any(is_binary) && (head.len() >= MIN_BYTES_WITHOUT_UTF_8 || std::str::from_utf8(head).is_ok())
+}
+
+/// Recognises text that a program may have written instead of a backup. Source code and settings begin with a comment, a
+/// bracket or a statement.
+fn short_text(name: FileName<'_>, text: &str) -> Option<ContentKind> {
+    if name.is_named_by(text.as_bytes()) {
+        return Some(ContentKind::ErrorMessage);
+    }
+    let line = text.trim_start().lines().next()?;
+    let starts_like_message = line.starts_with(char::is_alphanumeric) || line.starts_with('/') && line.contains(": ");
+    let dialects = [SqlProgram::PgDump, SqlProgram::MysqlDump, SqlProgram::Sqlite];
+    let is_statement = dialects.into_iter().any(|dialect| dialect.begins_statement(line.as_bytes()));
+    if !starts_like_message || line.starts_with("/*") || is_statement {
+        return None;
+    }
+    let is_error = ERROR_WORDS.iter().any(|word| contains(line.as_bytes(), word));
+    Some(if is_error { ContentKind::ErrorMessage } else { ContentKind::ShortText })
+}

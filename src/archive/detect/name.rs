@@ -1,0 +1,206 @@
+//! Derives from the name of a file what its content should be.
+//!
+//! Intact content identifies itself. The name matters when a command has failed and left something else behind, such as
+//! an empty file or an error message.
+
+/// The content that a name leads a user to expect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Promise {
+    /// An archive, with or without layers: `site.tar`, `site.tgz`, `site.tar.gz.gpg`.
+    Archive,
+    /// A compressed or encrypted dump or database: `shop.dump.gz`, `shop-2026-12-01.sql.gz`.
+    WrappedDump,
+    /// A compressed or encrypted file that may be a dump, or an example in a manual: `shop.sql.gz`, `app.db.gz`.
+    WrappedPossibleDump,
+    /// Anything else that is compressed or encrypted: `orders.csv.gz`, `photos.zip`.
+    Wrapped,
+    /// A dump or a copy of a database: `shop.dump`, `backup.sql`, `app.sqlite`.
+    Dump,
+    /// SQL, which may be a dump or source code: `uninstall.sql`.
+    Sql,
+    /// A file with the suffix `.db`, which many programs use for their own formats.
+    Database,
+    /// Possibly a backup: `settings.bak`, `nightly-backup`, or the content of `nightly.gz`.
+    Hint,
+    /// A document or package. It is not a backup, even if it has the format of an archive.
+    Document,
+    /// The name says nothing.
+    Nothing,
+}
+
+impl Promise {
+    /// Whether a file with such a name is almost certainly meant as a backup.
+    pub fn is_backup(self) -> bool {
+        matches!(self, Self::Archive | Self::WrappedDump | Self::WrappedPossibleDump | Self::Dump)
+    }
+}
+
+const ARCHIVE_SUFFIXES: &[&str] = &["tar", "tgz", "tzst", "txz", "tbz", "tbz2", "tlz", "cpio"];
+const LAYER_SUFFIXES: &[&str] =
+    &["gz", "gpg", "pgp", "enc", "age", "zst", "xz", "bz2", "lz", "lz4", "lzma", "z", "zip", "7z", "rar"];
+const DUMP_SUFFIXES: &[&str] = &["dump", "dmp", "pgdump", "sqlite", "sqlite3"];
+const HINT_SUFFIXES: &[&str] = &["bak", "backup"];
+const DOCUMENT_SUFFIXES: &[&str] = &[
+    "docx", "xlsx", "pptx", "odt", "ods", "odp", "epub", "jar", "war", "ear", "apk", "whl", "nupkg", "deb", "rpm",
+    "yml", "yaml", "sh", "md", "txt",
+];
+
+/// The last part of a path, and what it promises.
+#[derive(Debug, Clone, Copy)]
+pub struct FileName<'a> {
+    name: &'a [u8],
+    promise: Promise,
+}
+
+impl<'a> FileName<'a> {
+    /// Examines the last part of `path`, which is empty for a stream without a name.
+    pub fn new(path: &'a [u8]) -> Self {
+        let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or(path);
+        let stem = without_layer_suffixes(name);
+        let promise = match (promise_of_plain_name(stem), stem.len() < without_rotation(name).len()) {
+            (promise, false) | (promise @ Promise::Archive, true) => promise,
+            (Promise::Dump, true) => Promise::WrappedDump,
+            (Promise::Sql | Promise::Database, true) => Promise::WrappedPossibleDump,
+            // Tables of character encodings have this suffix, too.
+            (_, true) if name.ends_with(b".enc") => Promise::Hint,
+            (_, true) => Promise::Wrapped,
+        };
+        Self { name, promise }
+    }
+
+    /// The name for the content that is left when all layers have been removed.
+    #[must_use]
+    pub fn inside_layers(self) -> Self {
+        if self.promise != Promise::Wrapped {
+            return self;
+        }
+        let stem = without_layer_suffixes(self.name);
+        let promise = match promise_of_plain_name(stem) {
+            // `nightly.gz` may hold anything, but `orders.csv.gz` and `syslog.2.gz` say what they hold.
+            Promise::Nothing if split_suffix(stem).is_none() && !contains(stem, "log") => Promise::Hint,
+            promise => promise,
+        };
+        Self { promise, ..self }
+    }
+
+    /// The content that the name leads a user to expect.
+    pub fn promise(self) -> Promise {
+        self.promise
+    }
+
+    /// Whether the name ends like that of a compressed or encrypted file.
+    pub fn has_layer_suffix(self) -> bool {
+        let is_wrapped = |suffix| is_one_of(suffix, LAYER_SUFFIXES) || is_one_of(suffix, ARCHIVE_SUFFIXES);
+        split_suffix(without_rotation(self.name)).is_some_and(|(_, suffix)| is_wrapped(suffix))
+    }
+
+    /// Whether the name has a suffix and says nothing about backups, like `icons.dat`.
+    pub(super) fn is_unrelated(self) -> bool {
+        self.promise == Promise::Nothing && split_suffix(self.name).is_some() && !mentions_backup(self.name)
+    }
+
+    /// Whether `text` is a path that ends with this name. Uploads with `curl` store that if the `@` is missing.
+    pub(super) fn is_named_by(self, text: &[u8]) -> bool {
+        !self.name.is_empty() && text.trim_ascii().rsplit(|byte| *byte == b'/').next() == Some(self.name)
+    }
+}
+
+fn promise_of_plain_name(name: &[u8]) -> Promise {
+    if name.eq_ignore_ascii_case(b"snapshot.db") || name.starts_with(b"etcd-snapshot") {
+        return Promise::Dump;
+    }
+    let Some((stem, suffix)) = split_suffix(without_rotation(name)) else {
+        return if mentions_backup(name) { Promise::Hint } else { Promise::Nothing };
+    };
+    match suffix {
+        _ if is_one_of(suffix, ARCHIVE_SUFFIXES) => Promise::Archive,
+        _ if is_one_of(suffix, DUMP_SUFFIXES) => Promise::Dump,
+        _ if is_one_of(suffix, &["sql"]) && (mentions_backup(stem) || is_dated(stem)) => Promise::Dump,
+        _ if is_one_of(suffix, &["sql"]) => Promise::Sql,
+        _ if is_one_of(suffix, &["db"]) => Promise::Database,
+        _ if is_one_of(suffix, HINT_SUFFIXES) => Promise::Hint,
+        _ if is_one_of(suffix, DOCUMENT_SUFFIXES) => Promise::Document,
+        _ => Promise::Nothing,
+    }
+}
+
+fn without_layer_suffixes(name: &[u8]) -> &[u8] {
+    let mut stem = without_rotation(name);
+    while let Some((rest, suffix)) = split_suffix(stem)
+        && is_one_of(suffix, LAYER_SUFFIXES)
+    {
+        stem = rest;
+    }
+    stem
+}
+
+/// Removes the number from the name of a rotated file such as `site.tar.1`. The name `ls.1` has no other suffix, and
+/// stays as it is.
+fn without_rotation(name: &[u8]) -> &[u8] {
+    match split_suffix(name) {
+        Some((rest, suffix)) if suffix.iter().all(u8::is_ascii_digit) && rest.contains(&b'.') => rest,
+        _ => name,
+    }
+}
+
+fn split_suffix(name: &[u8]) -> Option<(&[u8], &[u8])> {
+    let dot = name.iter().rposition(|byte| *byte == b'.')?;
+    let (stem, rest) = name.split_at_checked(dot)?;
+    Some((stem, rest.get(1..)?))
+}
+
+fn is_one_of(suffix: &[u8], known: &[&str]) -> bool {
+    known.iter().any(|known| suffix.eq_ignore_ascii_case(known.as_bytes()))
+}
+
+fn mentions_backup(name: &[u8]) -> bool {
+    contains(name, "backup") || contains(name, "dump")
+}
+
+/// Whether a stem has a date such as `2026-12-01` or `20261201`. Database migrations begin with a date and go on with a
+/// description, so they do not count.
+fn is_dated(stem: &[u8]) -> bool {
+    let is_migration = stem.first().is_some_and(u8::is_ascii_digit) && stem.iter().any(u8::is_ascii_lowercase);
+    let starts_date = |rest: &[u8]| match rest {
+        [b'2', b'0', _, _, b'-' | b'_' | b'.', b'0' | b'1', _, b'-' | b'_' | b'.', ..] => true,
+        [b'2', b'0', digits @ ..] => digits.iter().take_while(|byte| byte.is_ascii_digit()).count() >= 6,
+        _ => false,
+    };
+    !is_migration && (0..stem.len()).filter_map(|start| stem.get(start..)).any(starts_date)
+}
+
+/// Whether `text` contains `word`, in any case.
+pub(super) fn contains(text: &[u8], word: &str) -> bool {
+    text.windows(word.len()).any(|window| window.eq_ignore_ascii_case(word.as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Promise::*;
+    use super::*;
+
+    #[test]
+    fn names_promise_their_content() {
+        for (path, outside, inside) in [
+            ("a/site.tar", Archive, Archive),
+            ("SITE.TAR.GZ.GPG", Archive, Archive),
+            ("site.tgz.3", Archive, Archive),
+            ("site.tar.1.gz", Archive, Archive),
+            ("shop-2026-12-01.sql.gz", WrappedDump, WrappedDump),
+            ("schema.sql.gz", WrappedPossibleDump, WrappedPossibleDump),
+            ("orders.csv.gz", Wrapped, Nothing),
+            ("syslog.2.gz", Wrapped, Nothing),
+            ("syslog-20261201.gz", Wrapped, Nothing),
+            ("pg_dump.1.gz", Wrapped, Nothing),
+            ("nightly.gz", Wrapped, Hint),
+            ("20261201.sql", Dump, Dump),
+            ("20261201120000_init.down.sql", Sql, Sql),
+            ("uninstall.sql", Sql, Sql),
+            ("site.tar/readme", Nothing, Nothing),
+            ("", Nothing, Nothing),
+        ] {
+            let name = FileName::new(path.as_bytes());
+            assert_eq!((name.promise(), name.inside_layers().promise()), (outside, inside), "{path}");
+        }
+    }
+}

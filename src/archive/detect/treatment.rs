@@ -1,0 +1,73 @@
+//! The table that says what each kind of content means in each position.
+
+use super::content::ContentKind;
+use super::name::Promise;
+
+/// How veritar came across some content.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Position {
+    /// The user named the file, so it must be a backup.
+    Named,
+    /// A search found the file in a directory, possibly among files that are not backups.
+    Found,
+    /// It is a member of an archive, or a file in a directory that is one backup.
+    Member,
+}
+
+/// How to treat some content.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Treatment {
+    /// Read it, and check it according to its kind.
+    Check,
+    /// It should be a backup, and certainly is not.
+    Fail,
+    /// It may be what a failed backup left behind, but such files also occur for harmless reasons.
+    Warn,
+    /// It may be a backup, but veritar cannot check it.
+    CannotCheck,
+    /// It is not a backup.
+    Skip,
+}
+
+/// Decides how to treat content of `kind` whose name promises `promise`.
+pub fn treatment(kind: ContentKind, promise: Promise, position: Position) -> Treatment {
+    use ContentKind as Kind;
+    use Promise::{Archive, Database, Document, Dump, Hint, Sql, Wrapped, WrappedDump, WrappedPossibleDump};
+    use Treatment::{CannotCheck, Check, Fail, Skip, Warn};
+
+    let (named, found, member) = match (kind, promise) {
+        (Kind::Layer | Kind::PossibleLayer | Kind::Tar | Kind::Cpio | Kind::File(_), _) => (Check, Check, Check),
+
+        (Kind::Script, WrappedDump) => (Check, Check, Skip),
+        (Kind::Script, _) => (Check, Skip, Skip),
+
+        // tar stores its own output, still empty, if that lies in the directory that it packs.
+        (Kind::Empty, Archive) => (Fail, Fail, Warn),
+        // These names are only given to backups, so nothing but a backup may be behind them.
+        (
+            Kind::Empty | Kind::Zeros | Kind::ErrorMessage | Kind::ShortText | Kind::Mangled,
+            Archive | WrappedDump | WrappedPossibleDump,
+        ) => (Fail, Fail, Fail),
+
+        (Kind::Zeros | Kind::ErrorMessage, Wrapped | Dump | Sql) | (Kind::ErrorMessage, Database) => (Fail, Fail, Fail),
+        (Kind::Zeros, Database) | (Kind::Empty | Kind::ShortText | Kind::Mangled, Wrapped | Dump) => (Fail, Fail, Warn),
+        // Source trees have empty SQL files, and applications create empty databases.
+        (Kind::Empty | Kind::ShortText, Sql) => (Fail, Warn, Warn),
+        (Kind::Empty, Database) | (Kind::Mangled, Sql) => (Fail, Fail, Skip),
+        (Kind::Empty | Kind::Zeros | Kind::ErrorMessage, Hint) => (Fail, Fail, Skip),
+        (Kind::Empty | Kind::Zeros | Kind::ErrorMessage | Kind::Mangled, _) => (Fail, Skip, Skip),
+
+        (Kind::Unsupported, Document) => (CannotCheck, Skip, Skip),
+        (Kind::Unsupported, _) => (CannotCheck, CannotCheck, CannotCheck),
+
+        (Kind::Unknown, Archive | WrappedDump | WrappedPossibleDump | Wrapped | Dump | Sql)
+        | (Kind::Ordinary, Archive | WrappedDump) => (CannotCheck, CannotCheck, CannotCheck),
+        (Kind::Unknown, Hint) => (CannotCheck, CannotCheck, Skip),
+        (Kind::Unknown | Kind::Ordinary | Kind::ShortText, _) => (CannotCheck, Skip, Skip),
+    };
+    match position {
+        Position::Named => named,
+        Position::Found => found,
+        Position::Member => member,
+    }
+}

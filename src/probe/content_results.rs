@@ -1,0 +1,137 @@
+//! Collects the faults that the content of members shows without any rule.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use veritar_archive::SingleFile;
+use veritar_core::code::Severity;
+use veritar_core::{Limits, clipped_path};
+
+use crate::by_content::damage_in;
+use crate::result::{ContentFault, ProbeResult};
+use crate::sqlite::{Databases, Tagged};
+
+/// The number of members whose faults are all kept. Beyond it, only new kinds of faults are kept.
+const MAX_MEMBERS: usize = 1000;
+
+/// The result of checking one member by its content.
+#[derive(Default)]
+pub struct CheckedContent {
+    /// The kind of database or dump, if the member is one.
+    pub file: Option<SingleFile>,
+    /// Its faults are damage.
+    pub result: Arc<ProbeResult>,
+    /// The reasons why an inner archive is not a complete backup on its own. They do not apply to an archive that is only a
+    /// part of the backup around it.
+    pub incomplete: Vec<ContentFault>,
+}
+
+/// A member whose content has faults.
+pub struct FaultyMember<T> {
+    /// The value that the caller added with the member. It is `None` if the member stands for others that were not kept.
+    pub tag: Option<T>,
+    /// Its path in the archive.
+    pub path: Vec<u8>,
+    /// Its offset in the archive.
+    pub offset: u64,
+    /// The damage in it.
+    pub faults: Vec<ContentFault>,
+    /// See [`CheckedContent::incomplete`].
+    pub incomplete: Vec<ContentFault>,
+}
+
+/// The results for all members of an archive.
+pub struct ContentResults<T> {
+    faulty: Vec<FaultyMember<T>>,
+    /// The number of faulty members that were not kept. An earlier member without a tag has the same faults.
+    omitted: u64,
+    databases: Databases<T>,
+    /// The number of intact databases and dumps of each kind.
+    complete: BTreeMap<&'static str, u64>,
+}
+
+impl<T> ContentResults<T> {
+    /// Starts without members.
+    pub fn new(limits: &Limits) -> Self {
+        Self { faulty: Vec::new(), omitted: 0, databases: Databases::new(limits), complete: BTreeMap::new() }
+    }
+
+    /// Adds a member. `tag` is returned with its faults.
+    pub fn add(&mut self, tag: T, path: &[u8], offset: u64, content: CheckedContent) {
+        let CheckedContent { file, result, incomplete } = content;
+        if Databases::<T>::accepts(&result) {
+            let checked = self.databases.add(tag, path, offset, &result);
+            return self.add_databases(checked);
+        }
+        let (path, faults) = (clipped_path(path).to_vec(), result.faults().to_vec());
+        self.add_member(FaultyMember { tag: Some(tag), path, offset, faults, incomplete }, file);
+    }
+
+    fn add_databases(&mut self, checked: Vec<Tagged<T>>) {
+        for (tag, member) in checked {
+            let is_damage = damage_in(&member.result);
+            let faults = member.result.faults().iter().filter(|fault| is_damage(fault)).cloned().collect();
+            let (path, offset) = (member.path, member.offset);
+            let member = FaultyMember { tag: Some(tag), path, offset, faults, incomplete: Vec::new() };
+            self.add_member(member, Some(SingleFile::Sqlite));
+        }
+    }
+
+    /// Keeps a member if it has faults, and otherwise counts it as a complete `file`.
+    fn add_member(&mut self, member: FaultyMember<T>, file: Option<SingleFile>) {
+        if member.all_faults().next().is_none() {
+            if let Some(file) = file {
+                let count = self.complete.entry(file.name()).or_default();
+                *count = count.saturating_add(1);
+            }
+        } else if self.faulty.len() < MAX_MEMBERS {
+            self.faulty.push(member);
+        } else if member.all_faults().all(|fault| self.is_represented(fault)) {
+            self.omitted = self.omitted.saturating_add(1);
+        } else {
+            // The tag could lower the severity, which must not happen for the members that this one will stand for.
+            self.faulty.push(FaultyMember { tag: None, ..member });
+        }
+    }
+
+    /// Whether a member without a tag has a fault with the same code and severity.
+    fn is_represented(&self, fault: &ContentFault) -> bool {
+        let severity = |fault: &ContentFault| -> Severity { fault.severity.unwrap_or(fault.code.severity) };
+        let mut known = self.faulty.iter().skip(MAX_MEMBERS).flat_map(FaultyMember::all_faults);
+        known.any(|known| std::ptr::eq(known.code, fault.code) && severity(known) == severity(fault))
+    }
+
+    /// The databases and logs that have not been checked together yet.
+    pub fn databases(&self) -> &Databases<T> {
+        &self.databases
+    }
+
+    /// Checks the databases with their logs, and returns the members with faults in the order of the archive. Call it
+    /// after the last member, and before [`Self::complete`] and [`Self::omitted`].
+    pub fn finish(&mut self) -> Vec<FaultyMember<T>> {
+        let checked = self.databases.finish();
+        self.add_databases(checked);
+        self.faulty.sort_by_key(|member| member.offset);
+        std::mem::take(&mut self.faulty)
+    }
+
+    /// The number of further members that have the same kinds of faults as the returned ones.
+    pub fn omitted(&self) -> u64 {
+        self.omitted
+    }
+
+    /// The complete ones as text, such as `1 PostgreSQL dump and 2 SQLite databases`. `None` if there are none.
+    pub fn complete(&self) -> Option<String> {
+        let counts =
+            self.complete.iter().map(|(name, count)| format!("{count} {name}{}", if *count == 1 { "" } else { "s" }));
+        let counts: Vec<String> = counts.collect();
+        let (last, others) = counts.split_last()?;
+        Some(if others.is_empty() { last.clone() } else { format!("{} and {last}", others.join(", ")) })
+    }
+}
+
+impl<T> FaultyMember<T> {
+    fn all_faults(&self) -> impl Iterator<Item = &ContentFault> {
+        self.faults.iter().chain(&self.incomplete)
+    }
+}

@@ -1,0 +1,222 @@
+//! Derives the outcome from everything that was read.
+
+use veritar_core::code::{self, Severity};
+use veritar_core::{CappedFindings, Finding, Location, escaped_short, shell_quoted, sort_by_location};
+use veritar_envelope::Format;
+use veritar_io::ArchivePath;
+use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet};
+
+use crate::archive::wrong_suffix;
+use crate::backup_manifest::comparison;
+use crate::grading::Grading;
+use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
+use crate::relaxed::RelaxedChecks;
+use crate::settle::ReadOutcome;
+use crate::verification::VerifyOptions;
+use crate::verifier::Verified;
+
+/// An archive that was read, but has no verdict yet.
+#[derive(Default)]
+pub(crate) struct ReadArchive {
+    pub(crate) outcome: ReadOutcome,
+    /// `None` if there was no tar, or its content cannot be trusted.
+    pub(crate) verified: Option<Verified>,
+    pub(crate) file_name: Option<String>,
+    /// When the archive file was last modified, in seconds since 1970.
+    pub(crate) modified: Option<i64>,
+    /// The sidecar file that lists the members of the archive.
+    pub(crate) manifest: Option<String>,
+    /// Whether there is a write-ahead log of SQLite next to the file that could not be applied.
+    pub(crate) has_write_ahead_log: bool,
+    /// The findings about sidecar files.
+    pub(crate) beside: Vec<Finding>,
+    /// The reason why the directory that was read may be inconsistent.
+    pub(crate) in_use: Option<String>,
+    /// The patterns that excluded files from the directory that was read.
+    pub(crate) excluded: Vec<String>,
+    /// The location of the archive file, unless it is a stream.
+    pub(crate) place: Option<ArchivePath>,
+}
+
+impl ReadArchive {
+    /// Applies the rules, collects all findings and decides the verdict.
+    pub(crate) fn conclude(mut self, options: &VerifyOptions) -> Outcome {
+        let mut verified = self.verified.take().unwrap_or_default();
+        let format = self.outcome.summary.map(|summary| match self.outcome.is_folder {
+            true => Format::Folder,
+            false => summary.format,
+        });
+        self.settle_sizes_and_secrets(&mut verified);
+
+        let facts = self.outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
+        let mut evaluation = verified.evaluator.take().map(|evaluator| evaluator.finish(&facts)).unwrap_or_default();
+        let is_applied = |set: &&RuleSet| evaluation.rule_sets.iter().any(|applied| applied.id == set.id());
+        let applied: Vec<&RuleSet> = options.rules.iter().map(|set| &**set).filter(is_applied).collect();
+
+        let mut lowered = applied.iter().flat_map(|set| set.lowered_severities());
+        let grading = Grading {
+            format,
+            is_complete: facts.is_complete,
+            is_in_use: self.in_use.is_some(),
+            allows_zeros_at_end: lowered.any(|(code, _)| code == &code::TAR_ZEROS_AT_END),
+        };
+        let mut settings = RelaxedChecks::new(options);
+        let mut findings = CappedFindings::new(options.read.limits.findings_per_code);
+        let all = self.take_findings(&verified, &mut evaluation, options);
+        findings.extend(all.into_iter().map(|finding| grading.grade(finding, &mut settings)));
+        let mut findings = findings.finish(&Location::whole());
+        sort_by_location(&mut findings);
+        findings.iter_mut().for_each(|finding| simplify_location(&mut finding.location, format));
+
+        let read = self.outcome;
+        let is_compared = applied.iter().any(|set| set.compares_checksums());
+        let mut compared = read.records.comparisons;
+        compared.extend(self.manifest.map(|name| comparison(name, is_compared, &findings)));
+        let mut layers = layers(read.layers, format);
+        if let Some(innermost) = layers.last_mut().filter(|_| format.is_some()) {
+            verified.counts.checked = verified.counts.checked.saturating_add(evaluation.probed_members);
+            verified.counts.store_in(innermost);
+        }
+        let mut relaxed = settings.finish(&evaluation.rule_sets);
+        relaxed.extend(self.excluded.iter().map(|pattern| format!("{} excluded", escaped_short(pattern.as_bytes()))));
+
+        #[cfg_attr(not(feature = "parity"), expect(unused_mut, reason = "only PAR2 files add a finding"))]
+        let mut outcome = Outcome {
+            source: read.archive,
+            verdict: Verdict::of(&findings, options.fail_on_warning),
+            bytes: read.bytes,
+            modified: self.modified,
+            newest_member: evaluation.newest_member,
+            digests: read.digests,
+            compared,
+            content: verified.content,
+            totals: read.summary.filter(|_| !read.is_folder).map(|summary| summary.counts),
+            layers,
+            inventory: verified.inventory,
+            secrets: verified.secrets,
+            blobs: verified.blobs,
+            relaxed,
+            rules: evaluation.rule_sets,
+            coverage: evaluation.coverage,
+            findings,
+        };
+        #[cfg(feature = "parity")]
+        if let Some(place) = self.place {
+            crate::recovery::add_finding(&mut outcome, &place, options);
+        }
+        #[cfg(not(feature = "parity"))]
+        drop(self.place);
+        outcome
+    }
+
+    /// Corrects the figures for a directory or a single file, both of which were read as if they were a tar.
+    fn settle_sizes_and_secrets(&mut self, verified: &mut Verified) {
+        let read = &mut self.outcome;
+        verified.secrets.encrypted = read.summary.is_some() && read.is_encrypted();
+        if read.is_folder {
+            // The program that owns the directory needs its secrets there.
+            verified.secrets = Secrets::default();
+            read.bytes = verified.inventory.content_bytes;
+        }
+        if let Some(summary) = read.summary.filter(|summary| summary.format == Format::File) {
+            verified.inventory.content_bytes = summary.counts.payload_bytes;
+        }
+    }
+
+    /// Gathers the findings of all stages.
+    fn take_findings(&mut self, verified: &Verified, rules: &mut Evaluation, options: &VerifyOptions) -> Vec<Finding> {
+        let is_intact =
+            self.outcome.is_complete() && self.outcome.all_findings().all(|finding| finding.severity < Severity::Error);
+        let about_whole = [
+            self.unused_secret(verified, rules),
+            self.file_name.as_ref().and_then(|name| wrong_suffix(name, &self.outcome.layers)),
+            self.nothing_to_restore(verified, rules, options),
+            self.unapplied_log(rules),
+        ];
+
+        let in_use = self.in_use.take().map(|message| Finding::new(&code::SOURCE_CHANGED, Location::whole(), message));
+        let mut findings = Vec::from_iter(in_use);
+        self.outcome.layers.iter_mut().for_each(|layer| findings.append(&mut layer.findings));
+        findings.append(&mut self.outcome.findings);
+        findings.append(&mut rules.findings);
+        let has_members = self.outcome.summary.is_some_and(|summary| summary.format != Format::File);
+        for mut finding in rules.content_findings.drain(..) {
+            if is_intact && has_members {
+                offer_to_skip(&mut finding, self.outcome.is_folder);
+            }
+            findings.push(finding);
+        }
+        findings.extend(about_whole.into_iter().flatten());
+        findings.append(&mut self.beside);
+        findings
+    }
+
+    /// Warns that the user gave a secret, but nothing was encrypted.
+    fn unused_secret(&self, verified: &Verified, rules: &Evaluation) -> Option<Finding> {
+        let is_reported = rules.findings.iter().any(|finding| finding.code == &code::RULE_NOT_ENCRYPTED);
+        let is_relevant = !rules.rule_sets.is_empty() && !is_reported && !verified.has_encrypted_members;
+        self.outcome.unused_secret().filter(|_| is_relevant)
+    }
+
+    /// Reports an archive from which no data could be restored.
+    fn nothing_to_restore(&self, verified: &Verified, rules: &Evaluation, options: &VerifyOptions) -> Option<Finding> {
+        let MemberCounts { entries, files, directories, links, others, content_bytes } = verified.inventory;
+        let is_incremental = self.outcome.findings.iter().any(|finding| finding.code == &code::TAR_INCREMENTAL);
+        if entries == 0 || is_incremental || verified.has_data || others > 0 {
+            return None;
+        }
+        // The rules of a product know better which of its members need content.
+        let has_product = rules.rule_sets.iter().any(|set| set.id != ARCHIVE_ONLY);
+        let is_unknown = self.outcome.is_complete() && !options.rules.is_empty() && !has_product;
+        let message = match (files, links) {
+            _ if directories == entries => "it has directories, and nothing in them",
+            _ if !is_unknown => return None,
+            (0, _) => "it has only links, and not the files that they point to",
+            _ if content_bytes == 0 => "all files in it are empty",
+            _ => "no file in it has usable content: each is empty, has only zeros, or is not what its name says",
+        };
+
+        // `--rules none` asks only about damage. `--allow-unknown` waives the missing rule set, and nothing else.
+        let must_be_backup = match options.selection {
+            RuleSelection::Auto => true,
+            RuleSelection::AutoOrLast => options.severities.get(&code::TAR_NO_FILES).is_none(),
+            RuleSelection::Named => false,
+        };
+        // One link is what tar stores if it is pointed at a link to the data. Several may be a directory of links.
+        let is_failure = is_unknown && must_be_backup && links <= 1;
+        let finding = Finding::new(&code::TAR_NO_FILES, Location::whole(), message);
+        Some(if is_failure { finding.with_severity(Severity::Error) } else { finding })
+    }
+
+    fn unapplied_log(&self, rules: &Evaluation) -> Option<Finding> {
+        let is_database = rules.rule_sets.iter().any(|set| set.id == "sqlite");
+        let message = "a file with the ending -wal is beside the database: it has changes that are not checked";
+        (self.has_write_ahead_log && is_database).then(|| Finding::new(&code::SQLITE_LOG, Location::whole(), message))
+    }
+}
+
+/// Explains that a problem lies in one member only, and how to accept that member.
+fn offer_to_skip(finding: &mut Finding, is_directory: bool) {
+    let Some(path) = finding.location.entry.as_ref().filter(|_| finding.severity > Severity::Info) else { return };
+    let path = String::from_utf8_lossy(path);
+    let name = path.rsplit('/').next().unwrap_or_default();
+    let pattern = shell_quoted(&globset::escape(name));
+    let situation = match is_directory {
+        true => "the problem is in this file only",
+        false => "the outer archive is intact, so this member was like this when it was packed",
+    };
+    let advice =
+        if finding.code.on_error == code::OnError::Fail { "replace it at its source" } else { finding.code.fix };
+    finding.fix = Some(format!(
+        "{situation}; {advice}, or, if it does not matter (such as test data), use `--skip-content {pattern}`"
+    ));
+}
+
+/// Removes the parts of a location that come only from reading a directory or a single file as a tar.
+fn simplify_location(location: &mut Location, format: Option<Format>) {
+    match format {
+        Some(Format::Folder) => location.offset = None,
+        Some(Format::File) if location.entry.take().is_some() => location.offset = None,
+        _ => {}
+    }
+}

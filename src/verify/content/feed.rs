@@ -1,0 +1,142 @@
+//! Passes the content of a member to the code that verifies it as an inner archive.
+//!
+//! The outer archive pushes its content, but an archive is read by pulling. A small member is therefore collected first,
+//! and a large one is read on another thread.
+
+use std::io;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::JoinHandle;
+
+use bytes::Bytes;
+use veritar_core::{KnownSecrets, Secret, SecretProvider, to_usize};
+use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, MemorySource};
+
+use super::MemberResult;
+use super::inner_archive::{InnerArchive, not_read};
+use super::secrets::MemberSecrets;
+
+/// Members up to this size are collected. Starting a thread would take longer than checking them.
+const MAX_COLLECTED_BYTES: usize = 256 << 10;
+
+/// The number of chunks that may wait for the thread.
+const MAX_QUEUED_CHUNKS: usize = 8;
+
+pub(super) enum Feed {
+    Collecting(InnerArchive, Vec<u8>),
+    Streaming(Stream),
+    /// The thread could not be started.
+    Failed(io::Error),
+}
+
+impl Feed {
+    pub(super) fn start(archive: InnerArchive, size: u64) -> Self {
+        match to_usize(size) {
+            size if size <= MAX_COLLECTED_BYTES => Self::Collecting(archive, Vec::with_capacity(size)),
+            _ => Stream::start(archive).map_or_else(Self::Failed, Self::Streaming),
+        }
+    }
+
+    pub(super) fn update(&mut self, bytes: &[u8], secrets: &mut MemberSecrets<'_>) {
+        match self {
+            Self::Collecting(_, content) => content.extend_from_slice(bytes),
+            Self::Streaming(stream) => bytes.chunks(CHUNK_BYTES).for_each(|chunk| stream.send(chunk, secrets)),
+            Self::Failed(_) => {}
+        }
+    }
+
+    pub(super) fn finish(self, secrets: &mut MemberSecrets<'_>) -> MemberResult {
+        match self {
+            Self::Collecting(archive, content) => archive.verify(Box::new(MemorySource::new(content)), secrets),
+            Self::Streaming(stream) => stream.finish(secrets),
+            Self::Failed(error) => not_read(&format!("failed to start a thread: {error}")),
+        }
+    }
+}
+
+/// A message from the thread.
+enum Event {
+    /// It has taken a chunk from the queue.
+    TookChunk,
+    /// It has come to an encrypted layer. Only the outer thread may ask the user's provider.
+    NeedsSecrets(Sender<KnownSecrets>),
+}
+
+pub(super) struct Stream {
+    chunks: Sender<Bytes>,
+    queued: usize,
+    /// The channel is closed when the thread ends.
+    events: Receiver<Event>,
+    thread: JoinHandle<MemberResult>,
+}
+
+impl Stream {
+    fn start(archive: InnerArchive) -> io::Result<Self> {
+        let (chunks, queue) = channel();
+        let (event_sender, events) = channel();
+        let thread = std::thread::Builder::new().name("inner-archive".to_owned()).spawn(move || {
+            let source = BufferedSource::new(Queue { chunks: queue, events: event_sender.clone() });
+            archive.verify(Box::new(source), &mut OuterSecrets(event_sender))
+        })?;
+        Ok(Self { chunks, queued: 0, events, thread })
+    }
+
+    fn send(&mut self, chunk: &[u8], secrets: &mut MemberSecrets<'_>) {
+        while self.queued >= MAX_QUEUED_CHUNKS {
+            match self.events.recv() {
+                Ok(Event::TookChunk) => self.queued -= 1,
+                Ok(Event::NeedsSecrets(reply)) => drop(reply.send(secrets.fetch().clone())),
+                // The thread needs no more content.
+                Err(_) => return,
+            }
+        }
+        // If the thread has ended, the next calls return above.
+        let _ = self.chunks.send(Bytes::copy_from_slice(chunk));
+        self.queued += 1;
+    }
+
+    fn finish(self, secrets: &mut MemberSecrets<'_>) -> MemberResult {
+        drop(self.chunks);
+        for event in self.events {
+            if let Event::NeedsSecrets(reply) = event {
+                let _ = reply.send(secrets.fetch().clone());
+            }
+        }
+        self.thread.join().unwrap_or_else(|_| not_read("its thread panicked; please report this"))
+    }
+}
+
+/// The content of the member, as the thread sees it.
+struct Queue {
+    chunks: Receiver<Bytes>,
+    events: Sender<Event>,
+}
+
+impl ChunkStream for Queue {
+    fn next(&mut self) -> io::Result<Option<Bytes>> {
+        let chunk = self.chunks.recv().ok();
+        // The outer thread may have given up on a truncated member.
+        let _ = self.events.send(Event::TookChunk);
+        Ok(chunk)
+    }
+}
+
+/// The secrets of the outer archive, as the thread sees them.
+struct OuterSecrets(Sender<Event>);
+
+impl OuterSecrets {
+    fn fetch(&self) -> KnownSecrets {
+        let (reply, answer) = channel();
+        let _ = self.0.send(Event::NeedsSecrets(reply));
+        answer.recv().unwrap_or_default()
+    }
+}
+
+impl SecretProvider for OuterSecrets {
+    fn passphrases(&mut self) -> io::Result<Vec<Secret>> {
+        Ok(self.fetch().passphrases)
+    }
+
+    fn secret_keys(&mut self) -> io::Result<Vec<Secret>> {
+        Ok(self.fetch().secret_keys)
+    }
+}

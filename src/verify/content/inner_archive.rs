@@ -1,0 +1,224 @@
+//! Verifies a member that is compressed, encrypted or an archive, in the same way as a file of its own.
+
+use std::sync::{Arc, OnceLock};
+
+use veritar_archive::{ContentKind, FileName, HEAD_BYTES, Position, classify};
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Finding, KnownSecrets, SecretProvider, escaped_short};
+use veritar_envelope::TrustPolicy;
+use veritar_io::{CHUNK_BYTES, Source};
+use veritar_probe::ContentFault;
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, built_in_rules, find_built_in};
+
+use super::no_backup::{self, ZeroRun};
+use super::{ContentCounts, MemberResult};
+use crate::archive::Archive;
+use crate::digest::HashAlgorithms;
+use crate::error::Error;
+use crate::options::{Progress, ReadOptions};
+use crate::reader::ArchiveReader;
+use crate::settle::ReadOutcome;
+use crate::severity_overrides::SeverityOverrides;
+use crate::verification::{VerifyOptions, read_opened};
+
+/// A compressed member may expand to this size before its compression ratio counts. It is less than for an archive on
+/// its own, because an archive can have many such members.
+const MAX_RATIO_AFTER_BYTES: u64 = 64 << 20;
+
+/// The areas of finding codes that mean damage even if a rule reports them. Other findings of rules say that something
+/// is missing, and the archive around the member may have it.
+const DAMAGE_AREAS: &[&str] = &["bbolt", "compressed", "content", "cpio", "gzip", "sql", "sqlite", "tar"];
+
+/// The options for the archives inside an archive.
+pub(super) struct InnerOptions {
+    /// They have no rule sets yet.
+    base: VerifyOptions,
+    /// Whether the limit allows another level of archives.
+    may_open: bool,
+    /// Whether the user asked for no rules at all.
+    is_unruled: bool,
+    /// The options for a tar or cpio archive. Most archives have none inside, so they are built on demand.
+    with_rules: OnceLock<VerifyOptions>,
+}
+
+impl InnerOptions {
+    pub(super) fn new(outer: &VerifyOptions) -> Self {
+        let mut limits = outer.read.limits.clone();
+        let may_open = limits.nested_archives > 0;
+        limits.nested_archives = limits.nested_archives.saturating_sub(1);
+        let allow_unauthenticated = outer.read.trust.allow_unauthenticated;
+        let read = ReadOptions {
+            limits,
+            // The signature that the user requires is that of the outer archive.
+            trust: TrustPolicy { allow_unauthenticated, ..TrustPolicy::default() },
+            threads: 1,
+            hashes: HashAlgorithms::default(),
+            archive_hashes: HashAlgorithms::default(),
+            blobs: false,
+            salvage: false,
+            progress: Arc::<Progress>::default(),
+            ..outer.read.clone()
+        };
+        let base = VerifyOptions {
+            read,
+            rules: Vec::new(),
+            selection: RuleSelection::Auto,
+            fail_on_warning: false,
+            // The user's severities apply when the outer archive reports the findings.
+            severities: SeverityOverrides::default(),
+            previous_bytes: None,
+            judged_content: outer.judged_content.clone(),
+        };
+        let is_unruled = matches!(outer.rules.as_slice(), [only] if only.id() == ARCHIVE_ONLY);
+        Self { base, may_open, is_unruled, with_rules: OnceLock::new() }
+    }
+
+    /// Rule sets that the user named describe the outer archive. An inner one gets the built-in rule set that recognises it.
+    fn for_container(&self) -> &VerifyOptions {
+        self.with_rules.get_or_init(|| {
+            let products = if self.is_unruled { &[] } else { built_in_rules() };
+            let rules = products.iter().chain(find_built_in(ARCHIVE_ONLY)).cloned().collect();
+            VerifyOptions { rules, selection: RuleSelection::AutoOrLast, ..self.base.clone() }
+        })
+    }
+}
+
+/// A member to verify.
+pub(super) struct InnerArchive {
+    pub(super) path: Vec<u8>,
+    /// The kind of its outermost bytes.
+    pub(super) kind: ContentKind,
+    pub(super) options: Arc<InnerOptions>,
+}
+
+impl InnerArchive {
+    /// Verifies the member, whose bytes come from `source`.
+    pub(super) fn verify(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> MemberResult {
+        let result = match self.kind {
+            // Random data must not cause a request for a secret.
+            ContentKind::PossibleLayer => self.try_verify(source, &mut KnownSecrets::default()),
+            _ => self.try_verify(source, secrets),
+        };
+        result.unwrap_or_else(|error| not_read(&error.to_string()))
+    }
+
+    fn try_verify(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Result<MemberResult, Error> {
+        let mut options = self.options.base.read.clone();
+        let name = FileName::new(&self.path);
+        if !name.inside_layers().promise().is_backup() {
+            options.limits.ratio_after_bytes = options.limits.ratio_after_bytes.min(MAX_RATIO_AFTER_BYTES);
+        }
+        let mut reader = ArchiveReader::open_layers(Archive::of_member(source), &options, secrets, false)?;
+        let name = if reader.formats().is_empty() { name } else { name.inside_layers() };
+        let head = reader.peek(HEAD_BYTES)?;
+        let kind = classify(name, head, Position::Member);
+        if matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::File(_)) {
+            reader.expect(kind);
+            return self.verify_container(reader, kind, secrets);
+        }
+
+        // Many formats begin with a compressed stream and go on with something else. Only the suffix says that the member
+        // is nothing but a compressed file.
+        let may_be_other_format = !name.has_layer_suffix() && kind != ContentKind::Empty;
+        if self.kind == ContentKind::PossibleLayer || may_be_other_format {
+            return Ok(MemberResult::with_data());
+        }
+        let content = match kind {
+            ContentKind::Zeros => {
+                let mut run = ZeroRun::default();
+                while let Some(chunk) = reader.take(CHUNK_BYTES)? {
+                    run.update(&chunk.bytes);
+                }
+                run.finish(name)
+            }
+            _ => no_backup::result(kind, name, head),
+        };
+        Ok(with_layers(content, reader.close()?))
+    }
+
+    fn verify_container(
+        &self,
+        reader: ArchiveReader,
+        kind: ContentKind,
+        secrets: &mut dyn SecretProvider,
+    ) -> Result<MemberResult, Error> {
+        let is_single_file = matches!(kind, ContentKind::File(_));
+        if !self.options.may_open {
+            return Ok(not_read("raise --limit nested-archives=N"));
+        }
+        let options = if is_single_file { &self.options.base } else { self.options.for_container() };
+        let read = read_opened(reader, options, secrets, None, false)?;
+        let is_encrypted = read.outcome.layers.iter().any(|layer| layer.encrypted)
+            || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
+        let outcome = read.conclude(options);
+
+        let is_about_no_data = |finding: &Finding| [&code::TAR_NO_FILES, &code::TAR_NO_MEMBERS].contains(&finding.code);
+        let has_data = !outcome.findings.iter().any(is_about_no_data);
+        let not_checked = outcome.content_counts().map_or(0, |counts| counts.not_checked);
+        let mut result = MemberResult { has_data, is_encrypted, ..MemberResult::default() };
+        result.counts = ContentCounts { checked: 1, not_checked };
+
+        let (mut damage, mut incomplete) = (Vec::new(), Vec::new());
+        for finding in outcome.findings {
+            let is_error = finding.severity == Severity::Error;
+            let is_certain = finding.code.on_error == OnError::Fail || finding.code == &code::LIMIT_REACHED;
+            let is_damage = finding.rule.is_none() || DAMAGE_AREAS.contains(&finding.code.area());
+            match finding.code.area() {
+                // A member need not be a backup, so it may be empty or of an unknown product.
+                _ if is_about_no_data(&finding) || finding.code == &code::RULES_NONE => {}
+                "content" => damage.push(to_fault(finding)),
+                _ if !is_error => {}
+                _ if !is_certain && !is_single_file => {
+                    result.counts = ContentCounts { checked: 0, not_checked: not_checked.saturating_add(1) };
+                }
+                _ if is_damage => damage.push(to_fault(finding)),
+                _ if has_data => incomplete.push(to_fault(finding)),
+                _ => {}
+            }
+        }
+        result.add_faults(damage);
+        let content = result.content.get_or_insert_default();
+        content.incomplete = incomplete;
+        content.file = if let ContentKind::File(file) = kind { Some(file) } else { None };
+        Ok(result)
+    }
+}
+
+/// Combines the result for decoded content with the findings of the layers around it. The content says nothing if a
+/// layer is damaged or could not be opened.
+fn with_layers(content: MemberResult, layers: ReadOutcome) -> MemberResult {
+    let is_encrypted = layers.layers.iter().any(|layer| layer.encrypted);
+    let errors = || layers.all_findings().filter(|finding| finding.severity == Severity::Error);
+    let damage: Vec<Finding> = errors().filter(|finding| finding.code.on_error == OnError::Fail).cloned().collect();
+    let mut result = match errors().next() {
+        None if content.counts == ContentCounts::default() => {
+            MemberResult { counts: ContentCounts::CHECKED, ..content }
+        }
+        None => content,
+        Some(obstacle) if damage.is_empty() => no_backup::not_checked(obstacle.message.clone()),
+        Some(_) => {
+            let mut result = MemberResult { counts: ContentCounts::CHECKED, ..MemberResult::with_data() };
+            result.add_faults(damage.into_iter().map(to_fault));
+            result
+        }
+    };
+    result.is_encrypted = is_encrypted;
+    result
+}
+
+/// The result for an inner archive that was not read. It makes the verdict inconclusive.
+pub(super) fn not_read(reason: &str) -> MemberResult {
+    let mut result = MemberResult { counts: ContentCounts::NOT_CHECKED, ..MemberResult::with_data() };
+    let message = format!("inner archive not read; {reason}");
+    result.add_faults([ContentFault { code: &code::LIMIT_REACHED, severity: None, message, offset: None }]);
+    result
+}
+
+fn to_fault(finding: Finding) -> ContentFault {
+    let Finding { code, severity, message, location, .. } = finding;
+    let message = match &location.entry {
+        Some(path) => format!("inner archive, member {}: {message}", escaped_short(path)),
+        None => format!("inner archive: {message}"),
+    };
+    ContentFault { code, severity: Some(severity), message, offset: None }
+}

@@ -1,0 +1,212 @@
+//! Checks each member by its content, as it would be checked as a file of its own.
+//!
+//! ```text
+//!   name, first bytes ──► classify ──► treatment ──┬─► database or dump ──► its probe
+//!                                                  ├─► layer or archive ──► inner_archive
+//!                                                  └─► anything else ─────► no_backup
+//! ```
+//! These checks do not depend on the rules. A rule adds checks to a member, but never removes these.
+
+mod counts;
+mod feed;
+mod inner_archive;
+mod no_backup;
+mod secrets;
+
+use std::io;
+use std::sync::Arc;
+
+use veritar_archive::{ContentKind, FileName, HEAD_BYTES, Position, SingleFile, Treatment, classify, treatment};
+use veritar_core::{Limits, SecretProvider, to_u64, to_usize};
+use veritar_io::zeros;
+use veritar_probe::{CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings};
+use veritar_probe::{damage_probe, database_log_probe};
+
+use crate::verification::VerifyOptions;
+use feed::Feed;
+use inner_archive::{InnerArchive, InnerOptions};
+use no_backup::ZeroRun;
+use secrets::MemberSecrets;
+
+pub use counts::ContentCounts;
+
+/// The result for one member.
+#[derive(Default)]
+pub(crate) struct MemberResult {
+    /// The faults to report, if there is anything to pass on.
+    pub(crate) content: Option<CheckedContent>,
+    /// The member itself, and any members of it that could not be checked.
+    pub(crate) counts: ContentCounts,
+    /// Whether it has anything worth restoring.
+    pub(crate) has_data: bool,
+    /// Whether it is encrypted.
+    pub(crate) is_encrypted: bool,
+}
+
+impl MemberResult {
+    fn with_data() -> Self {
+        Self { has_data: true, ..Self::default() }
+    }
+
+    fn add_faults(&mut self, faults: impl IntoIterator<Item = ContentFault>) {
+        let mut result = ProbeResult::default();
+        result.extend_faults(faults);
+        if !result.faults().is_empty() {
+            self.content.get_or_insert_default().result = Arc::new(result);
+        }
+    }
+}
+
+/// Checks one member after another. An ordinary member costs a look at its first bytes, and no memory.
+pub(crate) struct ContentCheck<'s> {
+    limits: Limits,
+    inner_options: Arc<InnerOptions>,
+    secrets: MemberSecrets<'s>,
+    path: Vec<u8>,
+    size: u64,
+    /// The first bytes of the member, if they come in several pieces.
+    head: Vec<u8>,
+    state: State,
+}
+
+enum State {
+    /// No member is being checked.
+    Idle,
+    /// The member is classified once this many bytes have arrived.
+    AwaitingHead(usize),
+    /// It is a database, a dump, or the log of a database.
+    Probing(Box<dyn Probe>, Option<SingleFile>),
+    /// It is compressed, encrypted or an archive.
+    Opening(Box<Feed>),
+    /// It has had only zeros so far.
+    CountingZeros(ZeroRun),
+    /// The rest of it does not matter.
+    Decided(MemberResult),
+}
+
+impl<'s> ContentCheck<'s> {
+    /// Prepares to check the members of an archive that is verified with `options`.
+    pub(crate) fn new(options: &VerifyOptions, secrets: &'s mut dyn SecretProvider) -> Self {
+        Self {
+            limits: options.read.limits.clone(),
+            inner_options: Arc::new(InnerOptions::new(options)),
+            secrets: MemberSecrets::new(secrets),
+            path: Vec::new(),
+            size: 0,
+            head: Vec::new(),
+            state: State::Idle,
+        }
+    }
+
+    /// Begins a member with content.
+    pub(crate) fn begin(&mut self, path: &[u8], size: u64) {
+        self.path.clear();
+        self.path.extend_from_slice(path);
+        self.size = size;
+        self.head.clear();
+        self.state = State::AwaitingHead(to_usize(size).min(HEAD_BYTES));
+    }
+
+    /// Takes the next piece of the content.
+    pub(crate) fn data(&mut self, bytes: &[u8]) {
+        match &mut self.state {
+            State::AwaitingHead(needed) if self.head.is_empty() && bytes.len() >= *needed => {
+                self.state = self.decide(bytes);
+                self.data(bytes);
+            }
+            State::AwaitingHead(needed) => {
+                self.head.extend_from_slice(bytes);
+                if self.head.len() >= *needed {
+                    self.decide_by_collected_head();
+                }
+            }
+            State::Probing(probe, _) => probe.update(bytes),
+            State::Opening(feed) => feed.update(bytes, &mut self.secrets),
+            State::CountingZeros(run) => run.update(bytes),
+            State::Idle | State::Decided(_) => {}
+        }
+    }
+
+    /// Takes a hole of a sparse member.
+    pub(crate) fn hole(&mut self, bytes: u64) {
+        let mut left = bytes;
+        for piece in zeros(bytes) {
+            match &mut self.state {
+                State::Idle | State::Decided(_) => return,
+                State::CountingZeros(run) => return run.add_zeros(left),
+                _ => self.data(&piece),
+            }
+            left = left.saturating_sub(to_u64(piece.len()));
+        }
+    }
+
+    /// Whether a hole that is too large to read, and follows now, is needed nevertheless.
+    pub(crate) fn needs_hole(&mut self) -> bool {
+        if let State::AwaitingHead(needed) = self.state {
+            self.head.resize(needed, 0);
+            self.decide_by_collected_head();
+        }
+        matches!(self.state, State::Probing(..) | State::Opening(_))
+    }
+
+    /// Ends the member. Returns `None` if none was begun, or if it is truncated.
+    pub(crate) fn end(&mut self, is_complete: bool) -> Option<MemberResult> {
+        // A truncated database states more bytes than there are.
+        if is_complete && matches!(self.state, State::AwaitingHead(_)) {
+            self.decide_by_collected_head();
+        }
+        let state = std::mem::replace(&mut self.state, State::Idle);
+        if !is_complete {
+            return None;
+        }
+        match state {
+            State::Idle | State::AwaitingHead(_) => None,
+            State::Decided(result) => Some(result),
+            State::Opening(feed) => Some(feed.finish(&mut self.secrets)),
+            State::CountingZeros(run) => Some(run.finish(FileName::new(&self.path))),
+            State::Probing(probe, file) => {
+                let content = CheckedContent { file, result: Arc::new(probe.finish()), incomplete: Vec::new() };
+                Some(MemberResult {
+                    content: Some(content),
+                    counts: ContentCounts::CHECKED,
+                    ..MemberResult::with_data()
+                })
+            }
+        }
+    }
+
+    /// The error, if a secret that a member needed could not be fetched.
+    pub(crate) fn take_secret_error(&mut self) -> Option<io::Error> {
+        self.secrets.error.take()
+    }
+
+    fn decide_by_collected_head(&mut self) {
+        let head = std::mem::take(&mut self.head);
+        self.state = self.decide(&head);
+        self.data(&head);
+        self.head = head;
+    }
+
+    /// Classifies the member by the bytes at its start, which are not consumed.
+    fn decide(&mut self, start: &[u8]) -> State {
+        let head = start.get(..HEAD_BYTES).unwrap_or(start);
+        let name = FileName::new(&self.path);
+        let settings = &ProbeSettings::new();
+        let input =
+            ProbeInput { path: &self.path, size: self.size, settings, limits: &self.limits, restore_time: None };
+        if let Some(probe) = database_log_probe(head, &input) {
+            return State::Probing(probe, None);
+        }
+
+        let kind = classify(name, head, Position::Member);
+        match (kind, treatment(kind, name.promise(), Position::Member)) {
+            (ContentKind::Zeros, _) => State::CountingZeros(ZeroRun::default()),
+            (ContentKind::File(file), Treatment::Check) => State::Probing(damage_probe(file, &input), Some(file)),
+            (_, Treatment::Check) => {
+                let archive = InnerArchive { path: self.path.clone(), kind, options: Arc::clone(&self.inner_options) };
+                State::Opening(Box::new(Feed::start(archive, self.size)))
+            }
+            _ => State::Decided(no_backup::result(kind, name, head)),
+        }
+    }
+}

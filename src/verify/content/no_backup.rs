@@ -1,0 +1,88 @@
+//! The results for members that have nothing to check: they are empty, have only zeros, or are ordinary files.
+
+use veritar_archive::tar::{BLOCK_BYTES, RawHeader};
+use veritar_archive::{ContentKind, FileName, Position, Promise, Treatment, treatment};
+use veritar_core::code::{self, Severity};
+use veritar_core::{escaped_short, to_u64};
+use veritar_envelope::{MAX_EMPTY_ARCHIVE_BYTES, diagnose};
+use veritar_io::leading_zeros;
+use veritar_probe::ContentFault;
+
+use super::{ContentCounts, MemberResult};
+
+/// The result for a member of `kind` that begins with `head`, and that is not opened or probed.
+pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> MemberResult {
+    let diagnosis = || diagnose(head, &RawHeader::is_header).map(|cause| cause.message);
+    let description = || match kind {
+        ContentKind::Empty => "it is empty".to_owned(),
+        ContentKind::ErrorMessage | ContentKind::ShortText => {
+            let first_line = head.trim_ascii().split(|byte| *byte == b'\n').next().unwrap_or_default();
+            format!("it contains only the text \"{}\"", escaped_short(first_line))
+        }
+        _ => diagnosis().unwrap_or_else(|| "its format is unknown".to_owned()),
+    };
+    let mut result = by_treatment(treatment(kind, name.promise(), Position::Member), description);
+    result.has_data &= kind != ContentKind::Empty;
+    result
+}
+
+/// The result for a member that is recognised, but cannot be checked for this reason.
+pub(super) fn not_checked(reason: String) -> MemberResult {
+    by_treatment(Treatment::CannotCheck, || reason)
+}
+
+fn by_treatment(treatment: Treatment, description: impl FnOnce() -> String) -> MemberResult {
+    let (code, severity, introduction) = match treatment {
+        Treatment::Check | Treatment::Skip => return MemberResult::with_data(),
+        Treatment::Fail => (&code::CONTENT_NO_BACKUP, Severity::Error, "the member is named like a backup, but"),
+        Treatment::Warn => (&code::CONTENT_NO_BACKUP, Severity::Warning, "the member may be meant as a backup, but"),
+        Treatment::CannotCheck => (&code::CONTENT_NOT_CHECKED, Severity::Info, "the content was not checked:"),
+    };
+    let mut result = match treatment {
+        Treatment::CannotCheck => MemberResult { counts: ContentCounts::NOT_CHECKED, ..MemberResult::with_data() },
+        _ => MemberResult { counts: ContentCounts::CHECKED, ..MemberResult::default() },
+    };
+    let message = format!("{introduction} {}", description());
+    result.add_faults([ContentFault { code, severity: Some(severity), message, offset: None }]);
+    result
+}
+
+/// Counts the zeros at the start of a member.
+#[derive(Default)]
+pub(super) struct ZeroRun {
+    zeros: u64,
+    /// Whether another byte has followed them.
+    has_ended: bool,
+}
+
+impl ZeroRun {
+    pub(super) fn update(&mut self, bytes: &[u8]) {
+        if !self.has_ended {
+            let zeros = leading_zeros(bytes);
+            self.add_zeros(to_u64(zeros));
+            self.has_ended = zeros < bytes.len();
+        }
+    }
+
+    pub(super) fn add_zeros(&mut self, count: u64) {
+        if !self.has_ended {
+            self.zeros = self.zeros.saturating_add(count);
+        }
+    }
+
+    pub(super) fn finish(self, name: FileName<'_>) -> MemberResult {
+        let Self { zeros, has_ended } = self;
+        // An empty tar consists of zeros. It is intact, and it is a legitimate member, for example as a layer of an image.
+        let has_size_of_empty_tar = zeros <= MAX_EMPTY_ARCHIVE_BYTES && zeros.is_multiple_of(to_u64(BLOCK_BYTES));
+        if name.promise() == Promise::Archive && has_size_of_empty_tar && !has_ended {
+            return MemberResult::default();
+        }
+        let description = || match has_ended {
+            true => format!("it begins with {zeros} zeros"),
+            false => format!("it contains only zeros ({zeros} bytes)"),
+        };
+        let mut result = by_treatment(treatment(ContentKind::Zeros, name.promise(), Position::Member), description);
+        result.has_data &= has_ended;
+        result
+    }
+}

@@ -1,0 +1,42 @@
+//! Decides the final severity of every finding.
+//!
+//! A finding starts with the severity of its code or rule. The user's settings replace that, and the circumstances of the
+//! verification may then turn it into a note. No finding is ever removed.
+
+use veritar_core::Finding;
+use veritar_core::code::{self, Code, Severity};
+use veritar_envelope::Format;
+
+use crate::relaxed::RelaxedChecks;
+
+/// The circumstances that make some findings irrelevant.
+pub(crate) struct Grading {
+    /// The format that holds the members, if any were read.
+    pub(crate) format: Option<Format>,
+    /// Whether the archive was read to its end.
+    pub(crate) is_complete: bool,
+    /// Whether a program was writing to the directory that was read.
+    pub(crate) is_in_use: bool,
+    /// Whether a rule set that applies says that its product fills archives with zeros.
+    pub(crate) allows_zeros_at_end: bool,
+}
+
+impl Grading {
+    pub(crate) fn grade(&self, finding: Finding, settings: &mut RelaxedChecks<'_>) -> Finding {
+        let finding = settings.apply_severity(finding);
+        if self.is_irrelevant(finding.code) { finding.with_severity(Severity::Info) } else { finding }
+    }
+
+    fn is_irrelevant(&self, finding: &'static Code) -> bool {
+        let circumstances: [(bool, &[&Code]); 3] = [
+            // A directory is not extracted, so its links cannot lead anywhere unexpected.
+            (self.format == Some(Format::Folder), &[&code::ENTRY_LINK_OUTSIDE]),
+            // A layer that ended early explains why the dump inside it did.
+            (self.format == Some(Format::File) && !self.is_complete, &[&code::SQL_TRUNCATED, &code::SQLITE_TRUNCATED]),
+            (self.allows_zeros_at_end, &[&code::TAR_ZEROS_AT_END]),
+        ];
+        // Any problem may come from a file that was being written.
+        let may_be_transient = self.is_in_use && finding != &code::SOURCE_CHANGED;
+        may_be_transient || circumstances.iter().any(|(applies, codes)| *applies && codes.contains(&finding))
+    }
+}
