@@ -55,7 +55,7 @@ write:
     VERITAR_WRITE_DOCS=1 cargo test --test tidy page_is_up_to_date
     VERITAR_WRITE_DOCS=1 cargo test --test it audit::readiness
 
-# ask the other programs, and record their answers in docs/ and tests/it/recorded/; needs all of them, and root
+# ask the other programs, and record their answers in tests/evidence/ and tests/it/recorded/; needs all of them, and root
 record:
     VERITAR_NIGHTLY=1 VERITAR_WRITE_DOCS=1 cargo test --features object-store --test it -- \
         --include-ignored damage_matrix gallery recorded_answers

@@ -17,7 +17,7 @@ const MAX_FORMER_HOSTS: usize = 100;
 /// The clocks of two machines can differ by this much.
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
 
-/// See [`Context::machine`](crate::BackupContext).
+/// See [`BackupContext::machine`](crate::BackupContext).
 pub(crate) fn this_machine() -> Option<Machine> {
     let identifier = std::fs::read("/etc/machine-id").unwrap_or_default();
     let identifier = identifier.trim_ascii();

@@ -7,10 +7,7 @@ use std::sync::Arc;
 use veritar_archive::{Volume, VolumeLog, join_volumes};
 use veritar_core::{Finding, Limits, Location, code};
 use veritar_envelope::{Format, LayerReport};
-use veritar_io::{
-    ArchivePath, BufferedSource, Object, ObjectUrl, ReaderStream, Source, modified_time, open_file, touch_pages,
-    whole_content,
-};
+use veritar_io::{ArchivePath, BufferedSource, Object, ObjectUrl, ReaderStream, Source, modified_time, open_file};
 
 use crate::backup_manifest::BackupManifest;
 use crate::compare::Record;
@@ -252,10 +249,11 @@ impl Archive {
     }
 
     /// All its bytes: mapped, or in a temporary file.
+    #[cfg(feature = "parity")]
     pub(crate) fn read_whole(self) -> Result<bytes::Bytes, Error> {
         let archive = self.name.clone();
         let (mut source, _) = self.open()?;
-        let bytes = whole_content(&mut *source).inspect(|bytes| touch_pages(bytes));
+        let bytes = veritar_io::whole_content(&mut *source).inspect(|bytes| veritar_io::touch_pages(bytes));
         bytes
             .and_then(|bytes| source.check_unchanged().map(|()| bytes))
             .map_err(|error| Error::Input { archive, error })

@@ -1,4 +1,4 @@
-//! The integration tests, with one directory for each crate and one for the command line.
+//! The integration tests, with one directory for each crate except `core`, and one for the command line.
 //!
 //! `project` tests the documentation and packaging. `build` generates archives, and `support` has the shared helpers.
 

@@ -1,5 +1,5 @@
 //! JSON documents for programs. Within a version, fields are added, never changed or removed. Those that are read again have their types in
-//! [`report_document`](veritar_verify::document).
+//! [`document`](veritar_verify::document).
 
 mod archive;
 mod diff;
