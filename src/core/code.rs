@@ -1170,6 +1170,10 @@ codes! {
         "SQLite database has a write-ahead log beside it",
         "a program uses the database, or it was copied while one did: the last changes are in the file DATABASE-wal, which is not checked",
         "save the database with `sqlite3 DATABASE \".backup FILE\"`, which includes these changes";
+    SQLITE_STALE_LOG = "sqlite/stale-log", Error, Fail,
+        "SQLite write-ahead log is older than its database",
+        "SQLite applies the log when it opens the database, and newer tables and rows are lost without a message",
+        "restore the database without the file DATABASE-wal; make backups with `sqlite3 DATABASE \".backup FILE\"`";
     SQLITE_JOURNAL = "sqlite/rollback-journal", Warning, Fail,
         "SQLite database was copied during a transaction",
         "SQLite undoes the transaction with the file DATABASE-journal when it opens the database; without that file, the database may be damaged",

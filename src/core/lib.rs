@@ -52,7 +52,7 @@ pub use header_fields::{HeaderFields, Region, ToHeaderFields};
 pub use integer::{be_u16, be_u32, bytes_at, le_u16, le_u32, le_u64, to_u64, to_usize};
 pub use limits::{Limits, UnknownLimit};
 pub use location::{Depth, Location, MAX_PATH_BYTES, clipped_path};
-pub use padding::{MAX_RECORD_BYTES, is_record_padding};
+pub use padding::{MAX_RECORD_BYTES, is_record_padding, is_usual_record_padding};
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretProvider};
 pub use text::{
     Charset, CharsetGuesser, DURATION_HELP, TextDecoder, TextReader, composed, composed_text, decode_text, decode_utf8,

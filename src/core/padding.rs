@@ -15,6 +15,17 @@ pub fn is_record_padding(end: u64, zeros: u64) -> bool {
     end.is_multiple_of(BLOCK_BYTES) && record_sizes.filter(|size| zeros < *size).any(|size| end.is_multiple_of(size))
 }
 
+/// Like [`is_record_padding`], but only for the usual record sizes: powers of two, and the default of tar.
+///
+/// Between two parts of one file, padding is rare. One of 2,048 record sizes would too often fit by chance.
+#[must_use]
+pub fn is_usual_record_padding(end: u64, zeros: u64) -> bool {
+    const TAR_RECORD_BYTES: u64 = 10_240;
+
+    let powers_of_two = (BLOCK_BYTES.ilog2()..=MAX_RECORD_BYTES.ilog2()).map(|exponent| 2_u64.pow(exponent));
+    powers_of_two.chain([TAR_RECORD_BYTES]).any(|size| zeros < size && end.is_multiple_of(size))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -29,5 +40,11 @@ mod tests {
             }
         }
         assert!(!is_record_padding(4 << 20, 2 << 20));
+    }
+
+    #[test]
+    fn an_unusual_record_size_does_not_explain_zeros_between_parts() {
+        assert!(is_record_padding(17 * 512, 4_952) && !is_usual_record_padding(17 * 512, 4_952));
+        assert!(is_usual_record_padding(8_192, 4_952) && is_usual_record_padding(10_240, 4_952));
     }
 }

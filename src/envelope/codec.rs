@@ -16,7 +16,7 @@ use crate::layer::{Decoder, Layer};
 use crate::layer_report::{Format, Integrity, LayerReport};
 use crate::mangled;
 use crate::sniff::sniff;
-use veritar_core::is_record_padding;
+use veritar_core::{is_record_padding, is_usual_record_padding};
 
 /// Input windows end at multiples of this offset, however the input was cut into chunks. A decoder that holds back some
 /// bytes then holds back the same ones every time, and its output does not depend on the chunks.
@@ -276,22 +276,23 @@ impl DecoderContext {
         self.is_initramfs
     }
 
-    /// Warns about the `zeros` before the current position, unless they are at most `harmless` or fill a record. Returns
-    /// whether it did.
-    pub(crate) fn warn_about_zeros(&mut self, zeros: u64, harmless: u64, place: &str) -> bool {
+    /// Warns about the `zeros` between two parts, which end at the current position, unless they are at most `harmless` or
+    /// fill a record.
+    pub(crate) fn warn_about_zeros(&mut self, zeros: u64, harmless: u64, place: &str) {
         let end = self.position();
-        let is_suspect = zeros > harmless && !is_record_padding(end, zeros);
-        if is_suspect {
+        if zeros > harmless && !is_usual_record_padding(end, zeros) {
             self.add_finding(&code::COMPRESSED_ZEROS, end.saturating_sub(zeros), format!("{zeros} zeros {place}"));
         }
-        is_suspect
     }
 
     /// Reports the `zeros` before the current position, which is the end of the input, and ends the stream.
     pub(crate) fn end_with_zeros(&mut self, zeros: u64, format: &MemberFormat, integrity: Integrity) {
         let place = format!("after the last {}", format.name);
-        if !self.warn_about_zeros(zeros, MAX_SHORT_PADDING_BYTES, &place) {
-            let location = Location::at(self.depth, self.position().saturating_sub(zeros));
+        let start = self.position().saturating_sub(zeros);
+        if zeros > MAX_SHORT_PADDING_BYTES && !is_record_padding(self.position(), zeros) {
+            self.add_finding(&code::COMPRESSED_ZEROS, start, format!("{zeros} zeros {place}"));
+        } else {
+            let location = Location::at(self.depth, start);
             let finding = Finding::new(format.padding, location, format!("{zeros} zeros {place}"));
             self.findings.add(finding.with_severity(format.padding_severity));
         }

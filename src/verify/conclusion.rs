@@ -198,9 +198,9 @@ impl ReadArchive {
 /// Explains that a problem lies in one member only, and how to accept that member.
 fn offer_to_skip(finding: &mut Finding, is_directory: bool) {
     let Some(path) = finding.location.entry.as_ref().filter(|_| finding.severity > Severity::Info) else { return };
-    let path = String::from_utf8_lossy(path);
-    let name = path.rsplit('/').next().unwrap_or_default();
-    let pattern = shell_quoted(&globset::escape(name));
+    // With `./`, the pattern matches no other member of this name, and cannot be taken for an option.
+    let literal = globset::escape(&String::from_utf8_lossy(&veritar_core::normalized(path))).replace('\\', "\\\\");
+    let pattern = shell_quoted(&format!("./{literal}"));
     let situation = match is_directory {
         true => "the problem is in this file only",
         false => "the outer archive is intact, so this member was like this when it was packed",

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use veritar_core::code::{self, OnError};
 use veritar_envelope::{Format, MessageEncoding, detect_message, diagnose, is_encrypted_message, sniff};
 
-use super::name::{FileName, Promise, contains};
+use super::name::{FileName, Promise};
 use super::treatment::Position;
 use super::{SQL_HEAD_BYTES, SingleFile, SqlProgram, detect_sql_dump, may_start_sql_dump};
 use crate::cpio::CpioVariant;
@@ -21,8 +21,20 @@ const LAYER_HEAD_BYTES: usize = 4096;
 const MESSAGE_BYTES: RangeInclusive<usize> = 6..=4096;
 
 /// Words that mark the first line of a text as an error message.
-const ERROR_WORDS: &[&str] =
-    &["error", "fatal", "failed", "denied", "refused", "not found", "no such", "cannot ", "can't ", "usage:"];
+const ERROR_WORDS: &[&str] = &[
+    "error",
+    "fatal",
+    "failed",
+    "denied",
+    "refused",
+    "not found",
+    "no such",
+    "cannot",
+    "can't",
+    "usage:",
+    "is required",
+    "not a tty",
+];
 
 /// The kind of the content of a file or member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -162,6 +174,13 @@ fn is_text(head: &[u8]) -> bool {
     !head.iter().any(is_binary) && (head.len() >= MIN_BYTES_WITHOUT_UTF_8 || std::str::from_utf8(head).is_ok())
 }
 
+/// Whether `line` contains `ending`, in any case, with no letter after it. `ValueError:` has the ending `error`, and the
+/// statistic `errors: 0` has not.
+fn has_word_ending(line: &str, ending: &str) -> bool {
+    let line = line.to_ascii_lowercase();
+    line.split(ending).skip(1).any(|rest| !rest.starts_with(char::is_alphabetic))
+}
+
 /// Recognises text that a program may have written instead of a backup. Source code and settings begin with a comment, a
 /// bracket or a statement.
 fn short_text(name: FileName<'_>, text: &str) -> Option<ContentKind> {
@@ -175,6 +194,6 @@ fn short_text(name: FileName<'_>, text: &str) -> Option<ContentKind> {
     if !starts_like_message || line.starts_with("/*") || is_statement {
         return None;
     }
-    let is_error = ERROR_WORDS.iter().any(|word| contains(line.as_bytes(), word));
+    let is_error = ERROR_WORDS.iter().any(|word| has_word_ending(line, word));
     Some(if is_error { ContentKind::ErrorMessage } else { ContentKind::ShortText })
 }

@@ -77,7 +77,7 @@ impl<'a> FileName<'a> {
         let stem = without_layer_suffixes(self.name);
         let promise = match promise_of_plain_name(stem) {
             // `nightly.gz` may hold anything, but `orders.csv.gz` and `syslog.2.gz` say what they hold.
-            Promise::Nothing if split_suffix(stem).is_none() && !contains(stem, "log") => Promise::Hint,
+            Promise::Nothing if split_suffix(stem).is_none() && !is_log(stem) => Promise::Hint,
             promise => promise,
         };
         Self { promise, ..self }
@@ -153,6 +153,10 @@ fn is_one_of(suffix: &[u8], known: &[&str]) -> bool {
     known.iter().any(|known| suffix.eq_ignore_ascii_case(known.as_bytes()))
 }
 
+fn is_log(name: &[u8]) -> bool {
+    contains(name, "log") || name.starts_with(b"messages")
+}
+
 fn mentions_backup(name: &[u8]) -> bool {
     contains(name, "backup") || contains(name, "dump")
 }
@@ -170,7 +174,7 @@ fn is_dated(stem: &[u8]) -> bool {
 }
 
 /// Whether `text` contains `word`, in any case.
-pub(super) fn contains(text: &[u8], word: &str) -> bool {
+fn contains(text: &[u8], word: &str) -> bool {
     text.windows(word.len()).any(|window| window.eq_ignore_ascii_case(word.as_bytes()))
 }
 

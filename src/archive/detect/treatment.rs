@@ -50,11 +50,15 @@ pub fn treatment(kind: ContentKind, promise: Promise, position: Position) -> Tre
         ) => (Fail, Fail, Fail),
 
         (Kind::Zeros | Kind::ErrorMessage, Wrapped | Dump | Sql) | (Kind::ErrorMessage, Database) => (Fail, Fail, Fail),
-        (Kind::Zeros, Database) | (Kind::Empty | Kind::ShortText | Kind::Mangled, Wrapped | Dump) => (Fail, Fail, Warn),
+        // dpkg keeps short texts under the names of compressed manual pages.
+        (Kind::ShortText, Wrapped) => (Fail, Warn, Warn),
+        (Kind::Zeros, Database)
+        | (Kind::ErrorMessage, Hint)
+        | (Kind::Empty | Kind::ShortText | Kind::Mangled, Wrapped | Dump) => (Fail, Fail, Warn),
         // Source trees have empty SQL files, and applications create empty databases.
         (Kind::Empty | Kind::ShortText, Sql) => (Fail, Warn, Warn),
         (Kind::Empty, Database) | (Kind::Mangled, Sql) => (Fail, Fail, Skip),
-        (Kind::Empty | Kind::Zeros | Kind::ErrorMessage, Hint) => (Fail, Fail, Skip),
+        (Kind::Empty | Kind::Zeros, Hint) => (Fail, Fail, Skip),
         (Kind::Empty | Kind::Zeros | Kind::ErrorMessage | Kind::Mangled, _) => (Fail, Skip, Skip),
 
         (Kind::Unsupported, Document) => (CannotCheck, Skip, Skip),

@@ -117,6 +117,7 @@ impl<'a> DataDirectories<'a> {
 
     /// Reports what is missing.
     pub(super) fn check(&self, disk: &Disk<'a>, archive: &ArchiveFiles, faults: &mut Faults) {
+        self.check_control_files(disk, faults);
         let has_wal_beside = archive.is_beside("pg_wal") == Some(true);
         for (folder, directory) in &self.directories {
             // With a label, the control file is not read for this.
@@ -180,6 +181,24 @@ impl<'a> DataDirectories<'a> {
                         _ => {}
                     }
                 }
+            }
+        }
+    }
+
+    /// Reports data directories without a control file. The rules require only one in the whole archive, and report it if
+    /// there is none at all.
+    fn check_control_files(&self, disk: &Disk<'a>, faults: &mut Faults) {
+        if self.directories.values().all(|directory| directory.control.is_none()) {
+            return;
+        }
+        let file_maps = disk.below(b"").iter().filter(|found| found.file.path.ends_with(b"global/pg_filenode.map"));
+        for file_map in file_maps {
+            let folder = folder_of(folder_of(file_map.file.path));
+            let control = inside(folder, "global/pg_control");
+            let is_probed = self.directories.get(folder).is_some_and(|directory| directory.control.is_some());
+            if !is_probed && disk.at(&control).is_none() {
+                let message = format!("the server does not start without {}", escaped_short(&control));
+                faults.add(&code::POSTGRES_FOLDER, Some(file_map.member()), message);
             }
         }
     }

@@ -194,11 +194,20 @@ impl<'a> Disk<'a> {
             .any(|end| path.get(..end).is_some_and(|start| self.sources.contains(start)))
     }
 
-    /// The WAL that a server in `folder` replays. It may also be elsewhere, with a link to it.
+    /// The WAL that a server in `folder` replays. It may also be elsewhere, with a link to it, but not in the data
+    /// directory of another server.
     pub(super) fn wal(&self, folder: &[u8]) -> Vec<&'a WalSegment> {
         let own = if folder.is_empty() { b"pg_wal/".to_vec() } else { [folder, b"/pg_wal/"].concat() };
         let has_own = self.wal.iter().any(|(path, _)| path.starts_with(&own));
-        self.wal.iter().filter(|(path, _)| !has_own || path.starts_with(&own)).map(|(_, segment)| *segment).collect()
+        let is_replayed = |path: &[u8]| path.starts_with(&own) || !has_own && !self.is_wal_of_other(path, folder);
+        self.wal.iter().filter(|(path, _)| is_replayed(path)).map(|(_, segment)| *segment).collect()
+    }
+
+    /// Whether the WAL segment at `path` is in a data directory other than `folder`.
+    fn is_wal_of_other(&self, path: &[u8], folder: &[u8]) -> bool {
+        let owner = folder_of(folder_of(path));
+        let is_data_directory = self.at(&inside(owner, "PG_VERSION")).is_some();
+        is_data_directory && owner != folder && folder_of(path) == inside(owner, "pg_wal")
     }
 }
 

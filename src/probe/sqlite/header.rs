@@ -46,6 +46,8 @@ pub(super) struct Header {
     pub(super) largest_root: u32,
     pub(super) is_incremental: bool,
     pub(super) encoding: Encoding,
+    /// Every change of the schema increments this number.
+    pub(super) schema_cookie: u32,
     /// The SQLite version that wrote last, as in 3040001 for 3.40.1; 0 before 3.7.
     pub(super) version: u32,
 }
@@ -104,6 +106,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Header, HeaderError> {
         page_count: Some(be_u32(bytes, 28)).filter(|count| *count > 0 && is_counted),
         freelist: be_u32(bytes, 32),
         free_pages: be_u32(bytes, 36),
+        schema_cookie: be_u32(bytes, 40),
         largest_root: be_u32(bytes, 52),
         is_incremental: be_u32(bytes, 64) != 0,
         encoding: match be_u32(bytes, 56) & 3 {

@@ -29,6 +29,9 @@ const MAX_RATIO_AFTER_BYTES: u64 = 64 << 20;
 /// is missing, and the archive around the member may have it.
 const DAMAGE_AREAS: &[&str] = &["bbolt", "compressed", "content", "cpio", "gzip", "sql", "sqlite", "tar"];
 
+/// Warnings that data may have been lost. Other warnings about an inner archive are advice, and are not passed on.
+const LOSS_WARNINGS: &[&code::Code] = &[&code::COMPRESSED_ZEROS, &code::CPIO_ZEROS, &code::TAR_LONG_PADDING];
+
 /// The options for the archives inside an archive.
 pub(super) struct InnerOptions {
     /// They have no rule sets yet.
@@ -167,6 +170,7 @@ impl InnerArchive {
                 // A member need not be a backup, so it may be empty or of an unknown product.
                 _ if is_about_no_data(&finding) || finding.code == &code::RULES_NONE => {}
                 "content" => damage.push(to_fault(finding)),
+                _ if LOSS_WARNINGS.contains(&finding.code) => damage.push(to_fault(finding)),
                 _ if !is_error => {}
                 _ if !is_certain && !is_single_file => {
                     result.counts = ContentCounts { checked: 0, not_checked: not_checked.saturating_add(1) };
@@ -202,6 +206,10 @@ fn with_layers(content: MemberResult, layers: ReadOutcome) -> MemberResult {
             result
         }
     };
+    if result.content.is_none() {
+        let warnings = layers.all_findings().filter(|finding| LOSS_WARNINGS.contains(&finding.code));
+        result.add_faults(warnings.cloned().map(to_fault));
+    }
     result.is_encrypted = is_encrypted;
     result
 }

@@ -63,8 +63,14 @@ pub(crate) fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
     if is_directory_mark || is_report || is_sidecar {
         return Some(FileKind::Record);
     }
-    // The table makes a backup of any content with such a name.
-    matches!(promise, Promise::Archive | Promise::WrappedDump).then_some(FileKind::Backup)
+    let is_backup = match promise {
+        // The table makes a backup of any content with such a name.
+        Promise::Archive | Promise::WrappedDump => true,
+        // A look into an object costs requests, and stores hold dumps rather than the examples of a manual.
+        Promise::WrappedPossibleDump => path.file().is_none(),
+        _ => false,
+    };
+    is_backup.then_some(FileKind::Backup)
 }
 
 /// Decides the role of a file by its first bytes.

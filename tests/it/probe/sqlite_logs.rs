@@ -33,6 +33,9 @@ fn without_rules() -> VerifyOptions {
     VerifyOptions { rules, selection: RuleSelection::Named, ..VerifyOptions::default() }
 }
 
+/// The place of the number of schema changes in the header of a database. It is big-endian.
+const SCHEMA_COOKIE: std::ops::Range<usize> = 40..44;
+
 fn with_memory(bytes: u64) -> VerifyOptions {
     let mut options = without_rules();
     for limit in ["sqlite-log-bytes", "probe-bytes"] {
@@ -108,7 +111,10 @@ fn pairs_from_any_two_moments_get_the_verdict_of_sqlite() {
 
             let is_about_values = |line: &str| CONTENT_ONLY.iter().any(|part| line.contains(part));
             if answer == "ok\n" {
-                assert_eq!(outcome.verdict, Verdict::Pass, "{case}");
+                // SQLite has applied the log and closed the file. An intact result may still have lost its newest schema.
+                let opened = std::fs::read(directory.path().join(format!("pair-{database}-{log}"))).unwrap();
+                let is_rolled_back = opened[SCHEMA_COOKIE] < copies[database].0[SCHEMA_COOKIE];
+                assert_eq!(outcome.verdict, if is_rolled_back { Verdict::Fail } else { Verdict::Pass }, "{case}");
                 intact += 1;
             } else if !answer.is_empty() && answer.lines().all(is_about_values) {
                 only_values_differ += 1;

@@ -36,7 +36,8 @@ fn ordinary_members_raise_no_alarm() {
     for (name, content) in [
         ("0000.zst", &zstd(&[0; 8192])[..]),
         ("syslog.2.gz", &gzip(b"")),
-        ("README.gz", &gzip(b"Failed builds are described here\n")),
+        ("README.gz", &gzip(b"Notes\n\nFailed builds are described here\n")),
+        ("statistics.db", b"errors: 0\n"),
         ("empty.tar", &[0; 1024]),
         ("lock.db", b""),
         ("query.sql", b"select 1\n"),
@@ -158,6 +159,49 @@ fn the_advice_for_a_damaged_member_works() {
     assert!(advice.contains("the outer archive is intact"), "{advice}");
     let option = advice.split('`').nth(1).unwrap();
     shell.ok(&format!("veritar verify --allow-unknown {option} t.tar"));
+}
+
+#[test]
+fn the_advice_skips_only_the_damaged_member() {
+    let shell = Shell::new(
+        "mkdir t u; seq 9999 | gzip | head -c 900 > 't/-a\\b.gz' || true; seq 9 > u/data; tar -cf t.tar t u",
+    );
+    let report = &shell.lines("veritar verify --allow-unknown --format jsonl t.tar || true")[0];
+    let finding = report["findings"].as_array().unwrap().iter().find(|it| it["code"] == "gzip/truncated").unwrap();
+    let option = finding["help"].as_str().unwrap().split('`').nth(1).unwrap();
+    shell.ok(&format!("veritar verify --allow-unknown {option} t.tar"));
+    shell.fails(&format!("cp t/* u; tar -cf t.tar t u; veritar verify --allow-unknown {option} t.tar"), 1, &[]);
+}
+
+#[test]
+fn a_member_keeps_its_warning_about_zeros() {
+    let holed = [&gzip(&b"bread ".repeat(900))[..], &vec![0; 3 << 20]].concat();
+    let outcome = verified(&site("orders.csv.gz", &holed), &mut secrets());
+    assert_eq!(problems(&outcome), [("compressed/zeros", Severity::Warning)]);
+}
+
+#[test]
+fn a_compressed_error_message_is_nothing_to_restore() {
+    let message = gzip(b"mariadb-dump: Got error: 2002: Can't connect to local server\n");
+    assert_eq!(verified(&pack(&[Member::file("shop.gz", &message, 0o600, 1)]), &mut secrets()).verdict, Verdict::Fail);
+}
+
+/// SQLite itself shows that the old log takes the newer table away.
+#[test]
+fn a_log_that_rolls_its_database_back_fails() {
+    let shell = Shell::new("mkdir copy");
+    let script = "import os, shutil, sqlite3
+def tables(path): return sqlite3.connect(path).execute('select count(*) from sqlite_master').fetchone()[0]
+db = sqlite3.connect('a.db')
+db.executescript('pragma journal_mode = wal; create table t(a); insert into t values (1)')
+shutil.copy('a.db-wal', 'copy')
+db.executescript('create table u(a)')
+db.close()
+shutil.copy('a.db', 'copy')
+assert os.system('tar -cf stale.tar copy') == 0
+assert (tables('a.db'), tables('copy/a.db')) == (2, 1)";
+    shell.ok(&format!("python3 - <<'END'\n{script}\nEND\n"));
+    assert!(shell.fails("veritar verify --allow-unknown stale.tar", 1, &[]).contains("sqlite/stale-log"));
 }
 
 #[test]

@@ -90,6 +90,20 @@ fn a_database_after_another_product_is_complete() {
     assert_eq!(verify(&[&swarm::manager()[..], &database].concat()).verdict, Verdict::Pass);
 }
 
+/// Whichever file a data directory cannot do without, an intact copy elsewhere in the archive does not replace it.
+#[test]
+fn a_data_directory_does_not_borrow_files_from_another() {
+    let intact = Backup::new("intact".to_owned(), below("first", databases::stopped_postgres()));
+    check_pair(&intact, &Backup::new("its copy".to_owned(), below("second", databases::stopped_postgres())));
+    for lost in ["pg_wal/0", "global/pg_control", "global/pg_filenode.map", "pg_xact/"] {
+        let mut members = below("second", databases::stopped_postgres());
+        without(&mut members, lost);
+        let damaged = Backup::new(format!("without {lost}"), members);
+        assert_eq!(damaged.outcome.verdict, Verdict::Fail, "{}", damaged.name);
+        check_pair(&intact, &damaged);
+    }
+}
+
 #[test]
 fn a_database_inside_the_data_of_harbor_must_be_able_to_start() {
     let mut members = below("database/pg15", databases::stopped_postgres());
