@@ -9,7 +9,7 @@ use crate::build::mangled::random;
 use crate::build::products::images::hex;
 use crate::build::tarball::Tarball;
 use crate::support::launch::{VERITAR, run, wrapper};
-use crate::support::program;
+use crate::support::{by_tier, program};
 
 pub const MEMBERS: usize = 60;
 
@@ -56,18 +56,22 @@ fn most_members_survive_damage_and_nothing_wrong_is_called_proved() {
     std::fs::write(at("tar"), &tar).unwrap();
     std::fs::write(at("passphrase"), "twelve or more").unwrap();
     let gpg = "gpg --batch --quiet --homedir . --pinentry-mode loopback --passphrase-file passphrase --symmetric";
-    for Case { command, lost, .. } in CASES.into_iter().filter(|case| program(test, case.program)) {
+    let cases = CASES.into_iter().filter(|case| program(test, case.program));
+    for (index, Case { command, lost, .. }) in cases.enumerate() {
         let script = format!("chmod 700 .; chmod 600 passphrase; {} < tar > whole", command.replace("$GPG", gpg));
         let status = std::process::Command::new("sh").args(["-c", &script]).current_dir(folder.path()).status();
         assert!(status.unwrap().success(), "{script}");
         let whole = std::fs::read(at("whole")).unwrap();
         let (before, after) = whole.split_at(whole.len() / 2);
         let noise = random(300, 7);
-        for (damage, bytes) in [
+        let mut damages = [
             ("overwritten", [before, &noise, &after[300..]].concat()),
             ("missing", [before, &after[300..]].concat()),
             ("added", [before, &noise, after].concat()),
-        ] {
+        ];
+        // The quick tier gives each format one kind of damage, in turn.
+        damages.rotate_left(index % 3);
+        for (damage, bytes) in damages.into_iter().take(by_tier(1, 3)) {
             std::fs::write(at("damaged"), bytes).unwrap();
             let options = ["--format", "jsonl", "--hash", "sha256", "--passphrase-file", &at("passphrase")];
             let (_, rows, errors) =

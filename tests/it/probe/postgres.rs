@@ -11,7 +11,7 @@ use crate::build::gzip;
 use crate::build::products::{Member, databases, pack};
 use crate::support::launch::veritar;
 use crate::support::members::{add, put, rename, without};
-use crate::support::{options, program, secrets, verify_source, whole};
+use crate::support::{by_tier, options, program, secrets, verify_source, whole};
 
 /// A server with a few tables, stopped when it is dropped. It refuses to run as root.
 pub struct Server {
@@ -242,7 +242,8 @@ fn the_folder_of_a_stopped_server_is_a_backup() {
     assert_eq!(problems(&server.verify("stopped.tar")), [""; 0]);
     assert!(problems(&server.verify("running.tar")).contains(&"rule/missing"));
     // Each table and each index has a file.
-    for relation in ["one", "pg_catalog.pg_sequence", "pg_catalog.pg_depend_reference_index"] {
+    let relations = ["one", "pg_catalog.pg_depend_reference_index", "pg_catalog.pg_sequence"];
+    for relation in relations.into_iter().take(by_tier(2, 3)) {
         server.shell("pg_ctl -D data -l log -w -o \"-k $PWD -c listen_addresses=\" start > log");
         let path = server.try_shell(&format!("psql -qAt -c \"select pg_relation_filepath('{relation}')\"")).stdout;
         server.shell("pg_ctl -D data -w stop > log");
@@ -254,7 +255,7 @@ fn the_folder_of_a_stopped_server_is_a_backup() {
         assert!(outcome.findings.iter().any(|finding| finding.message.contains(&format!(" {name} is missing"))));
     }
     // The server decides which modes are too open.
-    for mode in ["0700", "0750", "0755", "0770", "0701"] {
+    for mode in ["0750", "0755", "0700", "0770", "0701"].into_iter().take(by_tier(2, 5)) {
         server.shell(&format!("chmod {mode} data; tar cf named.tar data; tar cf unnamed.tar -C data ."));
         let starts = server.try_shell("postgres --single -D data postgres < /dev/null").status.success();
         let expected: &[&str] = if starts { &[] } else { &["postgres/folder-mode"] };

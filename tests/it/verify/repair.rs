@@ -9,7 +9,7 @@ use crate::build::openpgp::{Chunks, Message};
 use crate::build::openpgp_encrypted::{AeadFormat, AeadMessage, literal};
 use crate::build::products::images::hex;
 use crate::build::tarball::Tarball;
-use crate::support::program;
+use crate::support::{by_tier, program};
 use crate::verify::parity::{Folder, noise};
 
 const PASSPHRASE: &[u8] = b"twelve or more";
@@ -78,7 +78,7 @@ fn the_new_archive_has_the_layers_of_the_old_one() {
     let (tar, digests) = archive();
     let folder = folder(&tar);
     // The program, how it writes and reads, and how many members come back and are proved at least.
-    for (name, write, read, right, proved) in [
+    let cases = [
         ("tar", "cat", "cat", 59, 0),
         // The text repeats itself, so lost bytes are copied into every later text.
         ("gzip", "gzip", "gzip -d", 43, 0),
@@ -90,7 +90,8 @@ fn the_new_archive_has_the_layers_of_the_old_one() {
         ("gpg", "GPG --cipher-algo CAST5 --armor --compress-algo none -c", "GPG -d", 57, 0),
         ("gpg", "GPG --compress-algo zlib -c", "GPG -d", 43, 0),
         ("gpg", "bzip2 -1 | GPG --compress-algo none -c", "GPG -d | bzip2 -d", 46, 46),
-    ] {
+    ];
+    for (name, write, read, right, proved) in cases.into_iter().skip(by_tier(1, 0)).step_by(by_tier(2, 1)) {
         if !program(test, name) {
             continue;
         }
