@@ -49,7 +49,7 @@ pub(crate) fn warn_if_empty(found: &FoundArchives) {
 pub(crate) fn report_other_files(found: &FoundArchives, typed: &RunArgs, verbose: bool) {
     for suspect in &found.suspects {
         output::print_warning(&format!(
-            "{suspect} contains no SQL; if it should be a dump, the command that wrote it has failed"
+            "{suspect} is empty or has only a short text; if it should be a backup, the command that wrote it has failed"
         ));
     }
     if typed.quiet {
