@@ -9,7 +9,7 @@ use jiff::{SignedDuration, Timestamp};
 /// Clocks differ, and names may have another time zone.
 pub const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_hours(24);
 
-/// What is known about the place of a backup in its series.
+/// The facts that determine the order of the backups in a series.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SeriesPosition<'a> {
     /// The folder, and the number that the receipt states. It counts the backups in this folder.

@@ -66,7 +66,7 @@ pub struct Code {
     pub title: &'static str,
     /// Why it matters to someone who wants to restore.
     pub why: &'static str,
-    /// What to do about it.
+    /// The next step that the user should take.
     pub fix: &'static str,
 }
 

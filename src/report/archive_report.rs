@@ -4,7 +4,7 @@ use veritar_io::ObjectUrl;
 use veritar_verify::Outcome;
 use veritar_verify::document::Overall;
 
-/// What is reported on one archive.
+/// The report for one archive.
 #[derive(Debug)]
 pub enum ArchiveReport {
     /// The outcome of its verification.

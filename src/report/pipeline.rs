@@ -61,7 +61,7 @@ pub(crate) trait PrintableFinding {
     /// What happened, in printable characters.
     fn message(&self) -> String;
 
-    /// What to do about it.
+    /// The next step that the user should take.
     fn fix(&self) -> String;
 
     /// The path of the member, escaped.

@@ -100,7 +100,7 @@ pub fn verify_with_digests(
     Ok((read.conclude(options), members.unwrap_or_default()))
 }
 
-/// Reads an archive together with what lies beside it and belongs to it, or a folder that is a backup.
+/// Reads an archive and its sidecar files, or a directory that is one backup.
 fn read(
     archive: Archive,
     options: &VerifyOptions,

@@ -61,7 +61,7 @@ impl<'a> FileName<'a> {
             (promise, false) | (promise @ Promise::Archive, true) => promise,
             (Promise::Dump, true) => Promise::WrappedDump,
             (Promise::Sql | Promise::Database, true) => Promise::WrappedPossibleDump,
-            // Tables of character encodings have this suffix, too.
+            // The suffix `.enc` does not prove encryption, because tables of character encodings also use it.
             (_, true) if name.ends_with(b".enc") => Promise::Hint,
             (_, true) => Promise::Wrapped,
         };
