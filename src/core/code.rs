@@ -175,7 +175,7 @@ codes! {
     MANGLED_NEWLINES = "mangled/newlines", Error, Fail,
         "line feeds were converted to CR LF",
         "the backup went through a terminal (`docker run -t`) or a text-mode transfer: each byte 0x0A became two, which shifts headers and corrupts binary members",
-        "run the backup again without `-t`, or transfer it in binary mode";
+        "run the backup again without `-t`, or transfer it in binary mode. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     MANGLED_RETURNS = "mangled/carriage-returns", Error, Fail,
         "carriage returns were removed",
         "a text-mode transfer (FTP ASCII, `dos2unix`, `tr`) removed them, and their positions cannot be recovered",
@@ -188,6 +188,10 @@ codes! {
         "bytes were converted to another text encoding",
         "`>` in Windows PowerShell writes UTF-16, and programs that expect text convert or replace bytes: no restore reads the result",
         "if the message names a command that restores the archive, run it on a copy. Otherwise run the backup again and let the program write the file itself (`--output FILE`), or redirect in cmd.exe or in PowerShell 7.4 or later";
+    MANGLED_SWAPPED = "mangled/swapped-bytes", Error, Inconclusive,
+        "each pair of bytes is swapped",
+        "some old tape drives and machines with another byte order do this, and no restore reads the archive in this form",
+        "write a corrected copy with `veritar repair ARCHIVE --to FILE` or `dd conv=swab if=ARCHIVE of=FILE`, and verify that";
     MANGLED_BASE64 = "mangled/base64", Error, Inconclusive,
         "archive is base64-encoded",
         "no restore reads it in this form; an API or secret store returned it as text",
@@ -203,7 +207,7 @@ codes! {
     MANGLED_ZEROS = "mangled/zeros", Error, Fail,
         "zeros where data is expected",
         "the file was created at its full size but not filled, or the system lost pages of it: disk full, crash before the data was written, sparse copy, failing disk",
-        "get another copy; check the system log for the time the file was written, and the disk";
+        "get another copy; check the system log for the time the file was written, and the disk. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
     MANGLED_OPENSSL = "mangled/openssl-enc", Error, Inconclusive,
         "file was written by `openssl enc`",
         "this format names neither cipher nor key derivation and has no integrity check, so veritar does not read it",
@@ -273,7 +277,7 @@ codes! {
     GZIP_TRAILING = "gzip/trailing-data", Error, Fail,
         "trailing data after the last gzip member",
         "something was appended, or a transfer wrote too much; readers disagree on whether such a file is valid",
-        "find out what wrote the data; if it is garbage, truncate the file at the given offset";
+        "find out what wrote the data, because it may be another backup. Keep the file as it is: `veritar repair ARCHIVE --to FILE` writes a copy with all that can be read";
     GZIP_PADDING = "gzip/padding", Info, Fail,
         "zero padding after the last gzip member",
         "tapes and block devices pad to their block size, and gzip ignores it",
@@ -299,7 +303,7 @@ codes! {
     COMPRESSED_TRAILING = "compressed/trailing-data", Error, Fail,
         "trailing data after the compressed data",
         "something was appended, or a transfer wrote too much; some readers ignore it, others reject the whole file",
-        "find out what wrote the data; if it is garbage, truncate the file at the given offset";
+        "find out what wrote the data, because it may be another backup. Keep the file as it is: `veritar repair ARCHIVE --to FILE` writes a copy with all that can be read";
     COMPRESSED_ZEROS = "compressed/zeros", Warning, Fail,
         "long run of zeros between or after compressed streams",
         "decompressors skip zeros as padding, but these do not fill a record, so a crash or a full disk may have left them in place of a stream",
@@ -307,7 +311,7 @@ codes! {
     COMPRESSED_PADDING = "compressed/padding", Info, Fail,
         "zero padding after the compressed data",
         "tapes and block devices pad to their block size, and xz allows it; it is a warning where the format's own program exits with an error after decompressing everything",
-        "no action needed; if it is a warning, truncate the file at the given offset before a script relies on the exit code";
+        "no action needed; if it is a warning and a script relies on the exit code, give that script a copy without the zeros: `head -c OFFSET ARCHIVE > FILE`";
     COMPRESSED_MEMBERS = "compressed/members", Info, Fail,
         "several compressed streams",
         "appending to a compressed file and most parallel compressors produce this; a few readers stop after the first stream",
@@ -413,7 +417,7 @@ codes! {
     OPENPGP_ARMOR_CHECKSUM = "openpgp/armor-checksum", Error, Fail,
         "ASCII armor checksum mismatch",
         "the text was changed in transit; gpg exits with an error and may write nothing, so a restore can fail even if the content is undamaged",
-        "get another copy; if there is none and no other error is listed, put the correct line in place of the last one that starts with `=`";
+        "get another copy; if there is none, `veritar repair ARCHIVE --to FILE` writes one with a new checksum";
     OPENPGP_ARMOR_NO_CHECKSUM = "openpgp/armor-no-checksum", Info, Fail,
         "ASCII armor has no checksum",
         "the standard allows this; gpg 2.2 writes the whole content, but may still exit with an error",
@@ -468,7 +472,7 @@ codes! {
     TAR_TRAILING = "tar/trailing-data", Warning, Fail,
         "trailing data after the end-of-archive marker",
         "no reader checks it, so its meaning is unknown",
-        "find out what wrote it; if it is garbage, truncate the file at the given offset";
+        "find out what wrote it, because it may be the rest of a member whose header is lost. Keep the file as it is: `veritar list --salvage` looks for further members";
     TAR_LONG_PADDING = "tar/long-padding", Warning, Fail,
         "more than 1 MiB of zeros after the end-of-archive marker",
         "they may fill a very large tape record, but a crash or a full disk can also leave zeros in place of the last members",

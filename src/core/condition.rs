@@ -1,24 +1,26 @@
-//! What is known about content that came out of a damaged archive.
+//! The evidence for content that was salvaged from a damaged archive.
 
-/// The best comes first.
+/// How far salvaged content can be trusted, from the best to the worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Condition {
-    /// A checksum or a digest confirms it.
+    /// A checksum or a digest confirms it, and nothing contradicts that.
     Proved,
-    /// Nothing confirms it, and nothing shows damage.
+    /// Nothing confirms it, and nothing points to damage.
     Unproved,
+    /// It is probably wrong: it was decoded or copied from damaged data, or the next header is not where it should be.
+    Suspect,
     /// Bytes in it are lost, or it differs from its digest.
     Damaged,
 }
 
 impl Condition {
-    /// The name used in every output.
+    /// The name used in lists. Scripts rely on there being three names, so suspect content counts as damaged.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Proved => "proved",
             Self::Unproved => "unproved",
-            Self::Damaged => "damaged",
+            Self::Suspect | Self::Damaged => "damaged",
         }
     }
 

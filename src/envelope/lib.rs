@@ -52,7 +52,8 @@
 //! *inconclusive* instead of *fail*.
 //!
 //! **Salvage.** Each layer is first decoded to its end, so that a damaged layer can be searched for every place where decoding
-//! can resume. The content carries its proved and lost ranges from layer to layer. Salvaged content never leads to a verdict.
+//! can resume. Every input byte is decoded, is padding or foreign text, or leaves a gap. The content carries its [`Proof`] from
+//! layer to layer. Salvaged content never leads to a verdict.
 //!
 //! **Threads.** With more than one thread, each layer runs on its own thread behind a queue of eight chunks. From six threads on,
 //! workers guess the content of gzip sections without knowing the preceding window. One decoder still goes through the whole file,
@@ -73,6 +74,7 @@ mod lzip;
 mod mangled;
 mod openpgp;
 mod parallel_inflate;
+mod proof;
 mod salvage;
 mod salvaged;
 mod sniff;
@@ -94,11 +96,15 @@ pub use mangled::{
 };
 pub use openpgp::{
     DetachedSignatures, MessageEncoding, MessageKey, MessageOutput, SignatureResult, WriteContent, detect_message,
-    has_secret_key, has_unknown_key, is_encrypted_message, public_certificates,
+    has_secret_key, has_unknown_key, is_encrypted_message, message_starts, public_certificates,
 };
+pub use proof::Proof;
 pub use salvage::deflate::{BlockCodes, DEFLATE_WINDOW, DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY};
-pub use salvage::{SalvageContext, SalvagedArchive, message_key, open_salvaged};
-pub use salvaged::Proof;
+pub use salvage::{
+    Alteration, ArchiveFit, Decoding, SalvageContext, SalvagedArchive, Undone, end_of_intact_data, is_foreign_text,
+    message_key, open_salvaged, undo_line_feeds,
+};
+pub use salvaged::Salvaged;
 pub use sniff::{is_bbolt, sniff};
 pub use stack::{LayerStack, Unwrapped, open_in_parallel, open_layer, open_layers};
 pub use trust::TrustPolicy;

@@ -1,86 +1,22 @@
-//! Content that came out of damaged layers, and what is known about each of its bytes.
+//! Collects the content of a damaged layer, together with the evidence for each byte.
 
-use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::ops::Range;
 
 use bytes::Bytes;
-use veritar_core::{Condition, Limits, to_u64};
-use veritar_io::{CHUNK_BYTES, Scratch, zeros};
+use veritar_core::{Condition, Limits, to_u64, to_usize};
+use veritar_io::{CHUNK_BYTES, Scratch, leading_zeros, zeros};
 
 use crate::layer::Layer;
 use crate::layer_report::LayerReport;
+use crate::proof::Proof;
 
-/// Lost ranges that are kept apart. Further ones are joined to the last.
-const MAX_LOST_RANGES: usize = 1 << 20;
-
-/// Ranges in order, without overlaps.
-#[derive(Debug, Clone, Default)]
-struct Ranges(Vec<Range<u64>>);
-
-impl Ranges {
-    fn push(&mut self, range: Range<u64>, max_count: usize) {
-        let is_full = self.0.len() >= max_count;
-        match self.0.last_mut() {
-            _ if range.is_empty() => {}
-            Some(last) if is_full || last.end >= range.start => last.end = last.end.max(range.end),
-            _ => self.0.push(range),
-        }
-    }
-
-    /// The parts of them that lie in `range`.
-    fn within(&self, range: &Range<u64>) -> impl Iterator<Item = Range<u64>> + use<'_> {
-        let Range { start, end } = *range;
-        let later = self.0.get(self.0.partition_point(|known| known.end <= start)..).unwrap_or_default();
-        let overlapping = later.iter().take_while(move |known| known.start < end);
-        overlapping.map(move |known| known.start.max(start)..known.end.min(end))
-    }
-}
-
-/// Which ranges of a stream are proved, and which are lost.
-#[derive(Debug, Clone, Default)]
-pub struct Proof {
-    proved: Ranges,
-    lost: Ranges,
-    /// Ranges that were compared with a digest: by their start, the end and whether they match.
-    compared: BTreeMap<u64, (u64, bool)>,
-}
-
-impl Proof {
-    /// What is known about all of `range`.
-    #[must_use]
-    pub fn condition(&self, range: &Range<u64>) -> Condition {
-        let compared = self.compared.range(..=range.start).next_back();
-        let is_match = compared.filter(|(_, (end, _))| range.end <= *end).map(|(_, (_, is_match))| *is_match);
-        let is_lost = self.lost.within(range).next().is_some();
-        let is_checked = !is_lost && self.proved.within(range).next().as_ref() == Some(range);
-        match is_match {
-            // A digest can be out of date; a checksum in the stream cannot.
-            _ if is_checked || range.is_empty() => Condition::Proved,
-            Some(true) => Condition::Proved,
-            None if !is_lost => Condition::Unproved,
-            _ => Condition::Damaged,
-        }
-    }
-
-    /// Adds the result of comparing `range` with a digest.
-    pub fn add_comparison(&mut self, range: Range<u64>, is_match: bool) {
-        self.compared.insert(range.start, (range.end, is_match));
-    }
-
-    /// How many bytes are proved at the start.
-    pub(crate) fn proved_start(&self) -> u64 {
-        let first = self.proved.0.first().filter(|first| first.start == 0).map_or(0, |first| first.end);
-        self.lost.0.first().map_or(first, |lost| lost.start.min(first))
-    }
-}
-
-/// The content of a layer, as far as it came back.
+/// The content of a layer, as far as it could be recovered.
 #[derive(Debug, Clone, Default)]
 pub struct Salvaged {
-    /// In memory, or mapped from a file.
+    /// The bytes, in memory or mapped from a file.
     pub bytes: Bytes,
-    /// What is known about them.
+    /// The evidence for them.
     pub proof: Proof,
 }
 
@@ -91,37 +27,63 @@ impl From<Bytes> for Salvaged {
 }
 
 impl Salvaged {
-    /// A part of it; `range` may reach past the end.
+    /// A part of the content. If `range` reaches past the end, the part also inherits a gap there.
     pub(crate) fn slice(&self, range: Range<usize>) -> Self {
         let end = range.end.min(self.bytes.len());
         let start = range.start.min(end);
-        let offset = to_u64(start);
-        let moved = |ranges: &Ranges| {
-            let later = ranges.within(&(offset..to_u64(end)));
-            Ranges(later.map(|range| range.start.saturating_sub(offset)..range.end.saturating_sub(offset)).collect())
-        };
-        let proof = Proof { proved: moved(&self.proof.proved), lost: moved(&self.proof.lost), ..Proof::default() };
+        let mut proof = Proof::default();
+        proof.add_moved(&self.proof, &(to_u64(start)..to_u64(range.end)), 0);
         Self { bytes: self.bytes.slice(start..end), proof }
+    }
+
+    /// The condition of all of `range`.
+    pub(crate) fn condition(&self, range: Range<usize>) -> Condition {
+        self.proof.condition(&(to_u64(range.start)..to_u64(range.end)))
     }
 
     /// Whether a checksum confirms all of `range`.
     pub(crate) fn is_proved(&self, range: Range<usize>) -> bool {
-        self.proof.condition(&(to_u64(range.start)..to_u64(range.end))) == Condition::Proved
+        self.condition(range) == Condition::Proved
     }
 
-    /// The same with nothing proved.
-    #[must_use]
-    pub fn unproved(mut self) -> Self {
-        self.proof.proved = Ranges::default();
+    /// The first damage that is known in `range`.
+    pub(crate) fn first_damage(&self, range: Range<usize>) -> Option<Range<u64>> {
+        self.proof.first_damage(&(to_u64(range.start)..to_u64(range.end)))
+    }
+
+    /// The condition of bytes that a decoder without a checksum makes of `range`.
+    pub(crate) fn decoded_condition(&self, range: Range<usize>) -> Condition {
+        if self.first_damage(range).is_some() { Condition::Suspect } else { Condition::Unproved }
+    }
+
+    /// Whether bytes are missing directly before `offset`.
+    pub(crate) fn has_gap_at(&self, offset: usize) -> bool {
+        self.proof.has_gap(&(to_u64(offset)..to_u64(offset).saturating_add(1)))
+    }
+
+    /// The same content with nothing proved.
+    pub(crate) fn unproved(mut self) -> Self {
+        self.proof.clear_proved();
         self
     }
 
-    /// States that the first `bytes` are proved.
+    /// Records that the first `bytes` are proved.
     pub(crate) fn prove_start(&mut self, bytes: u64) {
-        let mut proved = Ranges::default();
-        let ranges = std::iter::once(0..bytes).chain(self.proof.proved.within(&(bytes..u64::MAX)));
-        ranges.for_each(|range| proved.push(range, usize::MAX));
-        self.proof.proved = proved;
+        self.proof.mark(0..bytes, Condition::Proved);
+    }
+
+    /// The runs of at least `min_bytes` zeros.
+    pub(crate) fn zero_runs(&self, min_bytes: usize) -> Vec<Range<u64>> {
+        let pattern = vec![0; min_bytes];
+        let finder = memchr::memmem::Finder::new(&pattern);
+        let mut runs = Vec::new();
+        let mut end = 0_usize;
+        while let Some(skipped) = self.bytes.get(end..).and_then(|rest| finder.find(rest)) {
+            let start = end.saturating_add(skipped);
+            end = start.saturating_add(leading_zeros(self.bytes.get(start..).unwrap_or_default()));
+            runs.push(to_u64(start)..to_u64(end));
+        }
+        runs
     }
 }
 
@@ -131,14 +93,19 @@ impl Salvaged {
 pub(crate) struct TooMuchContent(u64);
 
 /// Collects the content of a layer, from its first byte to its last.
+///
+/// It also accounts for the input of the layer. A decoder reports each frame with [`Self::begin_frame`] and
+/// [`Self::account_up_to`]. Input that it does not report is lost, and leaves a gap in the content.
 pub(crate) struct Collector {
     scratch: Scratch,
     proof: Proof,
     max_bytes: u64,
+    /// The offset in the input up to which every byte was decoded, or has left a gap.
+    accounted: usize,
 }
 
 impl Collector {
-    /// For the content of `input`.
+    /// A collector for the content of `input`.
     pub(crate) fn new(input: &[u8], limits: &Limits) -> Self {
         let by_ratio = to_u64(input.len()).saturating_mul(limits.ratio).saturating_add(limits.ratio_after_bytes);
         let by_ratio = if limits.ratio == 0 { u64::MAX } else { by_ratio };
@@ -146,9 +113,9 @@ impl Collector {
         Self { max_bytes, ..Self::unlimited() }
     }
 
-    /// For content that is limited otherwise.
+    /// A collector for content that is limited in another way.
     pub(crate) fn unlimited() -> Self {
-        Self { scratch: Scratch::default(), proof: Proof::default(), max_bytes: u64::MAX }
+        Self { scratch: Scratch::default(), proof: Proof::default(), max_bytes: u64::MAX, accounted: 0 }
     }
 
     pub(crate) fn bytes(&self) -> u64 {
@@ -165,22 +132,16 @@ impl Collector {
         Ok(())
     }
 
-    /// Adds a part of other content, with what is known about it.
+    /// Adds a part of other content with its evidence. If `range` reaches past the end, a gap there is copied, too.
     pub(crate) fn copy(&mut self, from: &Salvaged, range: Range<usize>) -> io::Result<()> {
         let end = range.end.min(from.bytes.len());
-        let range = range.start.min(end)..end;
-        let shift = self.bytes().wrapping_sub(to_u64(range.start));
-        self.add(from.bytes.get(range.clone()).unwrap_or_default(), Condition::Unproved)?;
-        let range = to_u64(range.start)..to_u64(range.end);
-        for (ranges, condition) in [(&from.proof.proved, Condition::Proved), (&from.proof.lost, Condition::Damaged)] {
-            for part in ranges.within(&range) {
-                self.mark(part.start.wrapping_add(shift)..part.end.wrapping_add(shift), condition);
-            }
-        }
+        let (start, offset) = (range.start.min(end), self.bytes());
+        self.add(from.bytes.get(start..end).unwrap_or_default(), Condition::Unproved)?;
+        self.proof.add_moved(&from.proof, &(to_u64(start)..to_u64(range.end)), offset);
         Ok(())
     }
 
-    /// Adds the content of an open layer, unproved, and returns the reports.
+    /// Adds the content of an open layer as unproved, and returns the reports.
     pub(crate) fn add_layer(&mut self, mut layer: Box<dyn Layer>) -> io::Result<Vec<LayerReport>> {
         while let Some(chunk) = layer.take(CHUNK_BYTES)? {
             self.add(&chunk.bytes, Condition::Unproved)?;
@@ -193,28 +154,51 @@ impl Collector {
         zeros(to_u64(bytes)).try_for_each(|zeros| self.add(&zeros, Condition::Damaged))
     }
 
-    /// An unknown number of bytes is lost here. The next byte stands for them.
+    /// Records that an unknown number of bytes is missing here.
     pub(crate) fn add_gap(&mut self) {
-        self.mark(self.bytes()..self.bytes().saturating_add(1), Condition::Damaged);
+        self.proof.add_gap(self.bytes());
     }
 
-    /// Sets the condition of a range, which must not begin before one that was set earlier.
+    /// Adds evidence for a range of the content.
     pub(crate) fn mark(&mut self, range: Range<u64>, condition: Condition) {
-        match condition {
-            Condition::Proved => self.proof.proved.push(range, usize::MAX),
-            Condition::Unproved => {}
-            Condition::Damaged => self.proof.lost.push(range, MAX_LOST_RANGES),
+        self.proof.mark(range, condition);
+    }
+
+    /// Adds evidence for everything from `start` on.
+    pub(crate) fn mark_since(&mut self, start: u64, condition: Condition) {
+        self.mark(start..self.bytes(), condition);
+    }
+
+    /// Marks the content from `offset` on, which was decoded byte for byte from `range` of `input`, as suspect wherever
+    /// that input is damaged.
+    pub(crate) fn mark_like(&mut self, input: &Salvaged, range: Range<usize>, offset: u64) {
+        let moved = |position: u64| position.saturating_sub(to_u64(range.start)).saturating_add(offset);
+        let mut at = range.start;
+        while let Some(damage) = input.first_damage(at..range.end) {
+            self.mark(moved(damage.start)..moved(damage.end), Condition::Suspect);
+            at = to_usize(damage.end);
         }
     }
 
-    /// Ends a block or frame that began at `start`. One that `is_cut` did not reach its end.
-    pub(crate) fn end_block(&mut self, start: u64, is_proved: bool, is_cut: bool) {
-        self.mark(start..self.bytes(), Condition::proved_if(is_proved));
-        if is_cut {
+    /// Begins a frame at `start` of `input`. There is a gap, unless it directly follows the input that is accounted for.
+    pub(crate) fn begin_frame(&mut self, input: &Salvaged, start: usize) {
+        if start != self.accounted || input.has_gap_at(start) {
             self.add_gap();
         }
     }
 
+    /// Records that the current frame was decoded to its end, which is at `end` of the input.
+    pub(crate) fn account_up_to(&mut self, end: usize) {
+        self.accounted = end;
+    }
+
+    /// Returns the content of a layer. It ends with a gap, unless all of `input` is accounted for.
+    pub(crate) fn finish_layer(mut self, input: &Salvaged) -> io::Result<Salvaged> {
+        self.begin_frame(input, input.bytes.len());
+        self.finish()
+    }
+
+    /// Returns content that was not decoded from frames.
     pub(crate) fn finish(self) -> io::Result<Salvaged> {
         Ok(Salvaged { bytes: self.scratch.into_bytes()?, proof: self.proof })
     }
@@ -224,44 +208,37 @@ impl Collector {
 mod tests {
     use super::*;
 
-    /// Ten bytes each: proved, proved after a gap, unproved, lost.
-    fn content() -> Salvaged {
+    #[test]
+    fn input_that_no_frame_accounts_for_leaves_gaps() {
+        let input = Salvaged::from(Bytes::from(vec![0; 50]));
         let mut content = Collector::unlimited();
-        content.add(&[1; 10], Condition::Proved).expect("memory");
-        content.add_gap();
-        content.add(&[2; 10], Condition::Proved).expect("memory");
-        content.add(&[3; 10], Condition::Unproved).expect("memory");
-        content.add_lost(10).expect("memory");
-        content.finish().expect("memory")
-    }
-
-    #[test]
-    fn nothing_is_proved_across_a_gap() {
-        let proof = content().proof;
-        assert_eq!(proof.condition(&(0..10)), Condition::Proved);
-        assert_eq!(proof.condition(&(5..15)), Condition::Damaged);
-        assert_eq!(proof.condition(&(12..20)), Condition::Proved);
-        assert_eq!(proof.condition(&(12..21)), Condition::Unproved);
-        assert_eq!(proof.condition(&(25..31)), Condition::Damaged);
-    }
-
-    #[test]
-    fn a_digest_decides_where_no_checksum_does() {
-        let mut proof = content().proof;
-        for (range, is_match) in [(0..5, false), (20..25, false), (28..35, true)] {
-            proof.add_comparison(range, is_match);
+        for frame in [0..10, 10..20, 25..40] {
+            content.begin_frame(&input, frame.start);
+            content.add(&[1; 100], Condition::Proved).expect("memory");
+            content.account_up_to(frame.end);
         }
-        let conditions = [0..5, 20..25, 25..28, 28..35].map(|range| proof.condition(&range));
-        assert_eq!(conditions, [Condition::Proved, Condition::Damaged, Condition::Unproved, Condition::Proved]);
+        let content = content.finish_layer(&input).expect("memory");
+
+        assert_eq!([0, 100, 200, 300].map(|offset| content.has_gap_at(offset)), [false, false, true, true]);
+        assert_eq!(content.condition(50..150), Condition::Proved);
+        assert_eq!(content.condition(150..250), Condition::Damaged);
     }
 
     #[test]
-    fn a_copy_keeps_the_conditions() {
+    fn a_copy_keeps_the_evidence() {
+        let mut content = Collector::unlimited();
+        for condition in [Condition::Proved, Condition::Unproved, Condition::Suspect, Condition::Damaged] {
+            content.add(&[1; 10], condition).expect("memory");
+        }
+        content.add_gap();
+        let content = content.finish().expect("memory");
+
         let mut copy = Collector::unlimited();
         copy.add(&[0; 3], Condition::Unproved).expect("memory");
-        copy.copy(&content().slice(2..99), 13..31).expect("memory");
-        let proof = copy.finish().expect("memory").proof;
-        let conditions = [3..8, 8..18, 18..21].map(|range| proof.condition(&range));
-        assert_eq!(conditions, [Condition::Proved, Condition::Unproved, Condition::Damaged]);
+        copy.copy(&content.slice(2..99), 3..99).expect("memory");
+        let copy = copy.finish().expect("memory");
+        let conditions = [3..8, 8..18, 18..28, 28..38].map(|range| copy.condition(range));
+        assert_eq!(conditions, [Condition::Proved, Condition::Unproved, Condition::Suspect, Condition::Damaged]);
+        assert!(copy.has_gap_at(38));
     }
 }

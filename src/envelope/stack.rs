@@ -85,10 +85,7 @@ fn open_all(
             return Ok(Unwrapped::Readable(LayerStack { layer, depth, formats, salvaged: None }));
         };
         if u64::from(depth.0) >= limits.layers {
-            let needed = u64::from(depth.0).saturating_add(1);
-            let message = format!("{format} layer inside {} others; --limit layers={needed} allows it", formats.len());
-            let finding = Finding::new(&code::LIMIT_REACHED, Location::at(depth, 0), message);
-            return Ok(Unwrapped::Unreadable(refuse(layer, format, finding)?));
+            return Ok(Unwrapped::Unreadable(refuse(layer, format, too_many_layers(format, depth))?));
         }
         // The trace of the layer's input shows the cause if the layer turns out to be damaged.
         let trace = InputTrace::default();
@@ -111,6 +108,13 @@ fn open_all(
         formats.push(format);
         depth = depth.inner();
     }
+}
+
+/// The finding for a layer at `depth` that exceeds the limit on layers.
+pub(crate) fn too_many_layers(format: Format, depth: Depth) -> Finding {
+    let needed = u64::from(depth.0).saturating_add(1);
+    let message = format!("{format} layer inside {} others; --limit layers={needed} allows it", depth.0);
+    Finding::new(&code::LIMIT_REACHED, Location::at(depth, 0), message)
 }
 
 /// Opens one layer, whose format is known.

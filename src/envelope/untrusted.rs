@@ -68,7 +68,7 @@ pub fn is_complete(layers: &[LayerReport]) -> bool {
 }
 
 /// Whether a layer has a finding after which content is missing.
-fn is_cut_short(layer: &LayerReport) -> bool {
+pub(crate) fn is_cut_short(layer: &LayerReport) -> bool {
     let codes = [
         &code::GZIP_TRUNCATED,
         &code::GZIP_CORRUPT,

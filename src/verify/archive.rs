@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use veritar_archive::{Volume, VolumeLog, join_volumes};
-use veritar_core::{Finding, Limits, Location, code};
+use veritar_core::{Finding, Location, code};
 use veritar_envelope::{Format, LayerReport};
 use veritar_io::{ArchivePath, BufferedSource, Object, ObjectUrl, ReaderStream, Source, modified_time, open_file};
 
@@ -13,6 +13,7 @@ use crate::backup_manifest::BackupManifest;
 use crate::compare::Record;
 use crate::digest::{ArchiveDigests, ArchiveHasher, hash_source_into};
 use crate::error::Error;
+use crate::options::ReadOptions;
 use crate::records::FolderChecksums;
 use crate::search::Exclusions;
 
@@ -137,11 +138,11 @@ impl Archive {
     /// The volumes of a tar, or the parts of a file that was cut, in their order.
     #[doc(hidden)]
     #[must_use]
-    pub fn of_volumes(volumes: Vec<Self>, limits: &Limits) -> Self {
+    pub fn of_volumes(volumes: Vec<Self>, options: &ReadOptions) -> Self {
         let name_of = |volume: Option<&Self>| volume.map(Self::name).unwrap_or_default().to_owned();
         let name = format!("{} to {}", name_of(volumes.first()), name_of(volumes.last()));
         let volume = |Self { name, input, .. }| Volume { name, open: Box::new(move || Ok(input.open()?.0)) };
-        let (source, log) = join_volumes(volumes.into_iter().map(volume).collect(), limits);
+        let (source, log) = join_volumes(volumes.into_iter().map(volume).collect(), &options.limits, options.salvage);
         Self::new(name, None, Input::Volumes(source, log))
     }
 

@@ -8,6 +8,7 @@ use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet};
 
 use crate::archive::wrong_suffix;
 use crate::backup_manifest::comparison;
+use crate::compare::Record;
 use crate::grading::Grading;
 use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
 use crate::relaxed::RelaxedChecks;
@@ -36,6 +37,8 @@ pub(crate) struct ReadArchive {
     pub(crate) excluded: Vec<String>,
     /// The location of the archive file, unless it is a stream.
     pub(crate) place: Option<ArchivePath>,
+    /// The recorded digests and signatures of the archive file.
+    pub(crate) records: Vec<Record>,
 }
 
 impl ReadArchive {
@@ -102,10 +105,10 @@ impl ReadArchive {
         };
         #[cfg(feature = "parity")]
         if let Some(place) = self.place {
-            crate::recovery::add_finding(&mut outcome, &place, options);
+            crate::recovery::add_finding(&mut outcome, &place, &self.records, options);
         }
         #[cfg(not(feature = "parity"))]
-        drop(self.place);
+        drop((self.place, self.records));
         outcome
     }
 

@@ -73,6 +73,7 @@ mod registry;
 mod relaxed;
 #[cfg(feature = "parity")]
 mod repair;
+mod salvaging;
 mod search;
 mod secret_members;
 mod settle;
@@ -110,8 +111,9 @@ pub use records::{
 };
 #[cfg(feature = "parity")]
 pub use repair::{
-    BitEvidence, ExpectedMembers, NewArchive, Recovered, Repair, RepairChange, RepairError, RepairRequest, Repaired,
-    assess_members, repair, write_salvaged_tar,
+    AssessedMember, Assessment, BitEvidence, Certainty, ExpectedMembers, NewArchive, NewFile, Recovered,
+    RecoveredMember, Repair, RepairChange, RepairError, RepairRequest, Repaired, UndoEvidence, assess_members,
+    errors_in_file, repair, write_salvaged_tar,
 };
 pub use search::{Exclusions, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
 pub use settle::{ReadOutcome, Settled, Unsettled};

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use veritar_archive::tar::RawHeader;
 use veritar_archive::{
-    CpioVariant, MemberAction, SQL_HEAD_BYTES, Segment, SingleFile, Sink, VolumeLog, WalkOptions, detect_non_tar,
-    is_cpio, no_members_finding, walk_cpio, walk_file, walk_salvaged_tar, walk_tar,
+    MemberAction, Segment, Sink, VolumeLog, WalkOptions, detect_non_tar, is_cpio, no_members_finding, walk_cpio,
+    walk_file, walk_salvaged_tar, walk_tar,
 };
 use veritar_core::code::Severity;
 use veritar_core::{CappedFindings, Depth, Entry, Finding, Limits, Location, Secret, SecretProvider, sort_by_location};
 use veritar_envelope::{
-    Format, Layer, LayerStack, SalvageContext, SalvagedArchive, Unwrapped, find_headers, open_in_parallel, open_layers,
+    Format, Layer, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel, open_layers,
     open_salvaged,
 };
 use veritar_io::Chunk;
@@ -22,6 +22,7 @@ use crate::compare::Record;
 use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
 use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
+use crate::salvaging::{read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
 use veritar_archive::{ContentKind, FileName, HEAD_BYTES, Position, Treatment, classify, treatment};
 use veritar_core::code;
@@ -133,7 +134,8 @@ impl ArchiveReader {
         options.progress.open(&digests, total_bytes);
         let mut secrets = CheckedSecrets { secrets, archive: &name, error: None };
         let unwrapped = match options.salvage {
-            true => open_salvaged(source, &mut salvage_context(options, &mut secrets)),
+            true => read_to_salvage(source, volumes.as_ref())
+                .and_then(|file| open_salvaged(file, &mut salvage_context(options, &mut secrets))),
             false if is_verdict && source.is_in_memory() => {
                 open_in_parallel(source, &options.limits, &options.trust, &mut secrets, options.threads)
             }
@@ -320,6 +322,12 @@ impl ArchiveReader {
 
     /// The outcome, with what is known about the file itself once nothing more is read.
     fn finish(mut self) -> ReadOutcome {
+        if let Some(archive) = &self.salvaged {
+            let undone = archive.undone.iter().map(Undone::finding);
+            let is_reported = |limit: &&Finding| self.outcome.all_findings().any(|finding| finding == *limit);
+            let limit = archive.limit.as_ref().filter(|limit| !is_reported(limit)).cloned();
+            self.outcome.findings.splice(..0, undone.chain(limit));
+        }
         if let Some(volumes) = &self.volumes {
             let is_damaged = self.outcome.all_findings().any(|finding| finding.severity == Severity::Error);
             self.outcome.findings.splice(..0, volumes.findings(is_damaged));
@@ -331,18 +339,6 @@ impl ArchiveReader {
             ..self.outcome
         }
     }
-}
-
-/// What damaged layers are read with.
-pub(crate) fn salvage_context<'a>(options: &'a ReadOptions, secrets: &'a mut dyn SecretProvider) -> SalvageContext<'a> {
-    fn is_header(bytes: &[u8]) -> bool {
-        RawHeader::is_header(bytes) || CpioVariant::detect(bytes).is_some()
-    }
-    fn is_content(bytes: &[u8]) -> bool {
-        is_header(bytes) || SingleFile::of_head(bytes.get(..SQL_HEAD_BYTES).unwrap_or(bytes)).is_some()
-    }
-    let (limits, trust) = (&options.limits, &options.trust);
-    SalvageContext { limits, trust, secrets, is_header: &is_header, is_content: &is_content }
 }
 
 /// Whether a member begins anywhere in a layer that is in memory.

@@ -1,19 +1,28 @@
-//! Reports whether the PAR2 files beside a damaged archive can mend it.
+//! Reports whether the PAR2 files of a damaged archive can repair it.
 
-use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, Location, shell_quoted};
-use veritar_io::ArchivePath;
+use std::io::Cursor;
 
+use bytes::Bytes;
+use veritar_core::code::{self, Code, OnError, Severity};
+use veritar_core::{Finding, KnownSecrets, Location, shell_quoted, to_usize};
+use veritar_envelope::Integrity;
+use veritar_io::{ArchivePath, ReadAt};
+
+use crate::compare::Record;
 use crate::outcome::Outcome;
 use crate::parity::{Parity, ParityAssessment, ParityError};
 use crate::records::POSTGRES_MANIFEST;
+use crate::repair::{ParityRepair, ParityResult};
 use crate::verification::VerifyOptions;
+
+/// Up to this size, the repair is tried in memory. For larger archives, the recommendation names its condition.
+const MAX_TRIAL_BYTES: u64 = 32 << 20;
 
 /// Areas of findings that healthy files have, too: they are about what was backed up.
 const CONTENT_AREAS: [&str; 4] = ["certificate", "entry", "rule", "rules"];
 
 /// Adds a finding if `archive` may be damaged and has PAR2 files. Otherwise, they are not read.
-pub(crate) fn add_finding(outcome: &mut Outcome, archive: &ArchivePath, options: &VerifyOptions) {
+pub(crate) fn add_finding(outcome: &mut Outcome, archive: &ArchivePath, records: &[Record], options: &VerifyOptions) {
     let is_damage = |finding: &Finding| {
         let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
         // Without its first bytes, an archive has no known format.
@@ -25,29 +34,90 @@ pub(crate) fn add_finding(outcome: &mut Outcome, archive: &ArchivePath, options:
     if !outcome.findings.iter().any(is_damage) || agrees || archive.is_folder() || !archive.can_be_read_again() {
         return;
     }
-    let (code, message) = match assess(archive, options.read.threads) {
+
+    let advice = Advice { archive, records, options, passes_own_checks: passes_own_checks(outcome) };
+    let (code, message) = match advice.of_parity_files() {
+        Ok(Some(advice)) => advice,
         Ok(None) => return,
-        Ok(Some(assessment)) if assessment.is_intact => {
-            let message = "the PAR2 files beside the archive do not help: it was like this when they were written";
-            (&code::SOURCE_NOT_REPAIRABLE, message.to_owned())
-        }
-        Ok(Some(assessment)) if assessment.suffices() => {
-            let command = format!("veritar repair {} --to FILE", shell_quoted(&archive.name()));
-            (
-                &code::SOURCE_REPAIRABLE,
-                format!("the PAR2 files beside the archive suffice: {assessment}; run `{command}`"),
-            )
-        }
-        Ok(Some(assessment)) => {
-            (&code::SOURCE_NOT_REPAIRABLE, format!("the PAR2 files beside the archive do not suffice: {assessment}"))
-        }
         Err(error) => (&code::SOURCE_NOT_REPAIRABLE, error.to_string()),
     };
     outcome.add_finding(Finding::new(code, Location::whole(), message), options);
 }
 
-fn assess(archive: &ArchivePath, threads: usize) -> Result<Option<ParityAssessment>, ParityError> {
-    let Some(parity) = Parity::beside(archive)? else { return Ok(None) };
-    let content = archive.read_at().map_err(|error| ParityError::Read { file: archive.name(), error })?;
-    parity.with_threads(threads).assess_file(&*content).map(Some)
+/// Whether the checksums of the layers are right, and all errors are about the content of members.
+fn passes_own_checks(outcome: &Outcome) -> bool {
+    let is_verified = outcome.layers.iter().any(|layer| layer.integrity == Some(Integrity::Verified));
+    let is_about_file = |finding: &Finding| finding.severity == Severity::Error && finding.location.entry.is_none();
+    let is_truncated = outcome.findings.iter().any(|finding| finding.code == &code::TAR_TRUNCATED);
+    is_verified && !is_truncated && !outcome.findings.iter().any(is_about_file)
+}
+
+struct Advice<'a> {
+    archive: &'a ArchivePath,
+    records: &'a [Record],
+    options: &'a VerifyOptions,
+    passes_own_checks: bool,
+}
+
+impl Advice<'_> {
+    /// The code and the message of the finding. `None` if there are no PAR2 files.
+    fn of_parity_files(&self) -> Result<Option<(&'static Code, String)>, ParityError> {
+        let Some(parity) = Parity::beside(self.archive)? else { return Ok(None) };
+        let parity = parity.with_threads(self.options.read.threads);
+        let content = self.archive.read_at().map_err(|error| self.read_error(error))?;
+        let assessment = parity.assess_file(&*content)?;
+
+        let refusal = if assessment.is_intact {
+            "do not help: it was like this when they were written".to_owned()
+        } else if !assessment.suffices() {
+            format!("do not suffice: {assessment}")
+        } else if let Some(reason) = self.stale_reason(&parity, &*content, &assessment)? {
+            format!("are probably stale (from an earlier backup): {reason}")
+        } else {
+            let was_tried = is_tried(&*content, &assessment);
+            let condition = if was_tried { "" } else { " if they were written for this version of it" };
+            let command = format!("veritar repair {} --to FILE", shell_quoted(&self.archive.name()));
+            let message =
+                format!("the PAR2 files beside the archive suffice{condition}: {assessment}; run `{command}`");
+            return Ok(Some((&code::SOURCE_REPAIRABLE, message)));
+        };
+        Ok(Some((&code::SOURCE_NOT_REPAIRABLE, format!("the PAR2 files beside the archive {refusal}"))))
+    }
+
+    /// Why `repair` would refuse the PAR2 files, as far as that can be found out without writing a file.
+    fn stale_reason(
+        &self,
+        parity: &Parity,
+        content: &dyn ReadAt,
+        assessment: &ParityAssessment,
+    ) -> Result<Option<String>, ParityError> {
+        if self.passes_own_checks {
+            return Ok(Some("the archive differs from them, but its layers pass their checks".to_owned()));
+        }
+        let recorded_sizes = || self.records.iter().flat_map(Record::digests).map(|digest| digest.bytes);
+        let is_other_size = |bytes: Option<u64>| bytes.is_some_and(|bytes| bytes != assessment.original_bytes);
+        if recorded_sizes().next().is_some() && recorded_sizes().all(is_other_size) {
+            return Ok(Some("they are for a file with another size than the recorded one".to_owned()));
+        }
+        if !is_tried(content, assessment) {
+            return Ok(None);
+        }
+
+        let mut damaged = vec![0; to_usize(content.size())];
+        content.read_padded(0, u64::MAX, &mut damaged).map_err(|error| self.read_error(error))?;
+        let (archive, records, options) = (self.archive, self.records, &self.options.read);
+        let repair = ParityRepair { parity, archive, damaged: &Bytes::from(damaged), records, options };
+        Ok(match repair.run(&mut Cursor::new(Vec::new()), &mut KnownSecrets::default())? {
+            ParityResult::Stale(reason) => Some(reason),
+            ParityResult::Unchanged | ParityResult::Original(_) | ParityResult::Doubtful(..) => None,
+        })
+    }
+
+    fn read_error(&self, error: std::io::Error) -> ParityError {
+        ParityError::Read { file: self.archive.name(), error }
+    }
+}
+
+fn is_tried(content: &dyn ReadAt, assessment: &ParityAssessment) -> bool {
+    content.size().max(assessment.original_bytes) <= MAX_TRIAL_BYTES
 }

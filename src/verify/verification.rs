@@ -125,13 +125,14 @@ fn read(
         return Err(input_error(io::Error::other(message)));
     }
     let archive = archive.with_neighbours(&options.read)?;
+    let records = archive.records.clone();
     let mut archive = read_alone(archive, options, secrets, lists_members)?;
     if let Some(evaluator) = archive.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
         let mut content = ContentCheck::new(options, secrets);
         let (beside, has_unread_log) = add_members(evaluator, &mut content, &path, options).map_err(input_error)?;
         (archive.beside, archive.has_write_ahead_log) = (beside, archive.has_write_ahead_log || has_unread_log);
     }
-    Ok(ReadArchive { place: Some(path), ..archive })
+    Ok(ReadArchive { place: Some(path), records, ..archive })
 }
 
 /// Reads an archive without looking for sidecar files.

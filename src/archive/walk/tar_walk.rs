@@ -4,7 +4,7 @@
 use std::io;
 use std::ops::ControlFlow;
 
-use veritar_core::{Depth, Finding, Limits, Location, escaped};
+use veritar_core::{Depth, Finding, Limits, Location, code, escaped};
 use veritar_envelope::Format;
 use veritar_io::{CHUNK_BYTES, Source, prefetch};
 
@@ -85,6 +85,7 @@ fn walk_with(
         depth: options.depth,
         path: Vec::new(),
         action: MemberAction::Skip,
+        has_members: false,
         is_member_open: false,
         hole_bytes: 0,
         is_hole_dropped: false,
@@ -142,6 +143,7 @@ struct Walk {
     /// Path of the current member.
     path: Vec<u8>,
     action: MemberAction,
+    has_members: bool,
     /// Whether the sink still has to see the end of the current member.
     is_member_open: bool,
     /// Bytes of holes passed on so far, in all members.
@@ -216,6 +218,7 @@ impl Walk {
         self.dumpdir = (member.header.typeflag() == b'D').then(|| (member.offset, Dumpdir::default()));
         self.is_hole_dropped = false;
         self.action = sink.entry(&member.entry);
+        self.has_members = true;
         self.is_member_open = true;
     }
 
@@ -315,6 +318,13 @@ impl Walk {
             message = format!("{message}; the previous member is {}", escaped(&self.path));
         }
         message += &self.damage.details(&anomaly.kind, self.depth);
+        if matches!(anomaly.kind, AnomalyKind::TrailingData { .. }) && !self.has_members {
+            let message = format!(
+                "the data starts with {} zeros, which read as an empty archive; they have probably replaced its start",
+                anomaly.offset
+            );
+            sink.finding(&Finding::new(&code::MANGLED_ZEROS, Location::at(self.depth, 0), message));
+        }
         // The cause comes first: it explains the anomaly.
         if let Some(cause) = self.damage.cause(&anomaly.kind, &location) {
             sink.finding(&cause);

@@ -85,7 +85,7 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let archive = if let [only] = files.paths() { Archive::of(only) } else { files.open(options) };
     let reader = ArchiveReader::open(archive, options, &mut secrets)?;
-    let outcome = match reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged) {
+    let outcome = match reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged()) {
         Some(archive) => {
             let (assessment, mut out) =
                 (assess_members(archive, &ExpectedMembers::default(), options)?, output::buffered());

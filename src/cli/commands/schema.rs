@@ -4,7 +4,8 @@ use std::io::Write as _;
 
 use clap::{Args as ClapArgs, ValueEnum};
 use veritar_audit::audit_schema;
-use veritar_report::{diff_schema, receipt_schema, report_schema, rules_schema, write_json_pretty};
+use veritar_report::{diff_schema, receipt_schema, report_schema, rules_schema, schema_of, write_json_pretty};
+use veritar_verify::document::RepairReport;
 
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -30,6 +31,8 @@ pub(crate) enum SchemaOf {
     Receipt,
     /// The report of `status --format json`
     Status,
+    /// The report of `repair --format json`
+    Repair,
 }
 
 pub(crate) fn run(args: &Schema) -> Result<Exit, CliError> {
@@ -40,6 +43,7 @@ pub(crate) fn run(args: &Schema) -> Result<Exit, CliError> {
         SchemaOf::Diff => diff_schema(),
         SchemaOf::Receipt => receipt_schema(),
         SchemaOf::Status => veritar_backup::Status::schema(),
+        SchemaOf::Repair => schema_of::<RepairReport>(),
     };
     let mut out = output::buffered();
     let written = write_json_pretty(&mut out, &document).and_then(|()| out.write_all(b"\n")).and_then(|()| out.flush());

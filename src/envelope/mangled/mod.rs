@@ -4,6 +4,7 @@
 //! format not recognised ─► diagnose ─────────────────┬─► text            logs, web pages, API messages, text encodings
 //! member header missing ─► diagnose_missing_header ──┼─► docker_stream   Docker's attach and log API
 //! layer damaged ─────────► input_trace ──────────────┼─► line_endings    LF changed to CR LF, CR removed, curl --data
+//!                                                    ├─► swapped         pairs of bytes swapped by a tape drive
 //!                                                    └─► other_formats   other archives, and files that are none
 //! ```
 //! A wrong cause is worse than none. A cause is reported only if the bytes name it themselves, if undoing it puts the
@@ -13,10 +14,13 @@ mod docker_stream;
 mod input_trace;
 mod line_endings;
 mod other_formats;
+mod swapped;
 mod text;
 
 pub(crate) use input_trace::{DiagnosedLayer, InputTrace, TracedInput};
 pub use line_endings::LineEndingCounts;
+pub(crate) use swapped::{is_byte_swapped, swapped_pairs};
+pub(crate) use text::quoted_first_line;
 
 use veritar_core::code::{self, Code};
 
@@ -58,6 +62,7 @@ pub fn diagnose(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
         return Some(all_zeros(u64::try_from(head.len()).unwrap_or(u64::MAX)));
     }
     docker_stream::diagnose(head)
+        .or_else(|| swapped::diagnose(head, is_header))
         .or_else(|| text::diagnose_encoding(head, is_header))
         .or_else(|| text::diagnose(head, is_header))
         .or_else(|| {
@@ -118,7 +123,7 @@ pub fn diagnose_missing_header(window: &[u8], is_intact: bool, is_header: IsHead
 
 /// The first line of `bytes` in quotes, if it is a log line.
 pub fn quoted_log_line(bytes: &[u8]) -> Option<String> {
-    text::is_log(bytes).then(|| text::quoted_first_line(bytes))
+    text::is_log(bytes).then(|| quoted_first_line(bytes))
 }
 
 /// The block size of the archive format.

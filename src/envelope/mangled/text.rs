@@ -212,7 +212,7 @@ pub(super) fn diagnose_missing_header(window: &[u8], is_intact: bool, is_header:
         false => return None,
     };
     let line = quoted_first_line(window.trim_ascii_start());
-    let message = format!("{length} bytes of {kind} before the next member header, starting with {line}; remove them");
+    let message = format!("{length} bytes of {kind} before the next member header, starting with {line}");
     Some(Cause::new(&code::MANGLED_LOG, message))
 }
 
@@ -398,7 +398,7 @@ fn starts_with_any(text: &[u8], starts: &[&[u8]]) -> bool {
 }
 
 /// The first line in quotes, escaped and shortened.
-pub(super) fn quoted_first_line(text: &[u8]) -> String {
+pub(crate) fn quoted_first_line(text: &[u8]) -> String {
     let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default();
     format!("\"{}\"", escaped_start(line))
 }

@@ -13,7 +13,7 @@ use crate::salvaged::{Collector, Salvaged};
 const MAX_WIDTH: usize = 76;
 
 /// Whether a message begins with armor.
-pub(super) fn is_armored(message: &[u8]) -> bool {
+pub(crate) fn is_armored(message: &[u8]) -> bool {
     is_armored_message(message.get(..MAX_PREAMBLE_BYTES).unwrap_or(message))
 }
 

@@ -3,6 +3,7 @@
 //! CFB needs only the block before, so it is right again 32 bytes after damage; AEAD has [chunks](super::damaged_chunks).
 
 use std::io;
+use std::ops::Range;
 
 use bytes::Bytes;
 use veritar_core::{Condition, Limits, SecretProvider, to_u64, to_usize};
@@ -26,13 +27,21 @@ use crate::trust::TrustPolicy;
 const SAMPLE_BYTES: usize = 13 << 20;
 
 /// So many zeros in ciphertext are damage.
-const ZERO_BYTES: usize = 64;
+const ZERO_BYTES: usize = 16;
 
 /// The session key of a message, with all that is needed to use it.
 pub struct MessageKey {
     pub(super) packet: EncryptedPacket,
     pub(super) key: CandidateKey,
     pub(super) cipher: Cipher,
+}
+
+/// The result of decrypting a damaged message.
+#[derive(Default)]
+pub(crate) struct Decrypted {
+    pub(crate) packets: Salvaged,
+    /// Whether the input ends with the end of the encrypted data, so that nothing is lost after it.
+    pub(crate) has_end: bool,
 }
 
 /// The start of an encrypted message.
@@ -126,7 +135,7 @@ impl MessageKey {
         // What the sample shows is not passed on.
         let is_right = |found: &Self| {
             found.key.is_certain
-                || found.decrypt_body(&sample.clone().into(), false, true).is_ok_and(|text| is_plaintext(&text))
+                || found.decrypt_body(&sample.clone().into(), false, true).is_ok_and(|text| is_plaintext(&text.packets))
         };
         Ok(rejected.into_iter().filter_map(with_key).find(is_right))
     }
@@ -135,32 +144,33 @@ impl MessageKey {
     ///
     /// # Errors
     /// There is no space for them.
-    pub fn decrypt(&self, message: &Salvaged, trust: &TrustPolicy) -> io::Result<Salvaged> {
+    pub(crate) fn decrypt(&self, message: &Salvaged, trust: &TrustPolicy) -> io::Result<Decrypted> {
         let body = parts::body(message, self.packet.session_keys.len(), ALIGNMENT)?;
         self.decrypt_body(&body.slice(self.packet.parameters.len()..usize::MAX), true, trust.allow_unauthenticated)
     }
 
-    fn decrypt_body(&self, body: &Salvaged, has_end: bool, allow_unauthenticated: bool) -> io::Result<Salvaged> {
+    fn decrypt_body(&self, body: &Salvaged, has_end: bool, allow_unauthenticated: bool) -> io::Result<Decrypted> {
         let Some(aead) = &self.packet.aead else { return self.decrypt_cfb(body) };
-        let Some(cipher) = aead.chunk_cipher(&self.key.key) else { return Ok(Salvaged::default()) };
+        let Some(cipher) = aead.chunk_cipher(&self.key.key) else { return Ok(Decrypted::default()) };
         let chunks = DamagedChunks { cipher, chunk_bytes: aead.chunk_bytes, body: &body.bytes, allow_unauthenticated };
         let declared = match self.packet.length {
             BodyLength::Definite(bytes) => to_usize(bytes).checked_sub(self.packet.parameters.len()),
             BodyLength::Partial(_) | BodyLength::Indeterminate => None,
         };
         let mut packets = Collector::unlimited();
-        chunks.decrypt(has_end.then(|| chunks.original_bytes(declared)).flatten(), &mut packets)?;
-        packets.finish()
+        let original_bytes = has_end.then(|| chunks.original_bytes(declared)).flatten();
+        chunks.decrypt(original_bytes, &mut packets)?;
+        Ok(Decrypted { packets: packets.finish()?, has_end: original_bytes.is_some() })
     }
 
-    fn decrypt_cfb(&self, body: &Salvaged) -> io::Result<Salvaged> {
+    fn decrypt_cfb(&self, body: &Salvaged) -> io::Result<Decrypted> {
         let prefix = self.cipher.block_bytes.saturating_add(2);
         // SED begins anew after its prefix.
         let (iv, start, skipped) = match self.packet.tag {
             tag::SED => (body.bytes.get(2..).unwrap_or_default(), prefix, 0),
             _ => (&[0; MAX_BLOCK_BYTES][..], 0, prefix),
         };
-        let Some(mut decryptor) = self.cipher.decryptor(&self.key.key, iv) else { return Ok(Salvaged::default()) };
+        let Some(mut decryptor) = self.cipher.decryptor(&self.key.key, iv) else { return Ok(Decrypted::default()) };
         let (mut packets, mut ciphertext, mut plaintext) = (Collector::unlimited(), Vec::new(), Vec::new());
         let body = body.slice(start..usize::MAX);
         for piece in body.bytes.chunks(CHUNK_BYTES) {
@@ -168,20 +178,26 @@ impl MessageKey {
             ciphertext.resize(piece.len().next_multiple_of(MAX_BLOCK_BYTES), 0);
             plaintext.resize(ciphertext.len(), 0);
             decryptor.decrypt_blocks(&ciphertext, &mut plaintext);
-            let start = packets.bytes();
             packets.add(plaintext.get(..piece.len()).unwrap_or_default(), Condition::Unproved)?;
-            // Ciphertext looks random, so a sector of zeros stands for one that could not be read.
-            for (offset, sector) in (start..).step_by(ZERO_BYTES).zip(piece.chunks(ZERO_BYTES)) {
-                let range = offset..offset.saturating_add(to_u64(sector.len()));
-                if sector == [0; ZERO_BYTES] || body.proof.condition(&range) == Condition::Damaged {
-                    packets.mark(range, Condition::Damaged);
-                }
-            }
         }
+
+        // Ciphertext looks random, so zeros stand for bytes that could not be read. CFB also garbles the next block.
+        let garbled = |damage: Range<u64>| damage.start..damage.end.saturating_add(to_u64(2 * MAX_BLOCK_BYTES));
+        for zeros in body.zero_runs(ZERO_BYTES) {
+            packets.mark(garbled(zeros), Condition::Damaged);
+        }
+        let mut at = 0;
+        while let Some(damage) = body.first_damage(at..body.bytes.len()) {
+            at = to_usize(damage.end);
+            let condition = body.proof.condition(&damage).max(Condition::Suspect);
+            packets.mark(garbled(damage), condition);
+        }
+
         let packets = packets.finish()?;
         let end = packets.bytes.len().saturating_sub(MDC_BYTES);
         let has_mdc =
             self.packet.tag == tag::SEIPD && packets.bytes.get(end..).is_some_and(|mdc| mdc.starts_with(&MDC_HEADER));
-        Ok(packets.slice(skipped..if has_mdc { end } else { usize::MAX }))
+        let end = if has_mdc { end } else { packets.bytes.len() };
+        Ok(Decrypted { packets: packets.slice(skipped..end), has_end: has_mdc })
     }
 }

@@ -19,6 +19,7 @@
 //! parts, damaged_armor    find the parts and lines of a damaged message again
 //! damaged_chunks          decrypts the AEAD chunks after a damaged one
 //! message_key             finds the key of a damaged message, and decrypts it
+//! message_starts          finds further messages in a file
 //! encrypt                 writes a new message with that key
 //! ```
 //!
@@ -51,12 +52,15 @@ pub(crate) mod parts;
 mod damaged_armor;
 mod damaged_chunks;
 mod message_key;
+mod message_starts;
 mod encrypt;
 
-pub(crate) use damaged_armor::without_armor;
+pub(crate) use damaged_armor::{is_armored, without_armor};
 pub use encrypt::{MessageOutput, WriteContent};
 pub use key_search::has_secret_key;
 pub use message_key::MessageKey;
+pub use message_starts::message_starts;
+pub(crate) use message_starts::{session_keys_bytes, starts_encrypted_message};
 pub use signature::{DetachedSignatures, SignatureResult, has_unknown_key, public_certificates};
 pub(crate) use sniff::describe_non_message;
 pub use sniff::{MessageEncoding, detect_message, is_encrypted_message};

@@ -7,7 +7,7 @@
 
 use std::io;
 
-use veritar_core::to_usize;
+use veritar_core::{Condition, to_usize};
 use veritar_io::leading_zeros;
 
 use super::packet::{BodyLength, ParsedHeader, parse_header, parse_length, tag};
@@ -84,7 +84,9 @@ pub(crate) fn body(input: &Salvaged, packet: usize, alignment: usize) -> io::Res
 /// # Errors
 /// There is no space for it.
 pub(crate) fn body_without_start(input: &Salvaged) -> io::Result<Salvaged> {
-    let input = &input.clone().unproved();
+    let mut input = input.clone().unproved();
+    input.proof.add_gap(0);
+    let input = &input;
     let Some(first) = find_parts(&input.bytes) else { return Ok(input.clone()) };
     let mut body = Collector::unlimited();
     body.copy(input, 0..first)?;
@@ -137,6 +139,7 @@ fn join_parts(
             |next: &usize| bytes.get(*next) == Some(&usual) && is_length(bytes, *next, usual, FOLLOWING_PARTS);
         let next = if is_in_place { Some(end) } else { (if is_sure { end } else { start }..bytes.len()).find(is_next) };
         let next = next.unwrap_or(bytes.len());
+        let part_start = body.bytes();
         body.copy(part, start..end.min(next))?;
         if next == bytes.len() || next >= end && next.saturating_sub(end).is_multiple_of(step(usual)) {
             // The lengths were overwritten.
@@ -146,6 +149,8 @@ fn join_parts(
         } else {
             let found = next.saturating_sub(start);
             body.copy(guessed, end..next)?;
+            // The bytes were lost or added at an unknown place in this part.
+            body.mark_since(part_start, Condition::Suspect);
             body.add_lost(found.next_multiple_of(alignment).saturating_sub(found))?;
             body.add_gap();
         }

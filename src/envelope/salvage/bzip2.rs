@@ -14,8 +14,8 @@ const BLOCK: u64 = 0x3141_5926_5359;
 const END: u64 = 0x1772_4538_5090;
 const MAGIC_BITS: u64 = 48;
 const CRC_BITS: u64 = 32;
-/// The end of a stream, its padding, and the header of the next one.
-const BETWEEN_STREAMS_BITS: u64 = MAGIC_BITS + CRC_BITS + 7 + 32;
+/// `BZh` and the size of the blocks.
+const STREAM_HEADER_BYTES: usize = 4;
 
 /// The largest block of any stream.
 const BLOCK_BYTES: usize = 900_000;
@@ -35,28 +35,29 @@ impl Salvage for Bzip2 {
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let mut content = Collector::new(&input.bytes, context.limits);
-        salvage(&input.bytes, &mut content)?;
-        content.finish()
-    }
-}
-
-pub(super) fn salvage(input: &[u8], content: &mut Collector) -> io::Result<()> {
-    let mut previous = None;
-    for (at, is_block) in magics(input).chain([(to_u64(input.len()).saturating_mul(8), false)]) {
-        match previous.replace((at, is_block)) {
-            Some((start, true)) => {
-                let (bytes, is_followed) =
-                    decode(input, start, at.min(start.saturating_add(MAX_BLOCK_BITS))).unwrap_or_default();
-                content.add(&bytes, Condition::Proved)?;
-                if !is_followed {
-                    content.add_gap();
-                }
+        let mut magics = magics(&input.bytes).peekable();
+        // The first block of a stream follows its header. The others follow each other without a gap.
+        let mut is_in_stream = false;
+        while let Some((start, is_block)) = magics.next() {
+            let header_bytes = if is_in_stream { 0 } else { STREAM_HEADER_BYTES };
+            content.begin_frame(input, to_usize(start >> 3).saturating_sub(header_bytes));
+            is_in_stream = is_block;
+            if !is_block {
+                let end = start.saturating_add(MAGIC_BITS + CRC_BITS);
+                content.account_up_to(to_usize(end.div_ceil(8)));
+                continue;
             }
-            Some((end, false)) if at.saturating_sub(end) > BETWEEN_STREAMS_BITS => content.add_gap(),
-            _ => {}
+
+            let next = magics.peek().map_or(to_u64(input.bytes.len()).saturating_mul(8), |(next, _)| *next);
+            let end = next.min(start.saturating_add(MAX_BLOCK_BITS));
+            let (bytes, reaches_end) = decode(&input.bytes, start, end).unwrap_or_default();
+            content.add(&bytes, Condition::Proved)?;
+            if reaches_end && magics.peek().is_some() {
+                content.account_up_to(to_usize(end >> 3));
+            }
         }
+        content.finish_layer(input)
     }
-    Ok(())
 }
 
 /// The bits at which a magic begins, and whether it is that of a block.

@@ -4,7 +4,7 @@ use std::hash::Hasher as _;
 use std::io;
 
 use twox_hash::XxHash32;
-use veritar_core::{Condition, bytes_at, to_usize};
+use veritar_core::{Condition, bytes_at, to_u64, to_usize};
 
 use super::{Salvage, SalvageContext};
 use crate::salvaged::{Collector, Salvaged};
@@ -23,14 +23,16 @@ pub(super) struct Lz4;
 impl Salvage for Lz4 {
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let mut content = Collector::new(&input.bytes, context.limits);
-        let mut rest = &*input.bytes;
-        while let Some((frame, skipped)) = Frame::find(rest) {
-            if skipped > 0 {
-                content.add_gap();
-            }
-            rest = frame.input.get(frame.salvage(&mut content)?..).unwrap_or_default();
+        let mut at = 0_usize;
+        while let Some((frame, skipped)) = input.bytes.get(at..).and_then(Frame::find) {
+            content.begin_frame(input, at.saturating_add(skipped));
+            let first_block = input.bytes.len().saturating_sub(frame.input.len());
+            let blocks = input.slice(first_block..usize::MAX);
+            at = first_block.saturating_add(frame.salvage(&blocks, &mut content)?);
+            // A truncated frame ends after the input, which leaves a gap.
+            content.account_up_to(at);
         }
-        content.finish()
+        content.finish_layer(input)
     }
 }
 
@@ -82,10 +84,11 @@ impl<'a> Frame<'a> {
         Some((frame, start))
     }
 
-    /// Returns where the frame ends.
-    fn salvage(&self, content: &mut Collector) -> io::Result<usize> {
+    /// Returns where the frame ends. `blocks` are the bytes of `self.input` with their evidence.
+    fn salvage(&self, blocks: &Salvaged, content: &mut Collector) -> io::Result<usize> {
         let (start, mut checksum) = (content.bytes(), XxHash32::with_seed(0));
         let (mut at, mut decoded, mut is_proved) = (0_usize, Vec::new(), true);
+        let mut is_window_suspect = false;
         while at < self.input.len() && !self.is_end(at) {
             let data = at.saturating_add(4);
             let declared = self.block(at);
@@ -95,7 +98,8 @@ impl<'a> Frame<'a> {
             decoded.drain(..decoded.len().saturating_sub(if self.is_linked { WINDOW_BYTES } else { 0 }));
             let known = decoded.len();
             // The checksum covers neither the length nor the bit that tells how the block is stored.
-            let is_valid = if declared.is_some_and(|(_, is_stored)| is_stored) {
+            let is_stored = declared.is_some_and(|(_, is_stored)| is_stored);
+            let is_valid = if is_stored {
                 decoded.extend_from_slice(block.get(..self.search_bytes()).unwrap_or(block));
                 block.len() == self.max_block_bytes
             } else {
@@ -107,7 +111,23 @@ impl<'a> Frame<'a> {
             is_proved = has_checksum && is_valid && self.is_header_whole && (is_proved || !self.is_linked);
             let bytes = decoded.get(known..).unwrap_or_default();
             checksum.write(bytes);
+            let block_start = content.bytes();
             content.add(bytes, Condition::proved_if(is_proved))?;
+
+            // Later bytes of a compressed block may be copies of wrong ones.
+            let has_moved = next.is_some() && declared.map(|(end, _)| end) != next;
+            let damage = blocks.first_damage(data..end).map(|damage| to_usize(damage.start).saturating_sub(data));
+            if is_stored {
+                content.mark_like(blocks, data..end, block_start);
+            } else if has_moved || is_window_suspect || damage.is_some() {
+                let intact_input = damage.filter(|_| !is_window_suspect).and_then(|bytes| block.get(..bytes));
+                let mut intact = decoded.get(..known).unwrap_or_default().to_vec();
+                decode(intact_input.unwrap_or_default(), &mut intact, decoded.len());
+                let intact_bytes = to_u64(intact.len().saturating_sub(known));
+                content.mark_since(block_start.saturating_add(intact_bytes), Condition::Suspect);
+                is_window_suspect = self.is_linked;
+            }
+
             at = next.unwrap_or(self.input.len());
             if declared.is_none_or(|(end, _)| end != at) {
                 content.add_gap();
@@ -117,7 +137,8 @@ impl<'a> Frame<'a> {
             (if self.is_old { 0 } else { 4 }, if self.has_content_checksum { 4 } else { 0 });
         let at = at.saturating_add(end_mark);
         if checksum_bytes > 0 {
-            content.end_block(start, bytes_at(self.input, at) == Some(checksum.finish_32().to_le_bytes()), false);
+            let is_right = bytes_at(self.input, at) == Some(checksum.finish_32().to_le_bytes());
+            content.mark_since(start, Condition::proved_if(is_right));
         }
         Ok(at.saturating_add(checksum_bytes))
     }

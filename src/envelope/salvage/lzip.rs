@@ -31,16 +31,17 @@ impl Salvage for Lzip {
         let mut content = Collector::new(&input.bytes, context.limits);
         let mut end = 0;
         for (start, dictionary) in members(&input.bytes) {
-            if start > end {
-                content.add_gap();
+            // A magic inside an intact member starts no other one.
+            if start < end {
+                continue;
             }
-            // A magic inside a whole member is none.
-            if start >= end {
-                let member = input.bytes.get(start..).unwrap_or_default();
-                end = start.saturating_add(decode(member, dictionary, context.limits, &mut content)?);
+            content.begin_frame(input, start);
+            if let Some(member_end) = decode(input, start, dictionary, context.limits, &mut content)? {
+                end = member_end;
+                content.account_up_to(end);
             }
         }
-        content.finish()
+        content.finish_layer(input)
     }
 }
 
@@ -52,21 +53,29 @@ fn members(input: &[u8]) -> impl Iterator<Item = (usize, u32)> {
     })
 }
 
-/// Decodes the member at the start of `input`, and returns its length; 0 if it is damaged.
-fn decode(input: &[u8], dictionary: u32, limits: &Limits, content: &mut Collector) -> io::Result<usize> {
+/// Decodes the member at `member_start` of `input`, and returns its end if it is intact.
+fn decode(
+    input: &Salvaged,
+    member_start: usize,
+    dictionary: u32,
+    limits: &Limits,
+    content: &mut Collector,
+) -> io::Result<Option<usize>> {
     let is_allowed = u64::from(dictionary) <= limits.decoder_memory;
     let decoder = is_allowed.then(|| LzmaStream::new_with_props(u64::MAX, PROPERTIES, dictionary, None).ok());
-    let Some(mut decoder) = decoder.flatten() else { return Ok(0) };
+    let Some(mut decoder) = decoder.flatten() else { return Ok(None) };
     let (start, mut crc, mut output) = (content.bytes(), Crc::new(), [0; STEP_BYTES]);
-    let read = |decoder: &LzmaStream| to_usize(decoder.total_in()).saturating_add(HEADER_BYTES);
+    let read =
+        |decoder: &LzmaStream| to_usize(decoder.total_in()).saturating_add(member_start).saturating_add(HEADER_BYTES);
     let is_complete = loop {
         let before = (decoder.total_in(), decoder.total_out());
-        let rest = input.get(read(&decoder)..).unwrap_or_default();
+        let step_start = read(&decoder);
+        let rest = input.bytes.get(step_start..).unwrap_or_default();
         let action = if rest.is_empty() { Action::Finish } else { Action::Run };
         let status = decoder.process(rest.get(..STEP_BYTES).unwrap_or(rest), &mut output, action);
         let written = output.get(..to_usize(decoder.total_out().saturating_sub(before.1))).unwrap_or_default();
         crc.update(written);
-        content.add(written, Condition::Unproved)?;
+        content.add(written, input.decoded_condition(step_start..read(&decoder)))?;
         match status.map(|result| result.status) {
             Ok(Status::StreamEnd) => break true,
             Ok(Status::Ok) if before != (decoder.total_in(), decoder.total_out()) => {}
@@ -74,9 +83,12 @@ fn decode(input: &[u8], dictionary: u32, limits: &Limits, content: &mut Collecto
         }
     };
     let trailer = read(&decoder).saturating_sub(decoder.unused_input().len());
-    let is_proved = is_complete && bytes_at(input, trailer) == Some(crc.sum().to_le_bytes());
-    content.end_block(start, is_proved, !is_complete);
+    if !is_complete || bytes_at(&input.bytes, trailer) != Some(crc.sum().to_le_bytes()) {
+        return Ok(None);
+    }
+
+    content.mark_since(start, Condition::Proved);
     // Version 0 has no member size.
-    let trailer_bytes = if input.get(4) == Some(&0) { 12 } else { 20 };
-    Ok(if is_proved { trailer.saturating_add(trailer_bytes) } else { 0 })
+    let trailer_bytes = if input.bytes.get(member_start.saturating_add(4)) == Some(&0) { 12 } else { 20 };
+    Ok(Some(trailer.saturating_add(trailer_bytes)))
 }

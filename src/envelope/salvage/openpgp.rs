@@ -3,50 +3,106 @@
 use std::io;
 
 use bytes::Bytes;
-use veritar_core::{Secret, SecretProvider, to_usize};
+use memchr::memmem;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, Secret, SecretProvider, to_u64, to_usize};
 
-use super::bzip2::{self, Bzip2};
+use super::bzip2::Bzip2;
 use super::deflate::{self, Gzip};
 use super::{Salvage, SalvageContext, same_bytes};
+use crate::layer_report::LayerReport;
 use crate::mangled::find_headers;
 use crate::openpgp::parts::{self, Content};
-use crate::openpgp::{MessageKey, without_armor};
-use crate::salvaged::{Collector, Salvaged};
+use crate::openpgp::{MessageKey, is_armored, message_starts, session_keys_bytes, without_armor};
+use crate::salvaged::Salvaged;
 use crate::sniff::sniff;
 
 pub(super) struct OpenPgp;
 
+/// The number of possible starts of further messages for which a key is searched. Each takes a key derivation.
+const MAX_TRIED_STARTS: usize = 16;
+
 impl Salvage for OpenPgp {
+    fn first_block(&self, input: &[u8]) -> Option<usize> {
+        message_starts(input).next()
+    }
+
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let mut packets = without_armor(input)?;
+        let mut has_end = false;
         if parts::find_content(&packets.bytes).is_none() {
-            let Some(key) = find_key(&packets.bytes, context)? else { return Ok(Salvaged::default()) };
-            packets = key.decrypt(&packets, context.trust)?;
+            let key = find_key(&packets.bytes, context)?;
+            let decrypted = key.map(|key| key.decrypt(&packets, context.trust)).transpose()?.unwrap_or_default();
+            has_end = decrypted.has_end && !input.has_gap_at(input.bytes.len());
+            packets = decrypted.packets;
         }
-        for _ in 0..context.limits.openpgp_nesting {
-            let (kind, body) = match parts::find_content(&packets.bytes) {
-                Some((kind, packet)) => (Some(kind), parts::body(&packets, packet, 1)?),
-                None => (None, parts::body_without_start(&packets)?),
-            };
-            let mut content = Collector::new(&body.bytes, context.limits);
-            match (kind, body.bytes.first()) {
-                (Some(Content::Literal), _) => return Ok(parts::literal_data(&body)),
-                (Some(Content::Compressed), Some(0)) => content.copy(&body, 1..usize::MAX)?,
-                (Some(Content::Compressed), Some(1)) => deflate::salvage_raw(&body.bytes, Some(1), &mut content)?,
-                // After the header of zlib.
-                (Some(Content::Compressed), Some(2)) => deflate::salvage_raw(&body.bytes, Some(3), &mut content)?,
-                (Some(Content::Compressed), Some(3)) => bzip2::salvage(&body.bytes, &mut content)?,
-                // The header of the packet is lost. If it was literal data, this is a layer of its own, which does no harm.
-                _ if context.has_member(&body.bytes) => return Ok(body),
-                _ if Bzip2.first_block(&body.bytes).is_some() => bzip2::salvage(&body.bytes, &mut content)?,
-                _ if Gzip.first_block(&body.bytes).is_some() => deflate::salvage_raw(&body.bytes, None, &mut content)?,
-                _ => return Ok(body),
-            }
-            packets = content.finish()?;
-            prove_start(&mut packets, &body);
+
+        let mut content = literal_data(packets, context)?;
+        if !has_end || content.bytes.is_empty() {
+            content.proof.add_gap(to_u64(content.bytes.len()));
         }
-        Ok(Salvaged::default())
+        Ok(content)
     }
+}
+
+/// The data inside `packets`, which are not encrypted but may be compressed.
+fn literal_data(mut packets: Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
+    for _ in 0..context.limits.openpgp_nesting {
+        let (kind, body) = match parts::find_content(&packets.bytes) {
+            Some((kind, packet)) => (Some(kind), parts::body(&packets, packet, 1)?),
+            None => (None, parts::body_without_start(&packets)?),
+        };
+        packets = match (kind, body.bytes.first()) {
+            (Some(Content::Literal), _) => return Ok(parts::literal_data(&body)),
+            (Some(Content::Compressed), Some(0)) => body.slice(1..usize::MAX),
+            (Some(Content::Compressed), Some(1)) => deflate::salvage_raw(&body, Some(1), context.limits)?,
+            // After the header of zlib.
+            (Some(Content::Compressed), Some(2)) => deflate::salvage_raw(&body, Some(3), context.limits)?,
+            (Some(Content::Compressed), Some(3)) => Bzip2.salvage(&body.slice(1..usize::MAX), context)?,
+            // The header of the packet is lost. If it was literal data, this is a layer of its own, which does no harm.
+            _ if context.has_member(&body.bytes) => return Ok(body),
+            _ if Bzip2.first_block(&body.bytes).is_some() => Bzip2.salvage(&body, context)?,
+            _ if Gzip.first_block(&body.bytes).is_some() => deflate::salvage_raw(&body, None, context.limits)?,
+            _ => return Ok(body),
+        };
+        prove_start(&mut packets, &body);
+    }
+    Ok(Salvaged::default())
+}
+
+/// The length of the intact message that `input` starts with, whose packets end at `end` according to its `report`.
+///
+/// Inside ASCII armor, offsets count decoded bytes. There is no result if the armor holds more than the message.
+pub(super) fn message_bytes(input: &[u8], end: usize, report: &LayerReport) -> Option<usize> {
+    if !is_armored(input) {
+        return Some(end);
+    }
+    let end_line = memmem::find(input, b"-----END PGP").unwrap_or(input.len());
+    let line_bytes = input.get(end_line..).and_then(|line| memchr::memchr(b'\n', line));
+    let armor_end = line_bytes.map_or(input.len(), |bytes| end_line.saturating_add(bytes).saturating_add(1));
+    if end < end_line {
+        return None;
+    }
+    let is_error = |finding: &Finding| finding.code == &code::OPENPGP_TRAILING && finding.severity == Severity::Error;
+    Some(if report.findings.iter().any(is_error) { armor_end.min(end) } else { input.len() })
+}
+
+/// The start of another message that can be decrypted, after the damaged one that `input` starts with.
+pub(super) fn next_message(input: &Bytes, context: &mut SalvageContext<'_>) -> io::Result<Option<usize>> {
+    // A message that is not encrypted may hold an archive with encrypted members.
+    if is_plaintext(&input.clone().into())? {
+        return Ok(None);
+    }
+    let own_start = match is_armored(input) {
+        true => message_starts(input).next().unwrap_or(0),
+        false => session_keys_bytes(input).unwrap_or(0),
+    };
+    for start in message_starts(input).filter(|start| *start > own_start).take(MAX_TRIED_STARTS) {
+        if message_key(&input.slice(start..), context)?.is_some() {
+            return Ok(Some(start));
+        }
+    }
+    Ok(None)
 }
 
 /// Whether a message begins with its data, and not with keys.

@@ -16,8 +16,8 @@ use crate::xz::{HEADER_BYTES, MAGIC};
 /// With all sizes and filters, a block header is no longer.
 const MAX_HEADER_BYTES: usize = 64;
 
-/// Programs that pad streams fill a block of a tape.
-const MAX_PADDING_BYTES: usize = 512;
+/// Fewer zeros between two streams cannot have replaced a stream with content.
+const MAX_PADDING_BYTES: usize = 48;
 
 pub(super) struct Xz;
 
@@ -31,52 +31,71 @@ impl Salvage for Xz {
     }
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
-        let input = &*input.bytes;
-        let mut content = Collector::new(input, context.limits);
+        let bytes = &*input.bytes;
+        let mut content = Collector::new(bytes, context.limits);
         // The default of xz. A wrong guess proves nothing.
-        let mut check_type = footer(input).unwrap_or(CheckType::Crc64);
+        let mut check_type = footer(bytes).unwrap_or(CheckType::Crc64);
         let mut at = 0_usize;
-        while let Some((start, header)) = find_block(input, at) {
-            let stream = start.checked_sub(HEADER_BYTES).and_then(|stream| stream_header(input, stream));
-            // Before a stream: nothing, or the index and the footer of the last one, and padding.
-            let before = stream.and(input.get(..start.saturating_sub(HEADER_BYTES)));
-            let index = before.map(index_start);
-            if index == Some(None) {
-                // A file that is stored in a block is no part of this archive.
-                let rest = input.get(start..).unwrap_or_default();
-                let end = memmem::find_iter(rest, b"YZ")
-                    .find(|end| footer(rest.get(..end.saturating_add(2)).unwrap_or_default()).is_some());
-                content.add_gap();
-                at = start.saturating_add(end.unwrap_or(1));
-                continue;
+        while let Some((start, header)) = find_block(bytes, at) {
+            let stream_start = start.saturating_sub(HEADER_BYTES);
+            let mut frame_start = start;
+            if let Some(stream_check) = stream_header(bytes, stream_start) {
+                // Before a stream there is nothing, or the index and the footer of the previous one, and padding.
+                let previous_index = index_start(bytes.get(..stream_start).unwrap_or_default());
+                if let (None, Some(end)) = (previous_index, stored_file_end(bytes, start)) {
+                    at = end;
+                    continue;
+                }
+                if input.has_gap_at(stream_start) {
+                    content.add_gap();
+                }
+                check_type = stream_check;
+                frame_start = previous_index.unwrap_or(stream_start);
             }
-            check_type = stream.unwrap_or(check_type);
-            if index.flatten().unwrap_or(start) != at {
-                content.add_gap();
-            }
+            content.begin_frame(input, frame_start);
+
             at = start.saturating_add(header.header_bytes);
             if u64::from(header.dictionary_size) <= context.limits.decoder_memory
                 && let Some(block) = Block::new(header, 0, 0, check_type)
             {
-                let data = input.get(at..).unwrap_or_default();
-                at = at.saturating_add(decode(block, data, check_type, &mut content)?);
-            } else {
-                content.add_gap();
+                at = decode(block, input, at, check_type, &mut content)?;
             }
         }
-        content.finish()
+
+        if let Some(index) = index_start(bytes) {
+            content.begin_frame(input, index);
+            content.account_up_to(bytes.len());
+        }
+        content.finish_layer(input)
     }
 }
 
-/// Where the index begins of the stream with which `input` ends, or 0 if it is empty. Much padding counts as lost blocks.
+/// The end of the stream whose first block is at `start`, if that stream is a file that is stored in a block of the
+/// archive. The streams of the archive itself are followed by another stream or by the end of the input.
+fn stored_file_end(input: &[u8], start: usize) -> Option<usize> {
+    let rest = input.get(start..)?;
+    let mut ends = memmem::find_iter(rest, b"YZ").map(|magic| magic.saturating_add(2));
+    let Some(end) = ends.find(|end| rest.get(..*end).and_then(footer).is_some()) else {
+        return Some(start.saturating_add(1));
+    };
+    let after = rest.get(end..)?;
+    (!after.is_empty() && !after.starts_with(&MAGIC)).then_some(start.saturating_add(end))
+}
+
+/// The start of the index of the stream with which `input` ends, or 0 if `input` is empty. More than a little padding
+/// may have replaced blocks, so the result is then the end of `input`.
 fn index_start(input: &[u8]) -> Option<usize> {
     let end = input.iter().rposition(|byte| *byte != 0).map_or(0, |last| last.saturating_add(1));
     let stream = input.get(..end)?;
-    if stream.is_empty() || input.len().saturating_sub(end) > MAX_PADDING_BYTES {
-        return footer(stream).map(|_| end).or(stream.is_empty().then_some(input.len()));
+    if stream.is_empty() {
+        return Some(input.len());
+    }
+    footer(stream)?;
+    if input.len().saturating_sub(end) > MAX_PADDING_BYTES {
+        return Some(input.len());
     }
     let index_bytes = to_usize(le_u32(stream, end.checked_sub(8)?)).saturating_add(1).saturating_mul(4);
-    footer(stream).and(end.checked_sub(HEADER_BYTES)?.checked_sub(index_bytes))
+    end.checked_sub(HEADER_BYTES)?.checked_sub(index_bytes)
 }
 
 fn footer(input: &[u8]) -> Option<CheckType> {
@@ -99,23 +118,37 @@ fn find_block(input: &[u8], from: usize) -> Option<(usize, BlockHeader)> {
     })
 }
 
-/// Decodes a block from its data on, and returns how many bytes surely belong to it.
-fn decode(mut block: Block, data: &[u8], check_type: CheckType, content: &mut Collector) -> io::Result<usize> {
-    let (start, mut read, mut output) = (content.bytes(), 0_usize, [0; STEP_BYTES]);
-    let is_complete = loop {
-        let rest = data.get(read..).unwrap_or_default();
+/// Decodes a block whose data is at `data_start` of `input`, and returns the offset up to which the input surely
+/// belongs to it.
+fn decode(
+    mut block: Block,
+    input: &Salvaged,
+    data_start: usize,
+    check_type: CheckType,
+    content: &mut Collector,
+) -> io::Result<usize> {
+    let (start, mut at, mut output) = (content.bytes(), data_start, [0; STEP_BYTES]);
+    let progress = loop {
+        let rest = input.bytes.get(at..).unwrap_or_default();
         let step = block.step(rest.get(..STEP_BYTES).unwrap_or(rest), &mut output);
-        read = read.saturating_add(step.consumed);
-        content.add(output.get(..step.written).unwrap_or_default(), Condition::Unproved)?;
+        // The decoder may return the content of a step with a later one.
+        let recent_input = at.saturating_sub(STEP_BYTES).max(data_start)..at.saturating_add(step.consumed);
+        at = recent_input.end;
+        content.add(output.get(..step.written).unwrap_or_default(), input.decoded_condition(recent_input))?;
         if step.progress != Progress::InData {
-            break step.progress == Progress::EndOfData;
+            break step.progress;
         }
     };
-    let check = read.next_multiple_of(4);
+    if progress != Progress::EndOfData {
+        // Where bytes are lost, the last chunk of LZMA2 reaches into the next block.
+        return Ok(at.saturating_sub(to_usize(u16::MAX)).max(data_start));
+    }
+
+    let check = data_start.saturating_add(at.saturating_sub(data_start).next_multiple_of(4));
     let end = check.saturating_add(check_type.bytes());
     let is_checked = matches!(check_type, CheckType::Crc32 | CheckType::Crc64 | CheckType::Sha256);
     let is_right = |stored| block.summary().is_some_and(|summary| summary.check.matches(stored));
-    content.end_block(start, is_complete && is_checked && data.get(check..end).is_some_and(is_right), !is_complete);
-    // Where bytes are lost, the last chunk of LZMA2 reaches into the next block.
-    Ok(if is_complete { end } else { read.saturating_sub(to_usize(u16::MAX)) })
+    content.mark_since(start, Condition::proved_if(is_checked && input.bytes.get(check..end).is_some_and(is_right)));
+    content.account_up_to(end);
+    Ok(end)
 }

@@ -2,11 +2,14 @@
 
 use std::io;
 
+use bytes::Bytes;
 use memchr::memmem;
-use veritar_core::{Depth, to_usize};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Condition, Depth, Limits, to_usize};
 use veritar_io::{MemorySource, Source, leading_zeros};
 
-use super::{Salvage, SalvageContext, is_whole};
+use super::{Salvage, SalvageContext, end_of_intact_data};
+use crate::layer::Layer;
 use crate::layer_report::Integrity;
 use crate::salvaged::{Collector, Salvaged};
 use crate::zstd;
@@ -34,42 +37,92 @@ impl Salvage for Zstd {
     }
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
-        let input = &input.bytes;
-        let mut content = Collector::new(input, context.limits);
-        let (mut at, mut known_until, mut is_searching) = (0_usize, 0, false);
-        while let Some(skipped) = input.get(at..).and_then(|rest| memmem::find(rest, MAGIC)) {
-            let is_next = !is_searching && (skipped == 0 || frame_end(input, at) == Some(at.saturating_add(skipped)));
+        let bytes = &*input.bytes;
+        let mut content = Collector::new(bytes, context.limits);
+        // The end of the last frame that was decoded completely, with the skippable frames after it.
+        let mut decoded_end = after_skippable_frames(bytes, 0);
+        content.account_up_to(decoded_end);
+        // Frames before this offset are known to belong to the archive.
+        let mut known_until = 0;
+        let mut at = decoded_end;
+        while let Some(skipped) = bytes.get(at..).and_then(|rest| memmem::find(rest, MAGIC)) {
             at = at.saturating_add(skipped);
-            if !is_next {
-                content.add_gap();
-                if at >= known_until {
-                    let end = std::iter::successors(Some(at), |start| frame_end(input, *start)).last().unwrap_or(at);
-                    let rest = input.get(end..).unwrap_or_default();
-                    // The zeros of a tar follow a file that is stored in a frame, which is no part of this archive.
-                    if rest.starts_with(&[0; 8]) && leading_zeros(rest) < rest.len() {
-                        (at, is_searching) = (end, true);
-                        continue;
-                    }
-                    known_until = end;
+            if at != decoded_end && at >= known_until {
+                let end = std::iter::successors(Some(at), |start| frame_end(bytes, *start)).last().unwrap_or(at);
+                let rest = bytes.get(end..).unwrap_or_default();
+                // The zeros of a tar follow a file that is stored in a frame, which is no part of this archive.
+                if rest.starts_with(&[0; 8]) && leading_zeros(rest) < rest.len() {
+                    at = end.max(at.saturating_add(1));
+                    continue;
                 }
+                known_until = end;
             }
-            let rest = input.slice(at..);
-            let bytes = zstd_safe::find_frame_compressed_size(&rest).unwrap_or(usize::MAX).min(rest.len());
-            let frame: Box<dyn Source> = Box::new(MemorySource::new(rest.slice(..bytes)));
-            let start = content.bytes();
-            let reports = content.add_layer(zstd::open_zstd(Box::new(frame), Depth::default(), context.limits))?;
-            let Some(report) = reports.last() else { break };
-            is_searching = !is_whole(report);
-            if !is_searching {
-                content.end_block(start, report.integrity == Integrity::Verified, false);
-                at = at.saturating_add(bytes);
-            } else {
-                let error = report.findings.iter().filter_map(|finding| finding.location.offset).max();
-                at = at.saturating_add(to_usize(error.unwrap_or(0)).saturating_sub(MAX_BLOCK_BYTES).max(1));
+
+            content.begin_frame(input, at);
+            let frame = input.slice(at..frame_end(bytes, at).unwrap_or(bytes.len()));
+            match decode_frame(&frame, context.limits, &mut content)? {
+                FrameEnd::Reached => {
+                    decoded_end = after_skippable_frames(bytes, at.saturating_add(frame.bytes.len()));
+                    content.account_up_to(decoded_end);
+                    at = decoded_end;
+                }
+                FrameEnd::ErrorAt(offset) => at = at.saturating_add(offset.saturating_sub(MAX_BLOCK_BYTES).max(1)),
             }
         }
-        content.finish()
+        content.finish_layer(input)
     }
+}
+
+enum FrameEnd {
+    /// All blocks were decoded, although the checksum may be wrong.
+    Reached,
+    ErrorAt(usize),
+}
+
+fn decode_frame(frame: &Salvaged, limits: &Limits, content: &mut Collector) -> io::Result<FrameEnd> {
+    let start = content.bytes();
+    let reports = content.add_layer(open(frame.bytes.clone(), limits))?;
+    let Some(report) = reports.last() else { return Ok(FrameEnd::ErrorAt(0)) };
+    let is_intact = end_of_intact_data(report).is_some();
+    if is_intact && report.integrity == Integrity::Verified {
+        content.mark_since(start, Condition::Proved);
+        return Ok(FrameEnd::Reached);
+    }
+
+    // Only blocks that are stored without compression survive damage, so it stays in its place.
+    let first_damage = frame.first_damage(1..frame.bytes.len());
+    let damage = std::iter::successors(first_damage, |last| frame.first_damage(to_usize(last.end)..frame.bytes.len()));
+    if let Some(damage) = damage.reduce(|first, last| first.start..last.end) {
+        let content_offset = |offset: u64| {
+            let bytes = open(frame.bytes.slice(..to_usize(offset)), limits).skip(u64::MAX)?;
+            Ok::<_, io::Error>(start.saturating_add(bytes).min(content.bytes()))
+        };
+        let (first, last) = (content_offset(damage.start)?, content_offset(damage.end)?);
+        let end = if last > first { last } else { content.bytes() };
+        content.mark(first..end, Condition::Suspect);
+    }
+
+    let mut errors = report.findings.iter().filter(|finding| finding.severity == Severity::Error);
+    if is_intact || errors.all(|finding| finding.code == &code::COMPRESSED_CHECKSUM) {
+        return Ok(FrameEnd::Reached);
+    }
+    let error = report.findings.iter().filter_map(|finding| finding.location.offset).max();
+    Ok(FrameEnd::ErrorAt(to_usize(error.unwrap_or(0))))
+}
+
+fn open(frame: Bytes, limits: &Limits) -> Box<dyn Layer> {
+    let source: Box<dyn Source> = Box::new(MemorySource::new(frame));
+    zstd::open_zstd(Box::new(source), Depth::default(), limits)
+}
+
+/// The offset after the skippable frames that begin at `at`.
+fn after_skippable_frames(input: &[u8], mut at: usize) -> usize {
+    while let Some([0x50..=0x5F, 0x2A, 0x4D, 0x18, ..]) = input.get(at..)
+        && let Some(end) = frame_end(input, at)
+    {
+        at = end;
+    }
+    at
 }
 
 /// The end of the frame at `at`, skippable or not, by the lengths of its blocks.

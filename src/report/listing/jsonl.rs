@@ -49,6 +49,9 @@ impl ListingWriter for JsonlWriter {
         }
         if let Some(condition) = result.content() {
             write!(out, ",\"proved\":{},\"condition\":\"{}\"", condition == Condition::Proved, condition.as_str())?;
+            if condition == Condition::Suspect {
+                out.write_all(b",\"suspect\":true")?;
+            }
         }
         if !result.anomalies.is_empty() {
             out.write_all(b",\"anomalies\":")?;

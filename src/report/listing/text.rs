@@ -32,6 +32,7 @@ impl ListingWriter for TextWriter {
         let content = match result.condition {
             _ if result.is_partial() => "partial",
             Some(Condition::Damaged) => "full length, content damaged",
+            Some(Condition::Suspect) => "full length, content probably damaged",
             Some(Condition::Unproved) => "full length, content unproved",
             _ if line.salvaged => "complete",
             _ => return out.write_all(b"\n"),

@@ -53,7 +53,7 @@ enum Content {
 pub struct RecordedDigest {
     sha256: Option<[u8; 32]>,
     blake3: Option<[u8; 32]>,
-    bytes: Option<u64>,
+    pub(crate) bytes: Option<u64>,
 }
 
 /// The result of one comparison.

@@ -11,6 +11,7 @@ mod receipt;
 mod receipt_sizes;
 mod receipt_writing;
 mod rehearsal;
+mod repair;
 mod series;
 
 use std::borrow::Cow;
@@ -32,6 +33,7 @@ pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_family};
 pub use rehearsal::{RehearsalReport, RehearsedArchive, Restored, Step};
+pub use repair::{MemberCondition, RepairGap, RepairMethod, RepairReport, RepairStatus, RepairedMember};
 pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};
 
 /// The name by which reports identify veritar. It must not change, because stored reports are recognised by it.

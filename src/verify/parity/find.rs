@@ -1,18 +1,22 @@
 //! Finds the PAR2 files that cover an archive, and the other files of their set.
 //!
-//! `BASE.par2` and `BASE.vol0+1.par2` belong together. If BASE is the name of the archive, they are read; of others, only as much as shows
-//! which files they cover.
+//! `BASE.par2` and `BASE.vol0+1.par2` belong together. If BASE is the name of the archive, they are read. Of other PAR2
+//! files in its directory and in those above it, only as much is read as shows which files they cover.
 
 use std::collections::BTreeMap;
 use std::io;
 
-use veritar_core::escaped_short;
+use veritar_core::{escaped_short, parent_path};
 use veritar_io::{ArchivePath, ReadAt};
 
 use super::ParityError;
+use super::identity::{Identity, Match, directory_count, file_in_set};
 use super::packet::scan;
-use super::set::{CoveredFile, Packets, RecoverySet};
+use super::set::{CoveredFile, FileDescription, Packets, RecoverySet};
 use crate::records::par2_base;
+
+/// PAR2 files are searched for in this many directories above the archive, as in `backups/2026/12/31/ARCHIVE`.
+const MAX_PARENT_LEVELS: usize = 3;
 
 /// Limit for the sets that are tried. Each takes a pass over the archive.
 const MAX_SETS: usize = 4;
@@ -25,6 +29,10 @@ pub(super) struct FoundSet {
     pub(super) set: RecoverySet,
     /// Which of its files is the archive.
     pub(super) archive_index: usize,
+    /// Why that file is taken for the archive.
+    pub(super) reason: Match,
+    /// The number of directories from the archive up to the base directory of the names in the set.
+    pub(super) base_level: usize,
     pub(super) volumes: Vec<ArchivePath>,
 }
 
@@ -34,31 +42,69 @@ impl FoundSet {
     }
 }
 
+/// The PAR2 files with one base name.
+struct Group {
+    volumes: Vec<ArchivePath>,
+    /// The number of directories from the archive up to these files.
+    level: usize,
+    /// Whether the base name is that of the archive.
+    has_its_name: bool,
+}
+
 pub(super) fn sets(archive: &ArchivePath) -> Result<Vec<FoundSet>, ParityError> {
-    let Some(name) = archive.file_name() else { return Ok(Vec::new()) };
-    let mut names = archive.names_in_folder().unwrap_or_else(|_| names_without_list(archive, name));
+    let identity = Identity::new(archive);
+    let levels = if archive.file().is_some() { MAX_PARENT_LEVELS } else { 0 };
+    let mut problem = None;
+    for level in 0..=levels {
+        let groups = groups(archive, level);
+        let mut covering: Vec<(Match, &Group)> =
+            groups.iter().filter_map(|group| Some((best_match(group, &identity)?, group))).collect();
+        covering.sort_by_key(|(reason, group)| (!group.has_its_name, *reason));
+
+        let mut sets = Vec::new();
+        for (reason, group) in covering.into_iter().take(MAX_SETS) {
+            // A guess is only made if there is nothing better.
+            if reason > Match::Content && !sets.is_empty() {
+                break;
+            }
+            match read_sets(archive, group, &identity) {
+                Ok(more) => sets.extend(more),
+                Err(error) if reason <= Match::Content => problem = problem.or(Some(error)),
+                Err(_) => {}
+            }
+        }
+        if !sets.is_empty() {
+            sets.truncate(MAX_SETS);
+            return Ok(sets);
+        }
+    }
+    problem.map_or(Ok(Vec::new()), Err)
+}
+
+/// The PAR2 files that lie `level` directories above the archive, and may cover it.
+fn groups(archive: &ArchivePath, level: usize) -> Vec<Group> {
+    let Some(name) = archive.file_name() else { return Vec::new() };
+    let Some(place) = file_in_set(archive, level, name.as_bytes()) else { return Vec::new() };
+    let mut names = match place.names_in_folder() {
+        Ok(names) => names,
+        Err(_) if level == 0 => names_without_list(archive, name),
+        Err(_) => Vec::new(),
+    };
     names.sort_unstable();
-    let mut groups: BTreeMap<&str, Vec<ArchivePath>> = BTreeMap::new();
+
+    let mut volumes: BTreeMap<&str, Vec<ArchivePath>> = BTreeMap::new();
     for file in names.iter().filter(|file| *file != name) {
         if let Some(base) = par2_base(file) {
-            groups.entry(base).or_default().extend(archive.with_file_name(file));
+            volumes.entry(base).or_default().extend(place.with_file_name(file));
         }
     }
-    let own = groups.remove(name).map(|volumes| read_sets(archive, &volumes, true));
-    let (mut sets, mut problem) = match own {
-        Some(Err(error)) => (Vec::new(), Some(error)),
-        own => (own.and_then(Result::ok).unwrap_or_default(), None),
-    };
-    // Those that veritar wrote for other archives cover nothing else, and there may be thousands.
-    groups.retain(|base, _| names.binary_search(&format!("{base}.manifest.json")).is_err());
-    for volumes in groups.values().filter(|volumes| covers(volumes, name)).take(MAX_SETS) {
-        match read_sets(archive, volumes, false) {
-            Ok(more) => sets.extend(more),
-            Err(error) => problem = problem.or(Some(error)),
-        }
-    }
-    sets.truncate(MAX_SETS);
-    problem.filter(|_| sets.is_empty()).map_or(Ok(sets), Err)
+    // The PAR2 files that veritar wrote for other archives cover nothing else, and there may be thousands of them.
+    let exists = |file: &str| names.binary_search_by(|known| known.as_str().cmp(file)).is_ok();
+    volumes.retain(|base, _| *base == name && level == 0 || !exists(base) || !exists(&format!("{base}.manifest.json")));
+    volumes
+        .into_iter()
+        .map(|(base, volumes)| Group { volumes, level, has_its_name: base == name && level == 0 })
+        .collect()
 }
 
 /// Web servers have no lists, and some credentials allow none. Then the receipt tells the names.
@@ -72,20 +118,27 @@ fn names_without_list(archive: &ArchivePath, name: &str) -> Vec<String> {
     names
 }
 
-/// Whether PAR2 files with another name cover the archive. The first one is the index, if that is there.
-fn covers(volumes: &[ArchivePath], name: &str) -> bool {
+/// How well a group of PAR2 files covers the archive. Its first file is the index, if that is there.
+fn best_match(group: &Group, identity: &Identity<'_>) -> Option<Match> {
+    if group.has_its_name {
+        return Some(Match::Path);
+    }
     let mut packets = Packets::default();
-    let answer = volumes.iter().find_map(|path| {
+    for path in &group.volumes {
         // They may have nothing to do with the archive, so their errors are not reported.
         let _ = path.read_at().and_then(|file| scan(&*file, false, |set, packet| packets.add(set, packet, 0)));
-        packets.sets.values().filter_map(|set| set.covers(name.as_bytes())).max()
-    });
-    answer == Some(true)
+        if packets.sets.values().any(|set| set.has_all_descriptions()) {
+            break;
+        }
+    }
+    let matches =
+        packets.sets.values().filter_map(|set| identity.find(&set.descriptions().collect::<Vec<_>>(), group.level));
+    matches.map(|(_, reason)| reason).min()
 }
 
-/// The sets in `volumes` that cover the archive; at least one.
-fn read_sets(archive: &ArchivePath, volumes: &[ArchivePath], has_its_name: bool) -> Result<Vec<FoundSet>, ParityError> {
-    let name = archive.file_name().unwrap_or_default().as_bytes();
+/// The sets in a group of PAR2 files that cover the archive. There is at least one.
+fn read_sets(archive: &ArchivePath, group: &Group, identity: &Identity<'_>) -> Result<Vec<FoundSet>, ParityError> {
+    let (name, volumes) = (archive.file_name().unwrap_or_default().as_bytes(), &group.volumes);
     let (mut packets, mut unreadable) = (Packets::default(), None);
     let mut largest = PLAUSIBLE_BLOCK_BYTES.max(archive.bytes().unwrap_or(0));
     for (volume, path) in volumes.iter().enumerate() {
@@ -99,14 +152,10 @@ fn read_sets(archive: &ArchivePath, volumes: &[ArchivePath], has_its_name: bool)
     let (mut sets, mut reason) = (Vec::new(), "no packet is intact".to_owned());
     for packets in packets.sets.into_values() {
         match packets.assemble(largest) {
-            Ok(set) => {
-                // The archive and its PAR2 files were renamed together.
-                let renamed = (has_its_name && set.files.len() == 1).then_some(0);
-                match set.files.iter().position(|file| file.name == name).or(renamed) {
-                    Some(archive_index) => sets.push(FoundSet { set, archive_index, volumes: volumes.to_vec() }),
-                    None => reason = format!("it covers no file with the name {}", escaped_short(name)),
-                }
-            }
+            Ok(set) => match found_set(set, group, identity) {
+                Some(found) => sets.push(found),
+                None => reason = format!("it covers no file with the name {}", escaped_short(name)),
+            },
             Err(problem) => reason = problem,
         }
         if sets.len() == MAX_SETS {
@@ -124,13 +173,35 @@ fn read_sets(archive: &ArchivePath, volumes: &[ArchivePath], has_its_name: bool)
     }
 }
 
+fn found_set(set: RecoverySet, group: &Group, identity: &Identity<'_>) -> Option<FoundSet> {
+    let files: Vec<FileDescription> = set.files.iter().map(CoveredFile::description).collect();
+    // The archive and its PAR2 files may have been renamed together.
+    let is_only_file = group.has_its_name && files.len() == 1;
+    let (archive_index, reason) = if is_only_file { (0, Match::Path) } else { identity.find(&files, group.level)? };
+    let base_level = match reason {
+        Match::Path | Match::FileName => directory_count(&files[archive_index].name),
+        _ => group.level.max(directory_count(&files[archive_index].name)),
+    };
+    Some(FoundSet { set, archive_index, reason, base_level, volumes: group.volumes.clone() })
+}
+
 /// A file and its content.
 pub(super) type OpenedFile = (ArchivePath, Box<dyn ReadAt>);
 
-/// Opens a file that the set names; `None` if it is missing. Names that lead out of the archive's folder count as missing.
-pub(super) fn other_file(archive: &ArchivePath, name: &[u8]) -> Result<Option<OpenedFile>, ParityError> {
-    let name = str::from_utf8(name).ok().filter(|name| name.split('/').all(|part| !matches!(part, "" | "..")));
-    let Some(path) = name.and_then(|name| archive.with_file_name(name)) else { return Ok(None) };
+/// Opens another file of a set. `None` if it is missing.
+pub(super) fn other_file(
+    archive: &ArchivePath,
+    found: &FoundSet,
+    name: &[u8],
+) -> Result<Option<OpenedFile>, ParityError> {
+    // Files in the directory of the archive are found even if that directory was renamed.
+    let own_directory = parent_path(&found.archive().name);
+    let beside = name.strip_prefix(own_directory).and_then(|rest| rest.strip_prefix(b"/"));
+    let path = match beside.filter(|_| !own_directory.is_empty()) {
+        Some(name) => file_in_set(archive, 0, name),
+        None => file_in_set(archive, found.base_level, name),
+    };
+    let Some(path) = path else { return Ok(None) };
     match path.read_at() {
         Ok(content) => Ok(Some((path, content))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -15,6 +15,7 @@ mod layout;
 mod write;
 mod packet;
 mod set;
+mod identity;
 mod find;
 mod rolling_crc;
 mod locate;
@@ -28,6 +29,7 @@ use veritar_core::{escaped_message, to_usize};
 use veritar_io::{ArchivePath, ReadAt};
 
 use find::{FoundSet, OpenedFile};
+use identity::Match;
 use locate::Location;
 use mend::Mender;
 
@@ -128,12 +130,17 @@ struct Survey<'a> {
 }
 
 impl Parity {
-    /// Reads the PAR2 files beside `archive` that cover it; `None` if there are none.
+    /// Reads the PAR2 files in the directory of `archive` or above it that cover it; `None` if there are none.
     ///
     /// # Errors
     /// There are PAR2 files with its name, and they cannot be read or used.
     pub fn beside(archive: &ArchivePath) -> Result<Option<Self>, ParityError> {
-        let sets = find::sets(archive)?;
+        let mut sets = find::sets(archive)?;
+        // A missing file of a set is only taken for the archive if they have a block in common.
+        sets.retain(|found| {
+            let blocks = || locate::blocks(&*archive.read_at()?, found.archive(), found.set.block_bytes);
+            found.reason <= Match::Content || blocks().is_ok_and(|blocks| blocks.iter().any(Option::is_some))
+        });
         Ok((!sets.is_empty()).then(|| Self { archive: archive.clone(), sets, threads: 0 }))
     }
 
@@ -231,7 +238,7 @@ impl Parity {
                 locations.clone_from(&own);
             } else if assessment.damaged_blocks > 0 {
                 locations = vec![None; file.blocks.len()];
-                if let Some((path, other)) = find::other_file(&self.archive, &file.name)? {
+                if let Some((path, other)) = find::other_file(&self.archive, found, &file.name)? {
                     locations = locate::blocks(&*other, file, set.block_bytes).map_err(ParityError::read(&path))?;
                     content = Some((path, other));
                 }

@@ -15,6 +15,9 @@ const MAX_KEPT_BYTES: usize = 64 << 20;
 /// About what a packet takes in memory besides its body.
 const ENTRY_BYTES: usize = 128;
 
+/// The bytes at the start of a file that have an MD5 of their own.
+pub(super) const HEAD_BYTES: u64 = 16 << 10;
+
 /// The MD5 and the CRC-32 of a block.
 const CHECKSUM_BYTES: usize = 20;
 
@@ -27,11 +30,36 @@ pub(super) struct RecoverySet {
     pub(super) recovery: BTreeMap<u32, RecoveryBlock>,
 }
 
+/// The name of a file, and what identifies it after it was renamed.
+pub(super) struct FileDescription {
+    /// The path from the base directory of the set.
+    pub(super) name: Vec<u8>,
+    pub(super) bytes: u64,
+    /// The MD5 of its first [`HEAD_BYTES`].
+    pub(super) head_md5: Hash,
+}
+
+impl FileDescription {
+    fn parse(body: &[u8]) -> Self {
+        // The name is padded with zeros. Programs for Windows may separate its parts with backslashes.
+        let name = body.get(56..).and_then(|name| name.split(|byte| *byte == 0).next()).unwrap_or_default();
+        let name = name.iter().map(|byte| if *byte == b'\\' { b'/' } else { *byte }).collect();
+        Self { name, bytes: le_u64(body, 48), head_md5: bytes_at(body, 32).unwrap_or_default() }
+    }
+}
+
 pub(super) struct CoveredFile {
+    pub(super) head_md5: Hash,
     pub(super) name: Vec<u8>,
     pub(super) bytes: u64,
     pub(super) md5: Hash,
     pub(super) blocks: Vec<BlockChecksums>,
+}
+
+impl CoveredFile {
+    pub(super) fn description(&self) -> FileDescription {
+        FileDescription { name: self.name.clone(), bytes: self.bytes, head_md5: self.head_md5 }
+    }
 }
 
 /// Of a block; the last one is padded with zeros.
@@ -89,12 +117,14 @@ impl Packets {
 }
 
 impl SetPackets {
-    /// Whether the set covers a file with this name; `None` as long as not all of its files are known.
-    pub(super) fn covers(&self, name: &[u8]) -> Option<bool> {
-        if self.descriptions.values().any(|body| name_in(body) == name) {
-            return Some(true);
-        }
-        file_ids(self.main.as_ref()?).all(|id| self.descriptions.contains_key(&id)).then_some(false)
+    /// The descriptions of the files that are known so far.
+    pub(super) fn descriptions(&self) -> impl Iterator<Item = FileDescription> {
+        self.descriptions.values().map(|body| FileDescription::parse(body))
+    }
+
+    /// Whether the descriptions of all files are known.
+    pub(super) fn has_all_descriptions(&self) -> bool {
+        self.main.as_ref().is_some_and(|main| file_ids(main).all(|id| self.descriptions.contains_key(&id)))
     }
 
     /// Joins the packets into a set, or says why they are unusable. Blocks larger than `max_block_bytes` are refused, because
@@ -112,7 +142,7 @@ impl SetPackets {
         let (mut files, mut total) = (Vec::new(), 0_u64);
         for id in ids {
             let description = self.descriptions.get(&id).ok_or("no description of one of the files is intact")?;
-            let (name, bytes) = (name_in(description).to_vec(), le_u64(description, 48));
+            let FileDescription { name, bytes, head_md5 } = FileDescription::parse(description);
             let count = bytes.div_ceil(block_bytes);
             total = total.saturating_add(count);
             if total > to_u64(MAX_INPUT_BLOCKS) {
@@ -127,7 +157,8 @@ impl SetPackets {
             if to_u64(blocks.len()) != count {
                 return Err(format!("no list of the {count} blocks of {} is intact", escaped_short(&name)));
             }
-            files.push(CoveredFile { name, bytes, md5: bytes_at(description, 16).unwrap_or_default(), blocks });
+            let md5 = bytes_at(description, 16).unwrap_or_default();
+            files.push(CoveredFile { name, bytes, head_md5, md5, blocks });
         }
         self.recovery.retain(|_, block| block.bytes == block_bytes);
         Ok(RecoverySet { block_bytes, files, recovery: self.recovery })
@@ -137,9 +168,4 @@ impl SetPackets {
 /// The files that the recovery blocks cover. Others, which only have checksums, may follow.
 fn file_ids(main: &[u8]) -> impl Iterator<Item = Hash> {
     main.get(12..).unwrap_or_default().as_chunks().0.iter().copied().take(to_usize(le_u32(main, 8)))
-}
-
-/// The name is padded with zeros.
-fn name_in(description: &[u8]) -> &[u8] {
-    description.get(56..).and_then(|name| name.split(|byte| *byte == 0).next()).unwrap_or_default()
 }

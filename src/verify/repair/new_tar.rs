@@ -1,44 +1,61 @@
-//! Writes all members that came back into a new tar, which any program extracts.
+//! Writes the salvaged members into a new tar, which any program can extract.
 //!
-//! Members of a tar are copied with their headers. One that lacks its end gets a new header with the size that is left, as do those of a cpio.
+//! Members of a tar are copied with their headers. A member gets a new header if it is truncated, is renamed, or comes
+//! from a cpio archive.
 
 use std::io::{self, Write};
 use std::ops::{ControlFlow, Range};
 
 use veritar_archive::tar::write::{end_marker_bytes, padding_bytes, write_salvage_mark, write_sparse_header};
-use veritar_archive::tar::{EndMarker, RawHeader, Region};
+use veritar_archive::tar::{RawHeader, Region};
 use veritar_archive::{MemberAction, SQL_HEAD_BYTES, Segment, SingleFile, Sink};
-use veritar_core::code::{self, Severity};
+use veritar_core::code::Severity;
 use veritar_core::{Condition, Entry, EntryKind, Finding};
 use veritar_envelope::SalvagedArchive;
 use veritar_io::{Chunk, Scratch, zeros};
 
-use super::digests::{Assessment, walk_content};
+use super::assessment::{AssessedMember, Assessment, Certainty};
+use super::survey::walk_content;
 use crate::options::ReadOptions;
 
-/// What came back of an archive, in its order.
+/// One place in the new archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Recovered {
-    /// A member that is in the new tar.
-    Member {
-        /// Its path.
-        path: Vec<u8>,
-        /// Its type.
-        kind: EntryKind,
-        /// What is known about its content.
-        condition: Condition,
-        /// Bytes that it lacks at its end.
-        lost_bytes: u64,
-    },
-    /// Members can be missing here.
+    /// A member that was written.
+    Member(RecoveredMember),
+    /// Members may be missing here.
     Gap,
 }
 
+/// A member of the new archive.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecoveredMember {
+    /// Its path in the new archive.
+    pub path: Vec<u8>,
+    /// Its path in the damaged archive, if a better copy has that name now.
+    pub original_path: Option<Vec<u8>>,
+    /// Its type.
+    pub kind: EntryKind,
+    /// The evidence for its content.
+    pub condition: Condition,
+    /// The bytes that it lacks at its end.
+    pub lost_bytes: u64,
+}
+
 impl Recovered {
+    /// The member, unless this is a gap.
+    #[must_use]
+    pub fn member(&self) -> Option<&RecoveredMember> {
+        match self {
+            Self::Member(member) => Some(member),
+            Self::Gap => None,
+        }
+    }
+
     /// Whether something is known to be lost here.
     #[must_use]
     pub fn is_loss(&self) -> bool {
-        matches!(self, Self::Gap | Self::Member { condition: Condition::Damaged, .. })
+        self.member().is_none_or(|member| member.condition == Condition::Damaged)
     }
 }
 
@@ -53,18 +70,14 @@ pub fn write_salvaged_tar(
     out: &mut dyn Write,
 ) -> io::Result<Vec<Recovered>> {
     let input = &*archive.content.bytes;
-    if !assessment.has_members {
+    if !assessment.has_members() {
         out.write_all(input)?;
-        // Nothing shows whether it ends where it should.
-        let condition =
-            assessment.proof.condition(&(0..input.len() as u64)).max(Condition::proved_if(assessment.is_whole));
-        let file = SingleFile::of_head(input.get(..SQL_HEAD_BYTES).unwrap_or(input));
-        let path = file.map_or("content of an unknown kind", SingleFile::name).into();
-        return Ok(vec![Recovered::Member { path, kind: EntryKind::File, condition, lost_bytes: 0 }]);
+        return Ok(single_file(archive, assessment));
     }
+
     let mut tar = NewTar {
         input,
-        assessment,
+        assessed: assessment.members.iter(),
         out,
         bytes: 0,
         error: None,
@@ -74,30 +87,49 @@ pub fn write_salvaged_tar(
         global: None,
         current: None,
     };
-    if assessment.was_salvaged || assessment.is_damaged && !assessment.is_whole {
+    if assessment.was_salvaged || assessment.is_damaged && assessment.certainty != Certainty::Proved {
         let mut mark = Vec::new();
         write_salvage_mark("members may be wrong or missing", &mut mark);
         tar.write(&mark);
     }
+
     // Holes are only counted.
     let mut options = options.clone();
     options.limits.hole_bytes = u64::MAX;
-    let (outcome, tar) = walk_content(archive, tar, &options).map_err(io::Error::other)?;
-    let (Some(summary), Some(mut tar)) = (outcome.summary, tar) else { return Ok(Vec::new()) };
-    if summary.end_marker == EndMarker::Missing {
+    let (_, tar) = walk_content(archive, tar, &options).map_err(io::Error::other)?;
+    let Some(mut tar) = tar else { return Ok(Vec::new()) };
+    if assessment.has_gap_at_end {
         tar.add_gap();
     }
     zeros(end_marker_bytes(tar.bytes)).for_each(|zeros| tar.write(&zeros));
     tar.error.map_or(Ok(tar.found), Err)
 }
 
+/// Describes content that is no archive as one member.
+fn single_file(archive: &SalvagedArchive, assessment: &Assessment) -> Vec<Recovered> {
+    let (input, proof) = (&*archive.content.bytes, &archive.content.proof);
+    let of_unknown_content = || match proof.has_gap(&(0..u64::MAX)) {
+        true => Condition::Damaged,
+        false => proof.condition(&(0..input.len() as u64)).max(Condition::Unproved),
+    };
+    let file = SingleFile::of_head(input.get(..SQL_HEAD_BYTES).unwrap_or(input));
+    vec![Recovered::Member(RecoveredMember {
+        path: file.map_or("content of an unknown kind", SingleFile::name).into(),
+        original_path: None,
+        kind: EntryKind::File,
+        condition: assessment.members.first().map_or_else(of_unknown_content, |file| file.condition),
+        lost_bytes: 0,
+    })]
+}
+
 struct NewTar<'a> {
     /// The damaged archive.
     input: &'a [u8],
-    assessment: &'a Assessment,
+    /// The conclusions about the members that have not ended yet.
+    assessed: std::slice::Iter<'a, AssessedMember>,
     out: &'a mut dyn Write,
     bytes: u64,
-    /// After it, nothing more is written.
+    /// After an error, nothing more is written.
     error: Option<io::Error>,
     found: Vec<Recovered>,
     /// Where the headers of the next member begin.
@@ -105,12 +137,12 @@ struct NewTar<'a> {
     has_invalid_header: bool,
     /// A global header that is not written yet.
     global: Option<Range<u64>>,
-    current: Option<Member>,
+    current: Option<OpenMember>,
 }
 
 /// The member that is being read.
-struct Member {
-    /// Its numbers, and its path, link, owner and group.
+struct OpenMember {
+    /// Its numbers. The texts are its path, link, owner and group.
     entry: Entry<'static>,
     texts: [Vec<u8>; 4],
     /// Where its content is. Empty at the end of its headers before there is any.
@@ -120,8 +152,6 @@ struct Member {
     /// Its size so far, and the parts that are no holes.
     size: u64,
     regions: Vec<Region>,
-    /// Whether it differs from the checksum in its header.
-    has_mismatch: bool,
 }
 
 impl<'a> NewTar<'a> {
@@ -140,16 +170,11 @@ impl<'a> NewTar<'a> {
         }
     }
 
-    /// Whole members can be lost without a trace in the tar, and zeros for lost bytes look like its end.
-    fn add_gap_if_lost(&mut self, offset: u64) {
-        if self.assessment.proof.condition(&(offset..offset + 1)) == Condition::Damaged {
-            self.add_gap();
-        }
-    }
-
-    /// Writes a member with a new header. False if a tar cannot hold it.
-    fn write_anew(&mut self, member: &mut Member) -> bool {
+    /// Writes a member with a new header. Returns false if a tar cannot hold it.
+    fn write_anew(&mut self, member: &mut OpenMember, assessed: &AssessedMember) -> bool {
         let [path, link, uname, gname] = &member.texts;
+        let path = assessed.renaming.path.as_ref().unwrap_or(path);
+        let link = assessed.renaming.link.as_ref().unwrap_or(link);
         let regions = if member.entry.kind == EntryKind::Sparse { &member.regions[..] } else { &[] };
         let mut header = Vec::new();
         let entry = Entry { path, link, uname, gname, size: member.size, stored_size: member.size, ..member.entry };
@@ -168,23 +193,21 @@ impl<'a> NewTar<'a> {
 
 impl Sink for NewTar<'_> {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
-        self.add_gap_if_lost(entry.offset);
         let is_tar = RawHeader::is_header(self.part(&(entry.offset..self.input.len() as u64)));
         let Entry { kind, size, mode, uid, gid, mtime, device, .. } = *entry;
-        self.current = Some(Member {
+        self.current = Some(OpenMember {
             entry: Entry { size, mode, uid, gid, mtime, device, ..Entry::new(b"", kind) },
             texts: [entry.path, entry.link, entry.uname, entry.gname].map(<[u8]>::to_vec),
             content: 0..0,
             copy: (!is_tar).then(Scratch::default),
             size: 0,
             regions: Vec::new(),
-            has_mismatch: false,
         });
         if is_tar && kind != EntryKind::Sparse { MemberAction::Skip } else { MemberAction::Read }
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
-        if let Some(Member { copy: Some(copy), .. }) = &mut self.current {
+        if let Some(OpenMember { copy: Some(copy), .. }) = &mut self.current {
             self.error = self.error.take().or_else(|| copy.write_all(&chunk.bytes).err());
         }
         ControlFlow::Continue(())
@@ -213,55 +236,48 @@ impl Sink for NewTar<'_> {
             ("global pax header", _) if self.headers.is_none() => self.global = Some(range),
             ("pax header" | "GNU long name" | "GNU long link", _) => _ = self.headers.get_or_insert(range.start),
             // Headers whose member is lost must not apply to the next one.
-            ("end marker" | "lost", None) => {
-                (self.headers, self.has_invalid_header) = (None, false);
-                if segment.kind == "lost" { self.add_gap() } else { self.add_gap_if_lost(range.start) }
-            }
+            ("end marker" | "lost", None) => (self.headers, self.has_invalid_header) = (None, false),
             _ => {}
         }
     }
 
     fn finding(&mut self, finding: &Finding) {
-        if [&code::TAR_SECOND_ARCHIVE, &code::TAR_LONE_ZERO_BLOCK, &code::TAR_ZEROS_AT_END].contains(&finding.code) {
-            self.add_gap();
-        }
         if finding.severity == Severity::Error && self.global.take().is_none() {
             self.has_invalid_header |= self.headers.is_some();
-        }
-        if let Some(member) = &mut self.current {
-            member.has_mismatch |= finding.code == &code::CPIO_CHECKSUM;
-        }
-        // Other bytes are where the zeros after a member should be.
-        if finding.code == &code::TAR_PADDING
-            && self.assessment.is_damaged
-            && let Some(Recovered::Member { condition: condition @ Condition::Unproved, path, .. }) =
-                self.found.last_mut()
-            && finding.location.entry.as_deref() == Some(path)
-        {
-            *condition = Condition::Damaged;
         }
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
-        let Some(mut member) = self.current.take() else { return ControlFlow::Continue(()) };
-        let is_valid = !std::mem::take(&mut self.has_invalid_header);
-        let headers = self.headers.take().filter(|_| is_complete && is_valid && member.copy.is_none());
-        if let Some(start) = headers {
-            self.write(self.part(&(start..member.content.end)));
-        }
-        let is_written = headers.is_some() || self.write_anew(&mut member);
-        if is_written {
-            self.write(&[0; 512][..padding_bytes(self.bytes)]);
-            let ([path, ..], kind) = (member.texts, member.entry.kind);
-            let is_damaged = !is_complete || member.has_mismatch;
-            let condition =
-                if is_damaged { Condition::Damaged } else { self.assessment.proof.condition(&member.content) };
-            let lost_bytes = if is_complete { 0 } else { member.entry.size.saturating_sub(member.size) };
-            self.found.push(Recovered::Member { path, kind, condition, lost_bytes });
-        }
-        if !is_written || !is_complete {
+        let (Some(mut member), Some(assessed)) = (self.current.take(), self.assessed.next()) else {
+            return ControlFlow::Continue(());
+        };
+        if assessed.facts.has_gap_before {
             self.add_gap();
         }
+
+        let is_renamed = assessed.renaming.path.is_some() || assessed.renaming.link.is_some();
+        let has_valid_headers = !std::mem::take(&mut self.has_invalid_header);
+        let can_copy = is_complete && has_valid_headers && !is_renamed && member.copy.is_none();
+        if let Some(start) = self.headers.take().filter(|_| can_copy) {
+            self.write(self.part(&(start..member.content.end)));
+        } else if !self.write_anew(&mut member, assessed) {
+            self.add_gap();
+            return ControlFlow::Continue(());
+        }
+        self.write(&[0; 512][..padding_bytes(self.bytes)]);
+
+        let [path, ..] = member.texts;
+        let (path, original_path) = match assessed.renaming.path.clone() {
+            Some(new_path) => (new_path, Some(path)),
+            None => (path, None),
+        };
+        self.found.push(Recovered::Member(RecoveredMember {
+            path,
+            original_path,
+            kind: member.entry.kind,
+            condition: assessed.condition,
+            lost_bytes: if is_complete { 0 } else { member.entry.size.saturating_sub(member.size) },
+        }));
         ControlFlow::Continue(())
     }
 }

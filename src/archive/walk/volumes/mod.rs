@@ -1,7 +1,7 @@
 //! Joins several files into one stream: the volumes of `tar --multi-volume`, or the parts of any file that `split` has cut.
 //!
-//! The headers of later volumes are left out, so the walk reads an ordinary tar. The stream ends before a volume that does not continue it:
-//! otherwise a member would get the content of another.
+//! The headers of later volumes are left out, so the walk reads an ordinary tar. The stream ends before a volume that does not continue it,
+//! because a member would otherwise get the content of another. To salvage, it continues instead, and the log records what is lost.
 
 mod file;
 mod names;
@@ -13,9 +13,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code};
-use veritar_core::{Depth, Finding, Limits, Location, to_u64};
-use veritar_envelope::Format;
-use veritar_io::{BufferedSource, ChunkStream, Source};
+use veritar_core::{Condition, Depth, Finding, Limits, Location, to_u64};
+use veritar_envelope::{Format, Proof};
+use veritar_io::{BufferedSource, ChunkStream, Source, zeros};
 
 use crate::tar::VolumeHeader;
 use file::OpenVolume;
@@ -25,6 +25,9 @@ pub use file::Volume;
 
 /// Files that stay open after their end, because their last chunks may still wait in a queue. There may be thousands in all.
 const KEPT_OPEN: usize = 64;
+
+/// Zeros stand in for missing volumes up to this many times the size of the volumes before them.
+const MAX_MISSING_RATIO: u64 = 8;
 
 /// What became known while volumes were joined. Clones share it.
 #[derive(Debug, Clone, Default)]
@@ -38,6 +41,8 @@ struct Log {
     /// What may explain damage, if there is any.
     hint: Option<Finding>,
     is_decompressed: bool,
+    /// The places in the stream where a volume is missing.
+    losses: Proof,
 }
 
 impl VolumeLog {
@@ -60,6 +65,12 @@ impl VolumeLog {
         self.lock().is_decompressed
     }
 
+    /// The places in the stream where a volume is missing, once the stream was read.
+    #[must_use]
+    pub fn losses(&self) -> Proof {
+        self.lock().losses.clone()
+    }
+
     /// The findings about the volumes, once the archive was read.
     #[must_use]
     pub fn findings(&self, is_damaged: bool) -> Vec<Finding> {
@@ -68,9 +79,9 @@ impl VolumeLog {
     }
 }
 
-/// The content of all `volumes`.
+/// The content of all `volumes`. With `salvage`, it continues after a volume that is missing.
 #[must_use]
-pub fn join_volumes(volumes: Vec<Volume>, limits: &Limits) -> (Box<dyn Source>, VolumeLog) {
+pub fn join_volumes(volumes: Vec<Volume>, limits: &Limits, salvage: bool) -> (Box<dyn Source>, VolumeLog) {
     let log = VolumeLog::default();
     let joiner = Joiner {
         waiting: volumes.into(),
@@ -80,6 +91,9 @@ pub fn join_volumes(volumes: Vec<Volume>, limits: &Limits) -> (Box<dyn Source>, 
         tar: None,
         has_headers: false,
         is_ended: false,
+        salvage,
+        read_bytes: 0,
+        pending_zeros: 0,
         limits: limits.clone(),
         log: log.clone(),
     };
@@ -98,6 +112,11 @@ struct Joiner {
     /// Whether any volume had a header, so that these are no parts by `split`.
     has_headers: bool,
     is_ended: bool,
+    salvage: bool,
+    /// The bytes that were read from all volumes.
+    read_bytes: u64,
+    /// Zeros that stand in for a missing volume, and come before the current one.
+    pending_zeros: u64,
     limits: Limits,
     log: VolumeLog,
 }
@@ -105,9 +124,14 @@ struct Joiner {
 impl ChunkStream for Joiner {
     fn next(&mut self) -> io::Result<Option<Bytes>> {
         while !self.is_ended {
+            if let Some(zeros) = zeros(self.pending_zeros).next() {
+                self.pending_zeros = self.pending_zeros.saturating_sub(to_u64(zeros.len()));
+                return Ok(Some(zeros));
+            }
             if let Some(bytes) = self.opened.back_mut().map(OpenVolume::take).transpose()?.flatten() {
                 self.tar.iter_mut().for_each(|tar| tar.advance(&bytes));
                 self.offset = self.offset.saturating_add(to_u64(bytes.len()));
+                self.read_bytes = self.read_bytes.saturating_add(to_u64(bytes.len()));
                 return Ok(Some(bytes));
             }
             self.is_ended = !self.begin_next()?;
@@ -164,7 +188,13 @@ impl Joiner {
         };
         let mut left_out = 0;
         if let Some((previous, layer)) = previous {
-            if let Some(mismatch) = self.check(&mut next) {
+            let mismatch = self.check(&mut next);
+            if let Some(mismatch) = mismatch.as_ref().filter(|_| self.salvage) {
+                let message = format!("{} {mismatch}; a volume is missing, or the order is wrong", next.name);
+                self.report(&code::VOLUME_SEQUENCE, message);
+                return self.resume_with(next).map(|()| true);
+            }
+            if let Some(mismatch) = mismatch {
                 let message = format!("{} {mismatch}; {}", next.name, self.advice(&previous));
                 self.report(&code::VOLUME_SEQUENCE, message);
                 return Ok(false);
@@ -184,6 +214,37 @@ impl Joiner {
         self.log.lock().starts.push((self.offset, left_out));
         self.opened.push_back(next);
         Ok(true)
+    }
+
+    /// Continues with a volume that does not follow the previous one. The member that was being read keeps its size,
+    /// and zeros stand in for its missing bytes.
+    fn resume_with(&mut self, mut next: OpenVolume) -> io::Result<()> {
+        let header = next.header.clone().unwrap_or_default();
+        let Some(mut tar) = self.tar.take() else { return Ok(()) };
+        // A header can claim any size, so the zeros are limited by the data that is really there.
+        let max_zeros = self.read_bytes.saturating_mul(MAX_MISSING_RATIO);
+        let inside_member = tar.bytes_missing_before(&header).filter(|bytes| *bytes <= max_zeros);
+        let to_member_end = Some(tar.bytes_to_member_end()).filter(|bytes| *bytes <= max_zeros);
+        self.pending_zeros = inside_member.or(to_member_end).unwrap_or(0);
+
+        let start = self.offset;
+        self.offset = start.saturating_add(self.pending_zeros);
+        let mut left_out = 0;
+        self.log.lock().losses.mark(start..self.offset, Condition::Damaged);
+        if inside_member.is_some() {
+            zeros(self.pending_zeros).for_each(|zeros| tar.advance(&zeros));
+            left_out = next.skip_header()?;
+            tar.volume = header;
+        } else {
+            // The header of the volume stays in the stream, so the rest of a lost member is read as a member of its own.
+            self.log.lock().losses.add_gap(self.offset);
+            tar = TarPosition::new(&self.limits, header);
+        }
+        self.tar = Some(tar);
+        self.has_headers |= next.header.is_some();
+        self.log.lock().starts.push((self.offset, left_out));
+        self.opened.push_back(next);
+        Ok(())
     }
 
     /// Why `next` cannot be the next volume.

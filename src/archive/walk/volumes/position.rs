@@ -2,7 +2,7 @@
 
 use veritar_core::{EntryKind, Limits, escaped_short, normalized, to_u64, to_usize};
 
-use crate::tar::{Continuation, EndMarker, Frame, Parser, Step, VolumeHeader};
+use crate::tar::{BLOCK_BYTES, Continuation, EndMarker, Frame, Parser, Step, VolumeHeader};
 
 /// The name field of a header, at which GNU tar cuts the path of a continued member.
 const NAME_FIELD_BYTES: usize = 100;
@@ -144,6 +144,17 @@ impl TarPosition {
                 && !self.is_continued_by(rest)
         };
         is_next && next.continuation.as_ref().is_some_and(is_wrong)
+    }
+
+    /// The bytes that are missing before a volume with this header, if it has a later part of the current member.
+    pub(super) fn bytes_missing_before(&self, next: &VolumeHeader) -> Option<u64> {
+        let rest = next.continuation.as_ref().filter(|rest| self.is_named_by(rest))?;
+        self.remaining.checked_sub(rest.remaining).filter(|missing| *missing > 0)
+    }
+
+    /// The bytes up to the end of the current member and its padding. Volumes end at the end of a block.
+    pub(super) fn bytes_to_member_end(&self) -> u64 {
+        self.remaining.checked_next_multiple_of(to_u64(BLOCK_BYTES)).unwrap_or(u64::MAX)
     }
 
     fn is_continued_by(&self, rest: &Continuation) -> bool {

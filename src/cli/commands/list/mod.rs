@@ -11,14 +11,13 @@ use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_archive::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink, WorkerPool};
-use veritar_core::{Charset, CharsetGuesser, Condition, Depth, Entry, Finding, escaped};
-use veritar_envelope::Proof;
+use veritar_core::{Charset, CharsetGuesser, Condition, Depth, Entry, Finding, escaped, to_usize};
 use veritar_io::{ArchivePath, Chunk, zeros};
 use veritar_report::{Columns, DecodedNames, EntryResult, Extras, ListingFormat, ListingLine, ListingWriter};
 use veritar_rule::{ExtractionCheck, FindingGroup};
 use veritar_verify::{
-    ArchiveReader, Digests, Error, HashedContent, HashingPanicked, LegacyAlgorithms, LegacyMemberHasher, MemberHasher,
-    ReadOptions, assess_members,
+    ArchiveReader, Assessment, Digests, Error, HashedContent, HashingPanicked, LegacyAlgorithms, LegacyMemberHasher,
+    MemberHasher, ReadOptions, assess_members,
 };
 
 use crate::cli::args::archive_path::file_parser;
@@ -136,7 +135,7 @@ pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
         lister.extraction = args.anomalies.then(|| ExtractionCheck::new(&options.limits, options.now));
         lister.depth = reader.depth();
         match reader.salvaged().map(|archive| assess_members(archive, &expected, &options)).transpose() {
-            Ok(assessment) => lister.proof = assessment.filter(|found| found.is_damaged).map(|found| found.proof),
+            Ok(assessment) => lister.assessment = assessment.filter(|found| found.is_damaged),
             Err(error) => lister.error = Some(io::Error::other(error)),
         }
         lister.legacy = legacy.any().then(|| LegacyMemberHasher::new(legacy));
@@ -265,8 +264,8 @@ struct Lister {
     /// Checks what extraction would do, if that is asked for.
     extraction: Option<ExtractionCheck>,
     depth: Depth,
-    /// What is known about the content of a damaged archive that is salvaged.
-    proof: Option<Proof>,
+    /// The conditions of the members, if a damaged archive is salvaged.
+    assessment: Option<Assessment>,
     /// The line of the last member, if nothing is hashed. Findings about it may follow until the next member begins.
     last: Option<ListingLine>,
     /// Findings about members whose lines are not written yet.
@@ -306,7 +305,7 @@ impl Lister {
             only_findings,
             extraction: None,
             depth: Depth::default(),
-            proof: None,
+            assessment: None,
             last: None,
             findings: VecDeque::new(),
             findings_bytes: 0,
@@ -474,9 +473,10 @@ impl Sink for Lister {
         if let Some(locator) = self.locator.as_mut().filter(|_| segment.kind == COMPRESSED_SEGMENT) {
             locator.begin_layer();
         }
-        if let Some(proof) = self.proof.as_ref().filter(|_| segment.kind == "payload") {
-            let condition = proof.condition(&(segment.offset..segment.offset.saturating_add(segment.bytes)));
+        if let Some(assessment) = self.assessment.as_ref().filter(|_| segment.kind == "payload") {
             let member = self.members.saturating_sub(1);
+            let assessed = assessment.members.get(to_usize(member));
+            let condition = assessed.map_or(Condition::Unproved, |assessed| assessed.condition);
             self.findings.push_back(MemberFinding { member, code: Err(condition), text: Vec::new() });
         }
     }

@@ -1,28 +1,33 @@
-//! `veritar repair`: writes a new file from a damaged archive, verifies it, and says what is different.
+//! `veritar repair`: writes a new file from a damaged archive, verifies it, and reports what is different.
 
+mod json;
+mod member_list;
+mod partial_file;
+mod result;
 mod show;
+mod text;
 
 use std::io::{self, Write as _};
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use tempfile::NamedTempFile;
-use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, escaped_path};
-use veritar_io::{ArchivePath, MemorySource, Source, open_file};
-use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
+use veritar_core::{code, escaped_path};
+use veritar_io::{ArchivePath, open_file};
 use veritar_verify::{
-    Archive, BitEvidence, FolderChecksums, Outcome, ReadOptions, Repair, RepairChange, RepairError, RepairRequest,
-    Repaired, VerifyOptions, repair, sidecar_records, verify,
+    Archive, FolderChecksums, Outcome, ReadOptions, Repair, RepairChange, RepairError, RepairRequest, Repaired,
+    errors_in_file, repair, sidecar_records,
 };
 
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::given_records::{self, GivenRecords};
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{ReadArgs, options};
-use crate::cli::read::inspect;
+use crate::cli::args::{ReadArgs, ReportFormat, options};
+use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
+use partial_file::{PartialFile, PartialFiles};
+use result::{Ending, Finished, WrittenFile};
 
 /// The steps of a repair are shown for larger archives.
 const QUICK_BYTES: u64 = 64 << 20;
@@ -33,6 +38,10 @@ pub(crate) struct RepairArgs {
     /// The damaged archive, which is only read; `-` is standard input
     #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) archive: ArchivePath,
+    /// Further volumes of the same archive in their order, by `tar --multi-volume` or `split`. Some may be missing
+    #[arg(value_name = "VOLUME", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    #[arg(conflicts_with = "digest")]
+    volumes: Vec<ArchivePath>,
     /// The file to write, which must not exist. It is compressed and encrypted like the archive
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
@@ -43,125 +52,138 @@ pub(crate) struct RepairArgs {
     /// ones (repeatable)
     #[arg(long, value_name = "FILE")]
     listing: Vec<PathBuf>,
+    /// Format of the report
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    format: ReportFormat,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
 
+impl RepairArgs {
+    /// The list of members that is written with a new archive.
+    fn member_list(&self) -> PathBuf {
+        self.to.with_added_extension("members.txt")
+    }
+
+    fn write_error(&self, error: &io::Error) -> CliError {
+        CliError::InputOutput(format!("failed to write {}: {error}", escaped_path(&self.to)))
+    }
+
+    fn show_step(&self, step: &str) {
+        if !self.reading.effort.quiet && self.archive.bytes().is_none_or(|bytes| bytes > QUICK_BYTES) {
+            output::print_note(step);
+        }
+    }
+}
+
 pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
-    let list = args.to.with_added_extension("members.txt");
-    check_paths(args, &list)?;
+    let files = ArchiveFiles::new(&args.archive, &args.volumes)?;
+    check_arguments(args, &files)?;
     let options = options::read_options(&args.reading, "none", "none")?;
     let mut records = GivenRecords::new(args.digest.as_deref(), &[])?.of(&args.archive);
     if records.is_empty() {
         records = sidecar_records(&args.archive, &[], &FolderChecksums::default());
     }
-    let expected = given_records::listings(&args.listing)?;
-    let mut secrets = Secrets::gather(&args.reading.keys, args.archive.is_standard_input())?;
-    let is_slow = !args.reading.effort.quiet && args.archive.bytes().is_none_or(|bytes| bytes > QUICK_BYTES);
-    let progress = |step: &str| {
-        if is_slow {
-            output::print_note(step)
+    let request = RepairRequest {
+        archive: &args.archive,
+        volumes: &files.paths()[1..],
+        records,
+        expected: given_records::listings(&args.listing)?,
+        options: &options,
+        progress: &|step| args.show_step(step),
+    };
+    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
+
+    let partial_files = PartialFiles::removed_on_signal()?;
+    check_destination(args, &partial_files).map_err(|error| args.write_error(&error))?;
+    let Repair { damage, notes, result } = match repair(&request, &mut secrets, &|| partial_files.create(&args.to)) {
+        Ok(repair) => repair,
+        Err(RepairError::Read(error)) => return Err(error.into()),
+        Err(RepairError::Write(error)) => return Err(args.write_error(&error)),
+    };
+    let ending = match result {
+        Repaired::Intact { is_checked } => Ending::Intact { is_checked },
+        Repaired::Nothing => Ending::Nothing,
+        Repaired::Limited(limit) => Ending::Limited(limit),
+        Repaired::Written { file, change, certainty } => {
+            let outcome = verify_new_file(&file, args, &options, &mut secrets)?;
+            publish(file, &change, args, &partial_files).map_err(|error| args.write_error(&error))?;
+            Ending::Written(Box::new(WrittenFile { change, certainty, outcome }))
         }
     };
-    let write_error =
-        |error: io::Error| CliError::InputOutput(format!("failed to write {}: {error}", escaped_path(&args.to)));
-    // A folder that is missing or read-only shows before the work.
-    hidden_file(&args.to).map_err(write_error)?;
-    let request = RepairRequest { archive: &args.archive, records, expected, options: &options, progress: &progress };
-    let Repair { damage, notes, result } =
-        repair(&request, &mut secrets, &|| hidden_file(&args.to)).map_err(|error| match error {
-            RepairError::Read(error) => error.into(),
-            RepairError::Write(error) => write_error(error),
-        })?;
-    let mut out = output::text();
-    let (exit, shown) = match result {
-        Repaired::Intact { is_checked, file } => {
-            // Dumps and databases show damage that no layer does.
-            let errors =
-                verify_source(Box::new(MemorySource::new(file)), &args.archive.name(), &options, &mut secrets)?
-                    .findings;
-            let errors = [damage.into_iter().filter(|finding| !errors.contains(finding)).collect(), errors].concat();
-            (inspect::exit(errors.iter()), show::intact(&mut out, args, is_checked, &errors, &notes))
-        }
-        Repaired::Nothing => {
-            let exit = inspect::worse(Exit::Inconclusive, inspect::exit(damage.iter()));
-            (exit, show::nothing(&mut out, args, &damage, &notes))
-        }
-        Repaired::Written(file, change) => {
-            progress("verifying the new file");
-            file.as_file().sync_all().map_err(write_error)?;
-            let written = open_file(file.path()).map_err(write_error)?.source;
-            let mut outcome = verify_source(written, &args.to.to_string_lossy(), &options, &mut secrets)?;
-            outcome.findings.retain(|finding| finding.code != &code::SALVAGE_UNPROVED);
-            if let RepairChange::Members(new) = &change {
-                let mut file = hidden_file(&list).map_err(write_error)?;
-                show::list(&mut io::BufWriter::new(&mut file), new).map_err(write_error)?;
-                file.persist_noclobber(&list).map_err(|error| write_error(error.error))?;
-            }
-            file.persist_noclobber(&args.to).map_err(|error| write_error(error.error))?;
-            let written =
-                show::Written { change: &change, damage: &damage, notes: &notes, list: &list, outcome: &outcome };
-            (exit(&change, &outcome), written.show(&mut out, args))
-        }
+
+    let finished = Finished { args, damage, notes, ending };
+    let shown = match args.format {
+        ReportFormat::Text => show::write(&mut output::text(), &finished),
+        ReportFormat::Json => json::write(&mut output::buffered(), &finished),
     };
-    shown.and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
-    Ok(exit)
+    shown.map_err(|error| CliError::output(&error))?;
+    Ok(finished.exit())
 }
 
-fn check_paths(args: &RepairArgs, list: &Path) -> Result<(), CliError> {
-    let existing = [&args.to, list].into_iter().find(|path| path.symlink_metadata().is_ok());
-    let problem = match existing {
-        _ if !args.reading.inside.is_empty() => {
-            "--inside does not go with repair: repair the outer archive first".to_owned()
-        }
-        _ if args.archive.is_folder() => {
-            "ARCHIVE is a folder; `veritar verify FOLDER` shows which archives are damaged".to_owned()
-        }
-        _ if args.to.as_os_str() == "-" => {
-            "--to takes a file; `veritar cat --salvage` writes to standard output".to_owned()
-        }
-        Some(path) if path.is_dir() => format!("{} is a folder; --to takes the name of a new file", escaped_path(path)),
-        Some(path) => {
-            format!("{} exists, and repair replaces nothing; choose another name for --to", escaped_path(path))
-        }
-        None => return Ok(()),
+fn check_arguments(args: &RepairArgs, files: &ArchiveFiles) -> Result<(), CliError> {
+    let (to, list) = (args.to.as_path(), args.member_list());
+    let last_part = to.as_os_str().as_bytes().rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+    let existing = [to, &list].into_iter().find(|path| path.symlink_metadata().is_ok());
+
+    let problem = if !args.reading.inside.is_empty() {
+        "--inside does not go with repair: repair the outer archive first".to_owned()
+    } else if args.archive.is_folder() {
+        "ARCHIVE is a directory; `veritar verify DIRECTORY` shows which archives are damaged".to_owned()
+    } else if files.paths().len() > 1 && !files.can_be_read_again() {
+        "volumes are read twice, so they must be files and not pipes".to_owned()
+    } else if to == Path::new("-") {
+        "--to takes a file; `veritar cat --salvage` writes to standard output".to_owned()
+    } else if to.to_string_lossy().contains("://") {
+        "--to takes a file on this machine; upload it after the repair".to_owned()
+    } else if to.is_dir() || matches!(last_part, b"" | b"." | b"..") {
+        format!("{} is the name of a directory; --to takes the name of a new file", escaped_path(to))
+    } else if let Some(path) = existing {
+        format!("{} exists, and repair replaces nothing; choose another name for --to", escaped_path(path))
+    } else {
+        return Ok(());
     };
     Err(CliError::Usage(problem))
 }
 
-/// A file beside `path` that only its owner can read, and that is deleted unless it gets that name.
-fn hidden_file(path: &Path) -> io::Result<NamedTempFile> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    tempfile::Builder::new().prefix(".veritar-repair-").suffix(".partial").tempfile_in(folder)
+/// Finds out before the work whether the directory is writable, and whether the names are short enough for it.
+fn check_destination(args: &RepairArgs, partial_files: &PartialFiles) -> io::Result<()> {
+    partial_files.create(&args.to)?;
+    match args.member_list().symlink_metadata() {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
 }
 
-/// Verifies a file like `verify --allow-unknown`, without what lies beside it. Only errors are kept.
-fn verify_source(
-    file: Box<dyn Source>,
-    name: &str,
-    read: &ReadOptions,
+fn verify_new_file(
+    file: &PartialFile,
+    args: &RepairArgs,
+    options: &ReadOptions,
     secrets: &mut Secrets,
 ) -> Result<Outcome, CliError> {
-    let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
-    options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
-    options.read = ReadOptions { hashes: options.read.hashes, ..read.clone() };
-    let mut outcome = verify(Archive::from_source(name, file), &options, secrets)?;
-    outcome.findings.retain(|finding| finding.severity == Severity::Error);
+    args.show_step("verifying the new file");
+    let source = open_file(file.path()).map_err(|error| args.write_error(&error))?.source;
+    let mut outcome = errors_in_file(Archive::from_source(&args.to.to_string_lossy(), source), options, secrets)?;
+    outcome.findings.retain(|finding| finding.code != &code::SALVAGE_UNPROVED);
     Ok(outcome)
 }
 
-/// Whether the finding only says that no secret was given.
-fn lacks_secret(finding: &Finding) -> bool {
-    [&code::OPENPGP_PASSPHRASE_MISSING, &code::OPENPGP_KEY_MISSING].contains(&finding.code)
-}
-
-/// Only what is proved passes.
-fn exit(change: &RepairChange, outcome: &Outcome) -> Exit {
-    let exit = match change {
-        RepairChange::Blocks(_) | RepairChange::Start(_) | RepairChange::Bit(_, BitEvidence::Digest) => Exit::Pass,
-        RepairChange::Bit(..) => Exit::Inconclusive,
-        RepairChange::Members(new) if new.is_whole => Exit::Pass,
-        RepairChange::Members(_) => Exit::Fail,
-    };
-    inspect::worse(exit, inspect::exit(outcome.findings.iter().filter(|finding| !lacks_secret(finding))))
+/// Gives the new file its name, together with the list of members of a new archive.
+fn publish(
+    file: PartialFile,
+    change: &RepairChange,
+    args: &RepairArgs,
+    partial_files: &PartialFiles,
+) -> io::Result<()> {
+    let mut files = Vec::new();
+    if let RepairChange::Members(new) = change {
+        let mut list = partial_files.create(&args.to)?;
+        let mut out = io::BufWriter::new(&mut list);
+        member_list::write(&mut out, new)?;
+        out.flush()?;
+        drop(out);
+        files.push((list, args.member_list()));
+    }
+    files.push((file, args.to.clone()));
+    partial_files.publish(files)
 }

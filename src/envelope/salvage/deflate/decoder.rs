@@ -11,6 +11,7 @@ use std::io;
 use veritar_core::to_u64;
 
 use super::codes::{DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY, find_block};
+use super::doubt::{DOUBT, Doubt, OddityCluster};
 
 /// How far a copy can reach back.
 pub const DEFLATE_WINDOW: usize = 32 << 10;
@@ -24,8 +25,6 @@ pub(super) const FAR: u16 = u16::MAX;
 const KEPT: usize = 256 << 10;
 /// More output is passed on in the middle of a block.
 const MAX_HELD: usize = 8 << 20;
-/// Where three oddities are so close, there is damage before them.
-const CLUSTER_BYTES: u64 = 32 << 10;
 
 /// Bytes of the output that are replaced by marks, perhaps more or fewer ones.
 #[derive(Debug, Clone, Copy)]
@@ -69,11 +68,17 @@ pub(super) struct Decoder<'a> {
     unlikely: Option<u16>,
     /// Places where it followed all the same: their number, the last two, and the first of several. Damage leaves many of them.
     pub(super) oddities: usize,
-    last_oddities: [u64; 2],
+    last_oddities: OddityCluster,
     pub(super) first_oddity: Option<u64>,
     /// Where the first damaged block begins.
     pub(super) first_damage: Option<u64>,
+    /// Whether a block is invalid before the end of the input.
+    pub(super) has_invalid_block: bool,
     pub(super) gap: Option<Gap>,
+    /// Flags the bytes that may be wrong. The passes that only look for the gap do without it.
+    pub(super) doubt: Option<Doubt<'a>>,
+    /// The flag for all bytes of the current block.
+    block_flag: u16,
 }
 
 impl<'a> Decoder<'a> {
@@ -87,10 +92,13 @@ impl<'a> Decoder<'a> {
             first: to_u64(DEFLATE_WINDOW),
             unlikely: None,
             oddities: 0,
-            last_oddities: [0; 2],
+            last_oddities: OddityCluster::default(),
             first_oddity: None,
             first_damage: None,
+            has_invalid_block: false,
             gap: None,
+            doubt: None,
+            block_flag: 0,
         }
     }
 
@@ -137,6 +145,8 @@ impl<'a> Decoder<'a> {
             }
             let (bits, before) = (self.bits, self.position());
             let (gap, oddities, first_oddity) = (self.gap, self.oddities, self.first_oddity);
+            let doubt = self.doubt;
+            self.block_flag = 0;
             match self.block(None, sink)? {
                 BlockEnd::Block => continue,
                 BlockEnd::Stream if is_end(self) => {
@@ -147,6 +157,8 @@ impl<'a> Decoder<'a> {
             }
             self.first_damage.get_or_insert(before);
             let next = find_block(bits.input, bits.position.saturating_add(3)).unwrap_or(bits.end());
+            let is_invalid = next < bits.end() || !self.bits.is_at_end();
+            self.has_invalid_block |= is_invalid;
             // The block again, up to the next one. What was passed on already stays.
             let kept = usize::try_from(before.saturating_sub(self.start)).unwrap_or(0);
             if kept >= self.passed_on {
@@ -154,7 +166,15 @@ impl<'a> Decoder<'a> {
                 (self.gap, self.oddities, self.first_oddity) = (gap, oddities, first_oddity);
             }
             self.bits = bits;
+            self.doubt = doubt;
+            // Unless the damage is known, it can be anywhere in the block.
+            let block_bytes = bits.position >> 3..next >> 3;
+            if is_invalid && doubt.is_some_and(|doubt| doubt.is_place_unknown() && !doubt.is_damaged(block_bytes)) {
+                self.block_flag = DOUBT;
+            }
             self.block(Some(next), sink)?;
+            let position = self.position();
+            self.doubt.iter_mut().for_each(|doubt| doubt.damage_before(position));
             self.bits.position = next;
             self.unlikely = None;
             self.first = 0;
@@ -163,6 +183,7 @@ impl<'a> Decoder<'a> {
 
     /// Decodes a block. With `until`, whatever is wrong is skipped up to that bit.
     fn block(&mut self, until: Option<usize>, sink: Sink<'_>) -> io::Result<BlockEnd> {
+        let header_start = self.bits.position >> 3;
         let Some((block, is_last)) = DeflateBlock::read(&mut self.bits) else { return Ok(BlockEnd::Damage) };
         let end = if is_last { BlockEnd::Stream } else { BlockEnd::Block };
         let codes = match block {
@@ -172,6 +193,10 @@ impl<'a> Decoder<'a> {
             }
             DeflateBlock::Compressed(codes) => codes,
         };
+        // With wrong codes, every token is wrong.
+        if self.doubt.is_some_and(|doubt| doubt.is_damaged(header_start..self.bits.position >> 3)) {
+            self.block_flag = DOUBT;
+        }
         loop {
             if self.output.len() > MAX_HELD {
                 self.pass_on(sink)?;
@@ -195,7 +220,11 @@ impl<'a> Decoder<'a> {
         // Bytes that were added to the block push its own ones out.
         let length = until.map_or(length, |until| (until >> 3).saturating_sub(start).min(length.saturating_add(KEPT)));
         self.unlikely = None;
-        self.output.extend(rest.iter().take(length).copied().map(u16::from));
+        for (offset, byte) in (start..).zip(rest.iter().take(length)) {
+            let position = self.position();
+            let flag = self.doubt.as_mut().map_or(0, |doubt| doubt.token_flag(offset.saturating_mul(8), position));
+            self.output.push(u16::from(*byte) | flag);
+        }
         self.bits.skip(length.saturating_mul(8));
         self.mind_the_gap();
         DeflateBlock::read(&mut { self.bits }).is_some()
@@ -204,12 +233,14 @@ impl<'a> Decoder<'a> {
     /// Adds the bytes of a token. `None` if it makes no sense.
     #[inline]
     fn add(&mut self, token: DeflateToken) -> Option<()> {
+        let (bit, position) = (self.bits.position, self.position());
+        let flag = self.block_flag | self.doubt.as_mut().map_or(0, |doubt| doubt.token_flag(bit, position));
         match token {
             DeflateToken::Literal(byte) => {
-                self.compare(byte.into());
-                self.output.push(byte.into());
+                self.compare(u16::from(byte) | flag);
+                self.output.push(u16::from(byte) | flag);
             }
-            DeflateToken::Copy { length, distance } => self.copy(distance.into(), length.into())?,
+            DeflateToken::Copy { length, distance } => self.copy(distance.into(), length.into(), flag)?,
             DeflateToken::End => {}
         }
         if self.gap.is_some() {
@@ -218,12 +249,15 @@ impl<'a> Decoder<'a> {
         Some(())
     }
 
-    fn copy(&mut self, distance: usize, length: usize) -> Option<()> {
-        let from = self.output.len().checked_sub(distance)?;
-        if self.start.saturating_add(to_u64(from)) < self.first {
+    fn copy(&mut self, distance: usize, length: usize, token_flag: u16) -> Option<()> {
+        let end = self.output.len();
+        let from = end.checked_sub(distance)?;
+        let source = self.start.saturating_add(to_u64(from));
+        if source < self.first {
             return None;
         }
-        self.compare(*self.output.get(from)?);
+        let flag = token_flag | self.doubt.map_or(0, |doubt| doubt.copy_flag(source));
+        self.compare(flagged(*self.output.get(from)?, flag));
         if distance >= length {
             self.output.extend_from_within(from..from.saturating_add(length));
         } else {
@@ -232,7 +266,10 @@ impl<'a> Decoder<'a> {
                 self.output.push(byte);
             }
         }
-        let next = self.output.get(from.saturating_add(length)).copied();
+        if flag != 0 {
+            self.output.iter_mut().skip(end).for_each(|byte| *byte = flagged(*byte, flag));
+        }
+        let next = self.output.get(from.saturating_add(length)).map(|next| flagged(*next, flag));
         // After the longest copy, the next byte tells nothing.
         self.unlikely = next.filter(|next| length < MAX_DEFLATE_COPY && *next < MARK);
         Some(())
@@ -240,13 +277,17 @@ impl<'a> Decoder<'a> {
 
     #[inline]
     fn compare(&mut self, next: u16) {
-        if self.unlikely.take() == Some(next) {
-            self.oddities = self.oddities.saturating_add(1);
-            let [first, second] = self.last_oddities;
-            self.last_oddities = [second, self.position()];
-            if self.first_oddity.is_none() && first > 0 && first.saturating_add(CLUSTER_BYTES) > self.position() {
-                self.first_oddity = Some(first);
-            }
+        let Some(unlikely) = self.unlikely.take() else { return };
+        if unlikely | DOUBT != next | DOUBT {
+            return;
+        }
+        let position = self.position();
+        self.oddities = self.oddities.saturating_add(1);
+        self.first_oddity = self.first_oddity.or(self.last_oddities.add(position));
+        // Before the gap is inserted, the oddities are those of the damage that it will replace.
+        let is_new_sign = (unlikely | next) & DOUBT == 0 && self.gap.is_none();
+        if let Some(doubt) = self.doubt.as_mut().filter(|_| is_new_sign) {
+            doubt.add_oddity(position);
         }
     }
 
@@ -278,6 +319,11 @@ impl<'a> Decoder<'a> {
         }
         Ok(())
     }
+}
+
+/// Adds a flag to a decoded byte. Marks have no flags.
+fn flagged(decoded: u16, flag: u16) -> u16 {
+    if decoded < MARK { decoded | flag } else { decoded }
 }
 
 /// The marks of a gap with this many bytes.

@@ -1,6 +1,7 @@
 //! What copies tell about lost bytes: headers of one tar resemble each other, and each has a checksum.
 
 use super::decoder::{DEFLATE_WINDOW, FAR, MARK};
+use super::doubt::DOUBT;
 
 const BLOCK: usize = 512;
 /// Mode and owner, and everything from the type on: mostly the same in all headers.
@@ -49,13 +50,13 @@ impl LostBytes {
         match decoded {
             FAR => None,
             MARK.. => self.known.get(usize::from(decoded & !MARK)).copied().flatten(),
-            byte => u8::try_from(byte).ok(),
+            byte => u8::try_from(byte & !DOUBT).ok(),
         }
     }
 
     /// Learns from 512 bytes that may be a header.
     pub(super) fn learn(&mut self, block: &[u16]) {
-        if block.get(MAGIC).is_none_or(|byte| *byte < MARK && *byte != u16::from(b'u')) {
+        if block.get(MAGIC).is_none_or(|byte| *byte < MARK && *byte & !DOUBT != u16::from(b'u')) {
             return;
         }
         let bytes: Vec<Option<u8>> = block.iter().map(|byte| self.byte(*byte)).collect();

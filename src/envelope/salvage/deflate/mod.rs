@@ -5,19 +5,22 @@
 
 mod codes;
 mod decoder;
+mod doubt;
 mod headers;
 
 use std::collections::VecDeque;
 use std::io;
 
 use flate2::Crc;
-use veritar_core::{Condition, le_u32, to_u64, to_usize};
+use veritar_core::{Condition, Limits, le_u32, to_u64, to_usize};
 use veritar_io::leading_zeros;
 
 use super::{Salvage, SalvageContext};
 use crate::gzip;
+use crate::proof::Proof;
 use crate::salvaged::{Collector, Salvaged};
 use decoder::{Decoder, End, Gap, MARK};
+use doubt::{Alignment, DOUBT, Doubt};
 use headers::LostBytes;
 
 pub use codes::{BlockCodes, DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY};
@@ -82,28 +85,44 @@ impl Salvage for Gzip {
     }
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
-        let input = &*input.bytes;
-        let mut content = Collector::new(input, context.limits);
+        let bytes = &*input.bytes;
+        let mut content = Collector::new(bytes, context.limits);
         let mut at = 0_usize;
-        while let Some(rest) = input.get(at..).filter(|rest| !rest.is_empty()) {
+        while let Some(rest) = bytes.get(at..).filter(|rest| !rest.is_empty()) {
             let header = gzip::gzip_header_bytes(rest);
-            let start = header.map(|header| Decoder::new(input, at.saturating_add(header).saturating_mul(8)));
-            let Some(start) = start.or_else(|| Decoder::without_start(input, at.saturating_mul(8))) else { break };
-            at = salvage_member(start, &GZIP, &mut content)?;
+            let start = header.map(|header| Decoder::new(bytes, at.saturating_add(header).saturating_mul(8)));
+            let Some(start) = start.or_else(|| Decoder::without_start(bytes, at.saturating_mul(8))) else { break };
+            content.begin_frame(input, at);
+            let Some(end) = salvage_member(start, &input.proof, &GZIP, &mut content)? else { break };
+            content.account_up_to(end);
+            at = end;
         }
-        content.finish()
+        content.finish_layer(input)
     }
 }
 
-/// Deflate without the framing of gzip, from byte `start` on, or from the first block that is found.
-pub(super) fn salvage_raw(input: &[u8], start: Option<usize>, content: &mut Collector) -> io::Result<()> {
-    let decoder = start
-        .map_or_else(|| Decoder::without_start(input, 0), |start| Some(Decoder::new(input, start.saturating_mul(8))));
-    decoder.map_or(Ok(()), |decoder| salvage_member(decoder, &RAW, content).map(drop))
+/// Salvages deflate without the framing of gzip, from byte `start` on, or from the first block that is found.
+pub(super) fn salvage_raw(input: &Salvaged, start: Option<usize>, limits: &Limits) -> io::Result<Salvaged> {
+    let mut content = Collector::new(&input.bytes, limits);
+    let decoder = match start {
+        Some(start) => Some(Decoder::new(&input.bytes, start.saturating_mul(8))),
+        None => Decoder::without_start(&input.bytes, 0),
+    };
+    if let Some(decoder) = decoder
+        && salvage_member(decoder, &input.proof, &RAW, &mut content)?.is_some()
+    {
+        content.account_up_to(input.bytes.len());
+    }
+    content.finish_layer(input)
 }
 
-/// Returns where the next member begins.
-fn salvage_member(mut start: Decoder<'_>, framing: &Framing, content: &mut Collector) -> io::Result<usize> {
+/// Returns the offset after the member, if its last block was found. `proof` is the evidence for the input.
+fn salvage_member<'a>(
+    mut start: Decoder<'a>,
+    proof: &'a Proof,
+    framing: &Framing,
+    content: &mut Collector,
+) -> io::Result<Option<usize>> {
     let input = start.bits.input;
     let survey = Survey::of(start.clone(), framing)?;
     let trailer = (survey.end.position.next_multiple_of(8) >> 3).min(input.len());
@@ -122,13 +141,21 @@ fn salvage_member(mut start: Decoder<'_>, framing: &Framing, content: &mut Colle
         let shift = if lost < MAX_LOST { Shift { lost, surplus: 0 } } else { Shift { lost: 0, surplus } };
         start.gap = survey.gap(&shift, framing)?;
     }
+    let alignment = match (has_trailer, missing) {
+        _ if start.gap.is_some() => Alignment::Restored,
+        (true, 0) => Alignment::Kept,
+        _ if !survey.is_complete && !survey.has_invalid_block => Alignment::Truncated,
+        _ => Alignment::Unknown,
+    };
+    start.doubt = Some(Doubt::new(proof, alignment, start.bits.position));
+
     let first = output.content.bytes();
     start.run(framing.is_end, &mut |_| true, &mut |decoded| output.add(decoded))?;
     output.pass_on(true)?;
     if has_trailer && output.crc.sum() == le_u32(input, trailer) {
-        output.content.end_block(first, true, false);
+        output.content.mark_since(first, Condition::Proved);
     }
-    Ok(if survey.is_complete { after } else { input.len() })
+    Ok(survey.is_complete.then_some(after))
 }
 
 /// How far everything after the damage is from its place.
@@ -147,6 +174,7 @@ struct Survey<'a> {
     bytes: u64,
     end: DeflateBits<'a>,
     is_complete: bool,
+    has_invalid_block: bool,
     /// Before the first sign of damage.
     checkpoint: Option<Decoder<'a>>,
     first_sign: Option<u64>,
@@ -171,6 +199,7 @@ impl<'a> Survey<'a> {
             bytes: decoder.position().saturating_sub(first),
             end: decoder.bits,
             is_complete: end == End::Complete,
+            has_invalid_block: decoder.has_invalid_block,
             checkpoint: checkpoints.pop_front(),
             first_sign: first_sign(&decoder),
         })
@@ -260,6 +289,8 @@ impl<'a> Output<'a> {
             let byte = self.lost.byte(decoded);
             if byte.is_none() {
                 self.content.mark(offset..offset.saturating_add(1), Condition::Damaged);
+            } else if decoded < MARK && decoded & DOUBT != 0 {
+                self.content.mark(offset..offset.saturating_add(1), Condition::Suspect);
             }
             bytes.push(byte.unwrap_or_default());
         }

@@ -185,7 +185,7 @@ fn sets_may_cover_several_files() {
     let folder = Folder::new();
     let [a, b, c] = [("one", 10_500), ("two", 7001), ("three", 1500)].map(|(name, bytes)| noise(name, bytes));
     folder.shell("mkdir below");
-    [("one", &a), ("two", &b), ("below/three", &c), ("other", &c)]
+    [("one", &a), ("two", &b), ("below/three", &c), ("other", &noise("other", 1500))]
         .iter()
         .for_each(|(name, content)| folder.write(name, content));
     // The second set is named after one of its files.

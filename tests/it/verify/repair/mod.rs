@@ -1,5 +1,9 @@
 //! `veritar repair`, with archives that other programs write, and read again afterwards.
 
+mod claims;
+mod mishaps;
+mod stack;
+
 use std::collections::BTreeMap;
 
 use sha2::{Digest as _, Sha256};

@@ -1,0 +1,128 @@
+//! The hidden files that a repair writes. They get their names together at the end, or else they are removed.
+
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fs, process, thread};
+
+use tempfile::NamedTempFile;
+use veritar_io::{Source, open_file};
+use veritar_verify::NewFile;
+
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::signals::Signals;
+
+/// How often the thread that cleans up looks for a signal.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The paths of all partial files so far.
+#[derive(Clone, Default)]
+pub(super) struct PartialFiles(Arc<Mutex<Vec<PathBuf>>>);
+
+/// A file that only its owner can read, and that is removed when it is dropped.
+pub(super) struct PartialFile(NamedTempFile);
+
+impl PartialFiles {
+    /// After a signal, a thread removes the partial files and ends the process. The repair itself may be in a long
+    /// computation then.
+    pub(super) fn removed_on_signal() -> Result<Self, CliError> {
+        let (files, signals) = (Self::default(), Signals::register()?);
+        let watched = files.clone();
+        let watch = move || {
+            loop {
+                if let Some(signal) = signals.received() {
+                    watched.remove_and_exit(signal);
+                }
+                thread::sleep(POLL_INTERVAL);
+            }
+        };
+        let started = thread::Builder::new().name("signals".to_owned()).spawn(watch);
+        started.map_err(|error| CliError::InputOutput(format!("failed to start a thread: {error}")))?;
+        Ok(files)
+    }
+
+    fn remove_and_exit(&self, signal: u8) -> ! {
+        // The lock is held until the end, so that no further file is created or published.
+        let paths = self.lock();
+        for path in paths.iter() {
+            // Most of them are gone already.
+            let _ = fs::remove_file(path);
+        }
+        process::exit(Exit::Signal(signal).number().into())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<PathBuf>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Creates a hidden file in the directory of `destination`.
+    pub(super) fn create(&self, destination: &Path) -> io::Result<PartialFile> {
+        let mut paths = self.lock();
+        let mut builder = tempfile::Builder::new();
+        let file = builder.prefix(".veritar-repair-").suffix(".partial").tempfile_in(directory_of(destination))?;
+        paths.push(file.path().to_owned());
+        Ok(PartialFile(file))
+    }
+
+    /// Gives each file its name, without replacing anything. After an error, none of them has its name.
+    pub(super) fn publish(&self, files: Vec<(PartialFile, PathBuf)>) -> io::Result<()> {
+        for (file, _) in &files {
+            file.0.as_file().sync_all()?;
+        }
+
+        let _no_signal_in_between = self.lock();
+        let mut published: Vec<PathBuf> = Vec::new();
+        for (file, name) in files {
+            if let Err(error) = file.0.persist_noclobber(&name) {
+                published.iter().for_each(|name| drop(fs::remove_file(name)));
+                return Err(error.error);
+            }
+            published.push(name);
+        }
+        // The user may delete the damaged archive next, so the new names should survive a crash. Not every file system
+        // can sync a directory.
+        if let Some(name) = published.last() {
+            let _ = fs::File::open(directory_of(name)).and_then(|directory| directory.sync_all());
+        }
+        Ok(())
+    }
+}
+
+fn directory_of(path: &Path) -> &Path {
+    path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+impl PartialFile {
+    pub(super) fn path(&self) -> &Path {
+        self.0.path()
+    }
+}
+
+impl NewFile for PartialFile {
+    fn content(&mut self) -> io::Result<Box<dyn Source>> {
+        Ok(open_file(self.path())?.source)
+    }
+}
+
+impl Read for PartialFile {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.as_file_mut().read(buffer)
+    }
+}
+
+impl Write for PartialFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.as_file_mut().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.as_file_mut().flush()
+    }
+}
+
+impl Seek for PartialFile {
+    fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
+        self.0.as_file_mut().seek(position)
+    }
+}

@@ -1,0 +1,78 @@
+//! The layout of the text report: a headline, and labelled rows below it.
+
+use std::io;
+
+use anstyle::AnsiColor;
+use veritar_core::escaped;
+use veritar_report::TextWriter;
+
+/// Members and errors of one kind that are shown.
+const MAX_SHOWN: usize = 10;
+
+/// A heading and the rows below it.
+pub(super) struct Text {
+    subject: String,
+    sentence: String,
+    rows: Vec<Row>,
+}
+
+struct Row {
+    label: String,
+    content: Content,
+}
+
+pub(super) enum Content {
+    Prose(String),
+    Path(String),
+}
+
+impl Text {
+    pub(super) fn new(colour: AnsiColor, word: &str, name: &str, sentence: &str) -> Self {
+        let style = colour.on_default().bold();
+        let subject = format!("{style}{word}{style:#} {}: ", escaped(name.as_bytes()));
+        Self { subject, sentence: sentence.to_owned(), rows: Vec::new() }
+    }
+
+    pub(super) fn add(&mut self, label: &str, content: Content) {
+        self.rows.push(Row { label: format!("  {label:9} "), content });
+    }
+
+    /// Adds a row of prose.
+    pub(super) fn row(&mut self, label: &str, text: impl std::fmt::Display) {
+        self.add(label, Content::Prose(text.to_string()));
+    }
+
+    /// Adds the first few of `lines` as prose.
+    pub(super) fn rows(&mut self, label: &str, lines: impl Iterator<Item = String>) {
+        self.add_first(label, lines.map(Content::Prose));
+    }
+
+    /// Adds the first few of `paths`, which are never wrapped.
+    pub(super) fn paths(&mut self, label: &str, paths: impl Iterator<Item = String>) {
+        self.add_first(label, paths.map(Content::Path));
+    }
+
+    fn add_first(&mut self, label: &str, contents: impl Iterator<Item = Content>) {
+        let mut count = 0;
+        for content in contents {
+            if count < MAX_SHOWN {
+                self.add(if count == 0 { label } else { "" }, content);
+            }
+            count += 1;
+        }
+        if count > MAX_SHOWN {
+            self.row("", format_args!("and {} more", count - MAX_SHOWN));
+        }
+    }
+
+    pub(super) fn write(self, out: &mut dyn TextWriter) -> io::Result<()> {
+        out.headline(&self.subject, &self.sentence)?;
+        for Row { label, content } in self.rows {
+            match content {
+                Content::Prose(text) => out.prose(&label, &text)?,
+                Content::Path(path) => writeln!(out, "{label}{path}")?,
+            }
+        }
+        out.flush()
+    }
+}

@@ -1,0 +1,121 @@
+//! Decides which decoded bytes are doubtful. The decoder flags them, and copies inherit the flag.
+//!
+//! Deflate codes resynchronise within a few bytes after damage, so later literals are right. But damage usually changes
+//! the number of decoded bytes. A copy that reaches back across the damage then takes its bytes from the wrong place,
+//! and further copies spread them through the rest of the stream.
+
+use std::ops::Range;
+
+use veritar_core::to_u64;
+
+use crate::proof::Proof;
+
+/// The flag of a decoded byte that may be wrong.
+pub(super) const DOUBT: u16 = 0x100;
+
+/// The bytes of input after damage in which the codes may still be out of step.
+const RESYNC_BYTES: u64 = 64;
+
+/// Compressors write the longest copy that they find. If three copies within this many bytes could have been longer,
+/// there is damage before them. A single one also occurs where a compressor was flushed.
+const CLUSTER_BYTES: u64 = 32 << 10;
+
+/// What is known about the distance between the content before and after the damage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Alignment {
+    /// The length in the trailer is right, so copies across the damage are right.
+    Kept,
+    /// A gap with the missing length was inserted. Copies across it are right, unless they still look wrong.
+    Restored,
+    /// The stream is truncated and shows no other damage. Some compressors write short copies on purpose, so only known
+    /// damage in the input counts.
+    Truncated,
+    /// Every sign of damage may have moved the content after it.
+    Unknown,
+}
+
+/// Remembers the last two places at which a copy could have been longer.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct OddityCluster([u64; 2]);
+
+impl OddityCluster {
+    /// Adds such a place. Returns the first of the last three if they are close together.
+    pub(super) fn add(&mut self, position: u64) -> Option<u64> {
+        let [first, second] = self.0;
+        self.0 = [second, position];
+        (first > 0 && first.saturating_add(CLUSTER_BYTES) > position).then_some(first)
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Doubt<'a> {
+    input: &'a Proof,
+    alignment: Alignment,
+    /// The start and end of the next damaged input, in bytes.
+    next_damage: (u64, u64),
+    /// Copies from before this position of the output are doubtful.
+    sources_before: u64,
+    oddities: OddityCluster,
+}
+
+impl<'a> Doubt<'a> {
+    pub(super) fn new(input: &'a Proof, alignment: Alignment, start_bit: usize) -> Self {
+        let oddities = OddityCluster::default();
+        let mut doubt = Self { input, alignment, next_damage: (0, 0), sources_before: 0, oddities };
+        doubt.find_damage_from(to_u64(start_bit >> 3));
+        doubt
+    }
+
+    fn find_damage_from(&mut self, offset: u64) {
+        let damage = self.input.first_damage(&(offset..u64::MAX)).unwrap_or(u64::MAX..u64::MAX);
+        self.next_damage = (damage.start, damage.end);
+    }
+
+    /// Whether any of these `bytes` of the input is damaged.
+    pub(super) fn is_damaged(&self, bytes: Range<usize>) -> bool {
+        self.input.first_damage(&(to_u64(bytes.start)..to_u64(bytes.end))).is_some()
+    }
+
+    /// The flag for the token that ends at `bit` of the input, and whose bytes will be at `position` of the output.
+    #[inline]
+    pub(super) fn token_flag(&mut self, bit: usize, position: u64) -> u16 {
+        let offset = to_u64(bit >> 3);
+        if offset < self.next_damage.0 {
+            return 0;
+        }
+        while offset >= self.next_damage.1.saturating_add(RESYNC_BYTES) {
+            self.find_damage_from(self.next_damage.1);
+        }
+        if offset < self.next_damage.0 {
+            return 0;
+        }
+        self.damage_before(position);
+        DOUBT
+    }
+
+    /// The flag for a copy from `source` in the output.
+    #[inline]
+    pub(super) fn copy_flag(&self, source: u64) -> u16 {
+        if source < self.sources_before { DOUBT } else { 0 }
+    }
+
+    /// Records damage directly before `position` of the output.
+    pub(super) fn damage_before(&mut self, position: u64) {
+        if matches!(self.alignment, Alignment::Unknown | Alignment::Truncated) {
+            self.sources_before = position;
+        }
+    }
+
+    /// Whether an invalid block is the best evidence for the place of the damage.
+    pub(super) fn is_place_unknown(&self) -> bool {
+        self.alignment != Alignment::Restored
+    }
+
+    /// Records that the copy before `position` could have been longer, although none of its bytes is doubtful.
+    pub(super) fn add_oddity(&mut self, position: u64) {
+        let counts = matches!(self.alignment, Alignment::Unknown | Alignment::Restored);
+        if counts && self.oddities.add(position).is_some() {
+            self.sources_before = position;
+        }
+    }
+}

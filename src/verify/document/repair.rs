@@ -1,0 +1,110 @@
+//! The report of `veritar repair --format json`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Finding, TextOrBytes, Tool};
+
+/// The result of a repair.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct RepairReport {
+    /// The version of this format.
+    pub schema: u32,
+    /// The program that wrote the report.
+    pub tool: Tool,
+    /// The result.
+    pub status: RepairStatus,
+    /// One sentence on what was done.
+    pub summary: String,
+    /// The damaged archive.
+    pub source: String,
+    /// The new file, if one was written.
+    pub output: Option<String>,
+    /// How the new file was made.
+    pub method: Option<RepairMethod>,
+    /// The list of members that was written with a new archive.
+    pub member_list: Option<String>,
+    /// The errors in the damaged archive.
+    pub damage: Vec<Finding>,
+    /// The errors that the verification of the new file found.
+    pub errors: Vec<Finding>,
+    /// Messages that explain the result, such as why a better method did not work.
+    pub notes: Vec<String>,
+    /// The members of a new archive, in their order. Empty if the original file was restored.
+    pub members: Vec<RepairedMember>,
+    /// The places where members may be missing.
+    pub gaps: Vec<RepairGap>,
+    /// The members that a listing has, and that were not found.
+    pub missing: Vec<TextOrBytes<'static>>,
+}
+
+/// The result of a repair.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum RepairStatus {
+    /// No damage was found, and nothing was written.
+    Intact,
+    /// The new file is proved to hold every member.
+    Repaired,
+    /// Nothing is known to be lost, but there is no proof.
+    ProbablyRepaired,
+    /// Members are unproved, damaged or missing.
+    Salvaged,
+    /// Nothing was written.
+    NotRepaired,
+}
+
+/// How a new file was made.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum RepairMethod {
+    /// Damaged blocks were computed from PAR2 files.
+    Par2,
+    /// The start of an encrypted archive was restored from its receipt.
+    Receipt,
+    /// Text around the data was removed, or a conversion was undone.
+    Undo,
+    /// One bit was flipped back.
+    FlippedBit,
+    /// The members that could be read were written to a new archive.
+    NewArchive,
+}
+
+/// A member of a new archive.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct RepairedMember {
+    /// Its path in the new archive.
+    pub path: TextOrBytes<'static>,
+    /// Its path in the damaged archive, if a better copy has that name now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub original_path: Option<TextOrBytes<'static>>,
+    /// Its type, as in listings.
+    pub kind: String,
+    /// The evidence for its content.
+    pub condition: MemberCondition,
+    /// Whether it counts as damaged only because it is probably wrong.
+    pub suspect: bool,
+    /// The bytes that it lacks at its end.
+    pub lost_bytes: u64,
+}
+
+/// The evidence for the content of a member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum MemberCondition {
+    /// A checksum or a digest confirms it, and nothing contradicts that.
+    Proved,
+    /// Nothing confirms it, and nothing points to damage.
+    Unproved,
+    /// Bytes in it are lost or wrong, or probably wrong.
+    Damaged,
+}
+
+/// A place in a new archive where members may be missing.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct RepairGap {
+    /// The member before the gap, unless the gap is at the start.
+    pub after: Option<TextOrBytes<'static>>,
+    /// The member after the gap, unless the gap is at the end.
+    pub before: Option<TextOrBytes<'static>>,
+}

@@ -1,0 +1,108 @@
+//! Decides which file of a recovery set is the archive. It may have been renamed, and its name may have a directory.
+
+use std::cell::OnceCell;
+
+use md5::{Digest as _, Md5};
+use veritar_core::to_usize;
+use veritar_io::ArchivePath;
+
+use super::packet::Hash;
+use super::set::{FileDescription, HEAD_BYTES};
+
+/// Why a file of a set is taken for the archive, from the strongest reason to the weakest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Match {
+    /// Its path leads to the archive.
+    Path,
+    /// It has the name of the archive, in a directory that has since been renamed.
+    FileName,
+    /// It has the size and the first bytes of the archive.
+    Content,
+    /// It is missing, and has either the size or the first bytes of the archive.
+    MissingAndSimilar,
+    /// It is the only missing file. Only its blocks can show whether it is the archive.
+    Missing,
+}
+
+/// An archive that is looked for in recovery sets.
+pub(super) struct Identity<'a> {
+    archive: &'a ArchivePath,
+    /// The parts of its absolute path.
+    path: Vec<String>,
+    head_md5: OnceCell<Option<Hash>>,
+}
+
+impl<'a> Identity<'a> {
+    pub(super) fn new(archive: &'a ArchivePath) -> Self {
+        let mut path: Vec<String> = parts(&archive.absolute_name()).map(str::to_owned).collect();
+        path.pop();
+        path.extend(archive.file_name().map(str::to_owned));
+        Self { archive, path, head_md5: OnceCell::new() }
+    }
+
+    /// The index of the archive among the `files` of a set that lies `level` directories above it.
+    pub(super) fn find(&self, files: &[FileDescription], level: usize) -> Option<(usize, Match)> {
+        let by_name = files.iter().enumerate().filter_map(|(index, file)| Some((index, self.by_name(file, level)?)));
+        if let Some(found) = by_name.min_by_key(|(_, reason)| *reason) {
+            return Some(found);
+        }
+
+        let by_content =
+            files.iter().enumerate().filter_map(|(index, file)| Some((index, self.by_content(file, level)?)));
+        let candidates: Vec<(usize, Match)> = by_content.collect();
+        let best = candidates.iter().copied().min_by_key(|(_, reason)| *reason)?;
+        (best.1 < Match::Missing || candidates.len() == 1 && level == 0).then_some(best)
+    }
+
+    fn by_name(&self, file: &FileDescription, level: usize) -> Option<Match> {
+        let name = String::from_utf8_lossy(&file.name);
+        let name: Vec<String> = parts(&name).map(str::to_owned).collect();
+        // The base directory of a set is the directory of its PAR2 files, or one above it.
+        if name.len() > level && self.path.ends_with(&name) {
+            return Some(Match::Path);
+        }
+        let has_file_name = level == 0 && name.last() == self.path.last();
+        (has_file_name && self.is_missing(file, level)).then_some(Match::FileName)
+    }
+
+    fn by_content(&self, file: &FileDescription, level: usize) -> Option<Match> {
+        let has_size = self.archive.bytes() == Some(file.bytes);
+        let has_head = self.head_md5() == Some(file.head_md5);
+        if has_size && has_head {
+            return Some(Match::Content);
+        }
+        let is_worth_looking = has_size || has_head || level == 0;
+        let reason = if has_size || has_head { Match::MissingAndSimilar } else { Match::Missing };
+        (is_worth_looking && self.is_missing(file, level)).then_some(reason)
+    }
+
+    fn is_missing(&self, file: &FileDescription, level: usize) -> bool {
+        file_in_set(self.archive, level, &file.name).is_none_or(|path| !path.exists())
+    }
+
+    fn head_md5(&self) -> Option<Hash> {
+        *self.head_md5.get_or_init(|| {
+            let file = self.archive.read_at().ok()?;
+            let mut head = vec![0; to_usize(file.size().min(HEAD_BYTES))];
+            file.read_padded(0, u64::MAX, &mut head).ok()?;
+            Some(Md5::digest(head).into())
+        })
+    }
+}
+
+/// The number of directories in the name of a file.
+pub(super) fn directory_count(name: &[u8]) -> usize {
+    parts(&String::from_utf8_lossy(name)).count().saturating_sub(1)
+}
+
+/// The file `name` in a set whose base directory is `level` directories above the archive. Names that lead out of the
+/// base directory have no path.
+pub(super) fn file_in_set(archive: &ArchivePath, level: usize, name: &[u8]) -> Option<ArchivePath> {
+    let name = str::from_utf8(name).ok().filter(|name| name.split('/').all(|part| !matches!(part, "" | "..")))?;
+    let is_reachable = level == 0 || archive.file().is_some();
+    archive.with_file_name(&format!("{}{name}", "../".repeat(level))).filter(|_| is_reachable)
+}
+
+fn parts(path: &str) -> impl Iterator<Item = &str> {
+    path.split('/').filter(|part| !matches!(*part, "" | "."))
+}

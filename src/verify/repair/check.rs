@@ -1,0 +1,110 @@
+//! Verifies the old archive, and the candidates for the new one.
+
+use std::io::Read;
+
+use veritar_archive::NoContent;
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Finding, SecretProvider, to_u64};
+use veritar_envelope::Integrity;
+use veritar_io::CHUNK_BYTES;
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
+
+use crate::archive::Archive;
+use crate::compare::Record;
+use crate::digest::DigestHasher;
+use crate::error::Error;
+use crate::options::ReadOptions;
+use crate::outcome::Outcome;
+use crate::reader::walk;
+use crate::settle::ReadOutcome;
+use crate::verification::{VerifyOptions, verify};
+
+/// The warnings for bytes that no reader uses. They may have replaced members, or be the remains of members.
+const UNEXPLAINED_BYTES: [&Code; 4] =
+    [&code::COMPRESSED_ZEROS, &code::CPIO_ZEROS, &code::CPIO_TRAILING, &code::TAR_TRAILING];
+
+/// The result of reading the layers and headers of an archive, without salvaging.
+pub(super) struct Check {
+    pub(super) outcome: ReadOutcome,
+    /// The errors.
+    pub(super) damage: Vec<Finding>,
+}
+
+impl Check {
+    pub(super) fn of(archive: Archive, options: &ReadOptions, secrets: &mut dyn SecretProvider) -> Result<Self, Error> {
+        let outcome = walk(archive, NoContent, options, secrets)?.settle().outcome;
+        let is_damage = |finding: &&Finding| {
+            let is_error = finding.severity == Severity::Error && finding.code != &code::SALVAGE_UNPROVED;
+            is_error || finding.code == &code::TAR_END_MISSING
+        };
+        let damage = outcome.all_findings().filter(is_damage).cloned().collect();
+        Ok(Self { outcome, damage })
+    }
+
+    /// Whether a layer has a checksum, and it is right.
+    pub(super) fn is_verified(&self) -> bool {
+        self.outcome.layers.iter().any(|layer| layer.integrity == Integrity::Verified)
+    }
+
+    /// Whether the archive differs from a recorded digest.
+    pub(super) fn has_other_digest(&self) -> bool {
+        self.damage.iter().any(|finding| finding.code == &code::SOURCE_DIGEST)
+    }
+
+    /// Whether the archive itself shows no damage, whatever a recorded digest says.
+    pub(super) fn is_readable(&self) -> bool {
+        self.damage.iter().all(|finding| finding.code == &code::SOURCE_DIGEST)
+    }
+
+    /// The warnings about bytes that no reader uses.
+    pub(super) fn unexplained_bytes(&self) -> impl Iterator<Item = &Finding> {
+        self.outcome.all_findings().filter(|finding| UNEXPLAINED_BYTES.contains(&finding.code))
+    }
+
+    /// The limit at which reading stopped, if no damage was found before it.
+    pub(super) fn only_limit(&self) -> Option<&Finding> {
+        let is_limit = |finding: &Finding| finding.code == &code::LIMIT_REACHED;
+        self.damage.first().filter(|_| self.damage.iter().all(is_limit))
+    }
+}
+
+/// How content compares with the recorded digests of an archive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum DigestMatch {
+    NotRecorded,
+    Same,
+    Different,
+}
+
+impl DigestMatch {
+    pub(super) fn of(mut content: impl Read, records: &[Record]) -> Self {
+        let with_digest = || records.iter().filter(|record| record.hashes().any());
+        let Some(algorithms) = with_digest().map(Record::hashes).reduce(|all, more| all | more) else {
+            return Self::NotRecorded;
+        };
+
+        let mut hasher = DigestHasher::new(algorithms);
+        let (mut buffer, mut bytes) = (vec![0; CHUNK_BYTES], 0);
+        // After a read error, the digest differs.
+        while let Ok(count @ 1..) = content.read(&mut buffer) {
+            hasher.update(&buffer[..count]);
+            bytes += to_u64(count);
+        }
+        let digests = hasher.finish();
+        let agrees = |record: &Record| record.compare(&digests, bytes, &[]).0.agrees == Some(true);
+        if with_digest().any(agrees) { Self::Same } else { Self::Different }
+    }
+}
+
+/// Verifies a file like `verify --allow-unknown`, and keeps only the errors.
+///
+/// # Errors
+/// The file or a secret could not be read.
+pub fn errors_in_file(file: Archive, read: &ReadOptions, secrets: &mut dyn SecretProvider) -> Result<Outcome, Error> {
+    let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
+    options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
+    options.read = ReadOptions { hashes: options.read.hashes, ..read.clone() };
+    let mut outcome = verify(file, &options, secrets)?;
+    outcome.findings.retain(|finding| finding.severity == Severity::Error);
+    Ok(outcome)
+}

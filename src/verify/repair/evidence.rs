@@ -1,0 +1,167 @@
+//! Decides the condition of one salvaged member.
+//!
+//! A member is proved if some evidence confirms it and none contradicts it. The checksum of a layer only confirms that
+//! the layer returns what it was given, so the framing of the archive and the digests in lists can overrule it.
+
+use veritar_archive::tar::BLOCK_BYTES;
+use veritar_core::{Condition, to_u64, to_usize};
+use veritar_envelope::Proof;
+
+use super::survey::{Comparison, Follower, MemberFacts};
+
+const BLOCK: u64 = BLOCK_BYTES as u64;
+
+/// GNU tar, bsdtar and Python pad an archive to a multiple of this size.
+pub(super) const RECORD_BYTES: u64 = 20 * BLOCK;
+
+/// A path of this length may have been shortened to fit into a header.
+const FULL_NAME_BYTES: usize = 99;
+
+/// The facts about a whole archive that the conditions of its members depend on.
+pub(super) struct Evidence<'a> {
+    pub(super) input: &'a [u8],
+    pub(super) proof: &'a Proof,
+    pub(super) members: &'a [MemberFacts],
+    pub(super) is_tar: bool,
+    /// Whether the zeros after the last member are an ordinary end of an archive.
+    pub(super) has_regular_end: bool,
+    /// The condition of the members in the compressed parts of an initramfs.
+    pub(super) compressed_parts: Condition,
+}
+
+impl Evidence<'_> {
+    /// The condition of each member.
+    pub(super) fn conditions(&self) -> Vec<Condition> {
+        // Some old programs fill the padding of every member with leftovers.
+        let with_leftovers = |member: &&MemberFacts| member.has_data_in_padding && member.follower == Follower::Header;
+        let is_padding_reliable = self.members.iter().filter(with_leftovers).count() <= self.members.len() / 2;
+
+        let may_be_nested = self.possibly_nested_members();
+        let conditions = self.members.iter().enumerate().map(|(index, member)| {
+            let by_layers = self.by_layers(member);
+            let by_framing = self.by_framing(member, self.members.get(index + 1), by_layers, is_padding_reliable);
+            let by_identity = Condition::proved_if(!may_be_nested[index] && !may_have_lost_name(member));
+            with_comparison(by_layers.max(by_framing).max(by_identity), member)
+        });
+        conditions.collect()
+    }
+
+    /// What the layers around the archive say about a member.
+    fn by_layers(&self, member: &MemberFacts) -> Condition {
+        if member.is_in_compressed_part {
+            return self.compressed_parts;
+        }
+        if self.proof.has_gap(&(member.start + 1..member.content.end)) {
+            return Condition::Damaged;
+        }
+
+        let content = self.proof.condition(&member.content);
+        let headers = self.proof.condition(&(member.start..member.content.start));
+        // The header of a tar has a checksum of its own, but its extensions have none.
+        let has_own_checksum = self.is_tar && member.header.start == member.start;
+        let has_long_name = member.path.len().max(member.link.len()) > FULL_NAME_BYTES;
+        let by_headers = match headers {
+            Condition::Proved => Condition::Proved,
+            Condition::Unproved => Condition::proved_if(has_own_checksum && member.content.is_empty()),
+            _ if has_own_checksum || self.is_tar && !has_long_name => Condition::Unproved,
+            _ => Condition::Suspect,
+        };
+        content.max(by_headers)
+    }
+
+    /// The best condition that the bytes after a member allow. If bytes were added to the member or removed from it,
+    /// its padding and the next header are no longer in their places.
+    fn by_framing(
+        &self,
+        member: &MemberFacts,
+        next: Option<&MemberFacts>,
+        by_layers: Condition,
+        is_padding_reliable: bool,
+    ) -> Condition {
+        if !member.is_complete || member.has_wrong_checksum {
+            return Condition::Damaged;
+        }
+        if member.content.is_empty() || self.is_damage_after(member, by_layers) {
+            return Condition::Proved;
+        }
+        if member.has_data_in_padding && (is_padding_reliable || member.follower != Follower::Header) {
+            return Condition::Damaged;
+        }
+
+        // Zeros that replace the end of a member, or that move into it from its padding, change its last byte.
+        let last_byte = self.input.get(to_usize(member.content.end - 1));
+        let ends_with_zero = member.is_in_compressed_part || last_byte == Some(&0);
+        let next_start = next.map_or(to_u64(self.input.len()), |next| next.start);
+        let is_aligned = next_start.wrapping_sub(member.start).is_multiple_of(BLOCK);
+        let has_padding = !member.content.end.wrapping_sub(member.start).is_multiple_of(BLOCK);
+        match member.follower {
+            Follower::Nothing | Follower::Header => Condition::Proved,
+            Follower::Zeros if !self.is_tar || !ends_with_zero => Condition::Proved,
+            Follower::Zeros if next.is_none() && self.has_regular_end && is_aligned => Condition::Proved,
+            Follower::Zeros if next.is_some() && is_end_of_record(member, next_start) => Condition::Proved,
+            Follower::Zeros => Condition::Suspect,
+            // Only the next header seems to be damaged.
+            Follower::OtherBytes if self.is_tar && is_aligned && has_padding && !ends_with_zero => Condition::Unproved,
+            Follower::OtherBytes => Condition::Suspect,
+        }
+    }
+
+    /// Whether the layers locate damage directly after a member, which explains any fault of the framing there.
+    fn is_damage_after(&self, member: &MemberFacts, by_layers: Condition) -> bool {
+        if member.is_in_compressed_part {
+            return false;
+        }
+        let end = member.content.end;
+        let padding = if self.is_tar { member.start.wrapping_sub(end) % BLOCK } else { 0 };
+        let next_header_end = (end + padding + BLOCK).min(to_u64(self.input.len()));
+        let after = self.proof.condition(&(end..next_header_end));
+        let is_lost = after == Condition::Damaged || self.proof.has_gap(&(end..end + 1));
+        is_lost || by_layers == Condition::Proved && after != Condition::Proved
+    }
+
+    /// For each member, whether it may belong to a tar that is stored in this one, and whose own header is lost. Such
+    /// members begin after a gap, and end with an end-of-archive marker that is not the end of this archive.
+    fn possibly_nested_members(&self) -> Vec<bool> {
+        let mut is_nested = vec![false; self.members.len()];
+        let mut resumed_at = None;
+        let mut follows_end_marker = false;
+        for (index, member) in self.members.iter().enumerate() {
+            if member.has_gap_before && !follows_end_marker {
+                resumed_at = Some(index);
+            }
+            follows_end_marker = member.follower == Follower::Zeros;
+            let is_real_end = index + 1 == self.members.len() && self.has_regular_end;
+            let after = member.content.end..member.content.end + 2 * BLOCK;
+            let is_marker = follows_end_marker && self.proof.condition(&after) != Condition::Damaged;
+            if let Some(first) = resumed_at.take_if(|_| is_marker && !is_real_end && self.is_tar) {
+                is_nested[first..=index].fill(true);
+            }
+        }
+        is_nested
+    }
+}
+
+/// Whether the zeros between `member` and `next_start` are those with which a program ends a tar.
+fn is_end_of_record(member: &MemberFacts, next_start: u64) -> bool {
+    let zeros = next_start.saturating_sub(member.content.end) / BLOCK * BLOCK;
+    zeros == 2 * BLOCK || next_start.is_multiple_of(RECORD_BYTES) && zeros < RECORD_BYTES + 2 * BLOCK
+}
+
+/// Whether an extension header with the full name or the map of holes may be lost in the gap before a member.
+fn may_have_lost_name(member: &MemberFacts) -> bool {
+    let is_shortened = member.path.len().max(member.link.len()) >= FULL_NAME_BYTES;
+    let is_sparse = memchr::memmem::find(&member.path, b"GNUSparseFile.").is_some();
+    member.has_gap_before && member.header.start == member.start && (is_shortened || is_sparse)
+}
+
+/// Combines the `condition` of a member with the result of comparing it with a list.
+fn with_comparison(condition: Condition, member: &MemberFacts) -> Condition {
+    match member.comparison {
+        Comparison::Match if member.is_complete => Condition::Proved,
+        Comparison::Match | Comparison::Unlisted => condition,
+        Comparison::OtherVersion => condition.max(Condition::Unproved),
+        // The fault can be in the list if that is in a worse condition than the member.
+        Comparison::Mismatch(list) if list > condition => condition.max(Condition::Unproved),
+        Comparison::Mismatch(_) => Condition::Damaged,
+    }
+}

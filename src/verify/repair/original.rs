@@ -1,0 +1,204 @@
+//! The methods that restore the original file without PAR2 files: the start from the receipt, undoing a conversion,
+//! and flipping a bit back.
+
+use std::io::{Cursor, Read, Write as _};
+
+use bytes::Bytes;
+use veritar_core::code::{self, Code};
+use veritar_core::{Depth, Location, to_u64, to_usize};
+use veritar_envelope::{
+    Alteration, Integrity, Undone, end_of_intact_data, is_foreign_text, message_key, undo_line_feeds,
+};
+use veritar_io::{Scratch, leading_zeros, zeros};
+
+use super::check::{Check, DigestMatch};
+use super::flipped_bit::{self, BitEvidence, FlippedBit};
+use super::{Attempt, Certainty, Job, NewFile, RepairChange, UndoEvidence};
+use crate::archive::Archive;
+use crate::records;
+use crate::salvaging::salvage_context;
+
+/// At most this many zeros stand in for the lost start of an encrypted archive. Ciphers stay aligned if a multiple of
+/// it is left out.
+const MAX_LOST_START: u64 = 1 << 30;
+
+/// So many bytes of a recorded start must be left to recognise where the file now begins.
+const MIN_RECOGNISED_BYTES: usize = 8;
+
+/// The findings whose offset is the end of the data in a file.
+const AFTER_DATA: [&Code; 8] = [
+    &code::GZIP_TRAILING,
+    &code::GZIP_PADDING,
+    &code::COMPRESSED_TRAILING,
+    &code::COMPRESSED_PADDING,
+    &code::COMPRESSED_ZEROS,
+    &code::OPENPGP_TRAILING,
+    &code::TAR_TRAILING,
+    &code::CPIO_TRAILING,
+];
+
+impl<F: NewFile> Job<'_, F> {
+    fn digest_match(&self, content: impl Read) -> DigestMatch {
+        DigestMatch::of(content, &self.request.records)
+    }
+
+    /// Restores the session-key packets of an encrypted archive from the copy in its receipt. If more is damaged, the
+    /// other methods continue with the restored file.
+    pub(super) fn restore_start(&mut self, check: &Check) -> Attempt<F> {
+        let start = records::recorded_start(self.request.archive).filter(|start| !self.file.starts_with(start));
+        let Some(start) = start.filter(|_| !check.is_readable()) else { return Ok(None) };
+
+        let lost = self.bytes_lost_at_start(&start);
+        let replaced = to_usize(to_u64(start.len()).saturating_sub(lost)).min(self.file.len());
+        let rest = self.file.slice(replaced..);
+        if self.digest_match(start.chain(&*rest)) == DigestMatch::Same {
+            return self.write(start.chain(&*rest), RepairChange::Start(start.len()), Certainty::Proved);
+        }
+
+        // After text or a conversion, the start is still there.
+        let mut context = salvage_context(self.request.options, self.secrets);
+        let undone = context.undo(self.file.clone().into(), Depth::default(), &mut Vec::new())?;
+        if message_key(&undone.bytes, &mut context)?.is_none() && !undone.bytes.starts_with(&start) {
+            let missing = lost.saturating_sub(to_u64(start.len()));
+            let mut restored = Scratch::default();
+            restored.write_all(&start)?;
+            zeros(missing % MAX_LOST_START).try_for_each(|zeros| restored.write_all(&zeros))?;
+            restored.write_all(&rest)?;
+            self.file = restored.into_bytes()?;
+            let note = "the start of the archive, which holds its key, is damaged; that in the receipt was used";
+            self.notes.push(note.to_owned());
+        }
+        Ok(None)
+    }
+
+    /// The number of bytes that were removed from the start of the file, which should begin with `start`.
+    fn bytes_lost_at_start(&self, start: &[u8]) -> u64 {
+        let mut possible = 1..start.len().saturating_sub(MIN_RECOGNISED_BYTES);
+        if let Some(lost) = possible.find(|lost| self.file.starts_with(&start[*lost..])) {
+            return to_u64(lost);
+        }
+        let in_place = start.iter().zip(&self.file).filter(|(recorded, actual)| recorded == actual || **actual == 0);
+        if in_place.count() * 2 >= start.len() {
+            return 0;
+        }
+        let recorded_bytes = records::receipt(self.request.archive).map_or(0, |receipt| receipt.bytes);
+        recorded_bytes.saturating_sub(to_u64(self.file.len()))
+    }
+
+    /// Removes text around the file and undoes conversions. This only succeeds if nothing else is damaged.
+    pub(super) fn undo(&mut self, old: &Check) -> Attempt<F> {
+        let mut undone = Vec::new();
+        let mut context = salvage_context(self.request.options, self.secrets);
+        let mut file = context.undo(self.file.clone().into(), Depth::default(), &mut undone)?.bytes;
+
+        let mut new = None;
+        if !undone.is_empty() {
+            new = Some(self.check(file.clone())?);
+        }
+        if let Some((end, tail)) = foreign_tail(new.as_ref().unwrap_or(old), &file) {
+            file.truncate(end);
+            undone.push(tail);
+            new = Some(self.check(file.clone())?);
+        }
+
+        let digest = self.digest_match(&*file);
+        let evidence = match (digest, new) {
+            (DigestMatch::Same, Some(_)) => UndoEvidence::Digest,
+            (DigestMatch::Different, _) => return self.undo_line_feeds_by_digest(file, undone),
+            // With a listing, the members are compared with it.
+            (DigestMatch::NotRecorded, Some(new)) if is_clean(&new) && self.request.expected.is_empty() => {
+                if is_covered_by_checksums(&new) {
+                    UndoEvidence::Checksums
+                } else {
+                    UndoEvidence::Structure
+                }
+            }
+            _ => return Ok(None),
+        };
+        let certainty = match evidence {
+            UndoEvidence::Digest => Certainty::Proved,
+            UndoEvidence::Checksums if undone.iter().all(|undone| undone.is_certain) => Certainty::Proved,
+            UndoEvidence::Checksums | UndoEvidence::Structure => Certainty::Probable,
+        };
+        self.write(&*file, RepairChange::Undone(undone, evidence), certainty)
+    }
+
+    /// A dump has no headers that show a conversion of its line feeds, but a digest does.
+    fn undo_line_feeds_by_digest(&mut self, file: Bytes, mut undone: Vec<Undone>) -> Attempt<F> {
+        let Some((restored, conversion)) = undo_line_feeds(&file.into(), Depth::default())? else { return Ok(None) };
+        if self.digest_match(&*restored.bytes) != DigestMatch::Same {
+            return Ok(None);
+        }
+        undone.push(conversion);
+        self.write(&*restored.bytes, RepairChange::Undone(undone, UndoEvidence::Digest), Certainty::Proved)
+    }
+
+    /// Looks for a single flipped bit that explains why gzip fails.
+    pub(super) fn flip_bit(&mut self, check: &Check) -> Attempt<F> {
+        if check.is_readable() {
+            return Ok(None);
+        }
+        if self.file.starts_with(&[0x1F, 0x8B]) {
+            (self.request.progress)("searching for a flipped bit");
+        }
+        let has_digest = |bit: usize| self.digest_match(with_flipped_bit(&self.file, bit)) == DigestMatch::Same;
+        let is_recorded = self.request.records.iter().any(|record| record.hashes().any());
+        let (bit, evidence) = match flipped_bit::find(&self.file, is_recorded.then_some(&has_digest))? {
+            FlippedBit::Found(bit, evidence) => (bit, evidence),
+            FlippedBit::NotFound => return Ok(None),
+            FlippedBit::Undecided => {
+                let note = "the damage may be one flipped bit, but in a file of this size only a digest tells which; if \
+                            the SHA-256 of the archive was recorded anywhere, give it with --digest sha256:HEX";
+                self.notes.push(note.to_owned());
+                return Ok(None);
+            }
+        };
+
+        let mut certainty = Certainty::Proved;
+        if evidence != BitEvidence::Digest {
+            // Another gzip member of the file can be damaged, too.
+            let flipped = Archive::from_reader("", with_flipped_bit(&self.file, bit));
+            let new = Check::of(flipped, self.request.options, self.secrets)?;
+            let gzip = new.outcome.layers.first();
+            if gzip.is_none_or(|gzip| end_of_intact_data(gzip) != Some(gzip.input_bytes)) {
+                return Ok(None);
+            }
+            certainty = Certainty::Probable;
+        }
+        self.write(with_flipped_bit(&self.file, bit), RepairChange::Bit(bit, evidence), certainty)
+    }
+}
+
+fn with_flipped_bit(file: &Bytes, bit: usize) -> impl Read + Send + use<> {
+    let offset = bit / 8;
+    let flipped = file[offset] ^ (1 << (bit % 8));
+    Cursor::new(file.slice(..offset)).chain(Cursor::new([flipped])).chain(Cursor::new(file.slice(offset + 1..)))
+}
+
+/// Where the data of `file` ends, if only text or only zeros follow it.
+fn foreign_tail(check: &Check, file: &[u8]) -> Option<(usize, Undone)> {
+    let depth = Depth::default();
+    let findings = check.outcome.all_findings();
+    let mut after_data =
+        findings.filter(|finding| AFTER_DATA.contains(&finding.code) && finding.location.depth == depth);
+    after_data.find_map(|finding| {
+        let end = to_usize(finding.location.offset?);
+        let tail = file.get(end..).filter(|tail| !tail.is_empty())?;
+        if leading_zeros(tail) == tail.len() {
+            let location = Location::at(depth, to_u64(end));
+            return Some((end, Undone { alteration: Alteration::ZerosAfter(tail.len()), location, is_certain: true }));
+        }
+        is_foreign_text(tail).then(|| (end, Undone::text_after(depth, end, tail)))
+    })
+}
+
+fn is_clean(check: &Check) -> bool {
+    let was_salvaged = check.outcome.all_findings().any(|finding| finding.code == &code::SALVAGE_UNPROVED);
+    check.damage.is_empty() && check.unexplained_bytes().next().is_none() && !was_salvaged
+}
+
+/// Whether every member is inside a layer with a checksum. In an initramfs, plain parts come before the first layer.
+fn is_covered_by_checksums(check: &Check) -> bool {
+    let mut layers_around_archive = check.outcome.layers.iter().filter(|layer| layer.depth < check.outcome.depth);
+    layers_around_archive.any(|layer| layer.integrity == Integrity::Verified)
+}

@@ -1,0 +1,135 @@
+//! Repairs an archive with its PAR2 files, unless they were written for another version of it.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use veritar_core::SecretProvider;
+use veritar_io::{ArchivePath, whole_content};
+
+use super::check::{Check, DigestMatch};
+use super::versions::{Version, VersionCheck};
+use super::{Attempt, Certainty, Job, NewFile, RepairChange, Repaired};
+use crate::compare::Record;
+use crate::options::ReadOptions;
+use crate::parity::{Parity, ParityAssessment, ParityError};
+
+/// File systems round times to up to this interval.
+const TIME_TOLERANCE: Duration = Duration::from_secs(2);
+
+/// A repair with PAR2 files. `verify` tries it, too, so that it never recommends one that `repair` refuses.
+pub(crate) struct ParityRepair<'a> {
+    pub(crate) parity: &'a Parity,
+    pub(crate) archive: &'a ArchivePath,
+    /// The content of the archive.
+    pub(crate) damaged: &'a Bytes,
+    pub(crate) records: &'a [Record],
+    pub(crate) options: &'a ReadOptions,
+}
+
+/// What the PAR2 files made of an archive.
+pub(crate) enum ParityResult {
+    /// The archive is the file that they describe.
+    Unchanged,
+    /// The original archive was written.
+    Original(ParityAssessment),
+    /// The file that they describe was written, but it may be an earlier backup. The message says why.
+    Doubtful(ParityAssessment, String),
+    /// They describe another backup. The message says what shows this.
+    Stale(String),
+}
+
+impl ParityRepair<'_> {
+    /// Writes the file that the PAR2 files describe to `out`, and decides whether it is the original archive.
+    pub(crate) fn run(
+        &self,
+        out: &mut impl NewFile,
+        secrets: &mut dyn SecretProvider,
+    ) -> Result<ParityResult, ParityError> {
+        let assessment = self.parity.mend(self.damaged, &mut *out)?;
+        if assessment.is_intact {
+            return Ok(ParityResult::Unchanged);
+        }
+        let restored = out.content().and_then(|mut source| whole_content(&mut *source)).map_err(ParityError::Write)?;
+        let digest = DigestMatch::of(&*restored, self.records);
+        if digest == DigestMatch::Different {
+            return Ok(ParityResult::Stale("they are for a file with another digest".to_owned()));
+        }
+
+        let check = VersionCheck {
+            damaged: self.damaged,
+            restored: &restored,
+            has_intact_block: assessment.damaged_blocks < assessment.blocks,
+            was_modified_later: self.was_modified_later(),
+            options: self.options,
+        };
+        Ok(match (check.compare(secrets), digest) {
+            (Version::Same, _) | (Version::Unknown(_), DigestMatch::Same) => ParityResult::Original(assessment),
+            (Version::Unknown(reason), _) | (Version::Other(reason), DigestMatch::Same) => {
+                ParityResult::Doubtful(assessment, reason)
+            }
+            (Version::Other(reason), _) => ParityResult::Stale(reason),
+        })
+    }
+
+    /// Whether the archive was modified after its PAR2 files were written. Bit rot does not change the time of a file.
+    fn was_modified_later(&self) -> bool {
+        let written = self.parity.files().filter_map(ArchivePath::modified).max();
+        self.archive.modified().zip(written).is_some_and(|(modified, written)| modified > written + TIME_TOLERANCE)
+    }
+}
+
+impl<F: NewFile> Job<'_, F> {
+    pub(super) fn use_parity(&mut self, check: &Check) -> Attempt<F> {
+        match self.try_parity(check) {
+            Ok(repaired) => Ok(repaired),
+            Err(ParityError::Write(error)) => Err(error.into()),
+            Err(error) => {
+                // PAR2 files that know no block of the archive say nothing about it.
+                if let ParityError::NotEnough(assessment) = &error {
+                    self.has_changed |= assessment.damaged_blocks < assessment.blocks;
+                }
+                self.notes.push(error.to_string());
+                Ok(None)
+            }
+        }
+    }
+
+    fn try_parity(&mut self, check: &Check) -> Result<Option<Repaired<F>>, ParityError> {
+        let (archive, options, records) = (self.request.archive, self.request.options, &self.request.records);
+        let Some(parity) = Parity::beside(archive)? else { return Ok(None) };
+        let parity = parity.with_threads(options.threads);
+        (self.request.progress)("comparing the archive with its PAR2 files");
+
+        let passes_own_checks =
+            check.is_verified() && check.damage.is_empty() && check.unexplained_bytes().count() == 0;
+        if passes_own_checks || DigestMatch::of(&*self.file, records) == DigestMatch::Same {
+            if !parity.assess(&self.file)?.is_intact {
+                let evidence = if passes_own_checks { "passes its own checks" } else { "has its recorded digest" };
+                self.add_stale_note(&format!("the archive differs from them, but {evidence}"));
+            }
+            return Ok(None);
+        }
+
+        let mut file = (self.create)().map_err(ParityError::Write)?;
+        let repair = ParityRepair { parity: &parity, archive, damaged: &self.file, records, options };
+        let (assessment, certainty) = match repair.run(&mut file, self.secrets)? {
+            ParityResult::Unchanged => return Ok(None),
+            ParityResult::Stale(reason) => {
+                self.add_stale_note(&reason);
+                return Ok(None);
+            }
+            ParityResult::Original(assessment) => (assessment, Certainty::Proved),
+            ParityResult::Doubtful(assessment, reason) => {
+                self.notes
+                    .push(format!("the PAR2 files may be from an earlier backup, so keep the old file: {reason}"));
+                (assessment, Certainty::Probable)
+            }
+        };
+        Ok(Some(Repaired::Written { file, change: RepairChange::Blocks(assessment), certainty }))
+    }
+
+    fn add_stale_note(&mut self, reason: &str) {
+        self.notes
+            .push(format!("the PAR2 files are probably stale (from an earlier backup), and were not used: {reason}"));
+    }
+}

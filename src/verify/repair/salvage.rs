@@ -1,0 +1,181 @@
+//! The last method of repair: writes a new archive of the members that can still be read.
+
+use std::io::{self, BufWriter};
+
+use bytes::Bytes;
+use veritar_core::{Condition, Depth, code};
+use veritar_envelope::{Format, LayerReport, SalvagedArchive, message_key, sniff, undo_line_feeds};
+use veritar_io::MemorySource;
+
+use super::assessment::{Assessment, assess_members};
+use super::check::{Check, errors_in_file};
+use super::layers::{self, NewLayer};
+use super::{Certainty, Job, NewArchive, NewFile, Recovered, RepairChange, RepairError, Repaired, write_salvaged_tar};
+use crate::archive::Archive;
+use crate::options::ReadOptions;
+use crate::reader::ArchiveReader;
+use crate::salvaging::salvage_context;
+
+/// The bytes that show the format of a layer.
+const HEAD_BYTES: usize = 4096;
+
+/// The bytes that show whether content is text.
+const TEXT_SAMPLE_BYTES: usize = 1 << 20;
+
+impl<F: NewFile> Job<'_, F> {
+    pub(super) fn salvage(&mut self, check: &Check) -> Result<Repaired<F>, RepairError> {
+        let is_single_file = check.outcome.summary.is_some_and(|summary| summary.format == Format::File);
+        let is_explained = check.is_readable() && check.unexplained_bytes().next().is_none();
+        if check.is_verified() && is_explained && self.request.expected.is_empty() {
+            // A dump can have been converted before it was compressed.
+            if !self.add_content_errors()? || !is_single_file {
+                return Ok(Repaired::Intact { is_checked: true });
+            }
+        }
+
+        (self.request.progress)("reading on after the damage");
+        let options = ReadOptions { salvage: true, ..self.request.options.clone() };
+        let reader = ArchiveReader::open(self.archive(&options), &options, self.secrets)?;
+        let is_open = reader.is_open();
+        let Some(mut archive) = reader.salvaged().cloned() else { return Ok(nothing(&reader.close()?.layers)) };
+        let mut assessment = assess_members(&archive, &self.request.expected, &options)?;
+        if let Some(limit) = assessment.limit {
+            return Ok(Repaired::Limited(limit));
+        }
+        if assessment.format == Some(Format::File) {
+            self.undo_conversion_of_dump(&mut archive, &mut assessment)?;
+        }
+
+        assessment.is_damaged |= self.has_changed && !check.is_verified() || !check.is_readable();
+        if !assessment.is_damaged && is_open {
+            self.add_content_errors()?;
+            self.notes.extend(check.unexplained_bytes().map(|warning| warning.message.clone()));
+            return Ok(Repaired::Intact {
+                is_checked: check.is_verified() || assessment.certainty == Certainty::Proved,
+            });
+        }
+        if !assessment.has_members() && !self.is_plausible_content(&archive) {
+            return Ok(Repaired::Nothing);
+        }
+        if self.has_changed {
+            // The methods before this one did not arrive at the recorded file.
+            assessment.certainty = assessment.certainty.max(Certainty::Probable);
+        }
+        if self.damage.is_empty() {
+            self.damage.extend(check.unexplained_bytes().cloned());
+        }
+        self.write_new_archive(archive, assessment, &options)
+    }
+
+    /// Adds the errors that only the checks of dumps and databases find. Returns whether there are any.
+    fn add_content_errors(&mut self) -> Result<bool, RepairError> {
+        let options = self.request.options;
+        let errors = errors_in_file(self.archive(options), options, self.secrets)?.findings;
+        let has_errors = !errors.is_empty();
+        self.damage.retain(|finding| !errors.contains(finding));
+        self.damage.extend(errors);
+        Ok(has_errors)
+    }
+
+    /// Undoes the conversion of line feeds in a dump or database, if its checks fail before and pass afterwards.
+    fn undo_conversion_of_dump(
+        &mut self,
+        archive: &mut SalvagedArchive,
+        assessment: &mut Assessment,
+    ) -> Result<(), RepairError> {
+        let depth = archive.layers.iter().fold(Depth::default(), |depth, _| depth.inner());
+        let Some((restored, conversion)) = undo_line_feeds(&archive.content, depth)? else { return Ok(()) };
+        let mut passes = |content: &Bytes| {
+            let file = Archive::from_source("", Box::new(MemorySource::new(content.clone())));
+            errors_in_file(file, self.request.options, self.secrets).map(|outcome| outcome.findings.is_empty())
+        };
+        if passes(&archive.content.bytes)? || !passes(&restored.bytes)? {
+            return Ok(());
+        }
+
+        archive.content = restored;
+        archive.undone.push(conversion);
+        assessment.is_damaged = true;
+        // A converter may have left some line ends as they were, and the checks of a dump need not notice that.
+        assessment.certainty = if assessment.has_gap_at_end { Certainty::Partial } else { Certainty::Probable };
+        for file in &mut assessment.members {
+            file.condition = file.condition.max(Condition::Unproved);
+        }
+        Ok(())
+    }
+
+    /// Whether content without members is worth keeping. If even the format of the layer was guessed, anything can be
+    /// decoded from it, so only text is believed.
+    fn is_plausible_content(&self, archive: &SalvagedArchive) -> bool {
+        let has_known_format = sniff(self.file.get(..HEAD_BYTES).unwrap_or(&self.file)).is_some();
+        let content = &*archive.content.bytes;
+        let is_known = has_known_format || !archive.undone.is_empty() || is_text(content);
+        archive.is_damaged() && !content.is_empty() && is_known
+    }
+
+    fn write_new_archive(
+        &mut self,
+        archive: SalvagedArchive,
+        assessment: Assessment,
+        options: &ReadOptions,
+    ) -> Result<Repaired<F>, RepairError> {
+        let layers = self.new_layers(&archive)?;
+        (self.request.progress)("writing the new archive");
+        let mut file = BufWriter::with_capacity(1 << 20, (self.create)()?);
+        let mut members = Vec::new();
+        layers::write(&layers, &mut file, &mut |out| {
+            members = write_salvaged_tar(&archive, &assessment, options, out)?;
+            Ok(())
+        })?;
+        if members.iter().all(|member| *member == Recovered::Gap) {
+            return Ok(Repaired::Nothing);
+        }
+
+        let compression = archive.layers.last().map(|layer| layer.format).filter(|format| *format != Format::OpenPgp);
+        if let (Some(Recovered::Gap), Some(format)) = (members.first(), compression) {
+            self.notes.push(format!(
+                "the start is lost, and these members were found in {format} data; if the archive had another format, \
+                 they are those of an archive that was stored in it"
+            ));
+        }
+        // A member that no tar can hold leaves a gap only while it is written.
+        let certainty = if members.contains(&Recovered::Gap) { Certainty::Partial } else { assessment.certainty };
+        let is_encrypted = layers.iter().any(|layer| matches!(layer, NewLayer::Encrypted { .. }));
+        let new = NewArchive { members, missing: assessment.missing, undone: archive.undone, is_encrypted };
+        let file = file.into_inner().map_err(io::IntoInnerError::into_error)?;
+        Ok(Repaired::Written { file, change: RepairChange::Members(new), certainty })
+    }
+
+    fn new_layers(&mut self, archive: &SalvagedArchive) -> io::Result<Vec<NewLayer>> {
+        let mut context = salvage_context(self.request.options, self.secrets);
+        let mut layers = Vec::new();
+        for (depth, layer) in archive.layers.iter().enumerate() {
+            let Some(old) = layer.encrypted.clone() else {
+                layers.push(NewLayer::Compressed(layer.format));
+                continue;
+            };
+            let key = message_key(&old, &mut context)?;
+            let key =
+                key.ok_or_else(|| io::Error::other("the key of the archive cannot be used to encrypt it again"))?;
+            // gpg compresses inside the message.
+            let is_innermost = archive.layers[depth..].iter().all(|layer| layer.format == Format::OpenPgp);
+            let compress = is_innermost && old.len() < archive.content.bytes.len() / 8 * 7;
+            layers.push(NewLayer::Encrypted { key: Box::new(key), old, compress });
+        }
+        Ok(layers)
+    }
+}
+
+/// The result for an archive whose `layers` could not be opened.
+fn nothing<F>(layers: &[LayerReport]) -> Repaired<F> {
+    let mut findings = layers.iter().flat_map(|layer| &layer.findings);
+    let limit = findings.find(|finding| finding.code == &code::LIMIT_REACHED);
+    limit.map_or(Repaired::Nothing, |limit| Repaired::Limited(limit.clone()))
+}
+
+/// Whether `content` starts with text, apart from zeros in place of lost bytes.
+fn is_text(content: &[u8]) -> bool {
+    let sample = || content.iter().filter(|byte| **byte != 0).take(TEXT_SAMPLE_BYTES);
+    let control_bytes = sample().filter(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace()).count();
+    control_bytes * 100 < sample().count()
+}

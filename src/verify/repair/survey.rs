@@ -1,0 +1,242 @@
+//! Walks a salvaged archive and records facts about each member. `assessment` draws the conclusions.
+
+use std::ops::{ControlFlow, Range};
+
+use veritar_archive::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink};
+use veritar_core::code::{self, Code};
+use veritar_core::{Condition, Entry, EntryKind, Finding, KnownSecrets, Timestamp, normalized};
+use veritar_envelope::{Proof, SalvagedArchive};
+use veritar_io::{Chunk, MemorySource};
+use veritar_probe::{ChecksumAlgorithms, ChecksumHasher};
+
+use super::expected::{Expected, ExpectedMembers};
+use crate::archive::Archive;
+use crate::error::Error;
+use crate::options::ReadOptions;
+use crate::reader::walk;
+use crate::settle::ReadOutcome;
+
+/// The findings for zeros or data between members, which may have replaced members.
+const POSSIBLE_LOSS: [&Code; 6] = [
+    &code::TAR_SECOND_ARCHIVE,
+    &code::TAR_LONE_ZERO_BLOCK,
+    &code::TAR_ZEROS_AT_END,
+    &code::TAR_TRAILING,
+    &code::CPIO_TRAILING,
+    &code::CPIO_ZEROS,
+];
+
+/// What follows the content of a member and its padding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Follower {
+    /// The archive ends before a complete header.
+    Nothing,
+    Header,
+    /// A block of zeros, as at the end of a tar.
+    Zeros,
+    /// Bytes that are no header.
+    OtherBytes,
+}
+
+/// The result of comparing a member with a list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Comparison {
+    Unlisted,
+    Match,
+    /// The list has another version of the file, with another time.
+    OtherVersion,
+    /// The member differs from a list that has this condition.
+    Mismatch(Condition),
+}
+
+/// The facts about one member. Offsets count in the content of the innermost layer.
+#[derive(Debug, Clone)]
+pub(super) struct MemberFacts {
+    pub(super) path: Vec<u8>,
+    pub(super) link: Vec<u8>,
+    pub(super) kind: EntryKind,
+    pub(super) mtime: Timestamp,
+    /// The offset of its first header, which may be an extension.
+    pub(super) start: u64,
+    /// Its own header.
+    pub(super) header: Range<u64>,
+    pub(super) content: Range<u64>,
+    pub(super) is_complete: bool,
+    /// Whether it is in a compressed part of an initramfs, so that its offsets refer to no salvaged bytes.
+    pub(super) is_in_compressed_part: bool,
+    pub(super) has_gap_before: bool,
+    pub(super) has_wrong_checksum: bool,
+    pub(super) has_data_in_padding: bool,
+    pub(super) follower: Follower,
+    pub(super) comparison: Comparison,
+}
+
+/// Passes the members of `archive` to `sink`. The sink is returned unless it stopped or there is no archive.
+pub(super) fn walk_content<S: Sink>(
+    archive: &SalvagedArchive,
+    sink: S,
+    options: &ReadOptions,
+) -> Result<(ReadOutcome, Option<S>), Error> {
+    let content = Archive::from_source("", Box::new(MemorySource::new(archive.content.bytes.clone())));
+    let options = ReadOptions {
+        salvage: true,
+        archive_hashes: Default::default(),
+        trust: Default::default(),
+        progress: Default::default(),
+        ..options.clone()
+    };
+    Ok(walk(content, sink, &options, &mut KnownSecrets::default())?.settle().into_parts())
+}
+
+/// The sink that records the facts.
+pub(super) struct Survey<'a> {
+    proof: &'a Proof,
+    /// The lists of digests, with the most trusted first.
+    lists: [&'a ExpectedMembers; 2],
+    pub(super) members: Vec<MemberFacts>,
+    /// Whether members may be missing after the last one so far.
+    has_gap: bool,
+    /// The gaps before this offset have been assigned to a member.
+    unassigned_gaps: u64,
+    is_in_compressed_part: bool,
+    /// The bytes of holes that may still be hashed.
+    hole_budget: u64,
+    /// The hasher of the current member, and what it should find.
+    digest: Option<(ChecksumHasher, Expected)>,
+}
+
+impl<'a> Survey<'a> {
+    pub(super) fn new(proof: &'a Proof, lists: [&'a ExpectedMembers; 2], options: &ReadOptions) -> Self {
+        Self {
+            proof,
+            lists,
+            members: Vec::new(),
+            has_gap: false,
+            unassigned_gaps: 0,
+            is_in_compressed_part: false,
+            hole_budget: options.limits.hole_bytes,
+            digest: None,
+        }
+    }
+
+    /// Whether members may be missing after the last one.
+    pub(super) fn has_gap_at_end(&self) -> bool {
+        self.has_gap || self.proof.has_gap(&(self.unassigned_gaps..u64::MAX))
+    }
+
+    /// Starts to hash a file if a list has its digest. Returns whether its content is needed.
+    fn begin_digest(&mut self, entry: &Entry<'_>, path: &[u8]) -> bool {
+        let listed = self.lists.iter().filter_map(|list| list.get(path)).find(|listed| listed.digest.is_some());
+        let Some(expected) = listed.cloned().or_else(|| Expected::of_blob(path)) else { return false };
+        let Some((algorithm, _)) = expected.digest else { return false };
+        let Some(budget) = self.hole_budget.checked_sub(entry.size.saturating_sub(entry.stored_size)) else {
+            return false;
+        };
+        self.hole_budget = budget;
+        self.digest = Some((ChecksumHasher::new(ChecksumAlgorithms::default().with(algorithm)), expected));
+        true
+    }
+
+    /// Records what follows the last member, unless that is known.
+    fn set_follower(&mut self, follower: Follower) {
+        if let Some(last) = self.members.last_mut().filter(|last| last.follower == Follower::Nothing) {
+            last.follower = follower;
+        }
+    }
+}
+
+/// Compares a member with the entry of a list, given whether their content or target is the same.
+fn compare(is_same: bool, expected: &Expected, mtime: Timestamp) -> Comparison {
+    if is_same {
+        Comparison::Match
+    } else if expected.mtime.is_some_and(|listed| listed != mtime.seconds) {
+        Comparison::OtherVersion
+    } else {
+        Comparison::Mismatch(expected.list_condition)
+    }
+}
+
+impl Sink for Survey<'_> {
+    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        self.set_follower(Follower::Header);
+        let after_start = entry.offset.saturating_add(1);
+        let has_layer_gap = !self.is_in_compressed_part && self.proof.has_gap(&(self.unassigned_gaps..after_start));
+        if !self.is_in_compressed_part {
+            self.unassigned_gaps = self.unassigned_gaps.max(after_start);
+        }
+
+        let path = normalized(entry.path);
+        let listed_link = self.lists[0].get(&path).filter(|listed| !listed.link.is_empty());
+        let comparison = listed_link.map(|listed| compare(listed.link == entry.link, listed, entry.mtime));
+        self.members.push(MemberFacts {
+            path: entry.path.to_vec(),
+            link: entry.link.to_vec(),
+            kind: entry.kind,
+            mtime: entry.mtime,
+            start: entry.offset,
+            header: entry.offset..entry.offset,
+            content: entry.offset..entry.offset,
+            is_complete: false,
+            is_in_compressed_part: self.is_in_compressed_part,
+            has_gap_before: std::mem::take(&mut self.has_gap) || has_layer_gap,
+            has_wrong_checksum: false,
+            has_data_in_padding: false,
+            follower: Follower::Nothing,
+            comparison: comparison.unwrap_or(Comparison::Unlisted),
+        });
+
+        if entry.kind.is_file() && self.begin_digest(entry, &path) { MemberAction::Read } else { MemberAction::Skip }
+    }
+
+    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        if let Some((hasher, _)) = &mut self.digest {
+            hasher.update(&chunk.bytes);
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn segment(&mut self, segment: &Segment) {
+        let range = segment.offset..segment.offset + segment.bytes;
+        match (segment.kind, self.members.last_mut()) {
+            ("member header", Some(member)) => {
+                member.content = range.end..range.end;
+                member.header = range;
+            }
+            ("payload" | "sparse map", Some(member)) => member.content.end = range.end,
+            ("pax header" | "global pax header" | "GNU long name" | "GNU long link" | "link header", _) => {
+                self.set_follower(Follower::Header);
+            }
+            ("lost", _) => self.has_gap = true,
+            ("end marker" | "trailer", _) => {
+                self.set_follower(Follower::Zeros);
+                // The zeros that stand in for lost bytes look like the end of an archive.
+                self.has_gap |= !self.is_in_compressed_part && self.proof.condition(&range) == Condition::Damaged;
+            }
+            (COMPRESSED_SEGMENT, _) => self.is_in_compressed_part = true,
+            _ => {}
+        }
+    }
+
+    fn finding(&mut self, finding: &Finding) {
+        self.has_gap |= POSSIBLE_LOSS.contains(&finding.code);
+        if [&code::TAR_HEADER, &code::CPIO_HEADER].contains(&finding.code) {
+            self.set_follower(Follower::OtherBytes);
+        }
+        if let Some(member) = self.members.last_mut() {
+            member.has_wrong_checksum |= finding.code == &code::CPIO_CHECKSUM;
+            member.has_data_in_padding |= finding.code == &code::TAR_PADDING;
+        }
+    }
+
+    fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        self.has_gap |= !is_complete;
+        if let Some(member) = self.members.last_mut() {
+            member.is_complete = is_complete;
+            if let Some((hasher, expected)) = self.digest.take() {
+                let is_same = expected.digest.as_ref().is_some_and(|(_, digest)| hasher.finish_one() == *digest);
+                member.comparison = compare(is_same, &expected, member.mtime);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+}

@@ -1,0 +1,198 @@
+//! Decides whether a file that PAR2 restored is the original of a damaged archive, or an earlier backup with its name.
+//!
+//! Damage destroys members, but does not create valid ones. So if the damaged archive has something valid that the
+//! restored file lacks, it was written after the PAR2 files.
+
+use std::collections::HashMap;
+use std::ops::Range;
+
+use bytes::Bytes;
+use veritar_core::{Condition, SecretProvider, escaped_short, to_u64, to_usize};
+use veritar_envelope::{Format, SalvagedArchive, message_starts, sniff};
+use veritar_io::MemorySource;
+
+use super::assessment::{AssessedMember, Assessment, assess_members};
+use super::expected::ExpectedMembers;
+use crate::archive::Archive;
+use crate::options::ReadOptions;
+use crate::reader::ArchiveReader;
+
+/// The end of a compressed file holds the checksum of its content within this many bytes.
+const TRAILER_BYTES: usize = 256;
+
+/// The start of an encrypted message is random within this many bytes, also in ASCII armor.
+const MESSAGE_START_BYTES: usize = 128;
+
+/// The number of unknown headers that are searched for in the whole restored archive, from each end of the damaged one.
+const MAX_SEARCHED_HEADERS: usize = 8;
+
+/// The number of messages in a file that are compared.
+const MAX_MESSAGES: usize = 1000;
+
+/// How the restored file relates to the damaged archive. The messages give the reason.
+pub(super) enum Version {
+    Same,
+    Unknown(String),
+    Other(String),
+}
+
+pub(super) struct VersionCheck<'a> {
+    pub(super) damaged: &'a Bytes,
+    pub(super) restored: &'a Bytes,
+    /// Whether the damaged archive has any block of the restored file.
+    pub(super) has_intact_block: bool,
+    /// Whether the archive was modified after the PAR2 files were written.
+    pub(super) was_modified_later: bool,
+    pub(super) options: &'a ReadOptions,
+}
+
+impl VersionCheck<'_> {
+    pub(super) fn compare(&self, secrets: &mut dyn SecretProvider) -> Version {
+        let is_truncated_or_zeroed = self.restored.starts_with(without_final_zeros(self.damaged));
+        if is_truncated_or_zeroed {
+            return Version::Same;
+        }
+
+        let format = sniff(self.restored.get(..4096).unwrap_or(self.restored));
+        if format == Some(Format::OpenPgp) && message_starts(self.restored).next().is_some() {
+            return self.compare_messages();
+        }
+        let has_same_size = self.damaged.len() == self.restored.len();
+        let has_same_trailer = format.is_some() && trailer(self.damaged) == trailer(self.restored);
+        if has_same_size && has_same_trailer {
+            return Version::Same;
+        }
+
+        let Some(restored) = Contents::of(self.restored, self.options, secrets) else {
+            return Version::Unknown("their content could not be compared with that of the archive".to_owned());
+        };
+        if restored.assessment.has_members() {
+            let damaged = Contents::of(self.damaged, self.options, secrets);
+            return damaged.map_or_else(|| self.by_shared_bytes(), |damaged| self.compare_members(&damaged, &restored));
+        }
+
+        let appended = self.damaged.strip_prefix(&**self.restored);
+        if appended.is_some_and(|rest| sniff(rest.get(..4096).unwrap_or(rest)).is_some()) {
+            return Version::Other("further compressed or encrypted data was appended to the archive".to_owned());
+        }
+        if has_same_trailer {
+            Version::Same
+        } else if !has_same_size {
+            Version::Unknown(
+                "the archive has another size, and no headers that show whether it was written again".into(),
+            )
+        } else if self.was_modified_later {
+            Version::Unknown("the archive was modified after they were written".to_owned())
+        } else {
+            self.by_shared_bytes()
+        }
+    }
+
+    /// Each encryption gives other bytes, so two files with the same start of a message have the same content.
+    fn compare_messages(&self) -> Version {
+        let known: Vec<usize> = message_starts(self.restored).take(MAX_MESSAGES).collect();
+        let is_new = |start: &usize| {
+            let message = &self.damaged[*start..];
+            !known.iter().any(|known| is_mostly_same(message, &self.restored[*known..], MESSAGE_START_BYTES))
+        };
+        let mut new_starts = message_starts(self.damaged).take(MAX_MESSAGES).filter(is_new);
+        // If later blocks are the same, the start of the first message is merely damaged.
+        let first_message_bytes = if self.has_intact_block { MESSAGE_START_BYTES } else { 0 };
+        match new_starts.find(|start| *start >= first_message_bytes) {
+            Some(start) => Version::Other(format!("the archive has another encrypted message at byte {start}")),
+            None => self.by_shared_bytes(),
+        }
+    }
+
+    fn compare_members(&self, damaged: &Contents, restored: &Contents) -> Version {
+        let known: HashMap<&[u8], &AssessedMember> =
+            restored.members().map(|member| (restored.bytes(&member.facts.header), member)).collect();
+
+        let mut unknown = Vec::new();
+        for member in damaged.members() {
+            let header = &member.facts.header;
+            match known.get(damaged.bytes(header)) {
+                Some(same) => {
+                    let differs = damaged.bytes(&member.facts.content) != restored.bytes(&same.facts.content);
+                    let is_only_copy = known.len() == restored.assessment.members.len();
+                    if differs && is_only_copy && member.condition == Condition::Proved {
+                        return new_member(member, "another version of");
+                    }
+                }
+                None if damaged.archive.content.proof.condition(header) <= Condition::Unproved => unknown.push(member),
+                None => {}
+            }
+        }
+
+        // After damage, the members of a tar that is stored in the archive look like its own.
+        let searched = unknown.iter().take(MAX_SEARCHED_HEADERS).chain(unknown.iter().rev().take(MAX_SEARCHED_HEADERS));
+        let is_new = |member: &&&AssessedMember| {
+            memchr::memmem::find(&restored.archive.content.bytes, damaged.bytes(&member.facts.header)).is_none()
+        };
+        let Some(member) = { searched }.find(is_new) else { return self.by_shared_bytes() };
+        // The header of a cpio archive has no checksum, so it may just be damaged.
+        let is_appended = member.facts.start >= to_u64(restored.archive.content.bytes.len());
+        match new_member(member, "a member that they lack,") {
+            Version::Other(reason) if damaged.assessment.format == Some(Format::Cpio) && !is_appended => {
+                Version::Unknown(reason)
+            }
+            version => version,
+        }
+    }
+
+    /// If nothing in the archive is new, it must at least resemble the restored file.
+    fn by_shared_bytes(&self) -> Version {
+        if self.has_intact_block || is_mostly_same(self.damaged, self.restored, usize::MAX) {
+            return Version::Same;
+        }
+        Version::Unknown("the archive has no block of the file that they describe".to_owned())
+    }
+}
+
+fn new_member(member: &AssessedMember, description: &str) -> Version {
+    Version::Other(format!("the archive has {description} {}", escaped_short(&member.facts.path)))
+}
+
+fn without_final_zeros(file: &[u8]) -> &[u8] {
+    let zeros = file.iter().rev().take_while(|byte| **byte == 0).count();
+    &file[..file.len() - zeros]
+}
+
+fn trailer(file: &[u8]) -> &[u8] {
+    let data = without_final_zeros(file);
+    &data[data.len().saturating_sub(TRAILER_BYTES)..]
+}
+
+/// Whether three quarters of the first `length` bytes of `damaged` are zeros, or the same as in `original`.
+fn is_mostly_same(damaged: &[u8], original: &[u8], length: usize) -> bool {
+    let pairs = || damaged.iter().zip(original).take(length);
+    let different = pairs().filter(|(damaged, original)| damaged != original && **damaged != 0).count();
+    different * 4 <= pairs().count()
+}
+
+/// A file without its layers.
+struct Contents {
+    archive: SalvagedArchive,
+    assessment: Assessment,
+}
+
+impl Contents {
+    /// `None` if the file cannot be opened, or there is no space for its content.
+    fn of(file: &Bytes, options: &ReadOptions, secrets: &mut dyn SecretProvider) -> Option<Self> {
+        let options = ReadOptions { salvage: true, ..options.clone() };
+        let file = Archive::from_source("", Box::new(MemorySource::new(file.clone())));
+        let archive = ArchiveReader::open(file, &options, secrets).ok()?.salvaged()?.clone();
+        let assessment = assess_members(&archive, &ExpectedMembers::default(), &options).ok()?;
+        Some(Self { archive, assessment })
+    }
+
+    fn members(&self) -> impl Iterator<Item = &AssessedMember> {
+        let has_header =
+            |member: &&AssessedMember| !member.facts.is_in_compressed_part && !member.facts.header.is_empty();
+        self.assessment.members.iter().filter(has_header)
+    }
+
+    fn bytes(&self, range: &Range<u64>) -> &[u8] {
+        self.archive.content.bytes.get(to_usize(range.start)..to_usize(range.end)).unwrap_or_default()
+    }
+}

@@ -1,0 +1,76 @@
+//! Gives the salvaging of layers its input, and the knowledge about archives that it lacks.
+
+use std::io;
+
+use bytes::Bytes;
+use veritar_archive::tar::{EndMarker, RawHeader};
+use veritar_archive::{
+    CpioVariant, MemberAction, SQL_HEAD_BYTES, SingleFile, Sink, VolumeLog, WalkOptions, walk_cpio, walk_tar,
+};
+use veritar_core::code::{self, Code};
+use veritar_core::{Depth, Entry, Finding, Limits, SecretProvider};
+use veritar_envelope::{ArchiveFit, Layer, SalvageContext, Salvaged};
+use veritar_io::{MemorySource, Source, whole_content};
+
+use crate::options::ReadOptions;
+
+/// The findings which show that the end of an archive is not where its last member says.
+const MISPLACED_END: [&Code; 3] = [&code::TAR_PARTIAL_BLOCK, &code::TAR_END_SHORT, &code::CPIO_TRAILING];
+
+/// Reads all of an archive file. If it is joined from `volumes`, the result shows where one is missing.
+pub(crate) fn read_to_salvage(mut source: Box<dyn Source>, volumes: Option<&VolumeLog>) -> io::Result<Salvaged> {
+    let bytes = whole_content(&mut *source)?;
+    source.check_unchanged()?;
+    Ok(Salvaged { bytes, proof: volumes.map(VolumeLog::losses).unwrap_or_default() })
+}
+
+/// The settings with which damaged layers are read.
+pub(crate) fn salvage_context<'a>(options: &'a ReadOptions, secrets: &'a mut dyn SecretProvider) -> SalvageContext<'a> {
+    SalvageContext {
+        limits: &options.limits,
+        trust: &options.trust,
+        secrets,
+        is_header: &is_header,
+        is_content: &is_content,
+        read_archive: &read_archive,
+    }
+}
+
+fn is_header(bytes: &[u8]) -> bool {
+    RawHeader::is_header(bytes) || CpioVariant::detect(bytes).is_some()
+}
+
+fn is_content(bytes: &[u8]) -> bool {
+    is_header(bytes) || SingleFile::of_head(bytes.get(..SQL_HEAD_BYTES).unwrap_or(bytes)).is_some()
+}
+
+fn read_archive(bytes: &Bytes, limits: &Limits) -> ArchiveFit {
+    let source: Box<dyn Source> = Box::new(MemorySource::new(bytes.clone()));
+    let mut layer: Box<dyn Layer> = Box::new(source);
+    let options = WalkOptions { limits, depth: Depth::default(), salvage: false };
+    let mut end = EndCheck { is_misplaced: false };
+    let summary = match CpioVariant::detect(bytes) {
+        Some(_) => walk_cpio(&mut layer, options, &mut end),
+        None => walk_tar(&mut *layer, options, &mut end),
+    };
+    let Ok(summary) = summary else { return ArchiveFit { is_intact: false, members: 0 } };
+    let is_intact = summary.is_complete && summary.end_marker == EndMarker::Complete && !end.is_misplaced;
+    ArchiveFit { is_intact, members: summary.counts.members }
+}
+
+struct EndCheck {
+    is_misplaced: bool,
+}
+
+impl Sink for EndCheck {
+    fn entry(&mut self, _: &Entry<'_>) -> MemberAction {
+        MemberAction::Skip
+    }
+
+    fn finding(&mut self, finding: &Finding) {
+        // Old programs leave data in the last record, but not in the middle of a block.
+        let is_off_block =
+            finding.code == &code::TAR_TRAILING && finding.location.offset.is_some_and(|at| at % 512 != 0);
+        self.is_misplaced |= is_off_block || MISPLACED_END.contains(&finding.code);
+    }
+}
