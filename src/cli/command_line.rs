@@ -37,7 +37,7 @@ pub(super) enum Command {
     List(list::List),
     /// Write one member, or the decrypted tar, to standard output
     Cat(cat::Cat),
-    /// Repair a damaged archive into a new file, or get out of it all that is left
+    /// Write a repaired copy of a damaged archive, or salvage its readable files
     ///
     /// The archive itself is never changed. PAR2 files beside it, or a single flipped bit in gzip, give the original. Otherwise the new file is
     /// an archive of all members that came back, also from after the damage, and FILE.members.txt says which are proved. Large archives need
@@ -45,7 +45,7 @@ pub(super) enum Command {
     #[command(
         after_help = "Example: veritar repair backup.tar.gpg --to repaired.tar.gpg --passphrase-file passphrase\n\
         Exit codes: 0 the result is proved, or there is no damage; 1 members are unproved, damaged or missing;\n\
-        2 usage error; 3 probably repaired, or a passphrase is missing; 4 input or output error."
+        2 usage error; 3 probably repaired, a limit was reached, or a passphrase is missing; 4 input or output error."
     )]
     Repair(repair::RepairArgs),
     /// Show what changed between two archives

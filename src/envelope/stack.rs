@@ -26,7 +26,7 @@ pub struct LayerStack {
     /// The formats of the layers, outermost first.
     pub formats: Vec<Format>,
     /// The whole archive, if it was [salvaged](super::salvage).
-    pub salvaged: Option<SalvagedArchive>,
+    pub salvaged: Option<Box<SalvagedArchive>>,
 }
 
 /// The result of opening all layers.

@@ -69,7 +69,7 @@ pub fn walk<S: Sink>(
 pub struct ArchiveReader {
     /// `None` if there is no tar to walk, for the reasons in `outcome`.
     stack: Option<LayerStack>,
-    salvaged: Option<SalvagedArchive>,
+    salvaged: Option<Box<SalvagedArchive>>,
     /// What is known so far.
     outcome: ReadOutcome,
     digests: ArchiveDigests,
@@ -246,7 +246,7 @@ impl ArchiveReader {
     /// The content of the layers, as far as it came back. Only with [`ReadOptions::salvage`].
     #[must_use]
     pub fn salvaged(&self) -> Option<&SalvagedArchive> {
-        self.salvaged.as_ref()
+        self.salvaged.as_deref()
     }
 
     /// Whether it is a file such as a database or a dump, which is read like an archive with one member.

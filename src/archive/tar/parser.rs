@@ -72,6 +72,8 @@ pub struct Parser {
     can_salvage: bool,
     has_salvaged: bool,
     has_whole_input: bool,
+    /// The name in the first member header, if the parser has the whole input.
+    first_name: Vec<u8>,
     /// For the next member: extension headers, their values, and a buffer to join prefix and name.
     pending: Option<PendingExtensions>,
     extensions: Extensions,

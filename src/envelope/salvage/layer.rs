@@ -12,7 +12,7 @@ use veritar_core::{Condition, Depth, Finding, Location, to_u64, to_usize};
 use veritar_io::{MemorySource, Source, leading_zeros};
 
 use super::undo::{Undone, is_foreign_text, text_before_layer};
-use super::{FORMATS, SalvageContext, openpgp, same_bytes, sniff_start};
+use super::{FORMATS, SalvageContext, openpgp, restart, same_bytes, sniff_start};
 use crate::layer::OpenedLayer;
 use crate::layer_report::{Format, Integrity, LayerReport};
 use crate::salvaged::{Collector, Salvaged, TooMuchContent};
@@ -27,6 +27,9 @@ const TRUNCATED: [&Code; 3] = [&code::GZIP_TRUNCATED, &code::COMPRESSED_TRUNCATE
 
 /// A run of this many zeros in a damaged layer is taken for a lost sector.
 const SECTOR_BYTES: usize = 512;
+
+/// A frame with content ends with at most this many zeros. Decoders skip further ones before they report trailing data.
+const MAX_TRAILER_ZEROS: usize = 8;
 
 /// The number of parts that are decoded one by one. Each takes a pass over the rest of the input, and a key derivation
 /// if it is encrypted. This is enough for a year of nightly backups that were appended to one file.
@@ -188,6 +191,7 @@ impl PartsDecoder<'_, '_> {
 
         let end = match format {
             Format::OpenPgp => openpgp::next_message(&input.bytes, self.context)?,
+            Format::Gzip => restart::next_gzip_member(&input.bytes, self.context.limits)?,
             _ => None,
         };
         self.add_damaged(format, &input.slice(0..end.unwrap_or(usize::MAX)), strict)?;
@@ -268,7 +272,9 @@ impl PartsDecoder<'_, '_> {
         }
         // Zeros at the very end are padding. Before another part, they may have replaced one.
         let has_lost_input = input.first_damage(end..next.saturating_add(1)).is_some();
-        if has_lost_input || zeros > 0 && !is_last {
+        let before_end = input.bytes.get(..end).unwrap_or_default();
+        let has_skipped_zeros = before_end.ends_with(&[0; MAX_TRAILER_ZEROS + 1]);
+        if has_lost_input || (zeros > 0 || has_skipped_zeros) && !is_last {
             self.add_gap();
         }
         (!is_last).then_some(next)

@@ -123,7 +123,10 @@ impl<'a> Frame<'a> {
                 let intact_input = damage.filter(|_| !is_window_suspect).and_then(|bytes| block.get(..bytes));
                 let mut intact = decoded.get(..known).unwrap_or_default().to_vec();
                 decode(intact_input.unwrap_or_default(), &mut intact, decoded.len());
-                let intact_bytes = to_u64(intact.len().saturating_sub(known));
+                let mut intact_bytes = to_u64(intact.len().saturating_sub(known));
+                if damage.is_none() && !is_window_suspect {
+                    intact_bytes = last_aligned_header(bytes, block_start);
+                }
                 content.mark_since(block_start.saturating_add(intact_bytes), Condition::Suspect);
                 is_window_suspect = self.is_linked;
             }
@@ -182,6 +185,15 @@ impl<'a> Frame<'a> {
         let sure = possible.filter(|at| self.is_block(*at, 1) || is_before_end(at));
         sure.or_else(|| near.clone().find(is_sure)).or(possible).or_else(|| (near.end..self.input.len()).find(is_sure))
     }
+}
+
+/// The offset in `block` of the last tar header that is still in its place, or 0. Bytes that are lost or added move all
+/// later headers, so the damage comes after this one. The block starts at `block_start` of the content.
+fn last_aligned_header(block: &[u8], block_start: u64) -> u64 {
+    const MAGIC_OFFSET: u64 = 257;
+    let headers =
+        memchr::memmem::find_iter(block, b"ustar").filter_map(|magic| to_u64(magic).checked_sub(MAGIC_OFFSET));
+    headers.take_while(|header| block_start.saturating_add(*header).is_multiple_of(512)).last().unwrap_or(0)
 }
 
 /// Decodes a block, damaged or not, up to `max_bytes` of `output`. `Some(true)` if all of it is valid.

@@ -13,6 +13,7 @@ mod layer;
 mod lz4;
 mod lzip;
 mod openpgp;
+mod restart;
 mod undo;
 mod xz;
 mod zstd;
@@ -150,7 +151,7 @@ pub fn open_salvaged(file: Salvaged, context: &mut SalvageContext<'_>) -> io::Re
 
     let layer = Box::new(DecodedLayer { content: MemorySource::new(archive.content.bytes.clone()), reports });
     let formats = archive.layers.iter().map(|layer| layer.format).collect();
-    Ok(Unwrapped::Readable(LayerStack { layer, depth, formats, salvaged: Some(archive) }))
+    Ok(Unwrapped::Readable(LayerStack { layer, depth, formats, salvaged: Some(Box::new(archive)) }))
 }
 
 /// The format of the layer that `input` starts with.

@@ -91,6 +91,7 @@ impl Undone {
             Alteration::TextBefore { bytes, line } => {
                 format!("{bytes} bytes of text before the data were removed ({line})")
             }
+            Alteration::TextAfter { line, .. } if line == "\"\"" => "white space after the data was removed".to_owned(),
             Alteration::TextAfter { bytes, line } => {
                 format!("{bytes} bytes of text after the data were removed ({line})")
             }
@@ -124,7 +125,7 @@ impl SalvageContext<'_> {
     pub fn undo(&mut self, mut input: Salvaged, depth: Depth, undone: &mut Vec<Undone>) -> io::Result<Salvaged> {
         let is_recognised = sniff_start(&input.bytes).is_some() || (self.is_content)(&input.bytes);
         if !is_recognised {
-            if is_byte_swapped(input.bytes.get(..HEAD_BYTES).unwrap_or(&input.bytes), self.is_header) {
+            if self.is_swapped(input.bytes.get(..HEAD_BYTES).unwrap_or(&input.bytes)) {
                 input = swap_bytes(&input)?;
                 undone.push(Undone::at_start(depth, Alteration::SwappedBytes, true));
             } else if let Some(text) = self.text_before_data(&input.bytes) {
@@ -150,6 +151,12 @@ impl SalvageContext<'_> {
             candidate = shorter;
         }
         Ok(best.unwrap_or(input))
+    }
+
+    /// Whether `head` starts a layer, an archive or a dump after its bytes are swapped back.
+    fn is_swapped(&self, head: &[u8]) -> bool {
+        let swapped = swapped_pairs(head);
+        is_byte_swapped(head, self.is_header) || (self.is_content)(&swapped) || is_armored(&swapped)
     }
 
     /// The text at the start of `input`, if a layer, an archive or a binary database follows it.

@@ -6,18 +6,15 @@ use veritar_archive::WalkSummary;
 use veritar_archive::tar::EndMarker;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Condition, Finding, normalized, to_u64, to_usize};
-use veritar_envelope::{Decoding, Format, Integrity, SalvagedArchive, end_of_intact_data, is_foreign_text};
+use veritar_envelope::{Decoding, Format, Integrity, SalvagedArchive, end_of_intact_data};
 
 use super::duplicates::{Renaming, resolve_duplicates};
 use super::evidence::{Evidence, RECORD_BYTES};
 use super::expected::{ExpectedMembers, ListCollector};
-use super::survey::{Comparison, MemberFacts, Survey, walk_content};
+use super::survey::{Comparison, MemberFacts, Survey, TRAILING_DATA, is_trailing_text, walk_content};
 use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::settle::ReadOutcome;
-
-/// The findings for data after the end of an archive.
-pub(super) const TRAILING_DATA: [&Code; 2] = [&code::TAR_TRAILING, &code::CPIO_TRAILING];
 
 /// The findings which show that the zeros after the last member are no ordinary end.
 const IRREGULAR_END: [&Code; 3] = [&code::TAR_TRAILING, &code::TAR_ZEROS_AT_END, &code::TAR_LONG_PADDING];
@@ -87,7 +84,7 @@ pub fn assess_members(
     }
 
     let (outcome, survey) =
-        walk_content(archive, Survey::new(&proof, [expected, &lists_in_archive], options), options)?;
+        walk_content(archive, Survey::new(input, &proof, [expected, &lists_in_archive], options), options)?;
     let walk_limit = outcome.all_findings().find(|finding| finding.code == &code::LIMIT_REACHED);
     let mut assessment = Assessment {
         members: Vec::new(),
@@ -132,7 +129,10 @@ pub fn assess_members(
     let differs = |member: &AssessedMember| {
         matches!(member.facts.comparison, Comparison::Mismatch(_)) && member.condition == Condition::Damaged
     };
+    let has_moved_bytes = has_finding(&outcome, &[&code::TAR_PADDING, &code::TAR_PARTIAL_BLOCK])
+        && assessment.members.iter().any(|member| member.condition >= Condition::Suspect);
     assessment.is_damaged |= has_errors
+        || has_moved_bytes
         || !assessment.missing.is_empty()
         || assessment.members.iter().any(differs)
         || outcome.all_findings().any(|finding| may_hide_members(finding, input));
@@ -186,5 +186,5 @@ fn may_hide_members(finding: &Finding, input: &[u8]) -> bool {
     let has_own_end = data.ends_with(&[0; 1024]);
     let fills_record = to_u64(data.len()) < RECORD_BYTES && to_u64(input.len()).is_multiple_of(RECORD_BYTES);
     let is_leftover = finding.code == &code::TAR_TRAILING && fills_record && !has_own_end;
-    data.is_empty() || !is_leftover && !is_foreign_text(data)
+    data.is_empty() || !is_leftover && !is_trailing_text(finding, input)
 }

@@ -5,10 +5,11 @@ use std::io::Read;
 use veritar_archive::NoContent;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, SecretProvider, to_u64};
-use veritar_envelope::Integrity;
+use veritar_envelope::{Format, Integrity};
 use veritar_io::CHUNK_BYTES;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 
+use super::survey::TRAILING_DATA;
 use crate::archive::Archive;
 use crate::compare::Record;
 use crate::digest::DigestHasher;
@@ -20,8 +21,14 @@ use crate::settle::ReadOutcome;
 use crate::verification::{VerifyOptions, verify};
 
 /// The warnings for bytes that no reader uses. They may have replaced members, or be the remains of members.
-const UNEXPLAINED_BYTES: [&Code; 4] =
-    [&code::COMPRESSED_ZEROS, &code::CPIO_ZEROS, &code::CPIO_TRAILING, &code::TAR_TRAILING];
+const UNEXPLAINED_BYTES: [&Code; 6] = [
+    &code::COMPRESSED_ZEROS,
+    &code::CPIO_ZEROS,
+    &code::CPIO_TRAILING,
+    &code::TAR_TRAILING,
+    &code::TAR_PADDING,
+    &code::TAR_PARTIAL_BLOCK,
+];
 
 /// The result of reading the layers and headers of an archive, without salvaging.
 pub(super) struct Check {
@@ -46,6 +53,11 @@ impl Check {
         self.outcome.layers.iter().any(|layer| layer.integrity == Integrity::Verified)
     }
 
+    /// Whether the content is a single file, such as a dump.
+    pub(super) fn is_single_file(&self) -> bool {
+        self.outcome.summary.is_some_and(|summary| summary.format == Format::File)
+    }
+
     /// Whether the archive differs from a recorded digest.
     pub(super) fn has_other_digest(&self) -> bool {
         self.damage.iter().any(|finding| finding.code == &code::SOURCE_DIGEST)
@@ -54,6 +66,11 @@ impl Check {
     /// Whether the archive itself shows no damage, whatever a recorded digest says.
     pub(super) fn is_readable(&self) -> bool {
         self.damage.iter().all(|finding| finding.code == &code::SOURCE_DIGEST)
+    }
+
+    /// Whether other data follows the end of the tar or cpio archive.
+    pub(super) fn has_trailing_data(&self) -> bool {
+        self.outcome.findings.iter().any(|finding| TRAILING_DATA.contains(&finding.code))
     }
 
     /// The warnings about bytes that no reader uses.

@@ -33,8 +33,11 @@ impl Evidence<'_> {
     /// The condition of each member.
     pub(super) fn conditions(&self) -> Vec<Condition> {
         // Some old programs fill the padding of every member with leftovers.
-        let with_leftovers = |member: &&MemberFacts| member.has_data_in_padding && member.follower == Follower::Header;
-        let is_padding_reliable = self.members.iter().filter(with_leftovers).count() <= self.members.len() / 2;
+        let has_leftovers =
+            |member: &&MemberFacts| member.has_data_in_padding && member.follower != Follower::OtherBytes;
+        let with_leftovers = self.members.iter().filter(has_leftovers).count();
+        let with_content = self.members.iter().filter(|member| !member.content.is_empty()).count();
+        let is_padding_reliable = with_leftovers < 2 || with_leftovers * 2 <= with_content;
 
         let may_be_nested = self.possibly_nested_members();
         let conditions = self.members.iter().enumerate().map(|(index, member)| {
@@ -84,8 +87,11 @@ impl Evidence<'_> {
         if member.content.is_empty() || self.is_damage_after(member, by_layers) {
             return Condition::Proved;
         }
-        if member.has_data_in_padding && (is_padding_reliable || member.follower != Follower::Header) {
+        if member.has_data_in_padding && member.follower == Follower::OtherBytes {
             return Condition::Damaged;
+        }
+        if member.has_data_in_padding && is_padding_reliable {
+            return Condition::Suspect;
         }
 
         // Zeros that replace the end of a member, or that move into it from its padding, change its last byte.

@@ -210,7 +210,11 @@ impl<F: NewFile> Job<'_, F> {
         if let Some(limit) = check.only_limit().filter(|_| !self.has_changed) {
             return Ok(Repaired::Limited(limit.clone()));
         }
-        if !check.damage.is_empty() {
+        // Whether data after the end of an archive is an error depends on its rule set.
+        if check.damage.is_empty() && check.has_trailing_data() {
+            self.add_content_errors()?;
+        }
+        if !self.damage.is_empty() {
             let methods: [fn(&mut Self, &Check) -> Attempt<F>; 3] = [Self::restore_start, Self::undo, Self::flip_bit];
             for method in methods {
                 if let Some(repaired) = method(self, &check)? {

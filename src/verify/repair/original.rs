@@ -107,11 +107,11 @@ impl<F: NewFile> Job<'_, F> {
             (DigestMatch::Different, _) => return self.undo_line_feeds_by_digest(file, undone),
             // With a listing, the members are compared with it.
             (DigestMatch::NotRecorded, Some(new)) if is_clean(&new) && self.request.expected.is_empty() => {
-                if is_covered_by_checksums(&new) {
-                    UndoEvidence::Checksums
-                } else {
-                    UndoEvidence::Structure
+                // A dump has no headers, so only the check of its content shows whether more is wrong.
+                if new.is_single_file() && self.has_content_errors(file.clone())? {
+                    return Ok(None);
                 }
+                if is_covered_by_checksums(&new) { UndoEvidence::Checksums } else { UndoEvidence::Structure }
             }
             _ => return Ok(None),
         };

@@ -13,9 +13,6 @@ use crate::compare::Record;
 use crate::options::ReadOptions;
 use crate::parity::{Parity, ParityAssessment, ParityError};
 
-/// File systems round times to up to this interval.
-const TIME_TOLERANCE: Duration = Duration::from_secs(2);
-
 /// A repair with PAR2 files. `verify` tries it, too, so that it never recommends one that `repair` refuses.
 pub(crate) struct ParityRepair<'a> {
     pub(crate) parity: &'a Parity,
@@ -59,7 +56,7 @@ impl ParityRepair<'_> {
             damaged: self.damaged,
             restored: &restored,
             has_intact_block: assessment.damaged_blocks < assessment.blocks,
-            was_modified_later: self.was_modified_later(),
+            modified_after: self.modified_after().unwrap_or_default(),
             options: self.options,
         };
         Ok(match (check.compare(secrets), digest) {
@@ -71,10 +68,10 @@ impl ParityRepair<'_> {
         })
     }
 
-    /// Whether the archive was modified after its PAR2 files were written. Bit rot does not change the time of a file.
-    fn was_modified_later(&self) -> bool {
-        let written = self.parity.files().filter_map(ArchivePath::modified).max();
-        self.archive.modified().zip(written).is_some_and(|(modified, written)| modified > written + TIME_TOLERANCE)
+    /// How long after its PAR2 files the archive was modified. Bit rot does not change the time of a file.
+    fn modified_after(&self) -> Option<Duration> {
+        let written = self.parity.files().filter_map(ArchivePath::modified).max()?;
+        self.archive.modified()?.duration_since(written).ok()
     }
 }
 
@@ -101,7 +98,7 @@ impl<F: NewFile> Job<'_, F> {
         (self.request.progress)("comparing the archive with its PAR2 files");
 
         let passes_own_checks =
-            check.is_verified() && check.damage.is_empty() && check.unexplained_bytes().count() == 0;
+            check.is_verified() && check.damage.is_empty() && check.unexplained_bytes().next().is_none();
         if passes_own_checks || DigestMatch::of(&*self.file, records) == DigestMatch::Same {
             if !parity.assess(&self.file)?.is_intact {
                 let evidence = if passes_own_checks { "passes its own checks" } else { "has its recorded digest" };

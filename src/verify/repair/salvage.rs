@@ -24,11 +24,10 @@ const TEXT_SAMPLE_BYTES: usize = 1 << 20;
 
 impl<F: NewFile> Job<'_, F> {
     pub(super) fn salvage(&mut self, check: &Check) -> Result<Repaired<F>, RepairError> {
-        let is_single_file = check.outcome.summary.is_some_and(|summary| summary.format == Format::File);
         let is_explained = check.is_readable() && check.unexplained_bytes().next().is_none();
         if check.is_verified() && is_explained && self.request.expected.is_empty() {
             // A dump can have been converted before it was compressed.
-            if !self.add_content_errors()? || !is_single_file {
+            if !self.add_content_errors()? || !check.is_single_file() {
                 return Ok(Repaired::Intact { is_checked: true });
             }
         }
@@ -46,10 +45,12 @@ impl<F: NewFile> Job<'_, F> {
             self.undo_conversion_of_dump(&mut archive, &mut assessment)?;
         }
 
-        assessment.is_damaged |= self.has_changed && !check.is_verified() || !check.is_readable();
+        let has_unexplained_change = self.has_changed && !check.is_verified();
+        let has_forbidden_tail = check.has_trailing_data() && !self.damage.is_empty();
+        assessment.is_damaged |= has_unexplained_change || has_forbidden_tail || !check.is_readable();
         if !assessment.is_damaged && is_open {
             self.add_content_errors()?;
-            self.notes.extend(check.unexplained_bytes().map(|warning| warning.message.clone()));
+            self.notes.extend(check.unexplained_bytes().take(1).map(|warning| warning.message.clone()));
             return Ok(Repaired::Intact {
                 is_checked: check.is_verified() || assessment.certainty == Certainty::Proved,
             });
@@ -68,13 +69,19 @@ impl<F: NewFile> Job<'_, F> {
     }
 
     /// Adds the errors that only the checks of dumps and databases find. Returns whether there are any.
-    fn add_content_errors(&mut self) -> Result<bool, RepairError> {
+    pub(super) fn add_content_errors(&mut self) -> Result<bool, RepairError> {
         let options = self.request.options;
         let errors = errors_in_file(self.archive(options), options, self.secrets)?.findings;
         let has_errors = !errors.is_empty();
         self.damage.retain(|finding| !errors.contains(finding));
         self.damage.extend(errors);
         Ok(has_errors)
+    }
+
+    /// Whether a full verification of `file` finds errors.
+    pub(super) fn has_content_errors(&mut self, file: Bytes) -> Result<bool, RepairError> {
+        let file = Archive::from_source("", Box::new(MemorySource::new(file)));
+        Ok(!errors_in_file(file, self.request.options, self.secrets)?.findings.is_empty())
     }
 
     /// Undoes the conversion of line feeds in a dump or database, if its checks fail before and pass afterwards.
@@ -85,11 +92,9 @@ impl<F: NewFile> Job<'_, F> {
     ) -> Result<(), RepairError> {
         let depth = archive.layers.iter().fold(Depth::default(), |depth, _| depth.inner());
         let Some((restored, conversion)) = undo_line_feeds(&archive.content, depth)? else { return Ok(()) };
-        let mut passes = |content: &Bytes| {
-            let file = Archive::from_source("", Box::new(MemorySource::new(content.clone())));
-            errors_in_file(file, self.request.options, self.secrets).map(|outcome| outcome.findings.is_empty())
-        };
-        if passes(&archive.content.bytes)? || !passes(&restored.bytes)? {
+        if !self.has_content_errors(archive.content.bytes.clone())?
+            || self.has_content_errors(restored.bytes.clone())?
+        {
             return Ok(());
         }
 

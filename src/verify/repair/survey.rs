@@ -4,8 +4,8 @@ use std::ops::{ControlFlow, Range};
 
 use veritar_archive::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink};
 use veritar_core::code::{self, Code};
-use veritar_core::{Condition, Entry, EntryKind, Finding, KnownSecrets, Timestamp, normalized};
-use veritar_envelope::{Proof, SalvagedArchive};
+use veritar_core::{Condition, Entry, EntryKind, Finding, KnownSecrets, Timestamp, normalized, to_usize};
+use veritar_envelope::{Proof, SalvagedArchive, is_foreign_text};
 use veritar_io::{Chunk, MemorySource};
 use veritar_probe::{ChecksumAlgorithms, ChecksumHasher};
 
@@ -25,6 +25,9 @@ const POSSIBLE_LOSS: [&Code; 6] = [
     &code::CPIO_TRAILING,
     &code::CPIO_ZEROS,
 ];
+
+/// The findings for data after the end of an archive.
+pub(super) const TRAILING_DATA: [&Code; 2] = [&code::TAR_TRAILING, &code::CPIO_TRAILING];
 
 /// What follows the content of a member and its padding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,8 +91,15 @@ pub(super) fn walk_content<S: Sink>(
     Ok(walk(content, sink, &options, &mut KnownSecrets::default())?.settle().into_parts())
 }
 
+/// Whether a finding is about text after the end of the archive, such as a log.
+pub(super) fn is_trailing_text(finding: &Finding, input: &[u8]) -> bool {
+    let data = finding.location.offset.and_then(|offset| input.get(to_usize(offset)..)).unwrap_or_default();
+    TRAILING_DATA.contains(&finding.code) && !data.is_empty() && is_foreign_text(data)
+}
+
 /// The sink that records the facts.
 pub(super) struct Survey<'a> {
+    input: &'a [u8],
     proof: &'a Proof,
     /// The lists of digests, with the most trusted first.
     lists: [&'a ExpectedMembers; 2],
@@ -106,8 +116,14 @@ pub(super) struct Survey<'a> {
 }
 
 impl<'a> Survey<'a> {
-    pub(super) fn new(proof: &'a Proof, lists: [&'a ExpectedMembers; 2], options: &ReadOptions) -> Self {
+    pub(super) fn new(
+        input: &'a [u8],
+        proof: &'a Proof,
+        lists: [&'a ExpectedMembers; 2],
+        options: &ReadOptions,
+    ) -> Self {
         Self {
+            input,
             proof,
             lists,
             members: Vec::new(),
@@ -218,7 +234,7 @@ impl Sink for Survey<'_> {
     }
 
     fn finding(&mut self, finding: &Finding) {
-        self.has_gap |= POSSIBLE_LOSS.contains(&finding.code);
+        self.has_gap |= POSSIBLE_LOSS.contains(&finding.code) && !is_trailing_text(finding, self.input);
         if [&code::TAR_HEADER, &code::CPIO_HEADER].contains(&finding.code) {
             self.set_follower(Follower::OtherBytes);
         }

@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use veritar_core::{Condition, SecretProvider, escaped_short, to_u64, to_usize};
@@ -29,6 +30,15 @@ const MAX_SEARCHED_HEADERS: usize = 8;
 /// The number of messages in a file that are compared.
 const MAX_MESSAGES: usize = 1000;
 
+/// File systems round times to up to this interval.
+const TIME_RESOLUTION: Duration = Duration::from_secs(2);
+
+/// An archive that was modified this long after its PAR2 files may be the next backup. Copying both takes less.
+const MIN_BACKUP_INTERVAL: Duration = Duration::from_secs(60 * 60);
+
+/// The number of bytes in a trailer that are taken for damage. Another checksum differs in more.
+const MAX_DAMAGED_TRAILER_BYTES: usize = 2;
+
 /// How the restored file relates to the damaged archive. The messages give the reason.
 pub(super) enum Version {
     Same,
@@ -41,51 +51,75 @@ pub(super) struct VersionCheck<'a> {
     pub(super) restored: &'a Bytes,
     /// Whether the damaged archive has any block of the restored file.
     pub(super) has_intact_block: bool,
-    /// Whether the archive was modified after the PAR2 files were written.
-    pub(super) was_modified_later: bool,
+    /// How long after the PAR2 files the archive was modified.
+    pub(super) modified_after: Duration,
     pub(super) options: &'a ReadOptions,
 }
 
 impl VersionCheck<'_> {
     pub(super) fn compare(&self, secrets: &mut dyn SecretProvider) -> Version {
-        let is_truncated_or_zeroed = self.restored.starts_with(without_final_zeros(self.damaged));
-        if is_truncated_or_zeroed {
-            return Version::Same;
-        }
-
         let format = sniff(self.restored.get(..4096).unwrap_or(self.restored));
         if format == Some(Format::OpenPgp) && message_starts(self.restored).next().is_some() {
             return self.compare_messages();
         }
-        let has_same_size = self.damaged.len() == self.restored.len();
         let has_same_trailer = format.is_some() && trailer(self.damaged) == trailer(self.restored);
-        if has_same_size && has_same_trailer {
+        if has_same_trailer && self.damaged.len() == self.restored.len() {
             return Version::Same;
         }
 
+        let is_truncated_or_zeroed = self.restored.starts_with(without_final_zeros(self.damaged));
+        let by_content = match is_truncated_or_zeroed {
+            true => Version::Same,
+            false => self.compare_contents(has_same_trailer, secrets),
+        };
+        // The difference to an earlier backup may be in the part that is lost.
+        let is_recent = self.modified_after > MIN_BACKUP_INTERVAL && !has_same_trailer;
+        if is_recent && matches!(by_content, Version::Same) { modified_later() } else { by_content }
+    }
+
+    fn compare_contents(&self, has_same_trailer: bool, secrets: &mut dyn SecretProvider) -> Version {
         let Some(restored) = Contents::of(self.restored, self.options, secrets) else {
             return Version::Unknown("their content could not be compared with that of the archive".to_owned());
         };
-        if restored.assessment.has_members() {
-            let damaged = Contents::of(self.damaged, self.options, secrets);
-            return damaged.map_or_else(|| self.by_shared_bytes(), |damaged| self.compare_members(&damaged, &restored));
+        if !restored.assessment.has_members() {
+            return self.compare_single_files(has_same_trailer);
         }
+        let Some(damaged) = Contents::of(self.damaged, self.options, secrets) else { return self.by_shared_bytes() };
 
+        let by_members = self.compare_members(&damaged, &restored);
+        let has_trailer = !damaged.archive.layers.is_empty() && !damaged.assessment.has_gap_at_end;
+        if matches!(by_members, Version::Same) && has_trailer && self.has_other_checksum() {
+            return Version::Unknown("the archive ends with another checksum than the file that they describe".into());
+        }
+        by_members
+    }
+
+    fn compare_single_files(&self, has_same_trailer: bool) -> Version {
         let appended = self.damaged.strip_prefix(&**self.restored);
         if appended.is_some_and(|rest| sniff(rest.get(..4096).unwrap_or(rest)).is_some()) {
-            return Version::Other("further compressed or encrypted data was appended to the archive".to_owned());
-        }
-        if has_same_trailer {
+            Version::Other("further compressed or encrypted data was appended to the archive".to_owned())
+        } else if has_same_trailer {
             Version::Same
-        } else if !has_same_size {
+        } else if self.damaged.len() != self.restored.len() {
             Version::Unknown(
                 "the archive has another size, and no headers that show whether it was written again".into(),
             )
-        } else if self.was_modified_later {
-            Version::Unknown("the archive was modified after they were written".to_owned())
+        } else if self.modified_after > TIME_RESOLUTION {
+            modified_later()
         } else {
             self.by_shared_bytes()
         }
+    }
+
+    /// Whether a compressed archive differs in its trailer and also long before it. Other content changes both.
+    fn has_other_checksum(&self) -> bool {
+        let (damaged, restored) = (trailer(self.damaged), trailer(self.restored));
+        let pairs = damaged.iter().rev().zip(restored.iter().rev());
+        let different = pairs.filter(|(damaged, restored)| damaged != restored && **damaged != 0).count();
+        let before_trailer = &self.restored[..self.restored.len().saturating_sub(16 * TRAILER_BYTES)];
+        different > MAX_DAMAGED_TRAILER_BYTES
+            && !self.damaged.starts_with(before_trailer)
+            && memchr::memmem::rfind(self.damaged, restored).is_none()
     }
 
     /// Each encryption gives other bytes, so two files with the same start of a message have the same content.
@@ -147,6 +181,10 @@ impl VersionCheck<'_> {
         }
         Version::Unknown("the archive has no block of the file that they describe".to_owned())
     }
+}
+
+fn modified_later() -> Version {
+    Version::Unknown("the archive was modified after they were written".to_owned())
 }
 
 fn new_member(member: &AssessedMember, description: &str) -> Version {

@@ -459,3 +459,21 @@ fn status_reports_are_valid() {
     let (_, printed, _) = run(&["schema", "status"]);
     assert_eq!(serde_json::from_str::<Value>(&printed).unwrap(), schema);
 }
+
+#[test]
+fn repair_reports_are_valid() {
+    let directory = crate::support::scratch();
+    let archives =
+        ["good/ucp-mke-3.4.5.tar", "bad/zstd-truncated.tar.zst", "bad/xz-trailing.tar.xz", "bad/xz-index.tar.xz"];
+    let repair = |archive: &str| -> Value {
+        let new = directory.path().join(archive.replace('/', "-"));
+        let (_, out, _) = run(&["repair", "--format", "json", &at(archive), "--to", new.to_str().unwrap()]);
+        serde_json::from_str(&out).unwrap()
+    };
+    let values = archives.map(repair);
+    let schema = serde_json::from_str(&run(&["schema", "repair"]).1).unwrap();
+    for (value, error) in values.iter().zip(validate_all("repair_reports_are_valid", &schema, &values)) {
+        assert_eq!(error, None, "{value:#}");
+    }
+    assert!(values.iter().any(|value| value["members"][0].is_object()));
+}

@@ -13,9 +13,14 @@ impl Parser {
 
     /// Ends the member whose header starts `input` early if the next header lies inside it, because bytes are lost.
     pub(super) fn end_at_early_header(&mut self, input: &[u8]) {
+        if self.byte_counts.members == 1 {
+            self.first_name = RawHeader::first(input).map(RawHeader::name).unwrap_or_default().to_vec();
+        }
         let State::AwaitingPayload { remaining } = self.state else { return };
         let payload = input.get(BLOCK_BYTES..).unwrap_or_default();
-        let Some(next) = early_header(payload, to_usize(remaining)).filter(|_| !self.is_sparse) else { return };
+        let size = to_usize(remaining);
+        let next = early_header(payload, size).or_else(|| restart(payload, size, &self.first_name));
+        let Some(next) = next.filter(|_| !self.is_sparse) else { return };
         let (present, padding) = (remaining.min(to_u64(next)), to_u64(next).saturating_sub(remaining));
         self.report(self.offset.saturating_add(to_u64(next)), AnomalyKind::ShortMember { size: remaining, present });
         self.state = State::AwaitingPayload { remaining: present };
@@ -65,6 +70,30 @@ fn early_header(payload: &[u8], size: usize) -> Option<usize> {
         }
         from = last.saturating_add(BLOCK_BYTES);
     }
+}
+
+/// Where a second run of a backup begins in a payload of `size`, after the first run was killed there. The end of the
+/// payload can then meet a header of the second run by chance, so that the member looks complete. But the members of
+/// the second run lead up to that header without an end-of-archive marker.
+///
+/// A part of a tar that `split` has cut can look the same. It consists of whole blocks, so in a payload of such a size,
+/// the second run must start with the `first_name` again.
+fn restart(payload: &[u8], size: usize, first_name: &[u8]) -> Option<usize> {
+    let expected = size.checked_next_multiple_of(BLOCK_BYTES)?;
+    let is_restart = |block: &[u8]| {
+        let has_fitting_name = |header: RawHeader<'_>| size != expected || header.name() == first_name;
+        let has_magic = block.get(257..262) == Some(b"ustar");
+        has_magic && RawHeader::first(block).is_some_and(|header| has_fitting_name(header) && header.is_valid())
+    };
+    let start = payload.get(..expected)?.chunks(BLOCK_BYTES).position(is_restart)?.checked_mul(BLOCK_BYTES)?;
+
+    let mut next = start;
+    while next < expected {
+        let header = RawHeader::first(payload.get(next..)?).filter(|header| header.is_valid())?;
+        let bytes = to_usize(header.size().ok()?.unsigned()?).checked_next_multiple_of(BLOCK_BYTES)?;
+        next = next.checked_add(BLOCK_BYTES)?.checked_add(bytes)?;
+    }
+    (next == expected).then_some(start)
 }
 
 fn next_header(input: &[u8], from: usize) -> Option<usize> {

@@ -181,7 +181,7 @@ impl Joiner {
             if let Some((tar, (name, _))) = unfinished.zip(previous) {
                 self.report(
                     &code::VOLUME_SEQUENCE,
-                    format!("the volume after {name} is missing: it follows {}", tar.describe()),
+                    format!("the volume after {name} is missing: {name} is {}", tar.describe()),
                 );
             }
             return Ok(false);

@@ -127,8 +127,9 @@ fn add_written(text: &mut Text, finished: &Finished<'_>, written: &WrittenFile) 
 /// The error that says most. A known cause explains the other errors, and a key that opened the archive was not wrong.
 fn main_damage<'a>(damage: &'a [Finding], written: &WrittenFile) -> Option<&'a Finding> {
     let has_key = written.new_archive().is_some_and(|new| new.is_encrypted);
-    let is_about_key = |finding: &Finding| finding.code == &code::OPENPGP_PASSPHRASE_WRONG || lacks_secret(finding);
-    let relevant = damage.iter().filter(|finding| !lacks_secret(finding) && !(has_key && is_about_key(finding)));
+    let is_misleading =
+        |finding: &Finding| lacks_secret(finding) || has_key && finding.code == &code::OPENPGP_PASSPHRASE_WRONG;
+    let relevant = damage.iter().filter(|finding| !is_misleading(finding));
     relevant.min_by_key(|finding| finding.code.area() != "mangled")
 }
 

@@ -11,7 +11,7 @@ use std::io;
 use veritar_core::to_u64;
 
 use super::codes::{DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY, find_block};
-use super::doubt::{DOUBT, Doubt, OddityCluster};
+use super::doubt::{DOUBT, Doubt, GAP_MARGIN_BYTES, OddityCluster};
 
 /// How far a copy can reach back.
 pub const DEFLATE_WINDOW: usize = 32 << 10;
@@ -299,8 +299,12 @@ impl<'a> Decoder<'a> {
             // The last copy can be longer than the gap.
             let after = self.output.split_off(index(gap.end).min(self.output.len()));
             self.output.truncate(index(gap.start).max(self.passed_on));
+            let flag = if self.doubt.is_some() { DOUBT } else { 0 };
+            self.output.iter_mut().rev().take(GAP_MARGIN_BYTES).for_each(|byte| *byte = flagged(*byte, flag));
             self.output.extend(marks(gap.bytes));
-            self.output.extend(after);
+            self.output.extend(after.into_iter().map(|byte| flagged(byte, flag)));
+            let position = self.position();
+            self.doubt.iter_mut().for_each(|doubt| doubt.gap_before(position));
             self.unlikely = None;
         }
     }

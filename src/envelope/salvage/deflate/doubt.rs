@@ -20,10 +20,13 @@ const RESYNC_BYTES: u64 = 64;
 /// there is damage before them. A single one also occurs where a compressor was flushed.
 const CLUSTER_BYTES: u64 = 32 << 10;
 
+/// The search for a gap finds its place only roughly, so this many bytes on each side of it are doubtful.
+pub(super) const GAP_MARGIN_BYTES: usize = 512;
+
 /// What is known about the distance between the content before and after the damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Alignment {
-    /// The length in the trailer is right, so copies across the damage are right.
+    /// The length in the trailer is right, so copies across the damage are right, unless they look wrong.
     Kept,
     /// A gap with the missing length was inserted. Copies across it are right, unless they still look wrong.
     Restored,
@@ -55,13 +58,15 @@ pub(super) struct Doubt<'a> {
     next_damage: (u64, u64),
     /// Copies from before this position of the output are doubtful.
     sources_before: u64,
+    /// All bytes before this position of the output are doubtful, because they follow a gap closely.
+    margin_end: u64,
     oddities: OddityCluster,
 }
 
 impl<'a> Doubt<'a> {
     pub(super) fn new(input: &'a Proof, alignment: Alignment, start_bit: usize) -> Self {
         let oddities = OddityCluster::default();
-        let mut doubt = Self { input, alignment, next_damage: (0, 0), sources_before: 0, oddities };
+        let mut doubt = Self { input, alignment, next_damage: (0, 0), sources_before: 0, margin_end: 0, oddities };
         doubt.find_damage_from(to_u64(start_bit >> 3));
         doubt
     }
@@ -80,14 +85,11 @@ impl<'a> Doubt<'a> {
     #[inline]
     pub(super) fn token_flag(&mut self, bit: usize, position: u64) -> u16 {
         let offset = to_u64(bit >> 3);
-        if offset < self.next_damage.0 {
-            return 0;
-        }
         while offset >= self.next_damage.1.saturating_add(RESYNC_BYTES) {
             self.find_damage_from(self.next_damage.1);
         }
         if offset < self.next_damage.0 {
-            return 0;
+            return if position < self.margin_end { DOUBT } else { 0 };
         }
         self.damage_before(position);
         DOUBT
@@ -106,6 +108,11 @@ impl<'a> Doubt<'a> {
         }
     }
 
+    /// Records that a gap was inserted before `position` of the output.
+    pub(super) fn gap_before(&mut self, position: u64) {
+        self.margin_end = position.saturating_add(to_u64(GAP_MARGIN_BYTES));
+    }
+
     /// Whether an invalid block is the best evidence for the place of the damage.
     pub(super) fn is_place_unknown(&self) -> bool {
         self.alignment != Alignment::Restored
@@ -113,8 +120,7 @@ impl<'a> Doubt<'a> {
 
     /// Records that the copy before `position` could have been longer, although none of its bytes is doubtful.
     pub(super) fn add_oddity(&mut self, position: u64) {
-        let counts = matches!(self.alignment, Alignment::Unknown | Alignment::Restored);
-        if counts && self.oddities.add(position).is_some() {
+        if self.alignment != Alignment::Truncated && self.oddities.add(position).is_some() {
             self.sources_before = position;
         }
     }
