@@ -278,6 +278,22 @@ fn probes_page_is_up_to_date() {
 }
 
 #[test]
+fn limits_page_is_up_to_date() {
+    let mut page = String::from(include_str!("tidy/limits-introduction.md"));
+    page.push_str("\n| name | default | what it limits |\n|---|--:|---|\n");
+    for (name, default, about) in veritar_core::Limits::ALL {
+        let is_size = *default > 0 && (name.contains("bytes") || name.contains("memory"));
+        let units = [(1_000_000_000, "GB"), (1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+        let default = match units.into_iter().find(|(bytes, _)| is_size && default.is_multiple_of(*bytes)) {
+            Some((bytes, unit)) => format!("{} {unit}", default / bytes),
+            None => default.to_string(),
+        };
+        writeln!(page, "| `{name}` | {default} | {} |", about.trim()).unwrap();
+    }
+    check_page("limits.md", &page);
+}
+
+#[test]
 fn every_probe_has_a_test_module() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/probe");
     let modules: Vec<String> = std::fs::read_dir(folder)

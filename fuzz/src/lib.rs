@@ -8,10 +8,12 @@ mod documents;
 mod gzip;
 mod nested;
 mod openpgp;
+mod par2;
 mod pieces;
 mod pki;
 mod raft;
 mod rules;
+mod salvage;
 mod tarball;
 mod verify;
 
@@ -22,9 +24,11 @@ pub use documents::{probe_database, probe_json, probe_registry};
 pub use gzip::gzip;
 pub use nested::probe_nested;
 pub use openpgp::{armor, openpgp};
+pub use par2::par2;
 pub use pki::probe_pki;
 pub use raft::probe_raft;
 pub use rules::rule_file;
+pub use salvage::salvage;
 pub use tarball::{tar_differential, tar_frames};
 pub use verify::verify_archive;
 

@@ -94,6 +94,26 @@ fn verify_archive() {
     run_on_files(CORPUS, &[], veritar_fuzz::verify_archive);
 }
 
+#[test]
+fn salvage() {
+    run_on_files(CORPUS, &[], veritar_fuzz::salvage);
+}
+
+/// A set with one recovery block: complete, and with a changed byte.
+#[test]
+fn par2() {
+    let archive = b"content of the archive".repeat(20);
+    let layout = veritar_verify::ParityLayout::new("a", archive.len() as u64, "5%".parse().unwrap());
+    let mut volume = std::io::Cursor::new(Vec::new());
+    veritar_verify::write_parity(&&archive[..], &layout, &mut volume, 1, &mut |_| Ok(())).unwrap();
+    let seed = [&archive[1..], volume.get_ref()].concat();
+    for at in (0..seed.len()).step_by(7) {
+        let mut changed = seed.clone();
+        changed[at] ^= 4;
+        veritar_fuzz::par2(&changed);
+    }
+}
+
 /// Keys and certificates: complete, truncated, with a changed byte, and as DER.
 #[test]
 fn probe_pki() {

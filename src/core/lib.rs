@@ -29,6 +29,7 @@
 //! assert!(!finding.message.contains('\n'));
 //! ```
 
+mod budget;
 mod checksum;
 pub mod code;
 mod condition;
@@ -43,6 +44,7 @@ mod padding;
 mod secret;
 mod text;
 
+pub use budget::{Budget, Meter};
 pub use checksum::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, bytes_from_hex, unix_name};
 pub use condition::Condition;
 pub use entry::{Attribute, Entry, EntryKind, Timestamp, UNKNOWN_SIZE, known_size, normalized, parent_path};

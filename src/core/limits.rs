@@ -3,18 +3,27 @@
 
 use std::fmt;
 
+use crate::budget::Budget;
+
 macro_rules! limits {
     ($($(#[doc = $doc:literal])+ $field:ident : $name:literal = $value:expr;)+) => {
         /// The limits of one run. Sizes are in bytes.
-        #[derive(Debug, Clone, PartialEq, Eq)]
+        #[derive(Clone, PartialEq, Eq)]
         #[non_exhaustive]
         pub struct Limits {
             $($(#[doc = $doc])+ pub $field: u64,)+
+            budget: Budget,
+        }
+
+        impl fmt::Debug for Limits {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.debug_struct("Limits")$(.field(stringify!($field), &self.$field))+.finish()
+            }
         }
 
         impl Default for Limits {
             fn default() -> Self {
-                Self { $($field: $value,)+ }
+                Self { $($field: $value,)+ budget: Budget::default() }
             }
         }
 
@@ -29,6 +38,20 @@ macro_rules! limits {
             pub fn adjusted(mut self, change: impl FnOnce(&mut Self)) -> Self {
                 change(&mut self);
                 self
+            }
+
+            /// The share in a budget that everything is charged to which is read with these limits.
+            #[doc(hidden)]
+            #[must_use]
+            pub fn budget(&self) -> &Budget {
+                &self.budget
+            }
+
+            /// The same limits with another share in a budget.
+            #[doc(hidden)]
+            #[must_use]
+            pub fn with_budget(&self, budget: Budget) -> Self {
+                Self { budget, ..self.clone() }
             }
 
             /// Name, value and default of every limit that differs from its default.
@@ -88,6 +111,16 @@ limits! {
     ratio: "ratio" = 1_000;
     /// Decompressed bytes of one layer in excess of `ratio`. Zeros count a thirty-second, so 32 GiB of them are allowed at once.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
+    /// Decompressed bytes of all inner archives and image layers together, in excess of `ratio` times the bytes read of the file. Zeros count half. It also applies to each inner layer of compression, where zeros count a sixteenth. A larger `ratio-after-bytes` applies instead.
+    budget_bytes: "budget-bytes" = 2 * GIB;
+    /// Inner archives, compressed members and image layers that are opened, in addition to one for every 16 bytes read of the file.
+    inner_archives: "inner-archives" = 25_000;
+    /// Bytes that salvaging keeps in memory and in `TMPDIR` at a time, in excess of `ratio` times the size of the file.
+    temporary_bytes: "temporary-bytes" = GIB;
+    /// Work that salvaging spends on searches and failed attempts, counted in decoded bytes, in addition to 64 times the size of the file.
+    salvage_work_bytes: "salvage-work-bytes" = 256 * MIB;
+    /// Bytes by which a file that is restored from PAR2 files may exceed the damaged file and the recovery data together. Only repeated blocks, such as zeros, allow that.
+    par2_growth_bytes: "par2-growth-bytes" = GIB;
     /// Decompressed bytes of one layer; 0 means no limit.
     output_bytes: "output-bytes" = 0;
     /// Bytes of the window of an xz, lzip or zstd decoder; `xz -9` needs 64 MiB, the zstd program allows 128 MiB.
@@ -112,7 +145,7 @@ limits! {
     bbolt_overlaps: "bbolt-overlaps" = 64;
     /// Pages of an SQLite database that are checked, at about 60 bytes each: 64 GiB with pages of 4 KiB.
     sqlite_pages: "sqlite-pages" = 16 * MIB;
-    /// Bytes of memory for the changed pages in an SQLite log, and for databases and logs that wait for each other in an archive. A larger `probe-bytes` applies instead. SQLite normally restarts a log at 4 MiB.
+    /// Bytes of memory for the changed pages in an SQLite log, and for databases and logs that wait for each other in an archive. Inner archives get what is left, and a larger `probe-bytes` applies instead. SQLite normally restarts a log at 4 MiB.
     sqlite_log_bytes: "sqlite-log-bytes" = 256 * MIB;
     /// Names and references between members that are remembered to detect missing ones, at about 50 bytes each. A registry has 25 for each image.
     references: "references" = 16 * MIB;

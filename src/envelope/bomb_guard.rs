@@ -4,14 +4,14 @@
 //! so that incompressible data at the beginning does not hide a bomb after it. Zeros use up little of it: they
 //! need no memory and little time, and healthy archives contain disk images and databases full of them.
 
-use veritar_core::{Limits, to_u64};
+use veritar_core::{Limits, Meter, to_u64};
 
 /// Zeros count this many times less than other output. They take a second per gigabyte; keys and certificates, which
 /// must be checked, take up to half a minute.
 const ZEROS_DIVISOR: u64 = 32;
 
 /// Counts the input and output of one decompressor.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct BombGuard {
     max_ratio: u64,
     max_allowance: u64,
@@ -19,6 +19,7 @@ pub(crate) struct BombGuard {
     total_output: u64,
     /// Bytes of output that are allowed without further input.
     allowance: u64,
+    meter: Meter,
 }
 
 impl BombGuard {
@@ -29,6 +30,7 @@ impl BombGuard {
             max_output_bytes: limits.output_bytes,
             total_output: 0,
             allowance: limits.ratio_after_bytes,
+            meter: limits.budget().meter(),
         }
     }
 
@@ -45,7 +47,13 @@ impl BombGuard {
     /// # Errors
     /// A limit is exceeded; the message says which, and how to raise it.
     pub(crate) fn check(&mut self, input: u64, output: &[u8]) -> Result<(), String> {
-        let bytes = to_u64(output.len());
+        let (bytes, is_uniform) = (to_u64(output.len()), is_uniform(output));
+        let by_budget = self.meter.add(input, bytes, is_uniform);
+        self.check_layer(input, bytes, is_uniform).and(by_budget)
+    }
+
+    /// Applies the limits for one layer.
+    fn check_layer(&mut self, input: u64, bytes: u64, is_uniform: bool) -> Result<(), String> {
         self.total_output = self.total_output.saturating_add(bytes);
         if self.max_output_bytes > 0 && self.total_output > self.max_output_bytes {
             let limit = self.max_output_bytes;
@@ -60,7 +68,7 @@ impl BombGuard {
             self.allowance = self.allowance.saturating_add(unused).min(self.max_allowance);
             return Ok(());
         };
-        let cost = if is_uniform(output) { excess.div_ceil(ZEROS_DIVISOR) } else { excess };
+        let cost = if is_uniform { excess.div_ceil(ZEROS_DIVISOR) } else { excess };
         let Some(allowance) = self.allowance.checked_sub(cost) else {
             let (ratio, bytes) = (self.max_ratio, self.max_allowance);
             return Err(format!(

@@ -79,6 +79,7 @@ mod salvage;
 mod salvaged;
 mod sniff;
 mod stack;
+mod temporary_space;
 mod threaded;
 mod trust;
 mod untrusted;
@@ -101,8 +102,8 @@ pub use openpgp::{
 pub use proof::Proof;
 pub use salvage::deflate::{BlockCodes, DEFLATE_WINDOW, DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY};
 pub use salvage::{
-    Alteration, ArchiveFit, Decoding, SalvageContext, SalvagedArchive, Undone, end_of_intact_data, is_foreign_text,
-    message_key, open_salvaged, undo_line_feeds,
+    Alteration, ArchiveFit, Decoding, Effort, SalvageContext, SalvagedArchive, Undone, end_of_intact_data,
+    is_foreign_text, message_key, open_salvaged, undo_line_feeds,
 };
 pub use salvaged::Salvaged;
 pub use sniff::{is_bbolt, sniff};

@@ -10,6 +10,7 @@ use veritar_io::{CHUNK_BYTES, Scratch, leading_zeros, zeros};
 use crate::layer::Layer;
 use crate::layer_report::LayerReport;
 use crate::proof::Proof;
+use crate::temporary_space::{Reservation, TemporarySpace};
 
 /// The content of a layer, as far as it could be recovered.
 #[derive(Debug, Clone, Default)]
@@ -18,22 +19,30 @@ pub struct Salvaged {
     pub bytes: Bytes,
     /// The evidence for them.
     pub proof: Proof,
+    /// The space that content which is derived from this is charged to.
+    pub(crate) space: TemporarySpace,
 }
 
 impl From<Bytes> for Salvaged {
     fn from(bytes: Bytes) -> Self {
-        Self { bytes, proof: Proof::default() }
+        Self { bytes, ..Self::default() }
     }
 }
 
 impl Salvaged {
+    /// A file that is about to be salvaged, with the damage that is already known.
+    #[must_use]
+    pub fn of_file(bytes: Bytes, proof: Proof, limits: &Limits) -> Self {
+        Self { space: TemporarySpace::for_file(bytes.len(), limits), bytes, proof }
+    }
+
     /// A part of the content. If `range` reaches past the end, the part also inherits a gap there.
     pub(crate) fn slice(&self, range: Range<usize>) -> Self {
         let end = range.end.min(self.bytes.len());
         let start = range.start.min(end);
         let mut proof = Proof::default();
         proof.add_moved(&self.proof, &(to_u64(start)..to_u64(range.end)), 0);
-        Self { bytes: self.bytes.slice(start..end), proof }
+        Self { bytes: self.bytes.slice(start..end), proof, space: self.space.clone() }
     }
 
     /// The condition of all of `range`.
@@ -87,11 +96,6 @@ impl Salvaged {
     }
 }
 
-/// More content than the limits allow for its input.
-#[derive(Debug, thiserror::Error)]
-#[error("salvaged data exceeds {0} bytes (--limit ratio-after-bytes=N, --limit output-bytes=N)")]
-pub(crate) struct TooMuchContent(u64);
-
 /// Collects the content of a layer, from its first byte to its last.
 ///
 /// It also accounts for the input of the layer. A decoder reports each frame with [`Self::begin_frame`] and
@@ -99,23 +103,23 @@ pub(crate) struct TooMuchContent(u64);
 pub(crate) struct Collector {
     scratch: Scratch,
     proof: Proof,
-    max_bytes: u64,
+    reservation: Reservation,
+    /// Whether the content is the output of a decoder, and not a copy.
+    is_decoded: bool,
     /// The offset in the input up to which every byte was decoded, or has left a gap.
     accounted: usize,
 }
 
 impl Collector {
-    /// A collector for the content of `input`.
-    pub(crate) fn new(input: &[u8], limits: &Limits) -> Self {
-        let by_ratio = to_u64(input.len()).saturating_mul(limits.ratio).saturating_add(limits.ratio_after_bytes);
-        let by_ratio = if limits.ratio == 0 { u64::MAX } else { by_ratio };
-        let max_bytes = if limits.output_bytes == 0 { by_ratio } else { by_ratio.min(limits.output_bytes) };
-        Self { max_bytes, ..Self::unlimited() }
+    /// A collector for the content that is decoded from `input`.
+    pub(crate) fn new(input: &Salvaged) -> Self {
+        Self { is_decoded: true, ..Self::for_copy(input) }
     }
 
-    /// A collector for content that is limited in another way.
-    pub(crate) fn unlimited() -> Self {
-        Self { scratch: Scratch::default(), proof: Proof::default(), max_bytes: u64::MAX, accounted: 0 }
+    /// A collector for content that is not larger than `input`, or whose decoder applies the limits of a layer itself.
+    pub(crate) fn for_copy(input: &Salvaged) -> Self {
+        let reservation = Reservation::new(&input.space);
+        Self { scratch: Scratch::default(), proof: Proof::default(), reservation, is_decoded: false, accounted: 0 }
     }
 
     pub(crate) fn bytes(&self) -> u64 {
@@ -124,8 +128,9 @@ impl Collector {
 
     pub(crate) fn add(&mut self, bytes: &[u8], condition: Condition) -> io::Result<()> {
         let start = self.bytes();
-        if start.saturating_add(to_u64(bytes.len())) > self.max_bytes {
-            return Err(io::Error::other(TooMuchContent(self.max_bytes)));
+        self.reservation.grow(to_u64(bytes.len()))?;
+        if self.is_decoded {
+            self.reservation.check_layer_size()?;
         }
         self.scratch.write_all(bytes)?;
         self.mark(start..self.bytes(), condition);
@@ -200,7 +205,8 @@ impl Collector {
 
     /// Returns content that was not decoded from frames.
     pub(crate) fn finish(self) -> io::Result<Salvaged> {
-        Ok(Salvaged { bytes: self.scratch.into_bytes()?, proof: self.proof })
+        let space = self.reservation.space.clone();
+        Ok(Salvaged { bytes: self.reservation.attach_to(self.scratch.into_bytes()?), proof: self.proof, space })
     }
 }
 
@@ -211,7 +217,7 @@ mod tests {
     #[test]
     fn input_that_no_frame_accounts_for_leaves_gaps() {
         let input = Salvaged::from(Bytes::from(vec![0; 50]));
-        let mut content = Collector::unlimited();
+        let mut content = Collector::for_copy(&Salvaged::default());
         for frame in [0..10, 10..20, 25..40] {
             content.begin_frame(&input, frame.start);
             content.add(&[1; 100], Condition::Proved).expect("memory");
@@ -226,14 +232,14 @@ mod tests {
 
     #[test]
     fn a_copy_keeps_the_evidence() {
-        let mut content = Collector::unlimited();
+        let mut content = Collector::for_copy(&Salvaged::default());
         for condition in [Condition::Proved, Condition::Unproved, Condition::Suspect, Condition::Damaged] {
             content.add(&[1; 10], condition).expect("memory");
         }
         content.add_gap();
         let content = content.finish().expect("memory");
 
-        let mut copy = Collector::unlimited();
+        let mut copy = Collector::for_copy(&Salvaged::default());
         copy.add(&[0; 3], Condition::Unproved).expect("memory");
         copy.copy(&content.slice(2..99), 3..99).expect("memory");
         let copy = copy.finish().expect("memory");

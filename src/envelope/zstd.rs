@@ -45,6 +45,11 @@ pub fn open_zstd(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dy
     codec::open(zstd, Format::Zstd, inner, depth, limits)
 }
 
+/// The length of the frame header that `input` starts with.
+pub(crate) fn frame_header_bytes(input: &[u8]) -> Option<usize> {
+    Some(Frame::parse(input.get(..MAX_HEADER_BYTES).unwrap_or(input))?.ok()?.header_bytes)
+}
+
 #[derive(Clone, Copy)]
 enum State {
     BetweenFrames,

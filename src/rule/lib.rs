@@ -87,6 +87,7 @@ mod set;
 mod set_findings;
 mod set_state;
 mod table;
+mod wildcard_set;
 
 pub use catalog::{
     ARCHIVE_ONLY, RULE_SCHEMA, RULE_TEMPLATE, base_rules, built_in_rules, find_built_in, is_known_product,

@@ -1,5 +1,7 @@
 //! Derives the outcome from everything that was read.
 
+use std::sync::Arc;
+
 use veritar_core::code::{self, Severity};
 use veritar_core::{CappedFindings, Finding, Location, escaped_short, shell_quoted, sort_by_location};
 use veritar_envelope::Format;
@@ -11,6 +13,7 @@ use crate::backup_manifest::comparison;
 use crate::compare::Record;
 use crate::grading::Grading;
 use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
+use crate::records::FolderChecksums;
 use crate::relaxed::RelaxedChecks;
 use crate::settle::ReadOutcome;
 use crate::verification::VerifyOptions;
@@ -39,6 +42,8 @@ pub(crate) struct ReadArchive {
     pub(crate) place: Option<ArchivePath>,
     /// The recorded digests and signatures of the archive file.
     pub(crate) records: Vec<Record>,
+    /// What is known about the directories of the archives in this run.
+    pub(crate) directories: Arc<FolderChecksums>,
 }
 
 impl ReadArchive {
@@ -105,10 +110,10 @@ impl ReadArchive {
         };
         #[cfg(feature = "parity")]
         if let Some(place) = self.place {
-            crate::recovery::add_finding(&mut outcome, &place, &self.records, options);
+            crate::recovery::add_finding(&mut outcome, &place, &self.records, &self.directories, options);
         }
         #[cfg(not(feature = "parity"))]
-        drop((self.place, self.records));
+        drop((self.place, self.records, self.directories));
         outcome
     }
 

@@ -10,7 +10,9 @@ use veritar_archive::{
     walk_file, walk_salvaged_tar, walk_tar,
 };
 use veritar_core::code::Severity;
-use veritar_core::{CappedFindings, Depth, Entry, Finding, Limits, Location, Secret, SecretProvider, sort_by_location};
+use veritar_core::{
+    Budget, CappedFindings, Depth, Entry, Finding, Limits, Location, Secret, SecretProvider, sort_by_location,
+};
 use veritar_envelope::{
     Format, Layer, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel, open_layers,
     open_salvaged,
@@ -133,13 +135,20 @@ impl ArchiveReader {
         let (source, digests) = hash_source(source, ArchiveHasher::new(hashes, signatures), options.threads);
         options.progress.open(&digests, total_bytes);
         let mut secrets = CheckedSecrets { secrets, archive: &name, error: None };
+        // An inner archive comes with its share in the budget of the outer one.
+        let limits = match options.limits.budget().is_set() {
+            true => options.limits.clone(),
+            false => options.limits.with_budget(Budget::new(&options.limits)),
+        };
         let unwrapped = match options.salvage {
-            true => read_to_salvage(source, volumes.as_ref())
-                .and_then(|file| open_salvaged(file, &mut salvage_context(options, &mut secrets))),
+            true => read_to_salvage(source, volumes.as_ref(), &limits).and_then(|file| {
+                let mut context = salvage_context(&file.bytes, options, &mut secrets);
+                open_salvaged(file, &mut context)
+            }),
             false if is_verdict && source.is_in_memory() => {
-                open_in_parallel(source, &options.limits, &options.trust, &mut secrets, options.threads)
+                open_in_parallel(source, &limits, &options.trust, &mut secrets, options.threads)
             }
-            false => open_layers(source, &options.limits, &options.trust, &mut secrets, options.threads),
+            false => open_layers(source, &limits, &options.trust, &mut secrets, options.threads),
         };
         if let Some(error) = secrets.error {
             return Err(Error::Secret(error));
@@ -157,7 +166,7 @@ impl ArchiveReader {
                 Some(stack)
             }
         };
-        let (limits, progress) = (options.limits.clone(), Arc::clone(&options.progress));
+        let progress = Arc::clone(&options.progress);
         Ok(Self {
             stack,
             salvaged,
@@ -229,6 +238,11 @@ impl ArchiveReader {
 
     fn input_error(&self, error: io::Error) -> Error {
         Error::Input { archive: self.outcome.archive.clone(), error }
+    }
+
+    /// The limits of this archive, with its share in the budget.
+    pub(crate) fn limits(&self) -> &Limits {
+        &self.limits
     }
 
     /// The depth of the tar inside its layers.

@@ -11,7 +11,7 @@ use veritar_io::{ArchivePath, ReadAt};
 use crate::compare::Record;
 use crate::outcome::Outcome;
 use crate::parity::{Parity, ParityAssessment, ParityError};
-use crate::records::POSTGRES_MANIFEST;
+use crate::records::{FolderChecksums, POSTGRES_MANIFEST};
 use crate::repair::{ParityRepair, ParityResult};
 use crate::verification::VerifyOptions;
 
@@ -22,7 +22,13 @@ const MAX_TRIAL_BYTES: u64 = 32 << 20;
 const CONTENT_AREAS: [&str; 4] = ["certificate", "entry", "rule", "rules"];
 
 /// Adds a finding if `archive` may be damaged and has PAR2 files. Otherwise, they are not read.
-pub(crate) fn add_finding(outcome: &mut Outcome, archive: &ArchivePath, records: &[Record], options: &VerifyOptions) {
+pub(crate) fn add_finding(
+    outcome: &mut Outcome,
+    archive: &ArchivePath,
+    records: &[Record],
+    directories: &FolderChecksums,
+    options: &VerifyOptions,
+) {
     let is_damage = |finding: &Finding| {
         let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
         // Without its first bytes, an archive has no known format.
@@ -35,7 +41,7 @@ pub(crate) fn add_finding(outcome: &mut Outcome, archive: &ArchivePath, records:
         return;
     }
 
-    let advice = Advice { archive, records, options, passes_own_checks: passes_own_checks(outcome) };
+    let advice = Advice { archive, records, directories, options, passes_own_checks: passes_own_checks(outcome) };
     let (code, message) = match advice.of_parity_files() {
         Ok(Some(advice)) => advice,
         Ok(None) => return,
@@ -55,6 +61,7 @@ fn passes_own_checks(outcome: &Outcome) -> bool {
 struct Advice<'a> {
     archive: &'a ArchivePath,
     records: &'a [Record],
+    directories: &'a FolderChecksums,
     options: &'a VerifyOptions,
     passes_own_checks: bool,
 }
@@ -62,8 +69,8 @@ struct Advice<'a> {
 impl Advice<'_> {
     /// The code and the message of the finding. `None` if there are no PAR2 files.
     fn of_parity_files(&self) -> Result<Option<(&'static Code, String)>, ParityError> {
-        let Some(parity) = Parity::beside(self.archive)? else { return Ok(None) };
-        let parity = parity.with_threads(self.options.read.threads);
+        let Some(parity) = Parity::search(self.archive, self.directories)? else { return Ok(None) };
+        let parity = parity.with_threads(self.options.read.threads).with_limits(&self.options.read.limits);
         let content = self.archive.read_at().map_err(|error| self.read_error(error))?;
         let assessment = parity.assess_file(&*content)?;
 

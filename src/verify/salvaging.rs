@@ -8,8 +8,8 @@ use veritar_archive::{
     CpioVariant, MemberAction, SQL_HEAD_BYTES, SingleFile, Sink, VolumeLog, WalkOptions, walk_cpio, walk_tar,
 };
 use veritar_core::code::{self, Code};
-use veritar_core::{Depth, Entry, Finding, Limits, SecretProvider};
-use veritar_envelope::{ArchiveFit, Layer, SalvageContext, Salvaged};
+use veritar_core::{Budget, Depth, Entry, Finding, Limits, SecretProvider};
+use veritar_envelope::{ArchiveFit, Effort, Layer, SalvageContext, Salvaged};
 use veritar_io::{MemorySource, Source, whole_content};
 
 use crate::options::ReadOptions;
@@ -18,16 +18,25 @@ use crate::options::ReadOptions;
 const MISPLACED_END: [&Code; 3] = [&code::TAR_PARTIAL_BLOCK, &code::TAR_END_SHORT, &code::CPIO_TRAILING];
 
 /// Reads all of an archive file. If it is joined from `volumes`, the result shows where one is missing.
-pub(crate) fn read_to_salvage(mut source: Box<dyn Source>, volumes: Option<&VolumeLog>) -> io::Result<Salvaged> {
+pub(crate) fn read_to_salvage(
+    mut source: Box<dyn Source>,
+    volumes: Option<&VolumeLog>,
+    limits: &Limits,
+) -> io::Result<Salvaged> {
     let bytes = whole_content(&mut *source)?;
     source.check_unchanged()?;
-    Ok(Salvaged { bytes, proof: volumes.map(VolumeLog::losses).unwrap_or_default() })
+    Ok(Salvaged::of_file(bytes, volumes.map(VolumeLog::losses).unwrap_or_default(), limits))
 }
 
-/// The settings with which damaged layers are read.
-pub(crate) fn salvage_context<'a>(options: &'a ReadOptions, secrets: &'a mut dyn SecretProvider) -> SalvageContext<'a> {
+/// The settings with which the damaged layers of `file` are read.
+pub(crate) fn salvage_context<'a>(
+    file: &[u8],
+    options: &'a ReadOptions,
+    secrets: &'a mut dyn SecretProvider,
+) -> SalvageContext<'a> {
     SalvageContext {
-        limits: &options.limits,
+        limits: options.limits.with_budget(Budget::default()),
+        effort: Effort::new(file.len(), &options.limits),
         trust: &options.trust,
         secrets,
         is_header: &is_header,

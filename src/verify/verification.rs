@@ -125,14 +125,14 @@ fn read(
         return Err(input_error(io::Error::other(message)));
     }
     let archive = archive.with_neighbours(&options.read)?;
-    let records = archive.records.clone();
+    let (records, directories) = (archive.records.clone(), Arc::clone(&archive.lists));
     let mut archive = read_alone(archive, options, secrets, lists_members)?;
     if let Some(evaluator) = archive.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
-        let mut content = ContentCheck::new(options, secrets);
+        let mut content = ContentCheck::new(options, options.read.limits.clone(), secrets);
         let (beside, has_unread_log) = add_members(evaluator, &mut content, &path, options).map_err(input_error)?;
         (archive.beside, archive.has_write_ahead_log) = (beside, archive.has_write_ahead_log || has_unread_log);
     }
-    Ok(ReadArchive { place: Some(path), records, ..archive })
+    Ok(ReadArchive { place: Some(path), records, directories, ..archive })
 }
 
 /// Reads an archive without looking for sidecar files.
@@ -172,15 +172,17 @@ pub(crate) fn read_opened(
     lists_members: bool,
 ) -> Result<ReadArchive, Error> {
     let read = &options.read;
+    let mut limits = read.limits.with_budget(reader.limits().budget().clone());
+    limits.sqlite_log_bytes = reader.limits().sqlite_log_bytes;
     let (rules, selection) = rules_for(&reader, options);
-    let mut evaluator = RuleEvaluator::new(rules, selection, reader.depth(), &read.limits);
+    let mut evaluator = RuleEvaluator::new(rules, selection, reader.depth(), &limits);
     if let Some(now) = read.now {
         evaluator.set_clock(now);
     }
     if let Some(time) = read.effective_restore_time() {
         evaluator.set_restore_time(time);
     }
-    let mut verifier = Verifier::new(evaluator, options, secrets, reader.is_single_file());
+    let mut verifier = Verifier::new(evaluator, options, limits, secrets, reader.is_single_file());
     if lists_members {
         verifier.list_members();
     }

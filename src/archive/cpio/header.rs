@@ -214,7 +214,7 @@ impl<'a> Header<'a> {
         let kind = kind(fields.mode);
         let link_bytes = if kind == EntryKind::Symlink { fields.size } else { 0 };
         if fields.name_bytes.max(link_bytes) > max_name_bytes {
-            return Err(Invalid("the name or link target is longer than --limit path-bytes allows"));
+            return Err(Invalid("the length of the name or link target is impossible"));
         }
         let name_end = fixed_bytes.saturating_add(to_usize(fields.name_bytes));
         let link_start = name_end.saturating_add(variant.padding(to_u64(name_end)));

@@ -1,10 +1,10 @@
 //! The parser: a state machine that splits a cpio archive into frames. Each state is named after what the parser waits for.
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Limits, escaped_short, is_record_padding, to_u64};
+use veritar_core::{Limits, clipped_path, escaped_short, is_record_padding, to_u64};
 
 use super::header::{CpioVariant, Header, HeaderError, candidates};
-use crate::tar::{ByteCounts, EndMarker};
+use crate::tar::{AnomalyKind, ByteCounts, EndMarker, check_path_length};
 
 /// Bytes of the longest magic number.
 const MAGIC_BYTES: usize = 6;
@@ -14,6 +14,9 @@ const MAX_RECORD_BYTES: u64 = 32 << 10;
 
 /// Fewer zeros after an archive are always taken for padding. It is the record size of `pax`.
 const MAX_SHORT_PADDING_BYTES: u64 = 10_240;
+
+/// A header has no checksum, so a longer name is taken for a damaged length, unless the limit on paths allows it.
+const MAX_PLAUSIBLE_NAME_BYTES: u64 = 1 << 20;
 
 /// The size of the smallest archive with a member.
 const MIN_ARCHIVE_BYTES: usize = 236;
@@ -91,6 +94,7 @@ enum State {
 /// Parses cpio from slices, and keeps no input. The result does not depend on how the input is split.
 #[derive(Debug, Default)]
 pub(crate) struct Parser {
+    limits: Limits,
     max_name_bytes: u64,
     can_salvage: bool,
     state: State,
@@ -114,7 +118,12 @@ impl Parser {
     /// A parser at the start of an archive. With `can_salvage`, it searches for the next header after damage.
     #[must_use]
     pub(crate) fn new(limits: &Limits, can_salvage: bool) -> Self {
-        Self { max_name_bytes: limits.path_bytes, can_salvage, ..Self::default() }
+        Self {
+            max_name_bytes: limits.path_bytes.max(MAX_PLAUSIBLE_NAME_BYTES),
+            limits: limits.clone(),
+            can_salvage,
+            ..Self::default()
+        }
     }
 
     /// Offset of the next byte to parse.
@@ -258,12 +267,27 @@ impl Parser {
         }
         (header.entry.offset, header.entry.salvaged) = (offset, self.has_salvaged);
         header.entry.path.clone_into(&mut self.path);
+        self.check_path(&header);
         (self.size, self.checksum, self.sum) = (header.entry.stored_size, header.checksum, 0);
         // Of the names of a file, one has the content, but all may have its checksum.
         self.checksum = self.checksum.filter(|_| self.size > 0 || header.links < 2);
         self.counts.members = self.counts.members.saturating_add(1);
         self.state = State::AwaitingPayload { remaining: self.size };
         self.consume(header.bytes, Frame::Member(header))
+    }
+
+    /// Applies the same limits to the path as in a tar.
+    fn check_path(&mut self, header: &Header<'_>) {
+        let mut anomalies = Vec::new();
+        check_path_length(header.entry.path, &self.limits, &mut |kind| anomalies.push(kind));
+        let (link_bytes, limit) = (to_u64(header.entry.link.len()), self.limits.path_bytes);
+        if link_bytes > limit {
+            anomalies.push(AnomalyKind::Limit { name: "path-bytes", limit, wanted: link_bytes });
+        }
+        for kind in anomalies {
+            let path = clipped_path(header.entry.path).to_vec();
+            self.add(kind.code(), kind.severity(), header.entry.offset, Some(path), kind.to_string());
+        }
     }
 
     fn lose_sync(&mut self, reason: &str) -> Step<'static> {

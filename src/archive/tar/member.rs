@@ -308,10 +308,16 @@ pub(super) fn build_entry<'a>(
 const MAX_NAME_BYTES: u64 = 255;
 
 fn check_path(path: &[u8], limits: &Limits, report: &mut dyn FnMut(AnomalyKind)) {
-    let bytes = to_u64(path.len());
     if path.is_empty() {
         report(AnomalyKind::EmptyName);
-    } else if bytes > limits.path_bytes {
+    }
+    check_path_length(path, limits, report);
+}
+
+/// Reports a path that exceeds a limit, or that Linux cannot restore.
+pub(crate) fn check_path_length(path: &[u8], limits: &Limits, report: &mut dyn FnMut(AnomalyKind)) {
+    let bytes = to_u64(path.len());
+    if bytes > limits.path_bytes {
         report(AnomalyKind::Limit { name: "path-bytes", limit: limits.path_bytes, wanted: bytes });
     } else if bytes > limits.path_bytes_warn {
         report(AnomalyKind::LongPath(bytes));

@@ -63,6 +63,7 @@ pub use extension::ExtensionKind;
 pub use frame::{ByteCounts, EndMarker, Frame, Step};
 pub use header::{BLOCK_BYTES, Checksum, Dialect, RawHeader};
 pub use member::Member;
+pub(crate) use member::check_path_length;
 pub use misplaced::MisplacedField;
 pub use number::{Number, NumberError};
 pub use parser::Parser;

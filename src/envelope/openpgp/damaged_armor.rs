@@ -33,7 +33,7 @@ pub(crate) fn without_armor(message: &Salvaged) -> io::Result<Salvaged> {
     let mut widths: Vec<usize> = lines.clone().take(5).map(<[u8]>::len).collect();
     widths.sort_unstable();
     let width = widths.get(widths.len() >> 1).map_or(0, |width| *width.min(&MAX_WIDTH));
-    let mut packets = Collector::unlimited();
+    let mut packets = Collector::for_copy(message);
     while let Some(line) = lines.next() {
         let is_usual = line.len() >= width || lines.peek().is_none();
         match is_usual.then(|| STANDARD.decode(line)) {

@@ -157,7 +157,7 @@ impl MessageKey {
             BodyLength::Definite(bytes) => to_usize(bytes).checked_sub(self.packet.parameters.len()),
             BodyLength::Partial(_) | BodyLength::Indeterminate => None,
         };
-        let mut packets = Collector::unlimited();
+        let mut packets = Collector::for_copy(body);
         let original_bytes = has_end.then(|| chunks.original_bytes(declared)).flatten();
         chunks.decrypt(original_bytes, &mut packets)?;
         Ok(Decrypted { packets: packets.finish()?, has_end: original_bytes.is_some() })
@@ -171,7 +171,7 @@ impl MessageKey {
             _ => (&[0; MAX_BLOCK_BYTES][..], 0, prefix),
         };
         let Some(mut decryptor) = self.cipher.decryptor(&self.key.key, iv) else { return Ok(Decrypted::default()) };
-        let (mut packets, mut ciphertext, mut plaintext) = (Collector::unlimited(), Vec::new(), Vec::new());
+        let (mut packets, mut ciphertext, mut plaintext) = (Collector::for_copy(body), Vec::new(), Vec::new());
         let body = body.slice(start..usize::MAX);
         for piece in body.bytes.chunks(CHUNK_BYTES) {
             piece.clone_into(&mut ciphertext);

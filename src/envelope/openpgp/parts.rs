@@ -69,7 +69,7 @@ pub(crate) fn body(input: &Salvaged, packet: usize, alignment: usize) -> io::Res
     let header = parse_header(input.bytes.get(packet..).unwrap_or_default());
     let ParsedHeader::Complete { header, used } = header else { return Ok(Salvaged::default()) };
     let start = packet.saturating_add(used);
-    let (mut body, is_proved) = (Collector::unlimited(), input.is_proved(packet..start));
+    let (mut body, is_proved) = (Collector::for_copy(input), input.is_proved(packet..start));
     match header.length {
         BodyLength::Indeterminate if is_proved => return Ok(input.slice(start..usize::MAX)),
         BodyLength::Indeterminate => return Ok(input.slice(start..usize::MAX).unproved()),
@@ -88,7 +88,7 @@ pub(crate) fn body_without_start(input: &Salvaged) -> io::Result<Salvaged> {
     input.proof.add_gap(0);
     let input = &input;
     let Some(first) = find_parts(&input.bytes) else { return Ok(input.clone()) };
-    let mut body = Collector::unlimited();
+    let mut body = Collector::for_copy(input);
     body.copy(input, 0..first)?;
     join_parts(input, first, 1, false, &mut body)?;
     body.finish()

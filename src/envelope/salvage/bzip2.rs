@@ -6,6 +6,7 @@ use bzip2::{Decompress, Status};
 use crc_fast::{CrcAlgorithm, checksum};
 use veritar_core::{Condition, bytes_at, to_u64, to_usize};
 
+use super::effort::{ATTEMPT, Effort};
 use super::{Salvage, SalvageContext};
 use crate::salvaged::{Collector, Salvaged};
 
@@ -16,6 +17,9 @@ const MAGIC_BITS: u64 = 48;
 const CRC_BITS: u64 = 32;
 /// `BZh` and the size of the blocks.
 const STREAM_HEADER_BYTES: usize = 4;
+
+/// The decoder clears tables of several megabytes for each block.
+const BLOCK_SETUP_WORK: u64 = 4 * ATTEMPT;
 
 /// The largest block of any stream.
 const BLOCK_BYTES: usize = 900_000;
@@ -34,7 +38,7 @@ impl Salvage for Bzip2 {
     }
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
-        let mut content = Collector::new(&input.bytes, context.limits);
+        let mut content = Collector::new(input);
         let mut magics = magics(&input.bytes).peekable();
         // The first block of a stream follows its header. The others follow each other without a gap.
         let mut is_in_stream = false;
@@ -48,9 +52,12 @@ impl Salvage for Bzip2 {
                 continue;
             }
 
+            if !context.effort.may_attempt(BLOCK_SETUP_WORK) {
+                break;
+            }
             let next = magics.peek().map_or(to_u64(input.bytes.len()).saturating_mul(8), |(next, _)| *next);
             let end = next.min(start.saturating_add(MAX_BLOCK_BITS));
-            let (bytes, reaches_end) = decode(&input.bytes, start, end).unwrap_or_default();
+            let (bytes, reaches_end) = decode(&input.bytes, start, end, &context.effort).unwrap_or_default();
             content.add(&bytes, Condition::Proved)?;
             if reaches_end && magics.peek().is_some() {
                 content.account_up_to(to_usize(end >> 3));
@@ -73,7 +80,7 @@ fn magics(input: &[u8]) -> impl Iterator<Item = (u64, bool)> {
 }
 
 /// Decodes the block that begins at a bit, and returns whether it reaches the bit `end`, too. `None` if its CRC is wrong.
-fn decode(input: &[u8], start: u64, end: u64) -> Option<(Vec<u8>, bool)> {
+fn decode(input: &[u8], start: u64, end: u64, effort: &Effort) -> Option<(Vec<u8>, bool)> {
     let mut stream = BitWriter { bytes: b"BZh9".to_vec(), pending: 0, count: 0 };
     let crc = bits(input, start.saturating_add(MAGIC_BITS), 32)?;
     let mut at = start;
@@ -95,7 +102,11 @@ fn decode(input: &[u8], start: u64, end: u64) -> Option<(Vec<u8>, bool)> {
             // Runs make more of a block than its size.
             Ok(_) if content.len() == content.capacity() => content.reserve(BLOCK_BYTES),
             // The magic after it can be the damaged one.
-            _ => return (checksum(CrcAlgorithm::Crc32Bzip2, &content) == crc).then_some((content, false)),
+            _ if checksum(CrcAlgorithm::Crc32Bzip2, &content) == crc => return Some((content, false)),
+            _ => {
+                effort.charge(to_u64(content.len()).saturating_mul(4));
+                return None;
+            }
         }
     }
 }

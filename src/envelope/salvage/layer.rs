@@ -11,12 +11,14 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Condition, Depth, Finding, Location, to_u64, to_usize};
 use veritar_io::{MemorySource, Source, leading_zeros};
 
+use super::effort::ATTEMPT;
 use super::undo::{Undone, is_foreign_text, text_before_layer};
 use super::{FORMATS, SalvageContext, openpgp, restart, same_bytes, sniff_start};
 use crate::layer::OpenedLayer;
 use crate::layer_report::{Format, Integrity, LayerReport};
-use crate::salvaged::{Collector, Salvaged, TooMuchContent};
+use crate::salvaged::{Collector, Salvaged};
 use crate::stack::open_layer;
+use crate::temporary_space::TooMuchContent;
 use crate::untrusted::is_cut_short;
 
 /// The findings for data after the last frame or message.
@@ -68,13 +70,18 @@ pub(super) struct StrictResult {
 }
 
 impl StrictResult {
-    pub(super) fn of(format: Format, input: Bytes, depth: Depth, context: &mut SalvageContext<'_>) -> io::Result<Self> {
-        let source: Box<dyn Source> = Box::new(MemorySource::new(input));
-        let opened = open_layer(format, Box::new(source), depth, context.limits, context.trust, context.secrets, 1)?;
+    pub(super) fn of(
+        format: Format,
+        input: &Salvaged,
+        depth: Depth,
+        context: &mut SalvageContext<'_>,
+    ) -> io::Result<Self> {
+        let source: Box<dyn Source> = Box::new(MemorySource::new(input.bytes.clone()));
+        let opened = open_layer(format, Box::new(source), depth, &context.limits, context.trust, context.secrets, 1)?;
         let (content, mut reports) = match opened {
             OpenedLayer::Unreadable(reports) => (None, reports),
             OpenedLayer::Readable(layer) => {
-                let mut content = Collector::unlimited();
+                let mut content = Collector::for_copy(input);
                 let reports = content.add_layer(layer)?;
                 (Some(content.finish()?), reports)
             }
@@ -118,22 +125,22 @@ pub(super) fn decode(
     depth: Depth,
     context: &mut SalvageContext<'_>,
 ) -> io::Result<DecodedLayer> {
-    let strict = StrictResult::of(format, input.bytes.clone(), depth, context)?;
     let layer = DecodedLayer {
         content: None,
-        report: strict.report.clone(),
+        report: LayerReport::new(format, depth),
         decoding: Decoding::Intact,
         undone: Vec::new(),
         limit: None,
         encrypted: None,
     };
     let mut decoder = PartsDecoder { input, depth, context, layer, parts: Vec::new(), is_open: false };
+    let joined = decoder.decode_parts(format).and_then(|()| decoder.join_parts());
 
-    let joined = decoder.decode_parts(format, strict).and_then(|()| decoder.join_parts());
-    let mut layer = decoder.layer;
+    let PartsDecoder { mut layer, is_open, context, .. } = decoder;
+    layer.limit = layer.limit.or(context.effort.take_finding(depth));
     match joined.map_err(io::Error::downcast::<TooMuchContent>) {
-        Ok(content) if decoder.is_open || !content.bytes.is_empty() => layer.content = Some(content),
-        Ok(_) => {}
+        Ok(content) if is_open || !content.bytes.is_empty() => layer.content = Some(content),
+        Ok(_) => layer.report.findings.extend(layer.limit.take()),
         Err(Ok(limit)) => {
             layer.report.findings.push(Finding::new(&code::LIMIT_REACHED, Location::at(depth, 0), limit.to_string()));
         }
@@ -154,19 +161,29 @@ struct PartsDecoder<'a, 'b> {
 }
 
 impl PartsDecoder<'_, '_> {
-    /// Decodes all of the input. `strict` is the result for its first part.
-    fn decode_parts(&mut self, mut format: Format, mut strict: StrictResult) -> io::Result<()> {
+    /// Decodes all of the input, whose first part has this `format`.
+    fn decode_parts(&mut self, mut format: Format) -> io::Result<()> {
+        let mut strict = StrictResult::of(format, self.input, self.depth, self.context)?;
+        self.layer.report = strict.report.clone();
         let mut start = 0_usize;
         for _ in 0..MAX_PARTS {
             let part_bytes = self.decode_part(format, &self.input.slice(start..usize::MAX), strict)?;
             let Some(next) = self.skip_foreign_bytes(start.saturating_add(part_bytes)) else { return Ok(()) };
 
+            if !self.context.effort.may_attempt(ATTEMPT) {
+                break;
+            }
             start = next;
-            let rest = self.input.bytes.slice(start..);
+            let rest = self.input.slice(start..usize::MAX);
             // Compressed parts may differ in their format, but nothing unauthenticated may join a message.
-            let next_format = sniff_start(&rest).filter(|next| next.is_compression() && format.is_compression());
+            let next_format = sniff_start(&rest.bytes).filter(|next| next.is_compression() && format.is_compression());
             format = next_format.unwrap_or(format);
-            strict = StrictResult::of(format, rest, self.depth, self.context)?;
+            strict = StrictResult::of(format, &rest, self.depth, self.context)?;
+            if end_of_intact_data(&strict.report).is_none() {
+                // Its content is decoded again, and the decoder may have read all later parts.
+                let key_search = if format == Format::OpenPgp { openpgp::KEY_SEARCH_WORK } else { 0 };
+                self.context.effort.charge(to_u64(strict.content_bytes()).saturating_add(key_search));
+            }
             self.record(Decoding::Complete);
         }
         self.add_gap();
@@ -191,7 +208,7 @@ impl PartsDecoder<'_, '_> {
 
         let end = match format {
             Format::OpenPgp => openpgp::next_message(&input.bytes, self.context)?,
-            Format::Gzip => restart::next_gzip_member(&input.bytes, self.context.limits)?,
+            Format::Gzip => restart::next_gzip_member(&input.bytes, self.context)?,
             _ => None,
         };
         self.add_damaged(format, &input.slice(0..end.unwrap_or(usize::MAX)), strict)?;
@@ -224,14 +241,14 @@ impl PartsDecoder<'_, '_> {
 
         let mut content = salvage.salvage(&with_suspect_zeros(input, &strict.report), self.context)?;
         if content.bytes.is_empty() && has_strict_content {
-            let strict = StrictResult::of(format, input.bytes.clone(), self.depth, self.context)?;
+            let strict = StrictResult::of(format, input, self.depth, self.context)?;
             return self.add_unfinished(format, input, strict.content);
         }
 
         // If the layer around this one is damaged, the bytes before that damage may be proved, and so is their content.
         let proved_input = to_usize(input.proof.proved_start());
         if (1..input.bytes.len()).contains(&proved_input) && format != Format::OpenPgp {
-            let start = StrictResult::of(format, input.bytes.slice(..proved_input), self.depth, self.context)?;
+            let start = StrictResult::of(format, &input.slice(0..proved_input), self.depth, self.context)?;
             content.prove_start(start.content.map_or(0, |start| same_bytes(&start.bytes, &content.bytes)));
         }
         self.add(format, input, content)
@@ -298,7 +315,7 @@ impl PartsDecoder<'_, '_> {
         if self.parts.len() <= 1 {
             return Ok(self.parts.pop().unwrap_or_default());
         }
-        let mut content = Collector::new(&self.input.bytes, self.context.limits);
+        let mut content = Collector::for_copy(self.input);
         for part in self.parts.drain(..) {
             content.copy(&part, 0..usize::MAX)?;
         }

@@ -6,6 +6,7 @@ use std::io;
 use twox_hash::XxHash32;
 use veritar_core::{Condition, bytes_at, to_u64, to_usize};
 
+use super::effort::{ATTEMPT, Effort};
 use super::{Salvage, SalvageContext};
 use crate::salvaged::{Collector, Salvaged};
 
@@ -18,17 +19,23 @@ const WINDOW_BYTES: usize = 64 << 10;
 /// So many further lengths must be possible, too.
 const FOLLOWING_BLOCKS: u32 = 3;
 
+/// The work for beginning a frame or block, and for looking for a block at one offset.
+const BLOCK_WORK: u64 = 256;
+const SEARCH_WORK: u64 = 4;
+
 pub(super) struct Lz4;
 
 impl Salvage for Lz4 {
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
-        let mut content = Collector::new(&input.bytes, context.limits);
+        let mut content = Collector::new(input);
         let mut at = 0_usize;
-        while let Some((frame, skipped)) = input.bytes.get(at..).and_then(Frame::find) {
+        while let Some((frame, skipped)) = input.bytes.get(at..).and_then(Frame::find)
+            && context.effort.may_attempt(BLOCK_WORK)
+        {
             content.begin_frame(input, at.saturating_add(skipped));
             let first_block = input.bytes.len().saturating_sub(frame.input.len());
             let blocks = input.slice(first_block..usize::MAX);
-            at = first_block.saturating_add(frame.salvage(&blocks, &mut content)?);
+            at = first_block.saturating_add(frame.salvage(&blocks, &context.effort, &mut content)?);
             // A truncated frame ends after the input, which leaves a gap.
             content.account_up_to(at);
         }
@@ -85,14 +92,17 @@ impl<'a> Frame<'a> {
     }
 
     /// Returns where the frame ends. `blocks` are the bytes of `self.input` with their evidence.
-    fn salvage(&self, blocks: &Salvaged, content: &mut Collector) -> io::Result<usize> {
+    fn salvage(&self, blocks: &Salvaged, effort: &Effort, content: &mut Collector) -> io::Result<usize> {
         let (start, mut checksum) = (content.bytes(), XxHash32::with_seed(0));
         let (mut at, mut decoded, mut is_proved) = (0_usize, Vec::new(), true);
         let mut is_window_suspect = false;
         while at < self.input.len() && !self.is_end(at) {
+            if !effort.may_attempt(if self.is_linked { ATTEMPT >> 3 } else { BLOCK_WORK }) {
+                return Ok(self.input.len().saturating_add(1));
+            }
             let data = at.saturating_add(4);
             let declared = self.block(at);
-            let next = self.next_block(data, declared.map(|(end, _)| end));
+            let next = self.next_block(data, declared.map(|(end, _)| end), effort);
             let end = next.map_or(self.input.len(), |next| next.saturating_sub(self.checksum_bytes));
             let block = self.input.get(data..end).unwrap_or_default();
             decoded.drain(..decoded.len().saturating_sub(if self.is_linked { WINDOW_BYTES } else { 0 }));
@@ -176,8 +186,11 @@ impl<'a> Frame<'a> {
     }
 
     /// Where the block after the one with its data at `data` begins. Lost and added bytes move it from the `declared` place.
-    fn next_block(&self, data: usize, declared: Option<usize>) -> Option<usize> {
-        let is_sure = |at: &usize| self.is_block(*at, FOLLOWING_BLOCKS);
+    fn next_block(&self, data: usize, declared: Option<usize>, effort: &Effort) -> Option<usize> {
+        let is_sure = |at: &usize| {
+            effort.charge(SEARCH_WORK);
+            self.is_block(*at, FOLLOWING_BLOCKS)
+        };
         let near = data..data.saturating_add(self.search_bytes()).min(self.input.len());
         // Further damage, or the end of a truncated file, can be close behind.
         let possible = declared.filter(|at| self.is_block(*at, 0));

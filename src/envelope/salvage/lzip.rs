@@ -5,14 +5,25 @@ use std::io;
 use flate2::Crc;
 use lzma_rust2::{Action, LzmaStream, Status};
 use memchr::memmem;
-use veritar_core::{Condition, Limits, bytes_at, to_usize};
+use veritar_core::{Condition, bytes_at, to_u64, to_usize};
 
+use super::effort::ATTEMPT;
 use super::{Salvage, SalvageContext};
 use crate::lzip::{HEADER_BYTES, PROPERTIES, dictionary_size};
 use crate::salvaged::{Collector, Salvaged};
 
 /// The decoder drops the output of a step that meets damage, so steps are short.
 pub(super) const STEP_BYTES: usize = 512;
+
+/// The work for setting up a decoder of LZMA with a dictionary of this size.
+pub(super) fn lzma_setup_work(dictionary_bytes: u32) -> u64 {
+    ATTEMPT.saturating_add(u64::from(dictionary_bytes >> 8))
+}
+
+/// The work for decoding this many bytes of LZMA, which is slow.
+pub(super) fn lzma_work(input_bytes: usize) -> u64 {
+    to_u64(input_bytes).saturating_mul(16)
+}
 
 pub(super) struct Lzip;
 
@@ -28,15 +39,18 @@ impl Salvage for Lzip {
     }
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
-        let mut content = Collector::new(&input.bytes, context.limits);
+        let mut content = Collector::new(input);
         let mut end = 0;
         for (start, dictionary) in members(&input.bytes) {
             // A magic inside an intact member starts no other one.
             if start < end {
                 continue;
             }
+            if !context.effort.may_attempt(lzma_setup_work(dictionary)) {
+                break;
+            }
             content.begin_frame(input, start);
-            if let Some(member_end) = decode(input, start, dictionary, context.limits, &mut content)? {
+            if let Some(member_end) = decode(input, start, dictionary, context, &mut content)? {
                 end = member_end;
                 content.account_up_to(end);
             }
@@ -58,10 +72,10 @@ fn decode(
     input: &Salvaged,
     member_start: usize,
     dictionary: u32,
-    limits: &Limits,
+    context: &SalvageContext<'_>,
     content: &mut Collector,
 ) -> io::Result<Option<usize>> {
-    let is_allowed = u64::from(dictionary) <= limits.decoder_memory;
+    let is_allowed = u64::from(dictionary) <= context.limits.decoder_memory;
     let decoder = is_allowed.then(|| LzmaStream::new_with_props(u64::MAX, PROPERTIES, dictionary, None).ok());
     let Some(mut decoder) = decoder.flatten() else { return Ok(None) };
     let (start, mut crc, mut output) = (content.bytes(), Crc::new(), [0; STEP_BYTES]);
@@ -84,6 +98,7 @@ fn decode(
     };
     let trailer = read(&decoder).saturating_sub(decoder.unused_input().len());
     if !is_complete || bytes_at(&input.bytes, trailer) != Some(crc.sum().to_le_bytes()) {
+        context.effort.charge(lzma_work(trailer.saturating_sub(member_start)));
         return Ok(None);
     }
 

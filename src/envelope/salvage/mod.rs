@@ -9,6 +9,7 @@
 
 mod bzip2;
 pub(crate) mod deflate;
+mod effort;
 mod layer;
 mod lz4;
 mod lzip;
@@ -32,6 +33,7 @@ use crate::sniff::sniff;
 use crate::stack::{LayerStack, Unwrapped};
 use crate::trust::TrustPolicy;
 
+pub use effort::Effort;
 pub use layer::{Decoding, end_of_intact_data};
 pub use openpgp::message_key;
 pub use undo::{Alteration, Undone, is_foreign_text, undo_line_feeds};
@@ -67,8 +69,10 @@ const FORMATS: [(Format, &dyn Salvage); 7] = [
 
 /// The settings for salvaging, and the knowledge about archives that this crate lacks.
 pub struct SalvageContext<'a> {
-    /// The limits for the archive.
-    pub limits: &'a Limits,
+    /// The limits for the archive. They have no budget, because `effort` and the temporary space take its place.
+    pub limits: Limits,
+    /// The work that is left.
+    pub effort: Effort,
     /// Whether content that fails its authentication is kept.
     pub trust: &'a TrustPolicy,
     /// The keys of encrypted layers.

@@ -19,8 +19,8 @@ use crate::sniff::sniff;
 
 pub(super) struct OpenPgp;
 
-/// The number of possible starts of further messages for which a key is searched. Each takes a key derivation.
-const MAX_TRIED_STARTS: usize = 16;
+/// The work for finding the key of a message. gpg derives it by hashing 65 MB.
+pub(super) const KEY_SEARCH_WORK: u64 = 64 << 20;
 
 impl Salvage for OpenPgp {
     fn first_block(&self, input: &[u8]) -> Option<usize> {
@@ -55,14 +55,14 @@ fn literal_data(mut packets: Salvaged, context: &mut SalvageContext<'_>) -> io::
         packets = match (kind, body.bytes.first()) {
             (Some(Content::Literal), _) => return Ok(parts::literal_data(&body)),
             (Some(Content::Compressed), Some(0)) => body.slice(1..usize::MAX),
-            (Some(Content::Compressed), Some(1)) => deflate::salvage_raw(&body, Some(1), context.limits)?,
+            (Some(Content::Compressed), Some(1)) => deflate::salvage_raw(&body, Some(1), &context.effort)?,
             // After the header of zlib.
-            (Some(Content::Compressed), Some(2)) => deflate::salvage_raw(&body, Some(3), context.limits)?,
+            (Some(Content::Compressed), Some(2)) => deflate::salvage_raw(&body, Some(3), &context.effort)?,
             (Some(Content::Compressed), Some(3)) => Bzip2.salvage(&body.slice(1..usize::MAX), context)?,
             // The header of the packet is lost. If it was literal data, this is a layer of its own, which does no harm.
             _ if context.has_member(&body.bytes) => return Ok(body),
             _ if Bzip2.first_block(&body.bytes).is_some() => Bzip2.salvage(&body, context)?,
-            _ if Gzip.first_block(&body.bytes).is_some() => deflate::salvage_raw(&body, None, context.limits)?,
+            _ if Gzip.first_block(&body.bytes).is_some() => deflate::salvage_raw(&body, None, &context.effort)?,
             _ => return Ok(body),
         };
         prove_start(&mut packets, &body);
@@ -97,7 +97,11 @@ pub(super) fn next_message(input: &Bytes, context: &mut SalvageContext<'_>) -> i
         true => message_starts(input).next().unwrap_or(0),
         false => session_keys_bytes(input).unwrap_or(0),
     };
-    for start in message_starts(input).filter(|start| *start > own_start).take(MAX_TRIED_STARTS) {
+    for start in message_starts(input).filter(|start| *start > own_start) {
+        if !context.effort.can_afford(KEY_SEARCH_WORK) {
+            break;
+        }
+        context.effort.charge(KEY_SEARCH_WORK);
         if message_key(&input.slice(start..), context)?.is_some() {
             return Ok(Some(start));
         }
@@ -146,7 +150,7 @@ fn find_key(message: &Bytes, context: &mut SalvageContext<'_>) -> io::Result<Opt
             || Bzip2.first_block(bytes).is_some()
             || Gzip.first_block(bytes).is_some()
     };
-    MessageKey::find(message, context.limits, context.trust, &mut AskedBefore(context.secrets), &is_decrypted)
+    MessageKey::find(message, &context.limits, context.trust, &mut AskedBefore(context.secrets), &is_decrypted)
 }
 
 /// Does not prompt again.

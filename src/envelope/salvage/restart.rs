@@ -5,29 +5,28 @@ use std::io;
 
 use bytes::Bytes;
 use veritar_core::code::{self, Severity};
-use veritar_core::{Depth, Limits, to_usize};
+use veritar_core::{Depth, to_usize};
 use veritar_io::{MemorySource, Source};
 
-use super::{end_of_intact_data, is_foreign_text};
+use super::effort::ATTEMPT;
+use super::{SalvageContext, end_of_intact_data, is_foreign_text};
 use crate::gzip::{gzip_header_bytes, open_gzip};
 
 /// A gzip file that is a member of the archive is interrupted by the next stored block within this many bytes.
 const MAX_STORED_BLOCK_BYTES: usize = 64 << 10;
 
-/// The number of headers that are tried. Each takes a decoder, and a tar of compressed files has many.
-const MAX_TRIED_HEADERS: usize = 10_000;
-
 /// The offset of a later member from which `input` can be decoded to its end.
-pub(super) fn next_gzip_member(input: &Bytes, limits: &Limits) -> io::Result<Option<usize>> {
+pub(super) fn next_gzip_member(input: &Bytes, context: &SalvageContext<'_>) -> io::Result<Option<usize>> {
     let mut searched_from = 1_usize;
-    for _ in 0..MAX_TRIED_HEADERS {
+    while context.effort.can_afford(ATTEMPT) {
         let rest = input.get(searched_from..).unwrap_or_default();
         let mut starts = memchr::memmem::find_iter(rest, b"\x1F\x8B\x08").map(|at| at.saturating_add(searched_from));
         let Some(start) = starts.find(|start| input.get(*start..).and_then(gzip_header_bytes).is_some()) else { break };
 
         let candidate = input.slice(start..);
         let source: Box<dyn Source> = Box::new(MemorySource::new(candidate.clone()));
-        let Some(report) = open_gzip(Box::new(source), Depth::default(), limits).close()?.pop() else { break };
+        let Some(report) = open_gzip(Box::new(source), Depth::default(), &context.limits).close()?.pop() else { break };
+        context.effort.charge(ATTEMPT.saturating_add(report.output_bytes));
         let after_intact_data = end_of_intact_data(&report).and_then(|end| candidate.get(to_usize(end)..));
         let mut errors = report.findings.iter().filter(|finding| finding.severity == Severity::Error);
         let is_only_truncated = errors.clone().all(|finding| finding.code == &code::GZIP_TRUNCATED);

@@ -5,7 +5,7 @@
 use std::io;
 
 use veritar_core::code::{self, Code};
-use veritar_core::{Depth, Finding, Location, to_u64, to_usize};
+use veritar_core::{Condition, Depth, Finding, Location, to_u64, to_usize};
 use veritar_io::CHUNK_BYTES;
 
 use super::layer::{StrictResult, end_of_intact_data};
@@ -14,6 +14,7 @@ use crate::layer_report::Format;
 use crate::mangled::{is_byte_swapped, quoted_first_line, swapped_pairs};
 use crate::openpgp::{is_armored, starts_encrypted_message};
 use crate::salvaged::{Collector, Salvaged};
+use crate::temporary_space::TooMuchContent;
 
 /// The longest text that is removed. A verbose log of a large backup fits.
 const MAX_TEXT_BYTES: usize = 64 << 20;
@@ -122,7 +123,20 @@ impl SalvageContext<'_> {
     ///
     /// # Errors
     /// A secret could not be fetched, or there is no space for the result.
-    pub fn undo(&mut self, mut input: Salvaged, depth: Depth, undone: &mut Vec<Undone>) -> io::Result<Salvaged> {
+    pub fn undo(&mut self, input: Salvaged, depth: Depth, undone: &mut Vec<Undone>) -> io::Result<Salvaged> {
+        let mut changes = Vec::new();
+        match self.try_undo(input.clone(), depth, &mut changes).map_err(io::Error::downcast::<TooMuchContent>) {
+            Ok(restored) => {
+                undone.append(&mut changes);
+                Ok(restored)
+            }
+            // The input is then reported as it is.
+            Err(Ok(_)) => Ok(input),
+            Err(Err(error)) => Err(error),
+        }
+    }
+
+    fn try_undo(&mut self, mut input: Salvaged, depth: Depth, undone: &mut Vec<Undone>) -> io::Result<Salvaged> {
         let is_recognised = sniff_start(&input.bytes).is_some() || (self.is_content)(&input.bytes);
         if !is_recognised {
             if self.is_swapped(input.bytes.get(..HEAD_BYTES).unwrap_or(&input.bytes)) {
@@ -169,8 +183,8 @@ impl SalvageContext<'_> {
     /// Whether `converted` can be read further after its carriage returns were removed, which gave `restored`.
     fn is_improvement(&mut self, converted: &Salvaged, restored: &Salvaged, depth: Depth) -> io::Result<bool> {
         let Some(format) = sniff_start(&restored.bytes) else {
-            let before = (self.read_archive)(&converted.bytes, self.limits);
-            return Ok(!before.is_intact && (self.read_archive)(&restored.bytes, self.limits) > before);
+            let before = (self.read_archive)(&converted.bytes, &self.limits);
+            return Ok(!before.is_intact && (self.read_archive)(&restored.bytes, &self.limits) > before);
         };
         if format == Format::OpenPgp && is_armored(&restored.bytes) {
             return Ok(false);
@@ -179,7 +193,7 @@ impl SalvageContext<'_> {
         let removed = converted.bytes.len().saturating_sub(restored.bytes.len());
         let is_certain = removed >= MIN_CERTAIN_PAIRS;
         let mut decode = |input: &Salvaged| {
-            let strict = StrictResult::of(format, input.bytes.clone(), depth, self)?;
+            let strict = StrictResult::of(format, input, depth, self)?;
             Ok::<_, io::Error>((end_of_intact_data(&strict.report), strict.content_bytes()))
         };
         let (intact_before, bytes_before) = decode(converted)?;
@@ -207,7 +221,7 @@ pub fn undo_line_feeds(input: &Salvaged, depth: Depth) -> io::Result<Option<(Sal
         return Ok(None);
     }
 
-    let mut restored = Collector::unlimited();
+    let mut restored = Collector::for_copy(input);
     let mut start = 0;
     for carriage_return in returns() {
         restored.copy(input, start..carriage_return)?;
@@ -221,11 +235,11 @@ pub fn undo_line_feeds(input: &Salvaged, depth: Depth) -> io::Result<Option<(Sal
 }
 
 fn swap_bytes(input: &Salvaged) -> io::Result<Salvaged> {
-    let mut swapped = Collector::unlimited();
+    let mut swapped = Collector::for_copy(input);
     for piece in input.bytes.chunks(CHUNK_BYTES) {
-        swapped.add(&swapped_pairs(piece), veritar_core::Condition::Unproved)?;
+        swapped.add(&swapped_pairs(piece), Condition::Unproved)?;
     }
-    Ok(Salvaged { bytes: swapped.finish()?.bytes, proof: input.proof.clone() })
+    Ok(Salvaged { proof: input.proof.clone(), ..swapped.finish()? })
 }
 
 /// Whether `bytes` are the output of a program, and cannot be the remains of compressed or encrypted data.

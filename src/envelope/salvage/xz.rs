@@ -3,9 +3,10 @@
 use std::io;
 
 use memchr::memmem;
-use veritar_core::{Condition, bytes_at, le_u32, to_usize};
+use veritar_core::{Condition, bytes_at, le_u32, to_u64, to_usize};
 
-use super::lzip::STEP_BYTES;
+use super::effort::Effort;
+use super::lzip::{STEP_BYTES, lzma_setup_work, lzma_work};
 use super::{Salvage, SalvageContext};
 use crate::salvaged::{Collector, Salvaged};
 use crate::xz::block::{Block, Progress};
@@ -32,17 +33,21 @@ impl Salvage for Xz {
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let bytes = &*input.bytes;
-        let mut content = Collector::new(bytes, context.limits);
+        let mut content = Collector::new(input);
         // The default of xz. A wrong guess proves nothing.
         let mut check_type = footer(bytes).unwrap_or(CheckType::Crc64);
         let mut at = 0_usize;
-        while let Some((start, header)) = find_block(bytes, at) {
+        while let Some((start, header)) = find_block(bytes, at)
+            && context.effort.may_attempt(lzma_setup_work(header.dictionary_size))
+        {
             let stream_start = start.saturating_sub(HEADER_BYTES);
             let mut frame_start = start;
             if let Some(stream_check) = stream_header(bytes, stream_start) {
                 // Before a stream there is nothing, or the index and the footer of the previous one, and padding.
                 let previous_index = index_start(bytes.get(..stream_start).unwrap_or_default());
-                if let (None, Some(end)) = (previous_index, stored_file_end(bytes, start)) {
+                if previous_index.is_none()
+                    && let Some(end) = stored_file_end(bytes, start, &context.effort)
+                {
                     at = end;
                     continue;
                 }
@@ -58,7 +63,7 @@ impl Salvage for Xz {
             if u64::from(header.dictionary_size) <= context.limits.decoder_memory
                 && let Some(block) = Block::new(header, 0, 0, check_type)
             {
-                at = decode(block, input, at, check_type, &mut content)?;
+                at = decode(block, input, at, check_type, &context.effort, &mut content)?;
             }
         }
 
@@ -72,12 +77,12 @@ impl Salvage for Xz {
 
 /// The end of the stream whose first block is at `start`, if that stream is a file that is stored in a block of the
 /// archive. The streams of the archive itself are followed by another stream or by the end of the input.
-fn stored_file_end(input: &[u8], start: usize) -> Option<usize> {
+fn stored_file_end(input: &[u8], start: usize, effort: &Effort) -> Option<usize> {
     let rest = input.get(start..)?;
     let mut ends = memmem::find_iter(rest, b"YZ").map(|magic| magic.saturating_add(2));
-    let Some(end) = ends.find(|end| rest.get(..*end).and_then(footer).is_some()) else {
-        return Some(start.saturating_add(1));
-    };
+    let end = ends.find(|end| rest.get(..*end).and_then(footer).is_some());
+    effort.charge(to_u64(end.unwrap_or(rest.len())));
+    let Some(end) = end else { return Some(start.saturating_add(1)) };
     let after = rest.get(end..)?;
     (!after.is_empty() && !after.starts_with(&MAGIC)).then_some(start.saturating_add(end))
 }
@@ -125,6 +130,7 @@ fn decode(
     input: &Salvaged,
     data_start: usize,
     check_type: CheckType,
+    effort: &Effort,
     content: &mut Collector,
 ) -> io::Result<usize> {
     let (start, mut at, mut output) = (content.bytes(), data_start, [0; STEP_BYTES]);
@@ -140,6 +146,7 @@ fn decode(
         }
     };
     if progress != Progress::EndOfData {
+        effort.charge(lzma_work(at.saturating_sub(data_start)));
         // Where bytes are lost, the last chunk of LZMA2 reaches into the next block.
         return Ok(at.saturating_sub(to_usize(u16::MAX)).max(data_start));
     }

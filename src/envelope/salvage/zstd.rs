@@ -5,9 +5,10 @@ use std::io;
 use bytes::Bytes;
 use memchr::memmem;
 use veritar_core::code::{self, Severity};
-use veritar_core::{Condition, Depth, Limits, to_usize};
+use veritar_core::{Condition, Depth, Limits, bytes_at, to_u64, to_usize};
 use veritar_io::{MemorySource, Source, leading_zeros};
 
+use super::effort::{ATTEMPT, Effort};
 use super::{Salvage, SalvageContext, end_of_intact_data};
 use crate::layer::Layer;
 use crate::layer_report::Integrity;
@@ -22,33 +23,42 @@ const MAX_BLOCK_BYTES: usize = 128 << 10;
 /// The last frame is searched before so many others, which are files in it.
 const MAX_STORED_FRAMES: usize = 1000;
 
+/// The work for each byte of a frame that fails. It may consist of tiny blocks, and is decoded up to three times.
+const FAILED_FRAME_WORK: u64 = 16;
+
 pub(super) struct Zstd;
 
 impl Salvage for Zstd {
     fn first_block(&self, input: &[u8]) -> Option<usize> {
         // The magic alone is in every few gigabytes of other data.
-        memmem::find_iter(input, MAGIC).find(|start| frame_end(input, *start).is_some())
+        let effort = Effort::for_detection(input);
+        let mut starts = memmem::find_iter(input, MAGIC).take_while(|_| effort.may_attempt(1));
+        starts.find(|start| charged_frame_end(input, *start, &effort).is_some())
     }
 
     fn is_end(&self, input: &[u8]) -> bool {
-        memmem::rfind_iter(input, MAGIC)
-            .take(MAX_STORED_FRAMES)
-            .any(|start| frame_end(input, start) == Some(input.len()))
+        let effort = Effort::for_detection(input);
+        let mut starts = memmem::rfind_iter(input, MAGIC).take(MAX_STORED_FRAMES).take_while(|_| effort.may_attempt(1));
+        starts.any(|start| charged_frame_end(input, start, &effort) == Some(input.len()))
     }
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let bytes = &*input.bytes;
-        let mut content = Collector::new(bytes, context.limits);
+        let mut content = Collector::new(input);
         // The end of the last frame that was decoded completely, with the skippable frames after it.
         let mut decoded_end = after_skippable_frames(bytes, 0);
         content.account_up_to(decoded_end);
         // Frames before this offset are known to belong to the archive.
         let mut known_until = 0;
         let mut at = decoded_end;
-        while let Some(skipped) = bytes.get(at..).and_then(|rest| memmem::find(rest, MAGIC)) {
+        while let Some(skipped) = bytes.get(at..).and_then(|rest| memmem::find(rest, MAGIC))
+            && context.effort.may_attempt(ATTEMPT)
+        {
             at = at.saturating_add(skipped);
             if at != decoded_end && at >= known_until {
-                let end = std::iter::successors(Some(at), |start| frame_end(bytes, *start)).last().unwrap_or(at);
+                let end = std::iter::successors(Some(at), |start| charged_frame_end(bytes, *start, &context.effort))
+                    .last()
+                    .unwrap_or(at);
                 let rest = bytes.get(end..).unwrap_or_default();
                 // The zeros of a tar follow a file that is stored in a frame, which is no part of this archive.
                 if rest.starts_with(&[0; 8]) && leading_zeros(rest) < rest.len() {
@@ -59,14 +69,17 @@ impl Salvage for Zstd {
             }
 
             content.begin_frame(input, at);
-            let frame = input.slice(at..frame_end(bytes, at).unwrap_or(bytes.len()));
-            match decode_frame(&frame, context.limits, &mut content)? {
+            let frame = input.slice(at..charged_frame_end(bytes, at, &context.effort).unwrap_or(bytes.len()));
+            match decode_frame(&frame, &context.limits, &mut content)? {
                 FrameEnd::Reached => {
                     decoded_end = after_skippable_frames(bytes, at.saturating_add(frame.bytes.len()));
                     content.account_up_to(decoded_end);
                     at = decoded_end;
                 }
-                FrameEnd::ErrorAt(offset) => at = at.saturating_add(offset.saturating_sub(MAX_BLOCK_BYTES).max(1)),
+                FrameEnd::ErrorAt(offset) => {
+                    context.effort.charge(to_u64(offset).saturating_mul(FAILED_FRAME_WORK));
+                    at = at.saturating_add(offset.saturating_sub(MAX_BLOCK_BYTES).max(1));
+                }
             }
         }
         content.finish_layer(input)
@@ -129,4 +142,34 @@ fn after_skippable_frames(input: &[u8], mut at: usize) -> usize {
 fn frame_end(input: &[u8], at: usize) -> Option<usize> {
     let bytes = zstd_safe::find_frame_compressed_size(input.get(at..)?).ok()?;
     at.checked_add(bytes).filter(|_| bytes > 0)
+}
+
+/// The same, but the search is charged. One that fails may have read all the rest of the input.
+fn charged_frame_end(input: &[u8], at: usize, effort: &Effort) -> Option<usize> {
+    let end = frame_end(input, at);
+    let is_frame = input.get(at..).is_some_and(|rest| rest.starts_with(MAGIC));
+    if is_frame {
+        effort.charge(to_u64(end.unwrap_or_else(|| valid_blocks_end(input, at)).saturating_sub(at)));
+    }
+    end
+}
+
+/// The offset up to which the headers of the blocks of a frame are valid.
+fn valid_blocks_end(input: &[u8], frame: usize) -> usize {
+    const RUN_OF_ONE_BYTE: u32 = 1;
+    const RESERVED: u32 = 3;
+    let Some(mut at) = input.get(frame..).and_then(zstd::frame_header_bytes).map(|bytes| frame.saturating_add(bytes))
+    else {
+        return frame;
+    };
+    while let Some([low, middle, high]) = bytes_at(input, at) {
+        let header = u32::from_le_bytes([low, middle, high, 0]);
+        let (is_last, kind) = (header & 1 == 1, header >> 1 & 3);
+        let next = at.saturating_add(3).saturating_add(if kind == RUN_OF_ONE_BYTE { 1 } else { to_usize(header >> 3) });
+        if is_last || kind == RESERVED || next > input.len() {
+            break;
+        }
+        at = next;
+    }
+    at
 }

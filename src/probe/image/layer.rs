@@ -13,7 +13,9 @@ use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
 use veritar_archive::{MemberAction, Sink, WalkOptions, detect_non_tar, walk_tar};
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Depth, Entry, EntryKind, Finding, HashIndex, KnownSecrets, Limits, escaped_short, normalized};
+use veritar_core::{
+    Budget, Depth, Entry, EntryKind, Finding, HashIndex, KnownSecrets, Limits, escaped_short, normalized, to_u64,
+};
 use veritar_envelope::{Layer, LayerReport, TrustPolicy, Unwrapped, is_complete, open_in_parallel};
 use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, Source as _};
 
@@ -41,6 +43,9 @@ const WAITING_BYTES: usize = 64 << 20;
 /// The next layer only begins when most of a larger one is unpacked, so its gzip gets several threads.
 const LARGE_BYTES: u64 = 32 << 20;
 
+/// Hashing this many bytes takes as long as decoding one.
+const HASHED_BYTES_PER_WORK: u64 = 2;
+
 /// What an engine finds in a layer.
 #[derive(Debug, Clone, Default)]
 pub struct LayerContent {
@@ -50,6 +55,13 @@ pub struct LayerContent {
     pub fault: Option<(&'static Code, String)>,
     /// Why some engines refuse it.
     pub doubt: Option<String>,
+}
+
+impl LayerContent {
+    /// The result for a layer that was not unpacked, for this reason.
+    fn unread(reason: String) -> Self {
+        Self { fault: Some((&code::LIMIT_REACHED, reason)), ..Self::default() }
+    }
 }
 
 /// The SHA-256 of the tar in a layer.
@@ -118,17 +130,28 @@ pub(crate) struct LayerReader {
 
 impl LayerReader {
     pub(crate) fn new(input: &ProbeInput<'_>) -> Self {
-        let (limits, size) = (input.limits.clone(), input.size);
-        Self { limits, size, threads: 1, start: Vec::new(), queue: None, layer: Arc::default() }
+        let layer = Arc::<UnpackedLayer>::default();
+        let budget = input.limits.budget().open_inner().unwrap_or_else(|reason| {
+            let _ = layer.0.set(LayerContent::unread(reason));
+            Budget::default()
+        });
+        let limits = input.limits.with_budget(budget);
+        Self { limits, size: input.size, threads: 1, start: Vec::new(), queue: None, layer }
     }
 
     pub(crate) fn use_threads(&mut self, threads: usize) {
-        if self.size > LARGE_BYTES {
-            self.threads = threads;
-        }
+        self.threads = threads;
+    }
+
+    /// Whether the layer has its result before it was unpacked, because the budget is used up.
+    fn is_refused(&self) -> bool {
+        self.queue.is_none() && self.layer.0.get().is_some()
     }
 
     pub(crate) fn update(&mut self, bytes: &[u8]) {
+        if self.is_refused() {
+            return;
+        }
         if self.queue.is_none() && self.start.len().saturating_add(bytes.len()) > CHUNK_BYTES {
             self.start_thread();
         }
@@ -139,13 +162,16 @@ impl LayerReader {
         }
     }
 
+    /// Starts the thread for a layer. With one thread for the archive, the reader and this thread take turns.
     fn start_thread(&mut self) {
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        let (sender, receiver) = sync_channel((WAITING_BYTES / CHUNK_BYTES).div_euclid(processors.max(1)));
-        let (place, limits, threads) = (Place::take(processors), self.limits.clone(), self.threads);
-        let unfinished = Unfinished(Arc::clone(&self.layer));
+        let is_parallel = self.threads > 1;
+        let queued_chunks = if is_parallel { (WAITING_BYTES / CHUNK_BYTES).div_euclid(self.threads) } else { 0 };
+        let (sender, receiver) = sync_channel(queued_chunks);
+        let place = is_parallel.then(|| Place::take(self.threads));
+        let gzip_threads = if self.size > LARGE_BYTES { self.threads } else { 1 };
+        let (limits, unfinished) = (self.limits.clone(), Unfinished(Arc::clone(&self.layer)));
         let unpack = move || {
-            let content = unpack(Queue(receiver), &limits, threads);
+            let content = unpack(Queue(receiver), &limits, gzip_threads);
             let _ = unfinished.0.0.set(content);
             drop(place);
         };
@@ -155,10 +181,17 @@ impl LayerReader {
         self.queue = Some(sender);
     }
 
-    pub(crate) fn finish(self) -> Arc<UnpackedLayer> {
-        if self.queue.is_none() {
+    pub(crate) fn finish(mut self) -> Arc<UnpackedLayer> {
+        if self.queue.is_none() && !self.is_refused() {
             let _ = self.layer.0.set(unpack(Queue(once(self.start)), &self.limits, 1));
         }
+        self.queue = None;
+        if self.threads == 1 {
+            self.layer.wait();
+        }
+        // It is charged at the same time with any number of threads.
+        let layer = Arc::clone(&self.layer);
+        self.limits.budget().continues_until(move || _ = layer.wait());
         self.layer
     }
 }
@@ -177,8 +210,7 @@ struct Unfinished(Arc<UnpackedLayer>);
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
-        let fault = Some((&code::LIMIT_REACHED, "it could not be read; please report this".to_owned()));
-        let _ = self.0.0.set(LayerContent { fault, ..LayerContent::default() });
+        let _ = self.0.0.set(LayerContent::unread("it could not be read; please report this".to_owned()));
     }
 }
 
@@ -219,6 +251,7 @@ impl ChunkStream for Queue {
 struct Hashed {
     layer: Box<dyn Layer>,
     sha256: Option<Sha256>,
+    budget: Budget,
 }
 
 impl ChunkStream for Hashed {
@@ -226,23 +259,21 @@ impl ChunkStream for Hashed {
         let chunk = self.layer.take(CHUNK_BYTES)?;
         if let (Some(chunk), Some(sha256)) = (&chunk, &mut self.sha256) {
             sha256.update(&chunk.bytes);
+            // Zeros are cheap to decode, but not to hash.
+            self.budget.add_work(to_u64(chunk.bytes.len()).div_ceil(HASHED_BYTES_PER_WORK));
         }
         Ok(chunk.map(|chunk| chunk.bytes))
     }
 }
 
 fn unpack(queue: Queue, limits: &Limits, threads: usize) -> LayerContent {
-    let unread = |message: String| {
-        let fault = Some((&code::LIMIT_REACHED, message));
-        LayerContent { fault, ..LayerContent::default() }
-    };
     if limits.nested_archives == 0 {
-        return unread("raise --limit nested-archives=1".to_owned());
+        return LayerContent::unread("raise --limit nested-archives=1".to_owned());
     }
     let mut contents = Contents::default();
     let (digest, layers) = match read(queue, limits, threads, &mut contents) {
         Ok(read) => read,
-        Err(error) => return unread(error.to_string()),
+        Err(error) => return LayerContent::unread(error.to_string()),
     };
     let mut errors = layers.iter().flat_map(|layer| &layer.findings).filter(|one| one.severity == Severity::Error);
     let fault = errors.next().map(|finding| {
@@ -268,7 +299,7 @@ fn read(
         Unwrapped::Unreadable(layers) => return Ok((TarDigest::Unknown, layers)),
     };
     let sha256 = (!stack.formats.is_empty()).then(Sha256::new);
-    let mut source = BufferedSource::new(Hashed { layer: stack.layer, sha256 });
+    let mut source = BufferedSource::new(Hashed { layer: stack.layer, sha256, budget: limits.budget().clone() });
     // A layer without changes consists of zeros.
     if source.peek(BLOCK_BYTES)?.iter().take(BLOCK_BYTES).any(|byte| *byte != 0) {
         if let Some((_, message)) = detect_non_tar(&mut source)? {
@@ -278,7 +309,7 @@ fn read(
         }
     }
     while source.take(CHUNK_BYTES)?.is_some() {}
-    let Hashed { layer, sha256 } = source.into_stream();
+    let Hashed { layer, sha256, .. } = source.into_stream();
     let digest = sha256.map_or(TarDigest::OfMember, |sha256| TarDigest::Known(sha256.finalize().into()));
     Ok((digest, layer.close()?))
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use veritar_archive::{ContentKind, FileName, HEAD_BYTES, Position, classify};
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, KnownSecrets, SecretProvider, escaped_short};
+use veritar_core::{Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
 use veritar_envelope::TrustPolicy;
 use veritar_io::{CHUNK_BYTES, Source};
 use veritar_probe::ContentFault;
@@ -92,6 +92,10 @@ pub(super) struct InnerArchive {
     /// The kind of its outermost bytes.
     pub(super) kind: ContentKind,
     pub(super) options: Arc<InnerOptions>,
+    /// Its share in the budget of the file.
+    pub(super) budget: Budget,
+    /// The memory that is left for its databases and logs.
+    pub(super) sqlite_log_bytes: u64,
 }
 
 impl InnerArchive {
@@ -107,6 +111,8 @@ impl InnerArchive {
 
     fn try_verify(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Result<MemberResult, Error> {
         let mut options = self.options.base.read.clone();
+        options.limits = options.limits.with_budget(self.budget.clone());
+        options.limits.sqlite_log_bytes = self.sqlite_log_bytes;
         let name = FileName::new(&self.path);
         if !name.inside_layers().promise().is_backup() {
             options.limits.ratio_after_bytes = options.limits.ratio_after_bytes.min(MAX_RATIO_AFTER_BYTES);

@@ -24,7 +24,7 @@ use veritar_probe::{damage_probe, database_log_probe};
 
 use crate::verification::VerifyOptions;
 use feed::Feed;
-use inner_archive::{InnerArchive, InnerOptions};
+use inner_archive::{InnerArchive, InnerOptions, not_read};
 use no_backup::ZeroRun;
 use secrets::MemberSecrets;
 
@@ -60,6 +60,8 @@ impl MemberResult {
 /// Checks one member after another. An ordinary member costs a look at its first bytes, and no memory.
 pub(crate) struct ContentCheck<'s> {
     limits: Limits,
+    /// The memory that the databases and logs of earlier members take.
+    held_bytes: u64,
     inner_options: Arc<InnerOptions>,
     secrets: MemberSecrets<'s>,
     path: Vec<u8>,
@@ -86,9 +88,10 @@ enum State {
 
 impl<'s> ContentCheck<'s> {
     /// Prepares to check the members of an archive that is verified with `options`.
-    pub(crate) fn new(options: &VerifyOptions, secrets: &'s mut dyn SecretProvider) -> Self {
+    pub(crate) fn new(options: &VerifyOptions, limits: Limits, secrets: &'s mut dyn SecretProvider) -> Self {
         Self {
-            limits: options.read.limits.clone(),
+            limits,
+            held_bytes: 0,
             inner_options: Arc::new(InnerOptions::new(options)),
             secrets: MemberSecrets::new(secrets),
             path: Vec::new(),
@@ -96,6 +99,11 @@ impl<'s> ContentCheck<'s> {
             head: Vec::new(),
             state: State::Idle,
         }
+    }
+
+    /// States how much memory the databases and logs of earlier members take. An inner archive gets what is left.
+    pub(crate) fn set_held_bytes(&mut self, bytes: u64) {
+        self.held_bytes = bytes;
     }
 
     /// Begins a member with content.
@@ -202,11 +210,23 @@ impl<'s> ContentCheck<'s> {
         match (kind, treatment(kind, name.promise(), Position::Member)) {
             (ContentKind::Zeros, _) => State::CountingZeros(ZeroRun::default()),
             (ContentKind::File(file), Treatment::Check) => State::Probing(damage_probe(file, &input), Some(file)),
-            (_, Treatment::Check) => {
-                let archive = InnerArchive { path: self.path.clone(), kind, options: Arc::clone(&self.inner_options) };
-                State::Opening(Box::new(Feed::start(archive, self.size)))
-            }
+            (_, Treatment::Check) => self.open_inner(kind),
             _ => State::Decided(no_backup::result(kind, name, head)),
         }
+    }
+
+    fn open_inner(&self, kind: ContentKind) -> State {
+        let budget = match self.limits.budget().open_inner() {
+            Ok(budget) => budget,
+            Err(reason) => return State::Decided(not_read(&reason)),
+        };
+        let archive = InnerArchive {
+            path: self.path.clone(),
+            kind,
+            options: Arc::clone(&self.inner_options),
+            budget,
+            sqlite_log_bytes: self.limits.sqlite_log_bytes.saturating_sub(self.held_bytes),
+        };
+        State::Opening(Box::new(Feed::start(archive, self.size)))
     }
 }

@@ -3,8 +3,9 @@
 //! `BASE.par2` and `BASE.vol0+1.par2` belong together. If BASE is the name of the archive, they are read. Of other PAR2
 //! files in its directory and in those above it, only as much is read as shows which files they cover.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io;
+use std::sync::Arc;
 
 use veritar_core::{escaped_short, parent_path};
 use veritar_io::{ArchivePath, ReadAt};
@@ -12,11 +13,14 @@ use veritar_io::{ArchivePath, ReadAt};
 use super::ParityError;
 use super::identity::{Identity, Match, directory_count, file_in_set};
 use super::packet::scan;
-use super::set::{CoveredFile, FileDescription, Packets, RecoverySet};
-use crate::records::par2_base;
+use super::set::{CoveredFile, FileDescription, Packets, RecoverySet, SetPackets};
+use crate::records::{CoveredProperty, FolderChecksums, Par2Files, par2_base};
 
 /// PAR2 files are searched for in this many directories above the archive, as in `backups/2026/12/31/ARCHIVE`.
 const MAX_PARENT_LEVELS: usize = 3;
+
+/// The number of groups of PAR2 files that are looked at for each property that they share with the archive.
+const MAX_CANDIDATES: usize = 16;
 
 /// Limit for the sets that are tried. Each takes a pass over the archive.
 const MAX_SETS: usize = 4;
@@ -51,12 +55,12 @@ struct Group {
     has_its_name: bool,
 }
 
-pub(super) fn sets(archive: &ArchivePath) -> Result<Vec<FoundSet>, ParityError> {
+pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Result<Vec<FoundSet>, ParityError> {
     let identity = Identity::new(archive);
     let levels = if archive.file().is_some() { MAX_PARENT_LEVELS } else { 0 };
     let mut problem = None;
     for level in 0..=levels {
-        let groups = groups(archive, level);
+        let groups = groups(archive, &identity, level, directories);
         let mut covering: Vec<(Match, &Group)> =
             groups.iter().filter_map(|group| Some((best_match(group, &identity)?, group))).collect();
         covering.sort_by_key(|(reason, group)| (!group.has_its_name, *reason));
@@ -82,29 +86,54 @@ pub(super) fn sets(archive: &ArchivePath) -> Result<Vec<FoundSet>, ParityError> 
 }
 
 /// The PAR2 files that lie `level` directories above the archive, and may cover it.
-fn groups(archive: &ArchivePath, level: usize) -> Vec<Group> {
+fn groups(archive: &ArchivePath, identity: &Identity<'_>, level: usize, directories: &FolderChecksums) -> Vec<Group> {
     let Some(name) = archive.file_name() else { return Vec::new() };
     let Some(place) = file_in_set(archive, level, name.as_bytes()) else { return Vec::new() };
-    let mut names = match place.names_in_folder() {
-        Ok(names) => names,
-        Err(_) if level == 0 => names_without_list(archive, name),
-        Err(_) => Vec::new(),
+    let files = match directories.par2_files(&place) {
+        Ok(files) if !files.groups.is_empty() => files,
+        Err(_) if level == 0 => Arc::new(Par2Files::new(names_without_list(archive, name))),
+        _ => return Vec::new(),
     };
-    names.sort_unstable();
 
-    let mut volumes: BTreeMap<&str, Vec<ArchivePath>> = BTreeMap::new();
-    for file in names.iter().filter(|file| *file != name) {
-        if let Some(base) = par2_base(file) {
-            volumes.entry(base).or_default().extend(place.with_file_name(file));
+    let own = (level == 0 && files.groups.contains_key(name)).then_some(name);
+    let index = files.index.get_or_init(|| index_of(&files, &place));
+    let properties = identity.properties();
+    let indexed = properties.iter().filter_map(|property| index.get(property));
+    let bases: BTreeSet<&str> =
+        indexed.flat_map(|bases| bases.iter().take(MAX_CANDIDATES)).map(String::as_str).chain(own).collect();
+    let group = |base: &str| Group { volumes: volumes(&files, base, &place), level, has_its_name: Some(base) == own };
+    bases.into_iter().map(group).collect()
+}
+
+/// The PAR2 files with this base name in the directory of `place`.
+fn volumes(files: &Par2Files, base: &str, place: &ArchivePath) -> Vec<ArchivePath> {
+    let names = files.groups.get(base).into_iter().flatten().filter(|name| Some(name.as_str()) != place.file_name());
+    names.filter_map(|name| place.with_file_name(name)).collect()
+}
+
+/// Reads which files the PAR2 files in the directory of `place` cover.
+fn index_of(files: &Par2Files, place: &ArchivePath) -> HashMap<CoveredProperty, Vec<String>> {
+    // The PAR2 files that veritar wrote for an archive cover nothing else, and there may be thousands of them.
+    let is_for_one_archive = |base: &&String| files.has(base) && files.has(&format!("{base}.manifest.json"));
+    let mut index: HashMap<CoveredProperty, Vec<String>> = HashMap::new();
+    for base in files.groups.keys().filter(|base| !is_for_one_archive(base)) {
+        for file in descriptions(&volumes(files, base, place)).into_iter().flatten() {
+            let file_name = file.name.rsplit(|byte| *byte == b'/').next().unwrap_or_default().to_vec();
+            let is_missing = !files.has(&String::from_utf8_lossy(&file_name));
+            let properties = [
+                CoveredProperty::FileName(file_name),
+                CoveredProperty::Size(file.bytes),
+                CoveredProperty::HeadMd5(file.head_md5),
+            ];
+            for property in properties.into_iter().chain(is_missing.then_some(CoveredProperty::Missing)) {
+                let bases = index.entry(property).or_default();
+                if bases.last() != Some(base) {
+                    bases.push(base.clone());
+                }
+            }
         }
     }
-    // The PAR2 files that veritar wrote for other archives cover nothing else, and there may be thousands of them.
-    let exists = |file: &str| names.binary_search_by(|known| known.as_str().cmp(file)).is_ok();
-    volumes.retain(|base, _| *base == name && level == 0 || !exists(base) || !exists(&format!("{base}.manifest.json")));
-    volumes
-        .into_iter()
-        .map(|(base, volumes)| Group { volumes, level, has_its_name: base == name && level == 0 })
-        .collect()
+    index
 }
 
 /// Web servers have no lists, and some credentials allow none. Then the receipt tells the names.
@@ -118,22 +147,26 @@ fn names_without_list(archive: &ArchivePath, name: &str) -> Vec<String> {
     names
 }
 
-/// How well a group of PAR2 files covers the archive. Its first file is the index, if that is there.
+/// How well a group of PAR2 files covers the archive.
 fn best_match(group: &Group, identity: &Identity<'_>) -> Option<Match> {
     if group.has_its_name {
         return Some(Match::Path);
     }
+    let sets = descriptions(&group.volumes);
+    sets.iter().filter_map(|files| identity.find(files, group.level)).map(|(_, reason)| reason).min()
+}
+
+/// The files that each set in `volumes` covers. The first volume is the index, which has all of them.
+fn descriptions(volumes: &[ArchivePath]) -> Vec<Vec<FileDescription>> {
     let mut packets = Packets::default();
-    for path in &group.volumes {
+    for path in volumes {
         // They may have nothing to do with the archive, so their errors are not reported.
         let _ = path.read_at().and_then(|file| scan(&*file, false, |set, packet| packets.add(set, packet, 0)));
-        if packets.sets.values().any(|set| set.has_all_descriptions()) {
+        if packets.sets.values().any(SetPackets::has_all_descriptions) {
             break;
         }
     }
-    let matches =
-        packets.sets.values().filter_map(|set| identity.find(&set.descriptions().collect::<Vec<_>>(), group.level));
-    matches.map(|(_, reason)| reason).min()
+    packets.sets.values().map(|set| set.descriptions().collect()).collect()
 }
 
 /// The sets in a group of PAR2 files that cover the archive. There is at least one.

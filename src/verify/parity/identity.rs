@@ -8,6 +8,7 @@ use veritar_io::ArchivePath;
 
 use super::packet::Hash;
 use super::set::{FileDescription, HEAD_BYTES};
+use crate::records::CoveredProperty;
 
 /// Why a file of a set is taken for the archive, from the strongest reason to the weakest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,6 +39,13 @@ impl<'a> Identity<'a> {
         path.pop();
         path.extend(archive.file_name().map(str::to_owned));
         Self { archive, path, head_md5: OnceCell::new() }
+    }
+
+    /// The properties by which the archive may be recognised, whatever its name in a set.
+    pub(super) fn properties(&self) -> Vec<CoveredProperty> {
+        let name = self.archive.file_name().map(|name| CoveredProperty::FileName(name.into()));
+        let content = [self.archive.bytes().map(CoveredProperty::Size), self.head_md5().map(CoveredProperty::HeadMd5)];
+        name.into_iter().chain(content.into_iter().flatten()).chain([CoveredProperty::Missing]).collect()
     }
 
     /// The index of the archive among the `files` of a set that lies `level` directories above it.

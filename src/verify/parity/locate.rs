@@ -51,6 +51,25 @@ pub(super) fn blocks(file: &dyn ReadAt, original: &CoveredFile, block_bytes: u64
     Ok(locations)
 }
 
+/// The same for another file of the set. Each block is hashed with its padding, and a set can have thousands of files
+/// that are far smaller than a block. Such a file is therefore only compared as a whole.
+pub(super) fn blocks_of_other_file(
+    file: &dyn ReadAt,
+    original: &CoveredFile,
+    block_bytes: u64,
+) -> io::Result<Vec<Option<Location>>> {
+    if file.size() >= block_bytes {
+        return blocks(file, original, block_bytes);
+    }
+    let whole = Location { offset: 0, end: original.bytes };
+    let mut md5 = Md5::new();
+    if original.bytes <= file.size() {
+        Blocks { file, original, block_bytes: original.bytes }.read(whole, |piece| md5.update(piece))?;
+    }
+    let is_intact = original.bytes <= file.size() && Hash::from(md5.finalize()) == original.md5;
+    Ok(vec![is_intact.then_some(whole); original.blocks.len()])
+}
+
 /// The ranges of the file outside these blocks, which are in order.
 fn gaps(locations: &[Option<Location>], bytes: u64) -> Vec<Range<u64>> {
     let (mut gaps, mut position) = (Vec::new(), 0);
@@ -190,4 +209,43 @@ impl<'a> Search<'a> {
 
 fn filter_index(crc: u32) -> usize {
     to_usize(crc & ((1 << FILTER_BITS) - 1))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use super::super::set::BlockChecksums;
+    use super::*;
+
+    /// A file with one byte. It counts the bytes that are requested of it, including the padding.
+    struct OneByte(AtomicUsize);
+
+    impl ReadAt for OneByte {
+        fn size(&self) -> u64 {
+            1
+        }
+
+        fn read_inside(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+            self.read_padded(offset, 1, buffer)
+        }
+
+        fn read_padded(&self, offset: u64, end: u64, buffer: &mut [u8]) -> io::Result<()> {
+            self.0.fetch_add(buffer.len(), Ordering::Relaxed);
+            b"x".as_slice().read_padded(offset, end, buffer)
+        }
+    }
+
+    #[test]
+    fn the_padding_of_a_small_file_is_not_hashed() {
+        for (original, is_intact) in [(b"x", true), (b"y", false)] {
+            let md5 = Hash::from(Md5::digest(original));
+            let blocks = vec![BlockChecksums { md5, crc: 0 }];
+            let covered = CoveredFile { head_md5: md5, name: b"a".to_vec(), bytes: 1, md5, blocks };
+            let file = OneByte(AtomicUsize::new(0));
+            let locations = blocks_of_other_file(&file, &covered, 16 << 20).expect("memory");
+            assert_eq!(locations.iter().map(Option::is_some).collect::<Vec<_>>(), [is_intact]);
+            assert_eq!(file.0.into_inner(), 1);
+        }
+    }
 }

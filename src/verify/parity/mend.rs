@@ -29,6 +29,12 @@ struct Block<'a> {
 }
 
 impl Block<'_> {
+    /// The same as `read`, but without most of the padding, which adds nothing to any sum.
+    fn read_unpadded(&self, offset: u64, width: usize) -> Result<Vec<u8>, ParityError> {
+        let data_bytes = self.location.end.min(self.file.size()).saturating_sub(self.location.offset + offset);
+        self.read(offset, to_usize(data_bytes).next_multiple_of(128).min(width))
+    }
+
     fn read(&self, offset: u64, width: usize) -> Result<Vec<u8>, ParityError> {
         let mut stripe = vec![0; width];
         let read = self.file.read_padded(self.location.offset + offset, self.location.end, &mut stripe);
@@ -97,7 +103,7 @@ impl<W: Read + Write + Seek> Mender<'_, W> {
         for (offset, width) in self.stripes(self.stripe_bytes) {
             let mut sums = recovery.par_iter().map(|block| block.read(offset, width)).collect::<Result<Vec<_>, _>>()?;
             for batch in intact.chunks(BATCH_BLOCKS) {
-                let stripes = batch.par_iter().map(|(_, block)| block.read(offset, width));
+                let stripes = batch.par_iter().map(|(_, block)| block.read_unpadded(offset, width));
                 let factor = |sum: usize, block: usize| field.pow(batch[block].0, solution.exponents[sum]);
                 add_products(&field, &mut sums, &stripes.collect::<Result<Vec<_>, _>>()?, factor);
             }
@@ -146,12 +152,16 @@ impl<W: Read + Write + Seek> Mender<'_, W> {
     }
 }
 
-/// Adds each of `terms` to each of `sums`, times the factor for their two indices.
+/// Adds each of `terms` to each of `sums`, times the factor for their two indices. A shorter term ends with zeros.
 fn add_products(field: &Gf16, sums: &mut [Vec<u8>], terms: &[Vec<u8>], factor: impl Fn(usize, usize) -> u16 + Sync) {
     sums.par_iter_mut().enumerate().for_each(|(row, sum)| {
         sum.par_chunks_mut(TILE_BYTES).enumerate().for_each(|(number, tile)| {
             for (column, term) in terms.iter().enumerate() {
-                mac(field, tile, &term[number * TILE_BYTES..][..tile.len()], factor(row, column));
+                let term = term.get(number * TILE_BYTES..).unwrap_or_default();
+                let bytes = term.len().min(tile.len());
+                if bytes > 0 {
+                    mac(field, &mut tile[..bytes], &term[..bytes], factor(row, column));
+                }
             }
         });
     });

@@ -25,13 +25,15 @@ mod mend;
 use std::io::{self, Read, Seek, Write};
 
 use thiserror::Error;
-use veritar_core::{escaped_message, to_usize};
+use veritar_core::{Limits, escaped_message, to_u64, to_usize};
 use veritar_io::{ArchivePath, ReadAt};
 
 use find::{FoundSet, OpenedFile};
 use identity::Match;
 use locate::Location;
 use mend::Mender;
+
+use crate::records::FolderChecksums;
 
 pub use layout::{ParityLayout, Percent};
 pub use write::write_parity;
@@ -63,6 +65,16 @@ pub enum ParityError {
         file: String,
         /// Why the PAR2 files cannot be used.
         reason: String,
+    },
+    /// The file that they describe is far larger than all the data that it would be made of.
+    #[error(
+        "the PAR2 files describe a file of {bytes} bytes, far more than there is data for (--limit par2-growth-bytes={limit})"
+    )]
+    TooLarge {
+        /// The size of that file.
+        bytes: u64,
+        /// The limit.
+        limit: u64,
     },
     /// More blocks are damaged than can be replaced.
     #[error("the PAR2 files do not suffice: {0}")]
@@ -117,6 +129,7 @@ pub struct Parity {
     /// At least one. There are more if `par2 create` ran several times.
     sets: Vec<FoundSet>,
     threads: usize,
+    max_growth_bytes: u64,
 }
 
 /// Where the intact blocks of a set are.
@@ -135,19 +148,31 @@ impl Parity {
     /// # Errors
     /// There are PAR2 files with its name, and they cannot be read or used.
     pub fn beside(archive: &ArchivePath) -> Result<Option<Self>, ParityError> {
-        let mut sets = find::sets(archive)?;
+        Self::search(archive, &FolderChecksums::default())
+    }
+
+    /// The same for one of many archives, which share what `directories` has learned about their directories.
+    pub(crate) fn search(archive: &ArchivePath, directories: &FolderChecksums) -> Result<Option<Self>, ParityError> {
+        let mut sets = find::sets(archive, directories)?;
         // A missing file of a set is only taken for the archive if they have a block in common.
         sets.retain(|found| {
             let blocks = || locate::blocks(&*archive.read_at()?, found.archive(), found.set.block_bytes);
             found.reason <= Match::Content || blocks().is_ok_and(|blocks| blocks.iter().any(Option::is_some))
         });
-        Ok((!sets.is_empty()).then(|| Self { archive: archive.clone(), sets, threads: 0 }))
+        let max_growth_bytes = Limits::default().par2_growth_bytes;
+        Ok((!sets.is_empty()).then(|| Self { archive: archive.clone(), sets, threads: 0, max_growth_bytes }))
     }
 
     /// Uses so many threads instead of one for each processor.
     #[must_use]
     pub fn with_threads(self, threads: usize) -> Self {
         Self { threads, ..self }
+    }
+
+    /// Applies these limits instead of the default ones.
+    #[must_use]
+    pub fn with_limits(self, limits: &Limits) -> Self {
+        Self { max_growth_bytes: limits.par2_growth_bytes, ..self }
     }
 
     /// The PAR2 files.
@@ -212,7 +237,15 @@ impl Parity {
             let is_foreign = assessment.damaged_blocks == assessment.blocks;
             (!assessment.is_intact, is_foreign, assessment.lacking_blocks())
         });
-        best.ok_or_else(|| ParityError::read(&self.archive)(io::ErrorKind::NotFound.into()))
+        let best = best.ok_or_else(|| ParityError::read(&self.archive)(io::ErrorKind::NotFound.into()))?;
+
+        // One block of the archive can stand in for any number of equal blocks.
+        let ParityAssessment { original_bytes, block_bytes, recovery_blocks, .. } = best.assessment;
+        let available_bytes = damaged.size().saturating_add(block_bytes.saturating_mul(to_u64(recovery_blocks)));
+        if best.assessment.suffices() && original_bytes.saturating_sub(available_bytes) > self.max_growth_bytes {
+            return Err(ParityError::TooLarge { bytes: original_bytes, limit: self.max_growth_bytes });
+        }
+        Ok(best)
     }
 
     fn survey<'a>(&self, found: &'a FoundSet, damaged: &dyn ReadAt) -> Result<Survey<'a>, ParityError> {
@@ -239,7 +272,8 @@ impl Parity {
             } else if assessment.damaged_blocks > 0 {
                 locations = vec![None; file.blocks.len()];
                 if let Some((path, other)) = find::other_file(&self.archive, found, &file.name)? {
-                    locations = locate::blocks(&*other, file, set.block_bytes).map_err(ParityError::read(&path))?;
+                    locations = locate::blocks_of_other_file(&*other, file, set.block_bytes)
+                        .map_err(ParityError::read(&path))?;
                     content = Some((path, other));
                 }
                 survey.assessment.damaged_elsewhere += lost(&locations);

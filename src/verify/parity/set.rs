@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use parmesan::gf16::{MAX_INPUT_BLOCKS, ORDER};
-use veritar_core::{bytes_at, escaped_short, le_u32, le_u64, to_u64, to_usize};
+use veritar_core::{bytes_at, escaped_short, le_u32, le_u64, normalized, to_u64, to_usize};
 
 use super::packet::{Hash, Packet};
 
@@ -159,6 +159,10 @@ impl SetPackets {
             }
             let md5 = bytes_at(description, 16).unwrap_or_default();
             files.push(CoveredFile { name, bytes, head_md5, md5, blocks });
+        }
+        // Otherwise one large file would be read once for each of its names.
+        if files.iter().map(|file| normalized(&file.name)).collect::<BTreeSet<_>>().len() != files.len() {
+            return Err("a file is listed twice".to_owned());
         }
         self.recovery.retain(|_, block| block.bytes == block_bytes);
         Ok(RecoverySet { block_bytes, files, recovery: self.recovery })

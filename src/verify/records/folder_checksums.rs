@@ -24,6 +24,8 @@ pub struct FolderChecksums {
     /// Lists by the name of the file.
     lists: Mutex<BTreeMap<String, ReadList>>,
     names: Mutex<Option<FolderNames>>,
+    #[cfg(feature = "parity")]
+    par2: super::par2_files::Par2Directories,
 }
 
 /// The checksum files with unusual names in a folder.
@@ -47,6 +49,12 @@ struct ReadList {
 pub(super) type DatedList = (Option<SystemTime>, Arc<ChecksumList>);
 
 impl FolderChecksums {
+    /// The PAR2 files in the directory of `file`.
+    #[cfg(feature = "parity")]
+    pub(crate) fn par2_files(&self, file: &ArchivePath) -> io::Result<Arc<super::Par2Files>> {
+        self.par2.beside(file)
+    }
+
     /// The list at `path`, if there is one.
     #[doc(hidden)]
     pub fn read(&self, path: &ArchivePath) -> io::Result<Option<DatedList>> {

@@ -3,6 +3,8 @@
 
 mod folder_checksums;
 mod names;
+#[cfg(feature = "parity")]
+mod par2_files;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -19,6 +21,8 @@ use crate::records::names::{FOLDER_CHECKSUMS, RECEIPT_SUFFIX, RecordKind, SUFFIX
 
 pub use folder_checksums::FolderChecksums;
 pub use names::{RECORD_BYTES, par2_base};
+#[cfg(feature = "parity")]
+pub(crate) use par2_files::{CoveredProperty, Par2Files};
 
 /// Maximum size of a signature file. A larger `NAME.asc` may be a copy of the archive in ASCII armor.
 const SIGNATURE_BYTES: u64 = 1 << 20;

@@ -5,9 +5,9 @@ use std::io::{Cursor, Read, Write as _};
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code};
-use veritar_core::{Depth, Location, to_u64, to_usize};
+use veritar_core::{Depth, Limits, Location, to_u64, to_usize};
 use veritar_envelope::{
-    Alteration, Integrity, Undone, end_of_intact_data, is_foreign_text, message_key, undo_line_feeds,
+    Alteration, Integrity, Proof, Salvaged, Undone, end_of_intact_data, is_foreign_text, message_key, undo_line_feeds,
 };
 use veritar_io::{Scratch, leading_zeros, zeros};
 
@@ -56,8 +56,8 @@ impl<F: NewFile> Job<'_, F> {
         }
 
         // After text or a conversion, the start is still there.
-        let mut context = salvage_context(self.request.options, self.secrets);
-        let undone = context.undo(self.file.clone().into(), Depth::default(), &mut Vec::new())?;
+        let mut context = salvage_context(&self.file, self.request.options, self.secrets);
+        let undone = context.undo(as_salvaged(&self.file, &context.limits), Depth::default(), &mut Vec::new())?;
         if message_key(&undone.bytes, &mut context)?.is_none() && !undone.bytes.starts_with(&start) {
             let missing = lost.saturating_sub(to_u64(start.len()));
             let mut restored = Scratch::default();
@@ -88,8 +88,8 @@ impl<F: NewFile> Job<'_, F> {
     /// Removes text around the file and undoes conversions. This only succeeds if nothing else is damaged.
     pub(super) fn undo(&mut self, old: &Check) -> Attempt<F> {
         let mut undone = Vec::new();
-        let mut context = salvage_context(self.request.options, self.secrets);
-        let mut file = context.undo(self.file.clone().into(), Depth::default(), &mut undone)?.bytes;
+        let mut context = salvage_context(&self.file, self.request.options, self.secrets);
+        let mut file = context.undo(as_salvaged(&self.file, &context.limits), Depth::default(), &mut undone)?.bytes;
 
         let mut new = None;
         if !undone.is_empty() {
@@ -167,6 +167,10 @@ impl<F: NewFile> Job<'_, F> {
         }
         self.write(with_flipped_bit(&self.file, bit), RepairChange::Bit(bit, evidence), certainty)
     }
+}
+
+fn as_salvaged(file: &Bytes, limits: &Limits) -> Salvaged {
+    Salvaged::of_file(file.clone(), Proof::default(), limits)
 }
 
 fn with_flipped_bit(file: &Bytes, bit: usize) -> impl Read + Send + use<> {

@@ -94,7 +94,7 @@ impl<F: NewFile> Job<'_, F> {
     fn try_parity(&mut self, check: &Check) -> Result<Option<Repaired<F>>, ParityError> {
         let (archive, options, records) = (self.request.archive, self.request.options, &self.request.records);
         let Some(parity) = Parity::beside(archive)? else { return Ok(None) };
-        let parity = parity.with_threads(options.threads);
+        let parity = parity.with_threads(options.threads).with_limits(&options.limits);
         (self.request.progress)("comparing the archive with its PAR2 files");
 
         let passes_own_checks =

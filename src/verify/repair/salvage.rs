@@ -152,7 +152,7 @@ impl<F: NewFile> Job<'_, F> {
     }
 
     fn new_layers(&mut self, archive: &SalvagedArchive) -> io::Result<Vec<NewLayer>> {
-        let mut context = salvage_context(self.request.options, self.secrets);
+        let mut context = salvage_context(&self.file, self.request.options, self.secrets);
         let mut layers = Vec::new();
         for (depth, layer) in archive.layers.iter().enumerate() {
             let Some(old) = layer.encrypted.clone() else {

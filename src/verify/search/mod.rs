@@ -5,7 +5,7 @@ mod kind;
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 
 use veritar_io::{ArchivePath, StoredObject};
@@ -42,8 +42,8 @@ pub struct FoundArchives {
     manifests: Vec<ArchivePath>,
     /// Rule sets that recognise folders, besides the built-in ones.
     own_rules: Vec<Arc<RuleSet>>,
-    /// Folders that were searched.
-    folders: BTreeSet<PathBuf>,
+    /// The device and inode numbers of the directories that were searched.
+    folders: BTreeSet<(u64, u64)>,
     /// Objects whose content is that of no archive.
     others: BTreeSet<ArchivePath>,
 }
@@ -176,8 +176,8 @@ impl FoundArchives {
     /// themselves. Returns whether it was searched for the first time.
     fn add_folder(&mut self, folder: &ArchivePath, below: &[u8], is_in_backup: bool) -> bool {
         // A link to a folder above would lead in circles.
-        let real_path = folder.file().and_then(|folder| folder.canonicalize().ok());
-        if real_path.is_some_and(|path| !self.folders.insert(path)) {
+        let metadata = folder.file().and_then(|folder| folder.metadata().ok());
+        if metadata.is_some_and(|metadata| !self.folders.insert((metadata.dev(), metadata.ino()))) {
             return false;
         }
         let mut children = match folder.children() {

@@ -112,6 +112,8 @@ fn every_limit_can_be_reached() {
     covered.extend(["hole-bytes", "ratio", "rule-file-bytes", "nested-archives", "bbolt-pages", "bbolt-overlaps"]);
     // `probe::sqlite_logs` reaches this one.
     covered.extend(["sqlite-log-bytes"]);
+    // `budget` and `parity::invalid` reach these.
+    covered.extend(["budget-bytes", "inner-archives", "temporary-bytes", "salvage-work-bytes", "par2-growth-bytes"]);
     covered.extend(["probe-bytes", "references", "certificates", "raft-held-bytes", "draft-bytes", "checksum-bytes"]);
     covered.extend(["compared-bytes", "extracted-members", "extracted-bytes", "hard-link-bytes"]);
     let all: BTreeSet<&str> = Limits::ALL.iter().map(|(name, ..)| *name).collect();

@@ -1,5 +1,6 @@
 //! Verdicts on intact, damaged and hostile archives, and the repair of damaged ones.
 
+mod budget;
 mod content;
 mod corpus;
 mod data_folders;

@@ -12,9 +12,10 @@ use std::collections::VecDeque;
 use std::io;
 
 use flate2::Crc;
-use veritar_core::{Condition, Limits, le_u32, to_u64, to_usize};
+use veritar_core::{Condition, le_u32, to_u64, to_usize};
 use veritar_io::leading_zeros;
 
+use super::effort::{ATTEMPT, Effort};
 use super::{Salvage, SalvageContext};
 use crate::gzip;
 use crate::proof::Proof;
@@ -34,8 +35,15 @@ const MAGIC: [u8; 2] = [0x1F, 0x8B];
 const MAX_LOST: u64 = 8 << 20;
 const MAX_SURPLUS: u64 = 64 << 10;
 
+/// A member is decoded twice.
+const MEMBER_SETUP_WORK: u64 = 2 * ATTEMPT;
+
 /// The gap begins so many bytes before the first sign of damage, and has one of these lengths.
 const STEPS: [u64; 9] = [0, 32, 128, 512, 1024, 2048, 4096, 8192, 16384];
+/// The search for a gap starts if this much work is allowed, even if it takes more. A file with one large loss needs that.
+const MAX_RESERVED_WORK: u64 = 64 << 20;
+/// The number of places that the search for a gap tries.
+const TRIED_PLACES: u64 = 102;
 /// A place for the gap is judged by so many bytes after it.
 const JUDGED_BYTES: u64 = 100_000;
 /// Where a copy looks wrong, so many others are wrong, too. Marks are certainly lost.
@@ -86,14 +94,16 @@ impl Salvage for Gzip {
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let bytes = &*input.bytes;
-        let mut content = Collector::new(bytes, context.limits);
+        let mut content = Collector::new(input);
         let mut at = 0_usize;
-        while let Some(rest) = bytes.get(at..).filter(|rest| !rest.is_empty()) {
+        while let Some(rest) = bytes.get(at..).filter(|rest| !rest.is_empty())
+            && context.effort.may_attempt(MEMBER_SETUP_WORK)
+        {
             let header = gzip::gzip_header_bytes(rest);
             let start = header.map(|header| Decoder::new(bytes, at.saturating_add(header).saturating_mul(8)));
             let Some(start) = start.or_else(|| Decoder::without_start(bytes, at.saturating_mul(8))) else { break };
             content.begin_frame(input, at);
-            let Some(end) = salvage_member(start, &input.proof, &GZIP, &mut content)? else { break };
+            let Some(end) = salvage_member(start, &input.proof, &GZIP, &context.effort, &mut content)? else { break };
             content.account_up_to(end);
             at = end;
         }
@@ -102,14 +112,14 @@ impl Salvage for Gzip {
 }
 
 /// Salvages deflate without the framing of gzip, from byte `start` on, or from the first block that is found.
-pub(super) fn salvage_raw(input: &Salvaged, start: Option<usize>, limits: &Limits) -> io::Result<Salvaged> {
-    let mut content = Collector::new(&input.bytes, limits);
+pub(super) fn salvage_raw(input: &Salvaged, start: Option<usize>, effort: &Effort) -> io::Result<Salvaged> {
+    let mut content = Collector::new(input);
     let decoder = match start {
         Some(start) => Some(Decoder::new(&input.bytes, start.saturating_mul(8))),
         None => Decoder::without_start(&input.bytes, 0),
     };
     if let Some(decoder) = decoder
-        && salvage_member(decoder, &input.proof, &RAW, &mut content)?.is_some()
+        && salvage_member(decoder, &input.proof, &RAW, effort, &mut content)?.is_some()
     {
         content.account_up_to(input.bytes.len());
     }
@@ -121,6 +131,7 @@ fn salvage_member<'a>(
     mut start: Decoder<'a>,
     proof: &'a Proof,
     framing: &Framing,
+    effort: &Effort,
     content: &mut Collector,
 ) -> io::Result<Option<usize>> {
     let input = start.bits.input;
@@ -139,7 +150,7 @@ fn salvage_member<'a>(
         output.bytes = to_usize(missing);
     } else if has_trailer && missing != 0 && (lost < MAX_LOST || surplus < MAX_SURPLUS) {
         let shift = if lost < MAX_LOST { Shift { lost, surplus: 0 } } else { Shift { lost: 0, surplus } };
-        start.gap = survey.gap(&shift, framing)?;
+        start.gap = survey.gap(&shift, framing, effort)?;
     }
     let alignment = match (has_trailer, missing) {
         _ if start.gap.is_some() => Alignment::Restored,
@@ -206,9 +217,17 @@ impl<'a> Survey<'a> {
     }
 
     /// The place of a gap after which copies look as if a compressor had written them.
-    fn gap(&self, shift: &Shift, framing: &Framing) -> io::Result<Option<Gap>> {
+    fn gap(&self, shift: &Shift, framing: &Framing, effort: &Effort) -> io::Result<Option<Gap>> {
         let (Some(checkpoint), Some(first)) = (&self.checkpoint, self.first_sign) else { return Ok(None) };
         let limit = first.saturating_add(shift.surplus).saturating_add(JUDGED_BYTES);
+        // Each of the places that are tried takes a copy of the checkpoint, the marks of the gap, and the bytes up to the limit.
+        let per_place = limit.saturating_sub(checkpoint.position()).saturating_add(shift.lost).saturating_add(ATTEMPT);
+        let work = per_place.saturating_mul(TRIED_PLACES);
+        if !effort.can_afford(work.min(MAX_RESERVED_WORK)) {
+            return Ok(None);
+        }
+        effort.charge(work);
+
         let judge = |gap: Option<Gap>| {
             let mut decoder = checkpoint.clone();
             decoder.gap = gap;

@@ -79,3 +79,17 @@ fn search_ends_if_the_crc_matches_at_every_offset() {
     folder.write("a.par2", &[main(BYTES as u64, &[1]), file(1, b"a\0\0\0", BYTES as u64, &[0; 16], &block)].concat());
     assert_eq!(folder.parity("a").unwrap().unwrap().assess(&vec![0; 1 << 20]).unwrap().damaged_blocks, 1);
 }
+
+/// One block of zeros in the archive can stand in for all blocks of the file that the set describes.
+#[test]
+fn a_set_cannot_demand_far_more_output_than_it_has_data() {
+    const BLOCK_BYTES: u64 = 1 << 20;
+    let (folder, block) = (Folder::new(), vec![0; BLOCK_BYTES as usize]);
+    let description = file(1, b"a\0\0\0", 30_000 * BLOCK_BYTES, &[0; 16], &checksums(&block).repeat(30_000));
+    folder.write("a.par2", &[main(BLOCK_BYTES, &[1]), description].concat());
+    folder.write("a", &block);
+    // The kernel ends the program if it writes more than 4 MB.
+    let (code, output) = folder.run("ulimit -f 4000; veritar repair a --to repaired");
+    assert!(code == 1 && output.contains("--limit par2-growth-bytes"), "{code}: {output}");
+    assert!(!folder.path("repaired").exists());
+}

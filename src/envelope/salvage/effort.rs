@@ -1,0 +1,78 @@
+//! Limits the work that salvaging spends on searches and on attempts that fail.
+//!
+//! Damaged input can have a false start of a frame every few bytes, and each attempt can read or decode far beyond the
+//! next one. Work is counted in decoded bytes. Content that is kept is not counted here, because it takes temporary space.
+
+use std::cell::Cell;
+
+use veritar_core::{Depth, Finding, Limits, Location, code, to_u64};
+
+/// The work that is allowed for each byte of the file.
+const WORK_PER_INPUT_BYTE: u64 = 64;
+
+/// The cost of setting up a decoder.
+pub(super) const ATTEMPT: u64 = 64 << 10;
+
+/// The work that is left for salvaging one file.
+#[derive(Debug)]
+pub struct Effort {
+    limit: u64,
+    left: Cell<u64>,
+    spent: Cell<u64>,
+    /// Whether an attempt was given up, so that content may be missing.
+    has_given_up: Cell<bool>,
+}
+
+impl Effort {
+    /// The work that `limits` allow for a file of this size. Its layers share it, because false starts that overlap
+    /// make each layer larger than the one before.
+    #[must_use]
+    pub fn new(file_bytes: usize, limits: &Limits) -> Self {
+        Self::with_limit(file_bytes, limits.salvage_work_bytes)
+    }
+
+    /// The work that is allowed for finding out whether `input` has a format.
+    pub(super) fn for_detection(input: &[u8]) -> Self {
+        Self::with_limit(input.len(), 0)
+    }
+
+    fn with_limit(input_bytes: usize, limit: u64) -> Self {
+        let left = to_u64(input_bytes).saturating_mul(WORK_PER_INPUT_BYTE).saturating_add(limit);
+        Self { limit, left: Cell::new(left), spent: Cell::new(0), has_given_up: Cell::new(false) }
+    }
+
+    /// The work so far.
+    #[must_use]
+    pub fn spent(&self) -> u64 {
+        self.spent.get()
+    }
+
+    /// Charges work that was done.
+    pub(super) fn charge(&self, work: u64) {
+        self.left.set(self.left.get().saturating_sub(work));
+        self.spent.set(self.spent.get().saturating_add(work));
+    }
+
+    /// Charges the start of another attempt. If that is refused, the rest of the layer is not salvaged.
+    pub(super) fn may_attempt(&self, work: u64) -> bool {
+        let is_allowed = self.left.get() >= work;
+        if is_allowed {
+            self.charge(work);
+        } else {
+            self.has_given_up.set(true);
+        }
+        is_allowed
+    }
+
+    /// Whether there is room for work that only improves the result. Half of what is left stays for necessary work.
+    pub(super) fn can_afford(&self, work: u64) -> bool {
+        self.left.get() >> 1 >= work
+    }
+
+    /// The finding for a layer at `depth`, if an attempt was given up since the last call.
+    pub(super) fn take_finding(&self, depth: Depth) -> Option<Finding> {
+        let message =
+            format!("salvaging stopped after too many failed attempts (--limit salvage-work-bytes={})", self.limit);
+        self.has_given_up.take().then(|| Finding::new(&code::LIMIT_REACHED, Location::at(depth, 0), message))
+    }
+}

@@ -1,0 +1,112 @@
+//! The PAR2 files in a directory. It is listed once for all damaged archives in it, and again when it changes.
+
+use std::collections::{BTreeMap, HashMap};
+use std::io;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
+
+use veritar_io::ArchivePath;
+
+use super::names::par2_base;
+
+/// A directory in a store is listed again after this time, because only a request could tell whether it has changed.
+const MAX_AGE: Duration = Duration::from_mins(1);
+
+/// The number of directories that are kept. The search for one archive looks into four.
+const MAX_DIRECTORIES: usize = 16;
+
+/// The PAR2 files in one directory.
+pub(crate) struct Par2Files {
+    /// The names of all files in the directory, sorted.
+    names: Vec<String>,
+    /// The names of the PAR2 files, by the base name that they share.
+    pub(crate) groups: BTreeMap<String, Vec<String>>,
+    /// The base names of the groups that cover a file with a given property. It is built when it is first needed.
+    pub(crate) index: OnceLock<HashMap<CoveredProperty, Vec<String>>>,
+}
+
+/// A property of a file that PAR2 files cover.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) enum CoveredProperty {
+    FileName(Vec<u8>),
+    Size(u64),
+    HeadMd5([u8; 16]),
+    /// It is not in the directory.
+    Missing,
+}
+
+impl Par2Files {
+    pub(crate) fn new(mut names: Vec<String>) -> Self {
+        names.sort_unstable();
+        let mut groups: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for name in &names {
+            if let Some(base) = par2_base(name) {
+                groups.entry(base.to_owned()).or_default().push(name.clone());
+            }
+        }
+        Self { names, groups, index: OnceLock::new() }
+    }
+
+    /// Whether the directory has a file with this name.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.names.binary_search_by(|known| known.as_str().cmp(name)).is_ok()
+    }
+}
+
+/// The directories that were listed last.
+#[derive(Default)]
+pub(super) struct Par2Directories(Mutex<Vec<ListedDirectory>>);
+
+struct ListedDirectory {
+    name: String,
+    /// When a file was added or removed, if the system says so.
+    modified: Option<SystemTime>,
+    listed: Instant,
+    files: Arc<Par2Files>,
+}
+
+impl Par2Directories {
+    /// The PAR2 files in the directory of `file`.
+    pub(super) fn beside(&self, file: &ArchivePath) -> io::Result<Arc<Par2Files>> {
+        let name = file.with_file_name("x").map(|sibling| sibling.name()).unwrap_or_default();
+        let modified = file.file().and_then(|path| path.with_file_name(".").metadata().ok()?.modified().ok());
+
+        // The lock is held while the directory is listed, so that other threads do not list it, too.
+        let mut directories = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = directories.iter().position(|known| known.name == name).map(|index| directories.remove(index));
+        let is_current = |known: &ListedDirectory| {
+            known.modified == modified && (modified.is_some() || known.listed.elapsed() < MAX_AGE)
+        };
+        let directory = match known.filter(is_current) {
+            Some(directory) => directory,
+            None => {
+                let files = Arc::new(Par2Files::new(file.names_in_folder()?));
+                ListedDirectory { name, modified, listed: Instant::now(), files }
+            }
+        };
+
+        let files = Arc::clone(&directory.files);
+        directories.insert(0, directory);
+        directories.truncate(MAX_DIRECTORIES);
+        Ok(files)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_is_listed_once_until_it_changes() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directories = Par2Directories::default();
+        let beside =
+            |name: &str| directories.beside(&ArchivePath::from(&*directory.path().join(name))).expect("a list");
+        assert!(Arc::ptr_eq(&beside("a.tar"), &beside("b.tar")));
+
+        // The clock of the file system is too coarse to show a change at once.
+        std::fs::write(directory.path().join("a.tar.par2"), "").expect("a new file");
+        std::fs::File::open(directory.path()).and_then(|it| it.set_modified(SystemTime::UNIX_EPOCH)).expect("a time");
+        assert!(beside("a.tar").groups.contains_key("a.tar"));
+    }
+}
