@@ -41,11 +41,11 @@ pub fn par2(data: &[u8]) {
     // PAR2 files are also searched for in the directories above the archive.
     let directory = parent.path().join("1/2/3");
     std::fs::create_dir_all(&directory).expect("a temporary directory");
-    for (name, content) in [("a", archive), ("b", archive), ("a.par2", &with_checksums(packets))] {
+    for (name, content) in [("a.tar", archive), ("b.tar", archive), ("a.tar.par2", &with_checksums(packets))] {
         std::fs::write(directory.join(name), content).expect("a temporary file");
     }
 
-    let Ok(Some(parity)) = Parity::beside(&ArchivePath::File(directory.join("a"))) else { return };
+    let Ok(Some(parity)) = Parity::beside(&ArchivePath::File(directory.join("a.tar"))) else { return };
     let mut limits = Limits::default();
     limits.par2_growth_bytes = GROWTH_BYTES;
     let mut out = Cursor::new(Vec::new());

@@ -19,6 +19,9 @@ const WORK_BYTES: u64 = 2 << 20;
 /// The work for each byte of the file that the manual allows.
 const WORK_PER_BYTE: u64 = 64;
 
+/// The most that a byte of a frame with a correct checksum earns, as content of one layer and input of the next.
+const WORK_PER_PROVED_BYTE: u64 = 4 + 256;
+
 /// The last attempt in a layer may overdraw the work. The dearest is a block of bzip2, which can have 46 MB.
 const MAX_ATTEMPT_WORK: u64 = 100 << 20;
 
@@ -58,7 +61,9 @@ fn check_budget(bytes: &Bytes) {
         }
     };
 
-    let max_work = WORK_BYTES + WORK_PER_BYTE * bytes.len() as u64 + layer_count * MAX_ATTEMPT_WORK;
+    let earned = context.effort.earned();
+    assert!(earned <= (layer_count + 1) * WORK_PER_PROVED_BYTE * max_content_bytes, "{earned} bytes of earned work");
+    let max_work = WORK_BYTES + WORK_PER_BYTE * bytes.len() as u64 + earned + layer_count * MAX_ATTEMPT_WORK;
     assert!(context.effort.spent() <= max_work, "{} bytes of work", context.effort.spent());
 }
 

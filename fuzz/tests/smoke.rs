@@ -103,7 +103,7 @@ fn salvage() {
 #[test]
 fn par2() {
     let archive = b"content of the archive".repeat(20);
-    let layout = veritar_verify::ParityLayout::new("a", archive.len() as u64, "5%".parse().unwrap());
+    let layout = veritar_verify::ParityLayout::new("a.tar", archive.len() as u64, "5%".parse().unwrap());
     let mut volume = std::io::Cursor::new(Vec::new());
     veritar_verify::write_parity(&&archive[..], &layout, &mut volume, 1, &mut |_| Ok(())).unwrap();
     let seed = [&archive[1..], volume.get_ref()].concat();

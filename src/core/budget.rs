@@ -21,7 +21,7 @@ use crate::limits::Limits;
 
 /// A further inner archive may be opened for every so many bytes of the file. The name, the time and the content of a
 /// real one take more than that.
-const INPUT_BYTES_PER_ARCHIVE: u64 = 16;
+const INPUT_BYTES_PER_ARCHIVE: u64 = 4;
 
 /// Zeros count this many times less in the sum of all archives. They are not much faster to decode than other output.
 const TOTAL_ZEROS_DIVISOR: u64 = 2;

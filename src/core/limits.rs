@@ -113,11 +113,11 @@ limits! {
     ratio_after_bytes: "ratio-after-bytes" = GIB;
     /// Decompressed bytes of all inner archives and image layers together, in excess of `ratio` times the bytes read of the file. Zeros count half. It also applies to each inner layer of compression, where zeros count a sixteenth. A larger `ratio-after-bytes` applies instead.
     budget_bytes: "budget-bytes" = 2 * GIB;
-    /// Inner archives, compressed members and image layers that are opened, in addition to one for every 16 bytes read of the file.
+    /// Inner archives, compressed members and image layers that are opened, in addition to one for every 4 bytes read of the file.
     inner_archives: "inner-archives" = 25_000;
     /// Bytes that salvaging keeps in memory and in `TMPDIR` at a time, in excess of `ratio` times the size of the file.
     temporary_bytes: "temporary-bytes" = GIB;
-    /// Work that salvaging spends on searches and failed attempts, counted in decoded bytes, in addition to 64 times the size of the file.
+    /// Work that salvaging spends on searches and failed attempts, counted in decoded bytes, in addition to 64 times the size of the file. Frames of gzip, bzip2 and xz with a correct checksum earn more.
     salvage_work_bytes: "salvage-work-bytes" = 256 * MIB;
     /// Bytes by which a file that is restored from PAR2 files may exceed the damaged file and the recovery data together. Only repeated blocks, such as zeros, allow that.
     par2_growth_bytes: "par2-growth-bytes" = GIB;

@@ -125,6 +125,7 @@ impl Advice<'_> {
     }
 }
 
+/// A trial would also repair the other damaged files of the set, and do so again for each of them.
 fn is_tried(content: &dyn ReadAt, assessment: &ParityAssessment) -> bool {
-    content.size().max(assessment.original_bytes) <= MAX_TRIAL_BYTES
+    assessment.damaged_elsewhere == 0 && content.size().max(assessment.original_bytes) <= MAX_TRIAL_BYTES
 }

@@ -59,6 +59,7 @@ impl Salvage for Bzip2 {
             let end = next.min(start.saturating_add(MAX_BLOCK_BITS));
             let (bytes, reaches_end) = decode(&input.bytes, start, end, &context.effort).unwrap_or_default();
             content.add(&bytes, Condition::Proved)?;
+            context.effort.add_proved_frame(0, to_u64(bytes.len()));
             if reaches_end && magics.peek().is_some() {
                 content.account_up_to(to_usize(end >> 3));
             }

@@ -10,6 +10,10 @@ use veritar_core::{Depth, Finding, Limits, Location, code, to_u64};
 /// The work that is allowed for each byte of the file.
 const WORK_PER_INPUT_BYTE: u64 = 64;
 
+/// The work that a frame with a correct checksum earns for each byte of its input, and of its content.
+const WORK_PER_PROVED_INPUT_BYTE: u64 = 256;
+const WORK_PER_PROVED_CONTENT_BYTE: u64 = 4;
+
 /// The cost of setting up a decoder.
 pub(super) const ATTEMPT: u64 = 64 << 10;
 
@@ -19,6 +23,7 @@ pub struct Effort {
     limit: u64,
     left: Cell<u64>,
     spent: Cell<u64>,
+    earned: Cell<u64>,
     /// Whether an attempt was given up, so that content may be missing.
     has_given_up: Cell<bool>,
 }
@@ -38,13 +43,32 @@ impl Effort {
 
     fn with_limit(input_bytes: usize, limit: u64) -> Self {
         let left = to_u64(input_bytes).saturating_mul(WORK_PER_INPUT_BYTE).saturating_add(limit);
-        Self { limit, left: Cell::new(left), spent: Cell::new(0), has_given_up: Cell::new(false) }
+        Self { limit, left: Cell::new(left), spent: Cell::new(0), earned: Cell::new(0), has_given_up: Cell::new(false) }
     }
 
     /// The work so far.
     #[must_use]
     pub fn spent(&self) -> u64 {
         self.spent.get()
+    }
+
+    /// The work that frames with a correct checksum have earned so far.
+    #[must_use]
+    pub fn earned(&self) -> u64 {
+        self.earned.get()
+    }
+
+    /// Rewards a frame that was no false start. A file may consist of any number of small frames.
+    pub(super) fn add_proved_frame(&self, input_bytes: u64, content_bytes: u64) {
+        let by_input = input_bytes.saturating_mul(WORK_PER_PROVED_INPUT_BYTE);
+        let earned = by_input.saturating_add(content_bytes.saturating_mul(WORK_PER_PROVED_CONTENT_BYTE));
+        self.left.set(self.left.get().saturating_add(earned));
+        self.earned.set(self.earned.get().saturating_add(earned));
+    }
+
+    /// The value of [`Self::spent`] at which a search that only improves the result must end, if it begins now.
+    pub(super) fn end_of_search(&self) -> u64 {
+        self.spent().saturating_add(self.left.get() >> 2)
     }
 
     /// Charges work that was done.

@@ -17,8 +17,9 @@ const MAX_STORED_BLOCK_BYTES: usize = 64 << 10;
 
 /// The offset of a later member from which `input` can be decoded to its end.
 pub(super) fn next_gzip_member(input: &Bytes, context: &SalvageContext<'_>) -> io::Result<Option<usize>> {
-    let mut searched_from = 1_usize;
-    while context.effort.can_afford(ATTEMPT) {
+    let (mut searched_from, mut last_error) = (1_usize, None);
+    let end_of_search = context.effort.end_of_search();
+    while context.effort.spent() < end_of_search {
         let rest = input.get(searched_from..).unwrap_or_default();
         let mut starts = memchr::memmem::find_iter(rest, b"\x1F\x8B\x08").map(|at| at.saturating_add(searched_from));
         let Some(start) = starts.find(|start| input.get(*start..).and_then(gzip_header_bytes).is_some()) else { break };
@@ -38,7 +39,12 @@ pub(super) fn next_gzip_member(input: &Bytes, context: &SalvageContext<'_>) -> i
 
         // A decoder that runs into a restart notices it only some bytes later.
         let error = errors.find_map(|finding| finding.location.offset).map_or(0, to_usize);
-        searched_from = start.saturating_add(error.saturating_sub(4 * MAX_STORED_BLOCK_BYTES).max(1));
+        let mut skipped = error.saturating_sub(4 * MAX_STORED_BLOCK_BYTES);
+        // The same error again means a chain of small members, as by bgzip. Trying each would take quadratic time.
+        if last_error.replace(start.saturating_add(error)) == Some(start.saturating_add(error)) {
+            skipped = skipped.max(error >> 1);
+        }
+        searched_from = start.saturating_add(skipped.max(1));
     }
     Ok(None)
 }

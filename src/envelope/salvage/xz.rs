@@ -155,7 +155,11 @@ fn decode(
     let end = check.saturating_add(check_type.bytes());
     let is_checked = matches!(check_type, CheckType::Crc32 | CheckType::Crc64 | CheckType::Sha256);
     let is_right = |stored| block.summary().is_some_and(|summary| summary.check.matches(stored));
-    content.mark_since(start, Condition::proved_if(is_checked && input.bytes.get(check..end).is_some_and(is_right)));
+    let is_proved = is_checked && input.bytes.get(check..end).is_some_and(is_right);
+    content.mark_since(start, Condition::proved_if(is_proved));
+    if is_proved {
+        effort.add_proved_frame(to_u64(end.saturating_sub(data_start)), content.bytes().saturating_sub(start));
+    }
     content.account_up_to(end);
     Ok(end)
 }

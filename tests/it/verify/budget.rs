@@ -118,7 +118,7 @@ fn tiny_inner_archives_are_counted() {
     let limits = Limits::default().adjusted(|limits| (limits.inner_archives, limits.findings_per_code) = (20, 1000));
     let file = gzip(&gzip(&copies(&marked_archive(2), 300)));
     let outcome = verify_with_any_threads(&file, &limits);
-    assert!((20..=20 + file.len() as u64 / 16).contains(&marks(&outcome)), "{}", marks(&outcome));
+    assert!((20..=20 + file.len() as u64 / 4).contains(&marks(&outcome)), "{}", marks(&outcome));
     assert_eq!(marks(&outcome) + refusals(&outcome, "inner-archives"), 300);
 
     // A thousand archives on three levels, of which none has more than the limit.
@@ -219,6 +219,26 @@ fn false_starts_use_up_the_work_for_salvaging() {
     shell.write("a.bz2", &[&b"BZh9"[..], &b"1AY&SY\0\0\0\0\0\0".repeat(500)].concat());
     let (_, out, error) = shell.run("veritar list --salvage --limit salvage-work-bytes=1000000 a.bz2");
     assert!([&out, &error].iter().any(|text| text.contains("--limit salvage-work-bytes")), "{out}{error}");
+}
+
+/// As by bgzip: many small members, which compress very well. Each is an attempt, but none is a false start.
+#[test]
+fn small_intact_gzip_members_pay_for_their_salvage() {
+    let line = |index| format!("job {index} has finished\n").repeat(1500);
+    let count = by_tier(60, 2000);
+    let tar =
+        (0..count).fold(Tarball::default(), |tar, index| tar.file(&format!("{index}.log"), line(index).as_bytes()));
+    let mut file: Vec<u8> = tar.end().chunks(60_000).flat_map(gzip).collect();
+    for tenth in [1, 9] {
+        let at = file.len() * tenth / 10;
+        file[at..at + 20].fill(0);
+    }
+    let shell = Shell::new("true");
+    shell.write("logs.tar.gz", &file);
+    let (_, out, error) = shell.run("veritar list --salvage --limit salvage-work-bytes=2M logs.tar.gz");
+    assert!(!error.contains("--limit"), "{error}");
+    // Each damage touches at most two members of gzip, which have parts of five files.
+    assert!(out.lines().filter(|line| line.contains(".log")).count() >= count - 10, "{out}");
 }
 
 const WORK_BYTES: u64 = 1024 * KIB;

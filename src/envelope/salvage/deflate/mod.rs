@@ -134,7 +134,7 @@ fn salvage_member<'a>(
     effort: &Effort,
     content: &mut Collector,
 ) -> io::Result<Option<usize>> {
-    let input = start.bits.input;
+    let (input, first_byte) = (start.bits.input, start.bits.position >> 3);
     let survey = Survey::of(start.clone(), framing)?;
     let trailer = (survey.end.position.next_multiple_of(8) >> 3).min(input.len());
     let after = trailer.saturating_add(TRAILER_BYTES);
@@ -165,6 +165,7 @@ fn salvage_member<'a>(
     output.pass_on(true)?;
     if has_trailer && output.crc.sum() == le_u32(input, trailer) {
         output.content.mark_since(first, Condition::Proved);
+        effort.add_proved_frame(to_u64(after.saturating_sub(first_byte)), output.content.bytes().saturating_sub(first));
     }
     Ok(survey.is_complete.then_some(after))
 }
