@@ -1142,6 +1142,10 @@ codes! {
         "SQL dump contains bytes that are no text",
         "no program writes them into SQL: a disk block was lost, for example when the machine stopped, or bytes were changed. A restore stops there",
         "get an undamaged copy, or run the dump again";
+    SQL_NO_DATABASE = "sql/database-missing", Error, Fail,
+        "dump lacks a required database",
+        "the dump is complete, but it has only roles or other databases",
+        "run `pg_dumpall` without `--globals-only` or `--exclude-database`, and check that it reaches the right server";
     SQL_NO_END = "sql/no-end-marker", Error, Inconclusive,
         "SQL dump has no end marker",
         "it was written with an option such as `--compact`, or by a program whose last line is unknown: a dump that was cut after a statement looks the same",
@@ -1220,7 +1224,7 @@ codes! {
         "build and push the image again, and run the backup again";
     IMAGE_LAYER_REFUSED = "image/layer-refused", Error, Fail,
         "layer is one that engines refuse",
-        "dockerd stops at such a layer; containerd accepts it",
+        "either dockerd or containerd stops at such a layer, and the other accepts it",
         "build and push the image again, and run the backup again";
     IMAGE_NAME = "image/name", Error, Fail,
         "image name with capitals",

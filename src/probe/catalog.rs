@@ -2,8 +2,8 @@
 
 use crate::kind::ProbeKind;
 use crate::{
-    archive, bbolt, checksums, digest, docker_inspect, etcd_snapshot, git_bundle, image, json, pki, postgres, raft,
-    registry, secrets, sql_dump, sqlite, swarm_state, text,
+    archive, bbolt, checksums, digest, docker_inspect, etcd_snapshot, git_bundle, image, json, mydumper, pki, postgres,
+    raft, registry, secrets, sql_dump, sqlite, swarm_state, text,
 };
 
 /// Every kind of probe, in alphabetical order.
@@ -20,6 +20,7 @@ pub const PROBES: &[&ProbeKind] = &[
     &image::LIST,
     &image::LAYER,
     &json::KIND,
+    &mydumper::KIND,
     &registry::OCI_BLOB,
     &registry::OCI_INDEX,
     &postgres::CONTROL,

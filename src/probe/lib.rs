@@ -57,6 +57,7 @@ mod git_bundle;
 mod image;
 mod json;
 mod kind;
+mod mydumper;
 mod pki;
 mod postgres;
 mod protobuf;

@@ -19,6 +19,9 @@ pub enum MemberAction {
 /// Receives the members of an archive in their order: for each one `entry`, then `data` and `hole` any number of times, then
 /// `end`. `ControlFlow::Break` ends the walk at once, and the rest of the archive is not read.
 pub trait Sink {
+    /// Receives the type in the header of a tar member, just before its entry.
+    fn tar_type(&mut self, _tar_type: u8) {}
+
     /// A member begins.
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction;
 

@@ -213,6 +213,7 @@ impl Walk {
     }
 
     fn begin_member(&mut self, member: &Member<'_>, sink: &mut dyn Sink) {
+        sink.tar_type(member.header.typeflag());
         self.path.clear();
         self.path.extend_from_slice(member.path);
         self.dumpdir = (member.header.typeflag() == b'D').then(|| (member.offset, Dumpdir::default()));

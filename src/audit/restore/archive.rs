@@ -109,7 +109,11 @@ pub(super) const FIND_ROOT: [&str; 2] = ["root=$(docker info --format '{{.Docker
 
 /// Commands that unpack an archive into a new `folder`. They remove what an earlier try left there.
 pub(super) fn extract(archive: &ArchiveRecord, folder: &Place) -> [String; 3] {
-    [format!("rm -rf {folder}"), format!("mkdir -p {folder}"), pipe(archive, &format!("tar -xpf - -C {folder}"))]
+    [
+        format!("rm -rf {folder}"),
+        format!("mkdir -p {folder}"),
+        pipe(archive, &format!("tar -xpf - --numeric-owner -C {folder}")),
+    ]
 }
 
 /// Commands that put the folder `member` of an archive at `target`, which must not exist. Whatever else the archive contains is left

@@ -81,11 +81,14 @@ fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
             ],
             commands: vec![
                 "if test -e /data/database; then mv /data/database /data/database.running; fi".to_owned(),
+                // The container runs as this user, and Docker would create the directory for root.
+                "install -d -o 999 -g 999 -m 700 /data/database".to_owned(),
                 "docker compose up -d postgresql".to_owned(),
-                "until docker exec harbor-db pg_isready -U postgres; do sleep 1; done".to_owned(),
+                // While the database is initialised, a temporary server listens only on its socket.
+                "timeout 300 sh -c 'until docker exec harbor-db pg_isready -h 127.0.0.1; do sleep 1; done'".to_owned(),
                 "docker exec -i harbor-db psql -U postgres < harbor-db-backup.sql".to_owned(),
             ],
-            check: Some("no error but that the role postgres exists already".to_owned()),
+            check: Some("the only errors say that something exists already: the role postgres, the database registry, or a table that Harbor creates in it".to_owned()),
             ..PlannedRestoreStep::default()
         });
     }

@@ -3,6 +3,7 @@
 
 use veritar_core::code;
 
+use super::trailer::ZlibTrailerProbe;
 use super::{DIGEST_BYTES, LastBytes};
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{DigestScope, Probe, ProbeKind};
@@ -10,17 +11,22 @@ use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "etcd-increment",
-    about: "a snapshot by etcd-backup-restore, named `Full-…` or `Incr-…`. An incremental one that is not compressed must match the SHA-256 \
-            at its end. A `[[reference]]` from these members to themselves checks that none is missing after the latest full one",
+    about: "a snapshot by etcd-backup-restore, named `Full-…` or `Incr-…`. An incremental one that is not compressed, and each in zlib, \
+            must match the SHA-256 at its end. A `[[reference]]` from these members to themselves checks that none is missing after the latest full one",
     settings: &[],
     facts: &[],
     digest: Some(DigestScope::WithoutTrailer(DIGEST_BYTES)),
     check_settings: |_| Ok(()),
     start: |input| {
         let name = input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
-        Box::new(IncrementProbe { name: SnapshotName::parse(name), end: LastBytes::default() })
+        let is_zlib = name.strip_suffix(FINAL_SUFFIX.as_bytes()).unwrap_or(name).ends_with(b".zlib");
+        let zlib = is_zlib.then(|| Box::new(ZlibTrailerProbe::new()));
+        Box::new(IncrementProbe { name: SnapshotName::parse(name), end: LastBytes::default(), zlib })
     },
 };
+
+/// Marks the last snapshot before a cluster moves. It comes after the suffix of the compression.
+const FINAL_SUFFIX: &str = ".final";
 
 #[derive(Debug, PartialEq)]
 struct SnapshotName {
@@ -32,7 +38,7 @@ struct SnapshotName {
 
 impl SnapshotName {
     fn parse(name: &[u8]) -> Option<Self> {
-        let mut parts = std::str::from_utf8(name).ok()?.split('-');
+        let mut parts = std::str::from_utf8(name).ok()?.trim_end_matches(FINAL_SUFFIX).split('-');
         let is_full = match parts.next()? {
             "Full" => true,
             "Incr" => false,
@@ -60,15 +66,19 @@ impl SnapshotName {
 struct IncrementProbe {
     name: Option<SnapshotName>,
     end: LastBytes,
+    zlib: Option<Box<ZlibTrailerProbe>>,
 }
 
 impl Probe for IncrementProbe {
     fn update(&mut self, bytes: &[u8]) {
         self.end.update(bytes);
+        if let Some(zlib) = &mut self.zlib {
+            zlib.update(bytes);
+        }
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {
-        let mut result = ProbeResult::default();
+        let mut result = self.zlib.map(Probe::finish).unwrap_or_default();
         let Some(name) = &self.name else { return result };
         result.evidence = name.evidence();
         // The digest of a compressed snapshot is in its content, and that of a full one is checked with its database.

@@ -10,6 +10,7 @@ mod history;
 mod increment;
 mod kubernetes;
 mod revisions;
+mod trailer;
 
 use veritar_core::code;
 
@@ -20,6 +21,8 @@ use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 use crate::settings::{has_word, value};
 use history::History;
 use revisions::Revisions;
+
+pub(crate) use trailer::TrailerProbe;
 
 /// Bytes of the SHA-256 at the end.
 const DIGEST_BYTES: u64 = 32;

@@ -11,14 +11,13 @@ use std::sync::{Arc, Condvar, Mutex, OnceLock, PoisonError};
 
 use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
-use veritar_archive::{MemberAction, Sink, WalkOptions, detect_non_tar, walk_tar};
+use veritar_archive::{WalkOptions, detect_non_tar, walk_tar};
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{
-    Budget, Depth, Entry, EntryKind, Finding, HashIndex, KnownSecrets, Limits, escaped_short, normalized, to_u64,
-};
-use veritar_envelope::{Layer, LayerReport, TrustPolicy, Unwrapped, is_complete, open_in_parallel};
+use veritar_core::{Budget, Depth, KnownSecrets, Limits, to_u64};
+use veritar_envelope::{Format, Layer, LayerReport, TrustPolicy, Unwrapped, is_complete, open_in_parallel};
 use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, Source as _};
 
+use super::layer_members::{FileNames, LayerMembers};
 use super::{ImagePart, ImagePartKind};
 use crate::evidence::Evidence;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
@@ -53,8 +52,12 @@ pub struct LayerContent {
     pub digest: TarDigest,
     /// Why no engine can unpack it, or why nobody tried.
     pub fault: Option<(&'static Code, String)>,
-    /// Why some engines refuse it.
+    /// Why Docker refuses it, unlike containerd.
     pub doubt: Option<String>,
+    /// Why containerd refuses it, unlike Docker.
+    pub caveat: Option<String>,
+    /// The names of its files.
+    pub names: FileNames,
 }
 
 impl LayerContent {
@@ -252,11 +255,13 @@ struct Hashed {
     layer: Box<dyn Layer>,
     sha256: Option<Sha256>,
     budget: Budget,
+    bytes: u64,
 }
 
 impl ChunkStream for Hashed {
     fn next(&mut self) -> io::Result<Option<Bytes>> {
         let chunk = self.layer.take(CHUNK_BYTES)?;
+        self.bytes = self.bytes.saturating_add(chunk.as_ref().map_or(0, |chunk| to_u64(chunk.bytes.len())));
         if let (Some(chunk), Some(sha256)) = (&chunk, &mut self.sha256) {
             sha256.update(&chunk.bytes);
             // Zeros are cheap to decode, but not to hash.
@@ -270,7 +275,7 @@ fn unpack(queue: Queue, limits: &Limits, threads: usize) -> LayerContent {
     if limits.nested_archives == 0 {
         return LayerContent::unread("raise --limit nested-archives=1".to_owned());
     }
-    let mut contents = Contents::default();
+    let mut contents = LayerMembers::default();
     let (digest, layers) = match read(queue, limits, threads, &mut contents) {
         Ok(read) => read,
         Err(error) => return LayerContent::unread(error.to_string()),
@@ -280,9 +285,18 @@ fn unpack(queue: Queue, limits: &Limits, threads: usize) -> LayerContent {
         let code = if finding.code.on_error == OnError::Fail { &code::IMAGE_LAYERS } else { finding.code };
         (code, finding.message.clone())
     });
-    let fault = fault.or(contents.damage.map(|message| (&code::IMAGE_LAYERS, message)));
+    let formats: Vec<Format> = layers.iter().map(|layer| layer.format).collect();
+    let compression = formats.iter().map(|format| format.as_str()).collect::<Vec<_>>().join(" around ");
+    let (refusal, caveat) = match formats.as_slice() {
+        [] | [Format::Gzip | Format::Zstd] => (None, None),
+        [Format::Xz | Format::Bzip2] => {
+            (None, Some(format!("containerd does not decode {compression}, only Docker does")))
+        }
+        _ => (Some(format!("engines do not decode {compression}")), None),
+    };
+    let fault = fault.or(refusal.or(contents.damage.take()).map(|message| (&code::IMAGE_LAYERS, message)));
     let digest = if is_complete(&layers) { digest } else { TarDigest::Unknown };
-    LayerContent { digest, fault, doubt: contents.doubt }
+    LayerContent { digest, fault, caveat, names: contents.take_names(), doubt: contents.doubt }
 }
 
 /// Reads a layer to its end, with what is around its tar.
@@ -290,7 +304,7 @@ fn read(
     queue: Queue,
     limits: &Limits,
     threads: usize,
-    contents: &mut Contents,
+    contents: &mut LayerMembers,
 ) -> io::Result<(TarDigest, Vec<LayerReport>)> {
     let source = Box::new(BufferedSource::new(queue));
     let (trust, mut secrets) = (TrustPolicy::default(), KnownSecrets::default());
@@ -299,7 +313,8 @@ fn read(
         Unwrapped::Unreadable(layers) => return Ok((TarDigest::Unknown, layers)),
     };
     let sha256 = (!stack.formats.is_empty()).then(Sha256::new);
-    let mut source = BufferedSource::new(Hashed { layer: stack.layer, sha256, budget: limits.budget().clone() });
+    let mut source =
+        BufferedSource::new(Hashed { layer: stack.layer, sha256, budget: limits.budget().clone(), bytes: 0 });
     // A layer without changes consists of zeros.
     if source.peek(BLOCK_BYTES)?.iter().take(BLOCK_BYTES).any(|byte| *byte != 0) {
         if let Some((_, message)) = detect_non_tar(&mut source)? {
@@ -309,45 +324,8 @@ fn read(
         }
     }
     while source.take(CHUNK_BYTES)?.is_some() {}
-    let Hashed { layer, sha256, .. } = source.into_stream();
+    let Hashed { layer, sha256, bytes, .. } = source.into_stream();
+    contents.finish(bytes);
     let digest = sha256.map_or(TarDigest::OfMember, |sha256| TarDigest::Known(sha256.finalize().into()));
     Ok((digest, layer.close()?))
-}
-
-/// Where engines stop. Go's reader of tar accepts everything else, also a missing end marker.
-const FATAL: [&Code; 5] =
-    [&code::TAR_TRUNCATED, &code::TAR_HEADER, &code::TAR_LONE_ZERO_BLOCK, &code::TAR_PAX_MALFORMED, &code::TAR_NUMBER];
-
-/// Looks for what engines refuse.
-#[derive(Default)]
-struct Contents {
-    paths: HashIndex<[u8; 1]>,
-    damage: Option<String>,
-    doubt: Option<String>,
-}
-
-impl Sink for Contents {
-    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
-        if entry.archive > 0 {
-            return MemberAction::Skip;
-        }
-        // `/a` and `a` differ for Docker.
-        let path = normalized(entry.path);
-        let hash = self.paths.hash((entry.path.starts_with(b"/"), &*path));
-        let is_twice = self.paths.insert(hash, [1]).is_some();
-        if is_twice && self.doubt.is_none() {
-            self.doubt = Some(format!("it lists {} twice", escaped_short(entry.path)));
-        }
-        if path.is_empty() && entry.kind != EntryKind::Directory && self.doubt.is_none() {
-            self.doubt = Some("it replaces the root folder".to_owned());
-        }
-        MemberAction::Skip
-    }
-
-    fn finding(&mut self, finding: &Finding) {
-        if self.damage.is_none() && FATAL.contains(&finding.code) {
-            let path = finding.location.entry.as_ref().map(|path| format!("{}: ", escaped_short(path)));
-            self.damage = Some(format!("{}{}", path.unwrap_or_default(), finding.message));
-        }
-    }
 }

@@ -47,6 +47,10 @@ fn check(content: &[u8], path: &str, result: &mut ProbeResult) {
         let message = format!("image name with capitals: {}", escaped_short(name.as_bytes()));
         result.add_fault(&code::IMAGE_NAME, None, message);
     }
+    if images.iter().flat_map(|image| &image.layers).any(String::is_empty) {
+        let message = "a layer has an empty path, so the image only loads on an engine that has that layer already";
+        result.add_fault(&code::IMAGE_LAYERS, None, message);
+    }
     // In an OCI image layout, the parts are known by their digests.
     let is_layout = |name: &String| blob_name(name).is_some();
     let namespace = if images.iter().any(|image| is_layout(&image.config)) { folder } else { "" };

@@ -6,6 +6,7 @@
 //! ```
 
 mod layer;
+mod layer_members;
 mod list;
 
 pub(crate) use layer::{KIND as LAYER, LayerReader};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{hex, to_usize};
+use veritar_core::{escaped_short, hex, to_usize};
 
 use super::texts::TextId;
 use super::{BrokenReference, NONE, NameId, ReferenceGraph, ReferenceProblem};
@@ -43,6 +43,8 @@ pub(super) struct ImageProblem {
     layer: Option<NameId>,
     code: &'static Code,
     message: String,
+    /// Whether Docker accepts the image all the same.
+    suits_docker: bool,
 }
 
 impl ReferenceGraph {
@@ -92,8 +94,13 @@ impl ReferenceGraph {
         let mut problems = Vec::new();
         for (index, manifest) in self.images.manifests.iter().enumerate() {
             self.compare_layers(manifest, &mut |layer, code, message| {
-                problems.push(ImageProblem { manifest: index, layer, code, message });
+                problems.push(ImageProblem { manifest: index, layer, code, message, suits_docker: false });
             });
+            problems.extend(self.unpacked_layers(manifest).flatten().filter_map(|(layer, content)| {
+                let message = format!("layer {}: {}", self.layer_name(layer), content.caveat.as_ref()?);
+                let code = &code::IMAGE_LAYER_REFUSED;
+                Some(ImageProblem { manifest: index, layer: Some(layer), code, message, suits_docker: true })
+            }));
         }
         for problem in problems.iter().filter(|problem| problem.code == &code::IMAGE_LAYERS) {
             let manifest = self.images.manifests.get(problem.manifest);
@@ -102,6 +109,42 @@ impl ReferenceGraph {
             }
         }
         problems
+    }
+
+    /// The layers of an image from the bottom up. An item is `None` if that layer was not unpacked.
+    fn unpacked_layers(&self, manifest: &Manifest) -> impl Iterator<Item = Option<(NameId, &LayerContent)>> {
+        let stored = &self.images.layers;
+        // Other artifacts are stored like images, but no engine unpacks them.
+        let is_image = self.images.configs.get(&manifest.config).is_some_and(|diff_ids| !diff_ids.is_empty());
+        manifest.layers.iter().filter(move |_| is_image).map(move |layer| {
+            let target = match stored.get(layer) {
+                Some(StoredLayer::Link(target)) => target,
+                _ => layer,
+            };
+            match stored.get(target)? {
+                StoredLayer::Unpacked(unpacked, _) => Some((*target, unpacked.wait())),
+                _ => None,
+            }
+        })
+    }
+
+    fn layer_name(&self, layer: NameId) -> String {
+        self.names.get(to_usize(layer)).map(|name| self.text_of(name.text)).unwrap_or_default()
+    }
+
+    /// Reports a hard link whose target is in no layer below it. Nothing is known above a layer that was not read.
+    fn check_hard_links(&self, manifest: &Manifest, add: &mut dyn FnMut(Option<NameId>, &'static Code, String)) {
+        let mut lower = Vec::new();
+        let layers = self.unpacked_layers(manifest).map_while(|layer| layer);
+        for (layer, content) in layers.take_while(|(_, content)| content.fault.is_none()) {
+            if let Some(target) = content.names.missing_target(&lower) {
+                let (name, target) = (self.layer_name(layer), escaped_short(target));
+                let message =
+                    format!("layer cannot be unpacked: {name}: no layer has {target}, the target of a hard link");
+                return add(None, &code::IMAGE_LAYERS, message);
+            }
+            lower.push(&content.names);
+        }
     }
 
     fn compare_layers(&self, manifest: &Manifest, add: &mut dyn FnMut(Option<NameId>, &'static Code, String)) {
@@ -116,19 +159,20 @@ impl ReferenceGraph {
             );
             return add(None, &code::IMAGE_LAYERS, message);
         }
+        self.check_hard_links(manifest, add);
         for (position, (layer, diff_id)) in (1_u64..).zip(manifest.layers.iter().zip(diff_ids)) {
             let target = match stored.get(layer) {
                 Some(StoredLayer::Link(target)) => target,
                 _ => layer,
             };
             let Some(StoredLayer::Unpacked(unpacked, sha256)) = stored.get(target) else { continue };
-            let LayerContent { digest, fault, doubt } = unpacked.wait();
+            let LayerContent { digest, fault, doubt, .. } = unpacked.wait();
             let digest = match digest {
                 TarDigest::Unknown => None,
                 TarDigest::OfMember => *sha256,
                 TarDigest::Known(sha256) => Some(*sha256),
             };
-            let name = || self.names.get(to_usize(*layer)).map(|name| self.text_of(name.text)).unwrap_or_default();
+            let name = || self.layer_name(*layer);
             if let Some((code, fault)) = fault {
                 add(Some(*target), code, format!("layer cannot be unpacked: {}: {fault}", name()));
             } else if digest.is_some_and(|digest| digest != *diff_id) {
@@ -153,7 +197,7 @@ impl ReferenceGraph {
         let is_needed = |manifest: &&Manifest| manifest.needed_by != NeededBy::References || is_followed(manifest.name);
         let (mut reported, mut by_layer): (Vec<BrokenReference>, BTreeMap<_, usize>) = Default::default();
         let mut further: BTreeMap<&str, u64> = BTreeMap::new();
-        for ImageProblem { manifest, layer, code, message } in problems {
+        for ImageProblem { manifest, layer, code, message, suits_docker } in problems {
             let Some(manifest) = self.images.manifests.get(manifest).filter(is_needed) else { continue };
             let known =
                 layer.and_then(|layer| by_layer.get(&(layer, code.id))).and_then(|index| reported.get_mut(*index));
@@ -168,7 +212,7 @@ impl ReferenceGraph {
             }
             by_layer.extend(layer.map(|layer| ((layer, code.id), reported.len())));
             let is_only_doubt = code == &code::IMAGE_LAYER_REFUSED && manifest.needed_by != NeededBy::DockerLoad;
-            let is_warning = is_only_doubt || manifest.needed_by == NeededBy::Unknown;
+            let is_warning = is_only_doubt || suits_docker || manifest.needed_by == NeededBy::Unknown;
             reported.push(BrokenReference {
                 severity: is_warning.then_some(Severity::Warning),
                 ..BrokenReference::of_image(self.texts.get(manifest.path), code, message)

@@ -74,6 +74,8 @@ pub(super) struct Contents {
     syntax: SyntaxCheck,
     server_version: Option<String>,
     database: Option<String>,
+    /// A database that a dump of a cluster must have, until it is found.
+    pub(super) missing_database: Option<String>,
     restored: Restored,
     /// The schema of the next definition; empty if it is not known.
     schema: Vec<u8>,
@@ -102,6 +104,7 @@ impl Contents {
             syntax: SyntaxCheck::default(),
             server_version: None,
             database: None,
+            missing_database: None,
             restored: Restored::default(),
             schema: Vec::new(),
             rows: None,
@@ -232,11 +235,13 @@ impl Contents {
             self.restriction = Some(key.to_vec()).filter(|key| key != b"(null)");
         } else if let Some(key) = text.strip_prefix(b"unrestrict ") {
             self.restriction.take_if(|known| known == key);
-        } else if let Some(name) = text.strip_prefix(b"connect ")
-            && self.program == SqlProgram::PgDump
-            && !name.contains(&b' ')
-        {
-            set_once(&mut self.database, name);
+        } else if let Some(name) = text.strip_prefix(b"connect ") {
+            // A name that needs quotes comes as a connection string.
+            let quoted = name.strip_prefix(b"-reuse-previous=on \"dbname='").and_then(|name| name.strip_suffix(b"'\""));
+            self.missing_database.take_if(|required| required.as_bytes() == quoted.unwrap_or(name));
+            if self.program == SqlProgram::PgDump && !name.contains(&b' ') {
+                set_once(&mut self.database, name);
+            }
         }
     }
 

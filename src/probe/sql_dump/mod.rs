@@ -24,9 +24,9 @@ use veritar_archive::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump};
 use veritar_core::code::{self, Severity};
 use veritar_core::escaped;
 
-use crate::kind::{Probe, ProbeKind};
+use crate::kind::{Probe, ProbeKind, ProbeSettings};
 use crate::result::{ContentFault, ProbeResult};
-use crate::settings::has_word;
+use crate::settings::{has_word, value};
 use contents::Contents;
 use lines::{LineReader, to_u64};
 use statements::StatementReader;
@@ -39,10 +39,10 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     about: "a database dump as SQL by pg_dump, pg_dumpall, mysqldump, mariadb-dump, mysqlpump, phpMyAdmin or sqlite3: it must be \
             complete up to the end marker of the program, and the rows of a table must have the same number of columns. SQL has no \
             checksum, so changed values are not found",
-    settings: &[(
-        "end-marker",
-        "`none`: the program writes none, and perhaps empty files for empty tables, such as mydumper",
-    )],
+    settings: &[
+        ("end-marker", "`none`: the program writes none, and perhaps empty files for empty tables, such as mydumper"),
+        ("database", "name of a database that a dump by `pg_dumpall` must have"),
+    ],
     facts: &[
         ("program", "the program that wrote the dump, such as `pg_dump`; missing if it is unknown"),
         ("server-version", "version of the database server; missing for SQLite"),
@@ -51,12 +51,20 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("rows", "number of rows in `COPY` statements of PostgreSQL"),
     ],
     digest: None,
-    check_settings: |settings| has_word(settings, "end-marker", "none").map(drop),
+    check_settings: |settings| {
+        has_word(settings, "end-marker", "none").and_then(|_| required_database(settings)).map(drop)
+    },
     start: |input| {
         let is_part = input.settings.contains_key("end-marker");
-        Box::new(SqlDumpProbe { is_part, ..SqlDumpProbe::default() })
+        // The settings were checked with the rule.
+        let required_database = required_database(input.settings).unwrap_or_default();
+        Box::new(SqlDumpProbe { is_part, required_database, ..SqlDumpProbe::default() })
     },
 };
+
+fn required_database(settings: &ProbeSettings) -> Result<Option<String>, String> {
+    value(settings, "database", "one name")
+}
 
 /// Bytes at the end of the dump in which a last message is searched for.
 const TAIL_BYTES: usize = 512;
@@ -68,6 +76,7 @@ const MAX_QUOTED_BYTES: usize = 100;
 pub(crate) struct SqlDumpProbe {
     /// Whether the file is one of those of a dump, which have no end marker.
     is_part: bool,
+    required_database: Option<String>,
     bytes: u64,
     nul_offset: Option<u64>,
     tail: Vec<u8>,
@@ -139,6 +148,8 @@ impl SqlDumpProbe {
         let is_utf8 = start.program == SqlProgram::PgDump && memchr::memmem::find(&head, UTF8_SETTING).is_some();
         let utf8 = is_utf8.then(|| Utf8Check::starting_at(to_u64(offset)));
         let mut dump = Dump { reader, contents: Contents::new(start.program), messages, utf8 };
+        dump.contents.missing_database =
+            self.required_database.take().filter(|_| start.program == SqlProgram::PgDumpAll);
         dump.update(head.get(offset..).unwrap_or_default());
         self.dump = Some(dump);
         true
@@ -272,6 +283,9 @@ impl Probe for SqlDumpProbe {
             contents.report_syntax(is_end_hidden, &mut result);
         }
         contents.report(dump.messages.is_some(), &mut result);
+        if let Some(name) = contents.missing_database.as_ref().filter(|_| result.faults().is_empty()) {
+            result.add_fault(&code::SQL_NO_DATABASE, None, format!("the dump does not have the database {name}"));
+        }
         if self.is_part {
             result.retain_faults(|fault| fault.code != &code::SQL_NO_END);
         } else {

@@ -93,7 +93,10 @@ fn unusual_formats() -> Vec<(&'static str, Vec<u8>)> {
         ("odd/k0s-backup.tar", {
             let tar = Tarball::default().directory("manifests/").file("manifests/app.yaml", b"kind: ConfigMap\n");
             tar.file("pki/ca.crt", products::ucp::OTHER.1)
-                .file("k0s.yaml", b"kind: ClusterConfig\nspec: {storage: {type: kine}}\n")
+                .file(
+                    "k0s.yaml",
+                    b"kind: ClusterConfig\nspec: {storage: {type: kine, kine: {dataSource: 'mysql://db/k0s'}}}\n",
+                )
                 .end()
         }),
         ("odd/harbor-by-velero.tar", {

@@ -34,3 +34,29 @@ fn increments_match_the_digest_at_their_end() {
         assert_eq!(problems(&[(name, &increment[..length])]).len(), 1, "{length} bytes");
     }
 }
+
+type Compress = fn(&[u8]) -> Vec<u8>;
+
+fn zlib(content: &[u8]) -> Vec<u8> {
+    use std::io::Write as _;
+    let mut encoder = flate2::write::ZlibEncoder::new(Vec::new(), flate2::Compression::fast());
+    encoder.write_all(content).unwrap();
+    encoder.finish().unwrap()
+}
+
+#[test]
+fn compressed_increments_match_the_digest_at_their_end() {
+    let increment = containers::etcd_increment();
+    let compressions: [(&str, Compress); 3] = [("", <[u8]>::to_vec), (".gz", gzip), (".zlib", zlib)];
+    for (suffix, compress) in compressions {
+        for last in ["", ".final"] {
+            let name = format!("Incr-00000036-00000040-1720166701{suffix}{last}");
+            let whole = compress(&increment);
+            assert_eq!(problems(&[(&name, &whole)]), [""; 0], "{name}");
+            for length in [20, 32, increment.len() - 32, increment.len() - 1] {
+                assert!(!problems(&[(&name, &compress(&increment[..length]))]).is_empty(), "{name}: {length} bytes");
+            }
+            assert!(!problems(&[(&name, &whole[..whole.len() - 1])]).is_empty(), "{name}");
+        }
+    }
+}

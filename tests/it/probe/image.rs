@@ -8,7 +8,7 @@ use crate::archive::packers::zstd;
 use crate::build::gzip;
 use crate::build::products::images::{self, hex};
 use crate::build::products::{Member, pack};
-use crate::build::tarball::Tarball;
+use crate::build::tarball::{Header, Tarball};
 use crate::support::members::{add, each};
 use crate::support::{engine, options, program, secrets, whole};
 
@@ -56,7 +56,24 @@ fn images_pass_if_docker_loads_them() {
     let cut = &large[..700_000];
     let packed = gzip(&large);
     let (cut_pack, two) = (&packed[..packed.len() - 20], "team/app:1");
-    let cases: [(&str, Vec<Member>, bool); 14] = [
+    let unpadded = &file("motd", "hello")[..512 + 5];
+    let followed = [&file("first", "roll")[..], cut].concat();
+    let special = |typeflag, link: &[u8]| {
+        Tarball::default().header(&Header { name: b"special", typeflag, link, ..Header::default() }).end()
+    };
+    let (link, lost_link, label) = (special(b'1', b"base"), special(b'1', b"lost"), special(b'V', b""));
+    let sparse = [&crate::build::depth::gnu_sparse("sparse", &[(0, 0)], 0)[..], &empty].concat();
+    let below_file = Tarball::default().file("a", b"1").file("a/b", b"2").end();
+    let packed_twice = file("twice", "toast");
+    let cases: [(&str, Vec<Member>, bool); 22] = [
+        ("a layer without padding", saved(&[unpadded], &[unpadded], two), true),
+        ("a truncated tar after the end marker", saved(&[&followed], &[&followed], two), true),
+        ("a hard link into a lower layer", saved(&[&base, &link], &[&base, &link], two), true),
+        ("a hard link without target", saved(&[&base, &lost_link], &[&base, &lost_link], two), false),
+        ("a volume label", saved(&[&label], &[&label], two), false),
+        ("a sparse file by GNU tar", saved(&[&sparse], &[&sparse], two), false),
+        ("a file below a file", saved(&[&below_file], &[&below_file], two), false),
+        ("gzip twice", saved(&[&gzip(&gzip(&packed_twice))], &[&packed_twice], two), false),
         ("whole", saved(&[&base, &app], &[&base, &app], two), true),
         ("compressed", saved(&[&gzip(&base), &packed], &[&base, &large], two), true),
         ("an empty layer", saved(&[&base, &empty], &[&base, &empty], two), true),
@@ -140,6 +157,26 @@ fn what_only_some_engines_refuse_is_a_warning_in_a_registry() {
     });
     let outcome = verify(&images::storage("", &[twice, web]), &options(2));
     assert!(codes(&outcome).contains(&"image/layer-refused"), "{:#?}", outcome.findings);
+}
+
+#[test]
+fn a_layer_in_xz_is_a_warning_because_only_docker_decodes_it() {
+    let packed = crate::build::compressed::kept(".tar.xz");
+    let tar = std::fs::read(crate::support::corpus().join("good/dtr-2.9.4-metadata.tar")).unwrap();
+    let outcome = verify(&saved(&[&packed], &[&tar], "app:1"), &options(2));
+    assert_eq!((outcome.verdict, codes(&outcome)), (Verdict::Pass, vec!["image/layer-refused"]));
+}
+
+#[test]
+fn a_layer_with_an_empty_path_is_missing() {
+    let layer = Tarball::default().file("a", b"1").end();
+    let mut members = saved(&[&layer, &layer], &[&layer, &layer], "app:1");
+    let base = members.remove(0).name;
+    each(&mut members, "manifest.json", |list| {
+        list.content = Some(String::from_utf8(list.content.take().unwrap()).unwrap().replace(&base, "").into_bytes());
+    });
+    let outcome = verify(&members, &options(2));
+    assert_eq!((outcome.verdict, codes(&outcome)), (Verdict::Fail, vec!["image/layers"]));
 }
 
 #[test]

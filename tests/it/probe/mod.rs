@@ -14,6 +14,7 @@ pub mod etcd_snapshot;
 mod git_bundle;
 mod image;
 mod json;
+mod mydumper_file;
 mod oci;
 mod openssl;
 mod pairs;

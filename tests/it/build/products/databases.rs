@@ -297,6 +297,7 @@ pub fn mydumper() -> Vec<Member> {
             "export/shop.goods.00000.sql",
             format!("{SETTINGS}INSERT INTO `goods` VALUES\n(\"salt; (\"),\n(\"tea\");\n"),
         ),
+        file("export/shop.empty-schema.sql", format!("{SETTINGS}CREATE TABLE `empty` (\n  `name` text\n);\n")),
         file("export/shop.empty.sql", ""),
         file(
             "export/shop.goods-schema-triggers.sql",

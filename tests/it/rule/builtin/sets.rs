@@ -388,7 +388,7 @@ const CASES: &[Case] = &[
     case(&["dtr-2.9"], "tables", "rule/missing", |members| without(members, "rethink/crons/")),
     // Image content.
     case(IMAGES, "blobs", "rule/missing", |members| without(members, "/data")),
-    case(IMAGES, "blob-content", "rule/size", |members| put(members, "/data", b"")),
+    case(&["dtr-images-id"], "blob-content", "rule/size", |members| put(members, "/data", b"")),
     case(IMAGES, "uploads", "rule/forbidden", |members| {
         add(
             members,
@@ -629,6 +629,7 @@ const CASES: &[Case] = &[
     case(&["oci-layout"], "blobs-with-other-digests", "rule/forbidden", |members| {
         members.push(Member::file(&format!("blobs/sha512/{}", "0".repeat(64)), "layer", 0o600, 0));
     }),
+    case(&["oci-layout"], "names", "rule/forbidden", |members| without(members, "manifest.json")),
     case(&["oci-layout"], "docker-manifest", "json/malformed", |members| put(members, "manifest.json", b"[")),
     case(&["oci-layout"], "docker-images", "reference/missing", |members| {
         edit(members, "manifest.json", "blobs/sha256/", "blobs/sha256/0");
@@ -695,6 +696,12 @@ const CASES: &[Case] = &[
     case(&["openshift"], "resources", "gzip/truncated", |members| {
         members[1].content.as_mut().unwrap().truncate(60);
     }),
+    case(&["openshift"], "resources", "nested/incomplete", |members| {
+        members[1].content = Some(gzip(&pack(&containers::velero())));
+    }),
+    case(&["openshift"], "same-backup", "rule/capture-conflict", |members| {
+        rename(members, "snapshot_2026-12-22", "snapshot_2026-12-23");
+    }),
     case(&["openshift"], "possibly-inconsistent", "rule/forbidden", |members| {
         rename(members, "_140740", "_140740__POSSIBLY_DIRTY__");
     }),
@@ -711,6 +718,13 @@ const CASES: &[Case] = &[
     case(&["k0s"], "database", "rule/missing", |members| without(members, "etcd-snapshot.db")),
     case(&["k0s"], "etcd-snapshot", "etcd/digest", |members| damage_snapshot(members)),
     case(&["k0s"], "configuration", "rule/missing", |members| without(members, "k0s.yaml")),
+    case(&["k0s"], "default-sqlite-of-cluster", "rule/missing", |members| {
+        put(members, "k0s.yaml", b"spec: {storage: {type: kine}}");
+    }),
+    case(&["k0s"], "database-without-configuration", "rule/missing", |members| {
+        without(members, "k0s.yaml");
+        without(members, "etcd-snapshot.db");
+    }),
     case(&["k0s"], "authority", "rule/missing", |members| without(members, "pki/ca.crt")),
     case(&["k0s"], "authority-key", "rule/missing", |members| without(members, "pki/ca.key")),
     case(&["k0s"], "authority-pair", "certificate/key-mismatch", |members| {
@@ -728,6 +742,10 @@ const CASES: &[Case] = &[
         put(members, "harbor.yml", b"a: b")
     }),
     case(&["msr-4"], "secret-key", "rule/missing", |members| without(members, "secretkey")),
+    case(&["msr-4"], "secret-key", "rule/size", |members| put(members, "secretkey", b"0123456789abcdef\n")),
+    case(&["msr-4"], "token-pair", "rule/capture-conflict", |members| {
+        put(members, "private_key.pem", ucp::OTHER_CLUSTER.2);
+    }),
     case(&["msr-4"], "token-key", "rule/missing", |members| without(members, "private_key.pem")),
     case(&["msr-4"], "token-certificate", "rule/missing", |members| without(members, "root.crt")),
     case(&["msr-4"], "database", "rule/missing", |members| without(members, "database")),
@@ -774,6 +792,18 @@ const CASES: &[Case] = &[
     case(VELERO, "partly-failed", "rule/forbidden", |members| {
         add(members, "velero-backup.json", b"{\"status\":{\"phase\":\"PartiallyFailed\"}}");
     }),
+    case(VELERO, "waiting", "rule/forbidden", |members| {
+        add(members, "velero-backup.json", b"{\"status\":{\"phase\":\"WaitingForPluginOperations\"}}");
+    }),
+    case(VELERO, "waiting-after-errors", "rule/forbidden", |members| {
+        add(members, "velero-backup.json", b"{\"status\":{\"phase\":\"WaitingForPluginOperationsPartiallyFailed\"}}");
+    }),
+    case(VELERO, "finalizing", "rule/forbidden", |members| {
+        add(members, "velero-backup.json", b"{\"status\":{\"phase\":\"Finalizing\"}}");
+    }),
+    case(VELERO, "finalizing-after-errors", "rule/forbidden", |members| {
+        add(members, "velero-backup.json", b"{\"status\":{\"phase\":\"FinalizingPartiallyFailed\"}}");
+    }),
     case(VELERO, "failed", "rule/forbidden", |members| {
         add(members, "velero-backup.json", b"{\"status\":{\"phase\":\"Failed\"}}");
     }),
@@ -801,6 +831,7 @@ const CASES: &[Case] = &[
             &gzip(b"/*!40101 SET NAMES binary*/;\nINSERT INTO `more` VALUES\n(1),"),
         );
     }),
+    case(&["mydumper"], "definitions", "reference/missing", |members| without(members, "goods-schema.sql")),
     case(&["mydumper"], "routines", "rule/unmatched", |members| without(members, "-schema-triggers")),
     case(&["mydumper"], "data", "rule/unmatched", |_| {}),
     case(&["sql-dump"], "dump", "sql/truncated-dump", |members| put(members, ".sql", b"-- MySQL dump 10.13\n")),
@@ -898,6 +929,11 @@ const UNBREAKABLE: &[(&[&str], &str)] = &[
     (&["ucp-3.2"], "orchestrator"),
     (SWARM, "certificates"),
     (IMAGES, "replica"),
+    (&["dtr-images"], "blob-content"),
+    (&["mydumper"], "table-files"),
+    (&["oci-layout"], "first-reference"),
+    (&["oci-layout"], "first-name"),
+    (&["oci-layout"], "first-tag"),
     (IMAGES, "upload-content"),
     (IMAGES, "storage"),
     (ROWS, "file-name"),
@@ -985,6 +1021,40 @@ fn the_parts_of_harbor_belong_together() {
     assert_eq!(verdict(""), ("pass".to_owned(), Vec::new()));
     assert_eq!(verdict("harbor-db-backup.sql"), one("fail", "msr-4#database-dump"));
     assert_eq!(verdict("harbor-config-backup.tar.gz"), one("pass", "msr-4#settings"));
+}
+
+#[test]
+fn the_dump_of_harbor_needs_its_database() {
+    for (database, verdict) in
+        [("registry", Verdict::Pass), ("registry_old", Verdict::Fail), ("postgres", Verdict::Fail)]
+    {
+        let title = |text: &str| format!("--\n-- PostgreSQL database cluster dump{text}\n--\n\n");
+        let dump = format!("{}\\connect {database}\n\n{}{}", title(""), databases::SQL_DUMP, title(" complete"));
+        let mut members = successors::running_msr_4();
+        add(&mut members, "data/harbor-db-backup.sql", dump.as_bytes());
+        let outcome = verify(&members);
+        assert_eq!(outcome.verdict, verdict, "{database}: {:?}", outcome.findings);
+        let is_missed = outcome.findings.iter().any(|finding| finding.code.id == "sql/database-missing");
+        assert_eq!(is_missed, verdict == Verdict::Fail, "{database}");
+    }
+}
+
+#[test]
+fn deployments_that_are_only_named_like_those_of_harbor_pass() {
+    let mut members = successors::msr_4_velero();
+    without(&mut members, "/secrets/");
+    assert_eq!(verify(&members).verdict, Verdict::Fail);
+    rename(&mut members, "msr-harbor-", "billing-");
+    assert_eq!(verify(&members).verdict, Verdict::Pass);
+}
+
+#[test]
+fn k0s_may_have_no_configuration_or_one_with_another_name() {
+    let mut members = containers::k0s();
+    rename(&mut members, "k0s.yaml", "cluster.yml");
+    assert_eq!(above_info(&verify(&members)), [("rule/not-encrypted", Some("k0s#archive.encryption"))]);
+    without(&mut members, "cluster.yml");
+    assert_eq!(verify(&members).verdict, Verdict::Pass);
 }
 
 /// Several of them match the same rule.

@@ -1,0 +1,91 @@
+//! Checks the SHA-256 at the end of a snapshot that had to be decompressed, so that nobody else has hashed it.
+
+use flate2::{Decompress, FlushDecompress, Status};
+use sha2::{Digest as _, Sha256};
+use veritar_core::{code, to_usize};
+
+use super::DIGEST_BYTES;
+use crate::kind::Probe;
+use crate::result::ProbeResult;
+
+/// The output of one step of the zlib decoder.
+const OUTPUT_BYTES: usize = 64 << 10;
+
+/// Content that ends with the SHA-256 of everything before it.
+#[derive(Default)]
+pub(crate) struct TrailerProbe {
+    sha256: Sha256,
+    /// The last bytes, which are not hashed yet.
+    tail: Vec<u8>,
+    has_content: bool,
+}
+
+impl Probe for TrailerProbe {
+    fn update(&mut self, bytes: &[u8]) {
+        self.tail.extend_from_slice(bytes);
+        let content_bytes = self.tail.len().saturating_sub(to_usize(DIGEST_BYTES));
+        self.sha256.update(self.tail.drain(..content_bytes).as_slice());
+        self.has_content |= content_bytes > 0;
+    }
+
+    fn finish(self: Box<Self>) -> ProbeResult {
+        let mut result = ProbeResult::default();
+        if !self.has_content || *self.sha256.finalize() != *self.tail {
+            let message = "the decompressed snapshot does not end with the SHA-256 of its content";
+            result.add_fault(&code::ETCD_DIGEST, None, message);
+        }
+        result
+    }
+}
+
+/// The same in a zlib stream. Deflate expands at most 1,032 times, so this needs no limit on the ratio.
+pub(super) struct ZlibTrailerProbe {
+    decoder: Decompress,
+    state: ZlibState,
+    content: Box<TrailerProbe>,
+}
+
+#[derive(PartialEq)]
+enum ZlibState {
+    InStream,
+    Ended,
+    Invalid,
+}
+
+impl ZlibTrailerProbe {
+    pub(super) fn new() -> Self {
+        Self { decoder: Decompress::new(true), state: ZlibState::InStream, content: Box::default() }
+    }
+}
+
+impl Probe for ZlibTrailerProbe {
+    fn update(&mut self, mut bytes: &[u8]) {
+        let mut output = Vec::with_capacity(OUTPUT_BYTES);
+        while self.state == ZlibState::InStream {
+            output.clear();
+            let consumed_before = self.decoder.total_in();
+            match self.decoder.decompress_vec(bytes, &mut output, FlushDecompress::None) {
+                Ok(Status::StreamEnd) => self.state = ZlibState::Ended,
+                Ok(Status::Ok | Status::BufError) => {}
+                Err(_) => self.state = ZlibState::Invalid,
+            }
+            self.content.update(&output);
+            let consumed = to_usize(self.decoder.total_in().saturating_sub(consumed_before));
+            bytes = bytes.get(consumed..).unwrap_or_default();
+            if consumed == 0 && output.is_empty() {
+                break;
+            }
+        }
+    }
+
+    fn finish(self: Box<Self>) -> ProbeResult {
+        let (code, message) = match self.state {
+            ZlibState::Ended => return self.content.finish(),
+            ZlibState::InStream => (&code::COMPRESSED_TRUNCATED, "the zlib stream is truncated"),
+            ZlibState::Invalid => (&code::COMPRESSED_CORRUPT, "the zlib stream is invalid, or has a wrong checksum"),
+        };
+        let mut result = ProbeResult::default();
+        result.add_fault(code, self.decoder.total_in(), message);
+        result
+    }
+}
