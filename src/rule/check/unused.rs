@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use crate::evaluation::first_of;
-use crate::kind::Rule;
+use crate::kind::{CaptureSource, Rule, RuleKind};
 use crate::problem::Problems;
 use crate::set::RuleSetContent;
 
@@ -73,7 +73,9 @@ pub(super) fn warnings(
     ];
     for (tables, probes, settings, message, help) in uses {
         let is_used = |rule: &Rule| {
-            let mut users = set.rules.iter().filter(|other| tables.contains(&other.table));
+            let is_user =
+                |other: &&Rule| tables.contains(&other.table) || tables.contains(&"pair") && compares_keys(other);
+            let mut users = set.rules.iter().filter(is_user);
             users.any(|other| other.kind.named_entries().any(|name| name == rule.id))
         };
         let has_result = |rule: &Rule| {
@@ -91,6 +93,12 @@ pub(super) fn warnings(
         }
     }
     warnings
+}
+
+/// Whether a rule captures the public keys of members, which must then be the same in any folder.
+fn compares_keys(rule: &Rule) -> bool {
+    let RuleKind::Capture(capture) = &rule.kind else { return false };
+    matches!(&capture.source, CaptureSource::Fact { name, .. } if name == "public-key")
 }
 
 fn has_probe(rule: &Rule, names: &[&str]) -> bool {

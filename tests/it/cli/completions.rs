@@ -26,7 +26,7 @@ const TYPED: &[(&str, &str)] = &[
     ("verify --rules mine\t", "<verify><--rules><mine.toml>"),
     ("rules show swa\t", "<rules><show><swarm>"),
     ("explain tar/tru\t", "<explain><tar/truncated>"),
-    ("schema rep\t", "<schema><report>"),
+    ("schema repo\t", "<schema><report>"),
     ("man unlo\t", "<man><unlock-swarm>"),
     // For the program itself only.
     ("backup restart\t", "<backup><restart>"),

@@ -22,7 +22,8 @@ fn platforms(saved: &[usize]) -> Vec<Member> {
     let index = format!("{{\"schemaVersion\":2,\"mediaType\":\"{kind}\",\"manifests\":[{manifests}]}}");
     let hex = images::hex(&<sha2::Sha256 as sha2::Digest>::digest(&index));
     add(&mut members, &format!("blobs/sha256/{hex}"), index.as_bytes());
-    let root = format!("{{\"mediaType\":\"{kind}\",\"digest\":\"sha256:{hex}\",\"size\":{}}}", index.len());
+    let name = "\"annotations\":{\"org.opencontainers.image.ref.name\":\"1\"}";
+    let root = format!("{{\"mediaType\":\"{kind}\",\"digest\":\"sha256:{hex}\",\"size\":{},{name}}}", index.len());
     put(&mut members, "index.json", format!("{{\"schemaVersion\":2,\"manifests\":[{root}]}}").as_bytes());
     without(&mut members, "manifest.json");
     for (_, image) in all.iter().enumerate().filter(|(index, _)| !saved.contains(index)) {
