@@ -237,12 +237,22 @@ fn find_archive_after_text(head: &[u8], is_header: IsHeader<'_>) -> Option<(usiz
     let text_bytes = head.iter().take(MAX_TEXT_BYTES).take_while(is_text).count();
     let searched = head.get(..text_bytes.saturating_add(BLOCK_BYTES)).unwrap_or(head);
     let layers = MAGICS.iter().flat_map(|magic| memchr::memmem::find_iter(searched, magic));
-    // An OpenPGP message has no magic, but begins after the end of a line.
-    let lines = memchr::memchr_iter(b'\n', searched).map(|offset| offset.saturating_add(1));
+    let lines = possible_message_starts(head.get(..text_bytes).unwrap_or(head));
     let offsets = layers.chain(lines).chain(find_headers(searched, is_header).next());
     let offsets = offsets.filter(|offset| *offset <= text_bytes);
     let archives = offsets.filter_map(|offset| Some((offset, archive_format(head.get(offset..)?, is_header)?)));
     archives.min_by_key(|(offset, _)| *offset)
+}
+
+/// The starts of lines in `text` at which an OpenPGP message may begin, which has no magic.
+///
+/// Trying every line would take quadratic time, because each try searches the following lines for ASCII armor.
+fn possible_message_starts(text: &[u8]) -> impl Iterator<Item = usize> {
+    /// Binary data looks like text only for a few bytes, so it begins in one of the last lines.
+    const LAST_LINES: usize = 32;
+    let line_start = |offset: usize| offset.saturating_add(1);
+    let binary = memchr::memrchr_iter(b'\n', text).take(LAST_LINES).map(line_start);
+    binary.chain(memchr::memmem::find_iter(text, b"\n-----BEGIN PGP ").map(line_start))
 }
 
 /// The cause for an HTTP response that begins at `offset` of the stream.
@@ -405,4 +415,16 @@ pub(crate) fn quoted_first_line(text: &[u8]) -> String {
 
 fn escaped_start(text: &[u8]) -> String {
     escaped(text.get(..MAX_QUOTED_BYTES).unwrap_or(text).trim_ascii_end()).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_of_many_lines_are_tried_as_the_start_of_a_message() {
+        let text = ["\n".repeat(30_000).as_str(), "-----BEGIN PGP MESSAGE-----", &"\na".repeat(10_000)].concat();
+        let starts: Vec<usize> = possible_message_starts(text.as_bytes()).collect();
+        assert!(starts.len() < 100 && starts.contains(&30_000) && starts.contains(&(text.len() - 1)), "{starts:?}");
+    }
 }
