@@ -35,6 +35,14 @@ fn increments_match_the_digest_at_their_end() {
     }
 }
 
+#[test]
+fn a_snapshot_that_cannot_be_decompressed_does_not_pass() {
+    for suffix in ["Z", "lzw", "Z.final"] {
+        let name = format!("Incr-00000036-00000040-1720166701.{suffix}");
+        assert!(!problems(&[(&name, b"\x00\xb7\xec\x11 unknown compression")]).is_empty(), "{name}");
+    }
+}
+
 type Compress = fn(&[u8]) -> Vec<u8>;
 
 fn zlib(content: &[u8]) -> Vec<u8> {
