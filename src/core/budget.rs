@@ -77,7 +77,7 @@ struct Checkpoint {
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct MemberPlace {
     offset: u64,
-    /// Whether offsets in its content are offsets in the archive, too. In a sparse member, they are not.
+    /// Whether the content is stored without holes, so that an offset in it maps to an offset in the archive.
     is_contiguous: bool,
 }
 

@@ -137,7 +137,7 @@ impl Collector {
         Ok(())
     }
 
-    /// Adds a part of other content with its evidence. If `range` reaches past the end, a gap there is copied, too.
+    /// Adds a part of other content with its evidence. If `range` reaches past the end, the copy includes a gap there.
     pub(crate) fn copy(&mut self, from: &Salvaged, range: Range<usize>) -> io::Result<()> {
         let end = range.end.min(from.bytes.len());
         let (start, offset) = (range.start.min(end), self.bytes());

@@ -16,7 +16,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
 /// mydumper numbers the parts of a table with at least this many digits.
 const PART_DIGITS: usize = 5;
 
-/// What a file contains of the table `DATABASE.TABLE`.
+/// The role of a file in the dump, with the name of its table as `DATABASE.TABLE`.
 #[derive(Debug, PartialEq)]
 enum TableFile<'a> {
     Definition(&'a str),

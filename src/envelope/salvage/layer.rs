@@ -353,7 +353,7 @@ fn accepted_bytes(strict: &StrictResult, input: &Salvaged) -> Option<usize> {
 
 /// Marks long runs of zeros in the input of a damaged layer as suspect.
 ///
-/// Intact compressed data can have such runs, too. So if the layer is only truncated, only a run at the end counts.
+/// Such runs also occur in intact data. If truncation is the only damage, a run therefore counts only at the end.
 fn with_suspect_zeros(input: &Salvaged, report: &LayerReport) -> Salvaged {
     let mut errors = report.findings.iter().filter(|finding| finding.severity == Severity::Error);
     let is_only_truncated = errors.all(|finding| TRUNCATED.contains(&finding.code));

@@ -71,7 +71,7 @@ impl Par2Directories {
         let name = file.with_file_name("x").map(|sibling| sibling.name()).unwrap_or_default();
         let modified = file.file().and_then(|path| path.with_file_name(".").metadata().ok()?.modified().ok());
 
-        // The lock is held while the directory is listed, so that other threads do not list it, too.
+        // The lock is held while the directory is listed, so that only one thread lists it.
         let mut directories = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let known = directories.iter().position(|known| known.name == name).map(|index| directories.remove(index));
         let is_current = |known: &ListedDirectory| {

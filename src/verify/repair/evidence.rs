@@ -49,7 +49,7 @@ impl Evidence<'_> {
         conditions.collect()
     }
 
-    /// What the layers around the archive say about a member.
+    /// The evidence for a member from the layers around the archive.
     fn by_layers(&self, member: &MemberFacts) -> Condition {
         if member.is_in_compressed_part {
             return self.compressed_parts;

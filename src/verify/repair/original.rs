@@ -156,7 +156,7 @@ impl<F: NewFile> Job<'_, F> {
 
         let mut certainty = Certainty::Proved;
         if evidence != BitEvidence::Digest {
-            // Another gzip member of the file can be damaged, too.
+            // Another gzip member of the file may also be damaged.
             let flipped = Archive::from_reader("", with_flipped_bit(&self.file, bit));
             let new = Check::of(flipped, self.request.options, self.secrets)?;
             let gzip = new.outcome.layers.first();
