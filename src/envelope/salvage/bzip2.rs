@@ -21,6 +21,9 @@ const STREAM_HEADER_BYTES: usize = 4;
 /// The decoder clears tables of several megabytes for each block.
 const BLOCK_SETUP_WORK: u64 = 4 * ATTEMPT;
 
+/// bzip2 decodes several times more slowly than the formats that the work is measured in.
+const WORK_PER_DISCARDED_BYTE: u64 = 8;
+
 /// The largest block of any stream.
 const BLOCK_BYTES: usize = 900_000;
 /// No compressor makes a block twice as large.
@@ -105,7 +108,7 @@ fn decode(input: &[u8], start: u64, end: u64, effort: &Effort) -> Option<(Vec<u8
             // The magic after it can be the damaged one.
             _ if checksum(CrcAlgorithm::Crc32Bzip2, &content) == crc => return Some((content, false)),
             _ => {
-                effort.charge(to_u64(content.len()).saturating_mul(4));
+                effort.charge(to_u64(content.len()).saturating_mul(WORK_PER_DISCARDED_BYTE));
                 return None;
             }
         }

@@ -105,6 +105,8 @@ pub(super) fn next_message(input: &Bytes, context: &mut SalvageContext<'_>) -> i
         if message_key(&input.slice(start..), context)?.is_some() {
             return Ok(Some(start));
         }
+        // Hashing with SHA-1 is slower than decoding, which only matters if many searches fail.
+        context.effort.charge(KEY_SEARCH_WORK);
     }
     Ok(None)
 }
