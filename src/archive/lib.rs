@@ -69,7 +69,7 @@ pub use pack::{
 pub use walk::{
     COMPRESSED_SEGMENT, MemberAction, NoContent, Segment, Sink, Volume, VolumeLog, WalkOptions, WalkSummary,
     WorkerPool, detect_non_tar, is_cpio, is_tar, join_volumes, no_members_finding, walk_cpio, walk_file,
-    walk_salvaged_tar, walk_tar,
+    walk_open_ended_tar, walk_salvaged_tar, walk_tar,
 };
 
 // Only the tests, benchmarks and fuzz targets use these.

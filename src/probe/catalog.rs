@@ -2,8 +2,8 @@
 
 use crate::kind::ProbeKind;
 use crate::{
-    archive, bbolt, checksums, digest, docker_inspect, etcd_snapshot, git_bundle, image, json, mydumper, pki, postgres,
-    raft, registry, secrets, sql_dump, sqlite, swarm_state, text,
+    archive, bbolt, checksums, digest, docker_inspect, duplicity, etcd_snapshot, git_bundle, image, json, mydumper,
+    pki, postgres, raft, registry, secrets, sql_dump, sqlite, swarm_state, text,
 };
 
 /// Every kind of probe, in alphabetical order.
@@ -14,6 +14,7 @@ pub const PROBES: &[&ProbeKind] = &[
     &checksums::KIND,
     &digest::KIND,
     &docker_inspect::KIND,
+    &duplicity::KIND,
     &etcd_snapshot::INCREMENT,
     &etcd_snapshot::KIND,
     &git_bundle::KIND,

@@ -19,6 +19,15 @@ pub trait Probe: Send {
     /// Takes the next piece of the content.
     fn update(&mut self, bytes: &[u8]);
 
+    /// The number of bytes that the probe needs from the start of the decompressed or decrypted content.
+    fn wanted_decoded_bytes(&self) -> usize {
+        0
+    }
+
+    /// Takes the result of the content check, which has the user's secrets. Called before [`Self::finish`], unless the
+    /// member was excluded from that check.
+    fn add_decoded(&mut self, _content: DecodedContent<'_>) {}
+
     /// Returns the result once the content is complete. Not called for a truncated member.
     fn finish(self: Box<Self>) -> ProbeResult;
 
@@ -38,6 +47,15 @@ pub trait Probe: Send {
     fn evidence_from_symlink(self: Box<Self>, _target: &[u8]) -> Vec<Evidence> {
         Vec::new()
     }
+}
+
+/// The content of a member inside its compression and encryption.
+#[derive(Debug, Clone, Copy)]
+pub struct DecodedContent<'a> {
+    /// False if the content is known to have nothing worth restoring, such as an archive of empty directories.
+    pub has_data: bool,
+    /// Up to [`Probe::wanted_decoded_bytes`] bytes. `None` unless the member has layers, and all of them are intact.
+    pub start: Option<&'a [u8]>,
 }
 
 /// One kind of probe: an entry of the catalog.

@@ -51,6 +51,7 @@ mod content_buffer;
 mod content_results;
 mod digest;
 mod docker_inspect;
+mod duplicity;
 mod etcd_snapshot;
 mod evidence;
 mod git_bundle;
@@ -80,7 +81,7 @@ pub use checksums::{ArchiveFiles, BackupPart, ChecksumAlgorithms, ChecksumCompar
 pub use content_buffer::ContentBuffer;
 pub use content_results::{CheckedContent, ContentResults, FaultyMember};
 pub use evidence::{ComparedFault, Evidence, MemberEvidence};
-pub use kind::{DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
+pub use kind::{DecodedContent, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
 pub use pki::{Certificate, check_folders, check_issued};
 pub use raft::{
     SwarmKeyFile, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockError, UnlockKey, check_nodes,

@@ -1,16 +1,25 @@
-//! Probe `mydumper-file`: links the files with the rows of a table to the file with its definition, by their names.
+//! The probe `mydumper-file`: links the files of a table with each other, and with the list of tables in `metadata`.
 
-use veritar_core::parent_path;
+use veritar_core::{code, parent_path};
 
+use crate::content_buffer::check_whole;
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{Probe, ProbeKind};
 use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "mydumper-file",
-    about: "a file by mydumper, of which only the name counts. A `[[reference]]` from these members to themselves checks that each \
-            table with rows has a definition",
-    ..ProbeKind::new(|input| Box::new(NameProbe(evidence(input.path))))
+    about: "a file by mydumper. A `[[reference]]` from these members to themselves checks that each table with rows has a \
+            definition, and that each table in `metadata` has its files",
+    facts: &[("table-list", "for `metadata`: `yes` if it lists the tables, otherwise `no`")],
+    ..ProbeKind::new(|input| {
+        let directory = parent_path(input.path).to_vec();
+        let name = String::from_utf8_lossy(input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
+        if name == "metadata" {
+            return check_whole(input, move |text, result| check_metadata(text, &directory, result));
+        }
+        Box::new(NameProbe(TableFile::parse(&name).map(|file| file.evidence(&directory)).unwrap_or_default()))
+    })
 };
 
 /// mydumper numbers the parts of a table with at least this many digits.
@@ -40,23 +49,89 @@ impl<'a> TableFile<'a> {
         // Triggers, views and routines have names like `TABLE-schema-triggers`.
         (table.contains('.') && !table.contains("-schema-")).then_some(Self::Rows(table))
     }
+
+    fn evidence(&self, directory: &[u8]) -> Vec<Evidence> {
+        match self {
+            Self::Definition(table) => vec![definition((*table).to_owned(), directory)],
+            Self::Rows(table) => vec![definition(rows_name(table), directory), needs_definition(table, directory)],
+        }
+    }
 }
 
-fn evidence(path: &[u8]) -> Option<Evidence> {
-    let name = String::from_utf8_lossy(path.rsplit(|byte| *byte == b'/').next()?);
-    let namespace = parent_path(path).to_vec();
-    Some(match TableFile::parse(&name)? {
-        TableFile::Definition(table) => {
-            Evidence::Definition(Definition { name: table.to_owned(), namespace, ..Definition::default() })
-        }
-        TableFile::Rows(table) => {
-            let role = "definition of the table".into();
-            Evidence::Reference(Reference { role, name: table.to_owned(), namespace, ..Reference::default() })
-        }
-    })
+fn rows_name(table: &str) -> String {
+    format!("rows of {table}")
 }
 
-struct NameProbe(Option<Evidence>);
+fn definition(name: String, directory: &[u8]) -> Evidence {
+    Evidence::Definition(Definition { name, namespace: directory.to_vec(), ..Definition::default() })
+}
+
+fn reference(role: &'static str, name: String, directory: &[u8]) -> Evidence {
+    Evidence::Reference(Reference { role: role.into(), name, namespace: directory.to_vec(), ..Reference::default() })
+}
+
+fn needs_definition(table: &str, directory: &[u8]) -> Evidence {
+    reference("definition of the table", table.to_owned(), directory)
+}
+
+/// A section of `metadata` that describes a table.
+struct ListedTable {
+    /// The name in its files, as `DATABASE.TABLE`.
+    name: String,
+    has_rows: bool,
+    is_view_or_sequence: bool,
+}
+
+impl ListedTable {
+    /// Parses the line that starts a section, such as ``[`shop`.`orders`]``. Tables whose files have another name, because
+    /// theirs has special characters, are left out.
+    fn from_heading(line: &str) -> Option<Self> {
+        let quoted = line.strip_prefix('[')?.strip_suffix(']')?;
+        let (database, table) = quoted.split_once('.')?;
+        let [database, table] = [database, table].map(|name| name.trim_matches(['`', '"']));
+        let is_plain = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_- ".contains(&byte));
+        let is_table = quoted.starts_with(['`', '"']) && is_plain(database) && is_plain(table);
+        is_table.then(|| Self { name: format!("{database}.{table}"), has_rows: false, is_view_or_sequence: false })
+    }
+}
+
+fn listed_tables(metadata: &str) -> Vec<ListedTable> {
+    let mut tables = Vec::new();
+    let mut current: Option<ListedTable> = None;
+    for line in metadata.lines() {
+        if line.starts_with('[') {
+            tables.extend(std::mem::replace(&mut current, ListedTable::from_heading(line)));
+        } else if let (Some(table), Some((key, value))) = (&mut current, line.split_once('=')) {
+            let is_positive = value.trim().parse::<u64>().is_ok_and(|number| number > 0);
+            match key.trim() {
+                "rows" => table.has_rows = is_positive,
+                "is_view" | "is_sequence" => table.is_view_or_sequence |= is_positive,
+                _ => {}
+            }
+        }
+    }
+    tables.extend(current);
+    tables
+}
+
+fn check_metadata(text: &[u8], directory: &[u8], result: &mut ProbeResult) {
+    let text = String::from_utf8_lossy(text);
+    if !text.contains("Finished dump at") {
+        let message = "the line \"Finished dump at\" is missing, so the file is truncated or mydumper did not finish";
+        result.add_fault(&code::SQL_TRUNCATED, None, message);
+    }
+
+    let tables = listed_tables(&text);
+    result.add_fact("table-list", if tables.is_empty() { "no" } else { "yes" });
+    for table in tables.iter().filter(|table| !table.is_view_or_sequence) {
+        result.evidence.push(needs_definition(&table.name, directory));
+        if table.has_rows {
+            result.evidence.push(reference("file", rows_name(&table.name), directory));
+        }
+    }
+}
+
+struct NameProbe(Vec<Evidence>);
 
 impl Probe for NameProbe {
     fn update(&mut self, _: &[u8]) {}
@@ -68,6 +143,6 @@ impl Probe for NameProbe {
     }
 
     fn evidence_from_path(self: Box<Self>) -> Vec<Evidence> {
-        self.0.into_iter().collect()
+        self.0
     }
 }

@@ -6,7 +6,7 @@ use veritar_io::zeros;
 
 use crate::checksums::{ChecksumAlgorithms, resolve};
 use crate::evidence::Evidence;
-use crate::kind::{Probe, ProbeInput, ProbeKind, ProbeSettings};
+use crate::kind::{DecodedContent, Probe, ProbeInput, ProbeKind, ProbeSettings};
 use crate::result::ProbeResult;
 
 /// A probe with its settings, as a rule requests it.
@@ -89,6 +89,18 @@ impl ProbeRunner {
     pub fn data(&mut self, bytes: &[u8]) {
         for probe in &mut self.running {
             probe.update(bytes);
+        }
+    }
+
+    /// The most decoded bytes that any running probe needs.
+    pub fn wanted_decoded_bytes(&self) -> usize {
+        self.running.iter().map(|probe| probe.wanted_decoded_bytes()).max().unwrap_or(0)
+    }
+
+    /// Passes the result of the content check to all probes.
+    pub fn add_decoded(&mut self, content: DecodedContent<'_>) {
+        for probe in &mut self.running {
+            probe.add_decoded(content);
         }
     }
 

@@ -26,7 +26,9 @@ use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
 use crate::salvaging::{read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
-use veritar_archive::{ContentKind, FileName, HEAD_BYTES, Position, Treatment, classify, treatment};
+use veritar_archive::{
+    ContentKind, FileName, HEAD_BYTES, Position, Treatment, classify, treatment, walk_open_ended_tar,
+};
 use veritar_core::code;
 
 /// Reads `archive` and passes its members to `sink`, which comes back once the result is [settled](Unsettled::settle).
@@ -81,6 +83,7 @@ pub struct ArchiveReader {
     progress: Arc<Progress>,
     /// The kind of the content inside the layers: a tar, a cpio archive or a single file.
     kind: ContentKind,
+    is_by_duplicity: bool,
     volumes: Option<VolumeLog>,
 }
 
@@ -177,6 +180,7 @@ impl ArchiveReader {
             salvage: options.salvage,
             progress,
             kind: ContentKind::Tar,
+            is_by_duplicity: false,
             volumes,
         })
     }
@@ -185,6 +189,7 @@ impl ArchiveReader {
     fn identify(&mut self, name: FileName<'_>) -> io::Result<()> {
         let Some(mut stack) = self.stack.take() else { return Ok(()) };
         let name = if stack.formats.is_empty() { name } else { name.inside_layers() };
+        self.is_by_duplicity = name.is_duplicity_archive();
         let layer = &mut *stack.layer;
         let kind = classify(name, layer.peek(HEAD_BYTES)?, Position::Named);
         // Damage can move or hide the first header, so the readers of cpio and tar get a closer look.
@@ -211,9 +216,15 @@ impl ArchiveReader {
         Ok(())
     }
 
-    /// States the kind of the content, which the caller has classified.
-    pub(crate) fn expect(&mut self, kind: ContentKind) {
+    /// States the name and the kind of the content, which the caller has classified.
+    pub(crate) fn expect(&mut self, name: FileName<'_>, kind: ContentKind) {
         self.kind = kind;
+        self.is_by_duplicity = name.is_duplicity_archive();
+    }
+
+    /// Whether the archive is a volume or a signature file of duplicity.
+    pub(crate) fn is_by_duplicity(&self) -> bool {
+        self.is_by_duplicity
     }
 
     /// The next bytes of the content. There are none if the layers could not be opened.
@@ -310,6 +321,10 @@ impl ArchiveReader {
             ContentKind::File(file) => walk_file(&mut *stack.layer, file, &mut collector),
             ContentKind::Cpio => walk_cpio(&mut stack.layer, options, &mut collector),
             _ if self.salvage => walk_salvaged_tar(&mut *stack.layer, options, &mut collector),
+            // duplicity writes no regular end marker. Only a layer can show that nothing is missing.
+            _ if self.is_by_duplicity && !stack.formats.is_empty() => {
+                walk_open_ended_tar(&mut *stack.layer, options, &mut collector)
+            }
             _ => walk_tar(&mut *stack.layer, options, &mut collector),
         };
         let summary = summary.map_err(input_error)?;

@@ -163,6 +163,10 @@ fn read_alone(
     Ok(ReadArchive { file_name, modified, manifest, has_write_ahead_log, ..read })
 }
 
+/// duplicity stores complete files in this directory. Its other directories hold pieces, deltas and signatures under the
+/// names of the files.
+const DUPLICITY_COMPLETE_FILES: &[u8] = b"snapshot/";
+
 /// Reads the members of an archive whose layers are open. `secrets` are for encrypted members.
 pub(crate) fn read_opened(
     reader: ArchiveReader,
@@ -183,6 +187,9 @@ pub(crate) fn read_opened(
         evaluator.set_restore_time(time);
     }
     let mut verifier = Verifier::new(evaluator, options, limits, secrets, reader.is_single_file());
+    if reader.is_by_duplicity() {
+        verifier.check_content_only_below(DUPLICITY_COMPLETE_FILES);
+    }
     if lists_members {
         verifier.list_members();
     }

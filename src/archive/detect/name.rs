@@ -94,6 +94,13 @@ impl<'a> FileName<'a> {
         split_suffix(without_rotation(self.name)).is_some_and(|(_, suffix)| is_wrapped(suffix))
     }
 
+    /// Whether this is the name of a volume or signature file of duplicity. These are tar archives with conventions of
+    /// their own.
+    pub fn is_duplicity_archive(self) -> bool {
+        let suffix = split_suffix(without_layer_suffixes(self.name)).map(|(_, suffix)| suffix);
+        suffix.is_some_and(|suffix| is_one_of(suffix, &["difftar", "sigtar"])) && contains(self.name, "duplicity-")
+    }
+
     /// Whether the name has a suffix and says nothing about backups, like `icons.dat`.
     pub(super) fn is_unrelated(self) -> bool {
         self.promise == Promise::Nothing && split_suffix(self.name).is_some() && !mentions_backup(self.name)

@@ -39,6 +39,8 @@ enum State {
         since: u64,
         trailing_data: Option<u64>,
     },
+    /// After the end of an archive that may be followed by filler. See [`Parser::with_open_end`].
+    SkippingFiller,
     /// Sync was lost at an offset, by damage or at a limit. Only damage is searched for the next header.
     AwaitingResync {
         since: u64,
@@ -72,6 +74,7 @@ pub struct Parser {
     can_salvage: bool,
     has_salvaged: bool,
     has_whole_input: bool,
+    has_open_end: bool,
     /// The name in the first member header, if the parser has the whole input.
     first_name: Vec<u8>,
     /// For the next member: extension headers, their values, and a buffer to join prefix and name.
@@ -110,6 +113,14 @@ impl Parser {
     #[must_use]
     pub fn salvaging(mut self) -> Self {
         self.can_salvage = true;
+        self
+    }
+
+    /// Accepts an archive that ends after any member, or with one zero block and arbitrary filler, as duplicity writes it.
+    /// Truncation then goes unnoticed, so a layer around the archive must detect it.
+    #[must_use]
+    pub fn with_open_end(mut self) -> Self {
+        self.has_open_end = true;
         self
     }
 
@@ -186,6 +197,7 @@ impl Parser {
             State::AwaitingEndOfInput { since, trailing_data } => {
                 self.read_trailer(input, at_end, since, trailing_data)
             }
+            State::SkippingFiller => self.skip_filler(input, at_end),
             State::AwaitingResync { since, is_damage } => self.resync(input, at_end, since, is_damage),
             State::Ended => Step::End,
         }
@@ -239,6 +251,8 @@ impl Parser {
                 if self.is_volume() {
                     self.report(self.offset, AnomalyKind::NextVolume(0));
                     self.is_damaged = true;
+                } else if self.has_open_end {
+                    self.end_marker = EndMarker::Complete;
                 } else {
                     self.report(self.offset, AnomalyKind::EndMarkerMissing);
                 }
@@ -250,7 +264,7 @@ impl Parser {
         self.rejoin_alternate();
         if header.is_zero() && !(self.has_whole_input && salvage::is_zeroed_header(input)) {
             self.end_extensions();
-            self.state = State::AwaitingSecondZeroBlock;
+            self.state = if self.has_open_end { State::SkippingFiller } else { State::AwaitingSecondZeroBlock };
             return self.read_zero_block();
         }
         match header.checksum() {

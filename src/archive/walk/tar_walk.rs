@@ -75,6 +75,18 @@ pub fn walk_salvaged_tar(
     walk_with(Parser::new(options.limits).salvaging_whole_input(), source, options, sink)
 }
 
+/// The same for a tar without a regular end. See [`Parser::with_open_end`].
+///
+/// # Errors
+/// The source could not be read.
+pub fn walk_open_ended_tar(
+    source: &mut dyn Source,
+    options: WalkOptions<'_>,
+    sink: &mut dyn Sink,
+) -> io::Result<WalkSummary> {
+    walk_with(Parser::new(options.limits).with_open_end(), source, options, sink)
+}
+
 fn walk_with(
     mut parser: Parser,
     source: &mut dyn Source,

@@ -136,13 +136,9 @@ impl<'a> ListComparison<'a, '_> {
             if is_by_people { relocated(&normalized(&self.source.path), self.list, self.disk) } else { None };
         let files = relocated.as_ref().unwrap_or(&self.list.files);
         for listed in files.iter() {
-            // `pg_dump --format directory` compresses the files that its lists name.
-            let is_dump = self.list.digests == DigestNeed::None;
-            let compressed = || {
-                let names = [".gz", ".zst", ".lz4"].map(|suffix| [listed.path, suffix.as_bytes()].concat());
-                names.iter().find_map(|name| self.disk.file(name))
-            };
-            let found = self.disk.file(listed.path).or_else(|| if is_dump { compressed() } else { None });
+            let with_suffix = |suffix: &&str| self.disk.file(&[listed.path, suffix.as_bytes()].concat());
+            let found =
+                self.disk.file(listed.path).or_else(|| self.list.optional_suffixes.iter().find_map(with_suffix));
             let name = |found: Found<'a>| found.file.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
             if let Some(found) = found.filter(|_| self.list.is_ordered)
                 && let Some(is_filled) = postgres::has_rows(name(found), found.file.size.unwrap_or(u64::MAX))

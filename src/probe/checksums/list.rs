@@ -52,6 +52,8 @@ pub struct ChecksumList {
     pub complete_folder: Option<Vec<u8>>,
     /// Files in that folder that need not be listed, with everything below them.
     pub unlisted: &'static [&'static str],
+    /// A listed file may have one of these suffixes in addition to its listed name.
+    pub optional_suffixes: &'static [&'static str],
     /// Whether it needs checksums.
     pub digests: DigestNeed,
     /// Whether the list and its data files must keep their names and their order, so that `pg_restore` can read them.

@@ -3,7 +3,7 @@
 
 use veritar_core::code;
 
-use super::trailer::ZlibTrailerProbe;
+use super::trailer::{LzwTrailerProbe, ZlibTrailerProbe};
 use super::{DIGEST_BYTES, LastBytes};
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{DigestScope, Probe, ProbeKind};
@@ -11,27 +11,41 @@ use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "etcd-increment",
-    about: "a snapshot by etcd-backup-restore, named `Full-…` or `Incr-…`. An incremental one that is not compressed, and each in zlib, \
-            must match the SHA-256 at its end. A `[[reference]]` from these members to themselves checks that none is missing after the latest full one",
+    about: "a snapshot by etcd-backup-restore, named `Full-…` or `Incr-…`. It must match the SHA-256 at its end, which other probes \
+            check for full snapshots without compression and for gzip. A `[[reference]]` from these members to themselves checks \
+            that none is missing after the latest full one",
     settings: &[],
     facts: &[],
     digest: Some(DigestScope::WithoutTrailer(DIGEST_BYTES)),
     check_settings: |_| Ok(()),
     start: |input| {
         let name = input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
-        let is_zlib = name.strip_suffix(FINAL_SUFFIX.as_bytes()).unwrap_or(name).ends_with(b".zlib");
-        let zlib = is_zlib.then(|| Box::new(ZlibTrailerProbe::new()));
-        Box::new(IncrementProbe { name: SnapshotName::parse(name), end: LastBytes::default(), zlib })
+        let name = SnapshotName::parse(name);
+        let decoder: Option<Box<dyn Probe>> = match name.as_ref().map(|name| name.compression) {
+            Some(Compression::Zlib) => Some(Box::new(ZlibTrailerProbe::new())),
+            Some(Compression::Lzw) => Some(Box::new(LzwTrailerProbe::new())),
+            _ => None,
+        };
+        Box::new(IncrementProbe { name, end: LastBytes::default(), decoder })
     },
 };
 
 /// Marks the last snapshot before a cluster moves. It comes after the suffix of the compression.
 const FINAL_SUFFIX: &str = ".final";
 
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Compression {
+    None,
+    Gzip,
+    Zlib,
+    Lzw,
+    Unknown,
+}
+
 #[derive(Debug, PartialEq)]
 struct SnapshotName {
     is_full: bool,
-    is_compressed: bool,
+    compression: Compression,
     first: u64,
     last: u64,
 }
@@ -45,7 +59,15 @@ impl SnapshotName {
             _ => return None,
         };
         let (first, last) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
-        Some(Self { is_full, is_compressed: parts.next()?.contains('.'), first, last })
+        let time = parts.next()?;
+        let compression = match time.split_once('.').map(|(_, suffix)| suffix) {
+            None => Compression::None,
+            Some("gz") => Compression::Gzip,
+            Some("zlib") => Compression::Zlib,
+            Some("Z" | "lzw") => Compression::Lzw,
+            Some(_) => Compression::Unknown,
+        };
+        parts.next().is_none().then_some(Self { is_full, compression, first, last })
     }
 
     fn evidence(&self) -> Vec<Evidence> {
@@ -66,23 +88,29 @@ impl SnapshotName {
 struct IncrementProbe {
     name: Option<SnapshotName>,
     end: LastBytes,
-    zlib: Option<Box<ZlibTrailerProbe>>,
+    /// Checks a snapshot whose compression is not one of veritar's layers.
+    decoder: Option<Box<dyn Probe>>,
 }
 
 impl Probe for IncrementProbe {
     fn update(&mut self, bytes: &[u8]) {
         self.end.update(bytes);
-        if let Some(zlib) = &mut self.zlib {
-            zlib.update(bytes);
+        if let Some(decoder) = &mut self.decoder {
+            decoder.update(bytes);
         }
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {
-        let mut result = self.zlib.map(Probe::finish).unwrap_or_default();
-        let Some(name) = &self.name else { return result };
+        let mut result = self.decoder.map(Probe::finish).unwrap_or_default();
+        let Some(name) = self.name.filter(|name| name.compression != Compression::Unknown) else {
+            let message =
+                "the snapshot was not checked, because etcd-backup-restore does not give its files such names";
+            result.add_fault(&code::CHECKSUM_NOT_COMPARED, None, message);
+            return result;
+        };
         result.evidence = name.evidence();
         // The digest of a compressed snapshot is in its content, and that of a full one is checked with its database.
-        if !name.is_full && !name.is_compressed {
+        if !name.is_full && name.compression == Compression::None {
             match self.end.bytes.checked_sub(DIGEST_BYTES) {
                 Some(1..) => result.expected_digest = Some(self.end.expected_digest()),
                 _ => result.add_fault(&code::ETCD_DIGEST, None, "no SHA-256 at the end: the snapshot is truncated"),
@@ -102,9 +130,9 @@ mod tests {
 
     #[test]
     fn names_state_revisions() {
-        let name = |is_full, is_compressed, first, last| Some(SnapshotName { is_full, is_compressed, first, last });
-        assert_eq!(SnapshotName::parse(b"Full-00000000-00000035-1720166401.gz"), name(true, true, 0, 35));
-        assert_eq!(SnapshotName::parse(b"Incr-00000036-00000040-1720166701"), name(false, false, 36, 40));
+        let name = |is_full, compression, first, last| Some(SnapshotName { is_full, compression, first, last });
+        assert_eq!(SnapshotName::parse(b"Full-00000000-00000035-1720166401.gz"), name(true, Compression::Gzip, 0, 35));
+        assert_eq!(SnapshotName::parse(b"Incr-00000036-00000040-1720166701"), name(false, Compression::None, 36, 40));
         assert_eq!(SnapshotName::parse(b"Incr-00000036-1720166701"), None);
     }
 }

@@ -3,12 +3,13 @@
 use flate2::{Decompress, FlushDecompress, Status};
 use sha2::{Digest as _, Sha256};
 use veritar_core::{code, to_usize};
+use weezl::LzwStatus;
 
 use super::DIGEST_BYTES;
 use crate::kind::Probe;
 use crate::result::ProbeResult;
 
-/// The output of one step of the zlib decoder.
+/// The output of one step of a decoder.
 const OUTPUT_BYTES: usize = 64 << 10;
 
 /// Content that ends with the SHA-256 of everything before it.
@@ -41,12 +42,12 @@ impl Probe for TrailerProbe {
 /// The same in a zlib stream. Deflate expands at most 1,032 times, so this needs no limit on the ratio.
 pub(super) struct ZlibTrailerProbe {
     decoder: Decompress,
-    state: ZlibState,
+    state: StreamState,
     content: Box<TrailerProbe>,
 }
 
 #[derive(PartialEq)]
-enum ZlibState {
+enum StreamState {
     InStream,
     Ended,
     Invalid,
@@ -54,20 +55,20 @@ enum ZlibState {
 
 impl ZlibTrailerProbe {
     pub(super) fn new() -> Self {
-        Self { decoder: Decompress::new(true), state: ZlibState::InStream, content: Box::default() }
+        Self { decoder: Decompress::new(true), state: StreamState::InStream, content: Box::default() }
     }
 }
 
 impl Probe for ZlibTrailerProbe {
     fn update(&mut self, mut bytes: &[u8]) {
         let mut output = Vec::with_capacity(OUTPUT_BYTES);
-        while self.state == ZlibState::InStream {
+        while self.state == StreamState::InStream {
             output.clear();
             let consumed_before = self.decoder.total_in();
             match self.decoder.decompress_vec(bytes, &mut output, FlushDecompress::None) {
-                Ok(Status::StreamEnd) => self.state = ZlibState::Ended,
+                Ok(Status::StreamEnd) => self.state = StreamState::Ended,
                 Ok(Status::Ok | Status::BufError) => {}
-                Err(_) => self.state = ZlibState::Invalid,
+                Err(_) => self.state = StreamState::Invalid,
             }
             self.content.update(&output);
             let consumed = to_usize(self.decoder.total_in().saturating_sub(consumed_before));
@@ -80,12 +81,56 @@ impl Probe for ZlibTrailerProbe {
 
     fn finish(self: Box<Self>) -> ProbeResult {
         let (code, message) = match self.state {
-            ZlibState::Ended => return self.content.finish(),
-            ZlibState::InStream => (&code::COMPRESSED_TRUNCATED, "the zlib stream is truncated"),
-            ZlibState::Invalid => (&code::COMPRESSED_CORRUPT, "the zlib stream is invalid, or has a wrong checksum"),
+            StreamState::Ended => return self.content.finish(),
+            StreamState::InStream => (&code::COMPRESSED_TRUNCATED, "the zlib stream is truncated"),
+            StreamState::Invalid => (&code::COMPRESSED_CORRUPT, "the zlib stream is invalid, or has a wrong checksum"),
         };
         let mut result = ProbeResult::default();
         result.add_fault(code, self.decoder.total_in(), message);
+        result
+    }
+}
+
+/// The same in the LZW format of Go's standard library, which has no header and no checksum. It expands at most about
+/// 2,700 times, so this needs no limit on the ratio either.
+pub(super) struct LzwTrailerProbe {
+    decoder: weezl::decode::Decoder,
+    state: StreamState,
+    content: Box<TrailerProbe>,
+}
+
+impl LzwTrailerProbe {
+    pub(super) fn new() -> Self {
+        const LITERAL_BITS: u8 = 8;
+        let decoder = weezl::decode::Decoder::new(weezl::BitOrder::Lsb, LITERAL_BITS);
+        Self { decoder, state: StreamState::InStream, content: Box::default() }
+    }
+}
+
+impl Probe for LzwTrailerProbe {
+    fn update(&mut self, mut bytes: &[u8]) {
+        let mut output = vec![0; OUTPUT_BYTES];
+        while self.state == StreamState::InStream {
+            let step = self.decoder.decode_bytes(bytes, &mut output);
+            self.content.update(output.get(..step.consumed_out).unwrap_or_default());
+            bytes = bytes.get(step.consumed_in..).unwrap_or_default();
+            match step.status {
+                Ok(LzwStatus::Done) => self.state = StreamState::Ended,
+                Ok(LzwStatus::Ok) => {}
+                Ok(LzwStatus::NoProgress) => break,
+                Err(_) => self.state = StreamState::Invalid,
+            }
+        }
+    }
+
+    fn finish(self: Box<Self>) -> ProbeResult {
+        let (code, message) = match self.state {
+            StreamState::Ended => return self.content.finish(),
+            StreamState::InStream => (&code::COMPRESSED_TRUNCATED, "the LZW stream is truncated"),
+            StreamState::Invalid => (&code::COMPRESSED_CORRUPT, "the LZW stream is invalid"),
+        };
+        let mut result = ProbeResult::default();
+        result.add_fault(code, None, message);
         result
     }
 }

@@ -57,7 +57,12 @@ fn check(content: &[u8], path: &str, result: &mut ProbeResult) {
     let name = |name: String| blob_name(&name).unwrap_or(name);
     for Listed { config, layers, .. } in images {
         let layers = layers.into_iter().map(|layer| Some(name(layer))).collect();
-        let kind = ImagePartKind::Manifest { config: name(config), layers, needed_by: NeededBy::DockerLoad };
+        let kind = ImagePartKind::Manifest {
+            config: name(config),
+            layers,
+            declared_uncompressed: Vec::new(),
+            needed_by: NeededBy::DockerLoad,
+        };
         result.evidence.push(part(namespace, kind));
     }
 }

@@ -35,6 +35,8 @@ pub enum ImagePartKind {
         config: String,
         /// Names of the layers; `None` for one that is not compared, such as a signature.
         layers: Vec<Option<String>>,
+        /// The positions in `layers` whose media type says that they are not compressed.
+        declared_uncompressed: Vec<usize>,
         /// Who needs the image.
         needed_by: NeededBy,
     },

@@ -70,7 +70,9 @@ fn check_large_objects(folder: &[u8], bytes: &[u8], result: &mut ProbeResult) {
 fn files(folder: &[u8], names: impl IntoIterator<Item = impl AsRef<[u8]>>, is_ordered: bool) -> Evidence {
     let mut files = FileTable::default();
     names.into_iter().for_each(|name| files.add(&[folder, name.as_ref()].concat(), None, 0, []));
-    Evidence::Checksums(Box::new(ChecksumList { files, is_ordered, ..ChecksumList::default() }))
+    // `pg_dump --format directory` compresses the files that its lists name.
+    let optional_suffixes = &[".gz", ".zst", ".lz4"];
+    Evidence::Checksums(Box::new(ChecksumList { files, optional_suffixes, is_ordered, ..ChecksumList::default() }))
 }
 
 struct Toc<'t> {

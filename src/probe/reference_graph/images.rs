@@ -24,8 +24,23 @@ struct Manifest {
     config: NameId,
     /// `NONE` for layers that are not compared.
     layers: Box<[NameId]>,
+    /// The positions in `layers` whose media type says that they are not compressed.
+    declared_uncompressed: Box<[usize]>,
     path: TextId,
     needed_by: NeededBy,
+}
+
+impl Manifest {
+    /// The reason why containerd refuses the layer at `position`, although Docker accepts it.
+    fn caveat<'a>(&self, position: usize, content: &'a LayerContent) -> Option<&'a str> {
+        let is_compressed = matches!(content.digest, TarDigest::Known(_));
+        if is_compressed && self.declared_uncompressed.binary_search(&position).is_ok() {
+            return Some(
+                "it is compressed although its media type is that of a plain tar, and only Docker detects that",
+            );
+        }
+        content.caveat.as_deref()
+    }
 }
 
 enum StoredLayer {
@@ -59,7 +74,7 @@ impl ReferenceGraph {
         let own_name = || Some(format!("sha256:{}", hex(&sha256?)));
         let name = self.name_id(namespace, &name.clone().or_else(own_name)?, false)?;
         match kind {
-            ImagePartKind::Manifest { config, layers, needed_by } => {
+            ImagePartKind::Manifest { config, layers, declared_uncompressed, needed_by } => {
                 let config = self.name_id(namespace, config, false)?;
                 let mut layer_id = |layer: &Option<String>| match layer {
                     Some(layer) => self.name_id(namespace, layer, true),
@@ -67,7 +82,8 @@ impl ReferenceGraph {
                 };
                 let layers = layers.iter().map(&mut layer_id).collect::<Option<_>>()?;
                 let (path, needed_by) = (self.path(path)?, *needed_by);
-                self.images.manifests.push(Manifest { name, config, layers, path, needed_by });
+                let declared_uncompressed = declared_uncompressed.as_slice().into();
+                self.images.manifests.push(Manifest { name, config, layers, declared_uncompressed, path, needed_by });
             }
             ImagePartKind::Config(diff_ids) => {
                 if self.reserve(size_of_val(diff_ids.as_slice())) {
@@ -96,11 +112,13 @@ impl ReferenceGraph {
             self.compare_layers(manifest, &mut |layer, code, message| {
                 problems.push(ImageProblem { manifest: index, layer, code, message, suits_docker: false });
             });
-            problems.extend(self.unpacked_layers(manifest).flatten().filter_map(|(layer, content)| {
-                let message = format!("layer {}: {}", self.layer_name(layer), content.caveat.as_ref()?);
+            for (position, layer) in self.unpacked_layers(manifest).enumerate() {
+                let Some((layer, content)) = layer else { continue };
+                let Some(caveat) = manifest.caveat(position, content) else { continue };
+                let message = format!("layer {}: {caveat}", self.layer_name(layer));
                 let code = &code::IMAGE_LAYER_REFUSED;
-                Some(ImageProblem { manifest: index, layer: Some(layer), code, message, suits_docker: true })
-            }));
+                problems.push(ImageProblem { manifest: index, layer: Some(layer), code, message, suits_docker: true });
+            }
         }
         for problem in problems.iter().filter(|problem| problem.code == &code::IMAGE_LAYERS) {
             let manifest = self.images.manifests.get(problem.manifest);

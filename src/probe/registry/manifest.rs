@@ -50,6 +50,9 @@ const CONFIG_TYPES: &[&str] =
     &["application/vnd.docker.container.image.v1+json", "application/vnd.oci.image.config.v1+json"];
 const ARTIFACT_TYPE: &str = "application/vnd.oci.artifact.manifest.v1+json";
 
+/// containerd does not look for compression in a layer of this type.
+const PLAIN_LAYER_TYPE: &str = "application/vnd.oci.image.layer.v1.tar";
+
 /// Longer digests and media types are ignored.
 const MAX_TEXT_BYTES: usize = 256;
 
@@ -214,8 +217,11 @@ impl Manifest {
             return None;
         }
         let name = |layer: &Descriptor| layer.digest.clone().filter(|_| is_layer(layer));
+        let is_plain =
+            |position: &usize| layers.get(*position).is_some_and(|layer| layer.media_type == PLAIN_LAYER_TYPE);
         Some(ImagePartKind::Manifest {
             config: config.digest.clone()?,
+            declared_uncompressed: (0..layers.len()).filter(is_plain).collect(),
             layers: layers.into_iter().map(name).collect(),
             needed_by,
         })

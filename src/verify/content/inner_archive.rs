@@ -94,6 +94,8 @@ pub(super) struct InnerArchive {
     pub(super) options: Arc<InnerOptions>,
     /// Its share in the budget of the file.
     pub(super) budget: Budget,
+    /// The number of decoded bytes to return, if the content is no archive, database or dump.
+    pub(super) wanted_decoded_bytes: usize,
     /// The memory that is left for its databases and logs.
     pub(super) sqlite_log_bytes: u64,
 }
@@ -122,7 +124,7 @@ impl InnerArchive {
         let head = reader.peek(HEAD_BYTES)?;
         let kind = classify(name, head, Position::Member);
         if matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::File(_)) {
-            reader.expect(kind);
+            reader.expect(name, kind);
             return self.verify_container(reader, kind, secrets);
         }
 
@@ -140,9 +142,25 @@ impl InnerArchive {
                 }
                 run.finish(name)
             }
-            _ => no_backup::result(kind, name, head),
+            _ => {
+                let content = no_backup::result(kind, name, head);
+                MemberResult { decoded_start: self.read_decoded_start(&mut reader)?, ..content }
+            }
         };
         Ok(with_layers(content, reader.close()?))
+    }
+
+    fn read_decoded_start(&self, reader: &mut ArchiveReader) -> Result<Option<Vec<u8>>, Error> {
+        if self.wanted_decoded_bytes == 0 {
+            return Ok(None);
+        }
+        let mut start = Vec::new();
+        while start.len() < self.wanted_decoded_bytes
+            && let Some(chunk) = reader.take(self.wanted_decoded_bytes - start.len())?
+        {
+            start.extend_from_slice(&chunk.bytes);
+        }
+        Ok(Some(start))
     }
 
     fn verify_container(

@@ -41,6 +41,8 @@ pub(crate) struct MemberResult {
     pub(crate) has_data: bool,
     /// Whether it is encrypted.
     pub(crate) is_encrypted: bool,
+    /// The start of its content inside intact layers, if a probe asked for that.
+    pub(crate) decoded_start: Option<Vec<u8>>,
 }
 
 impl MemberResult {
@@ -66,6 +68,8 @@ pub(crate) struct ContentCheck<'s> {
     secrets: MemberSecrets<'s>,
     path: Vec<u8>,
     size: u64,
+    /// The number of decoded bytes of the member that probes need.
+    wanted_decoded_bytes: usize,
     /// The first bytes of the member, if they come in several pieces.
     head: Vec<u8>,
     state: State,
@@ -96,6 +100,7 @@ impl<'s> ContentCheck<'s> {
             secrets: MemberSecrets::new(secrets),
             path: Vec::new(),
             size: 0,
+            wanted_decoded_bytes: 0,
             head: Vec::new(),
             state: State::Idle,
         }
@@ -111,8 +116,14 @@ impl<'s> ContentCheck<'s> {
         self.path.clear();
         self.path.extend_from_slice(path);
         self.size = size;
+        self.wanted_decoded_bytes = 0;
         self.head.clear();
         self.state = State::AwaitingHead(to_usize(size).min(HEAD_BYTES));
+    }
+
+    /// Keeps up to this many decoded bytes of the member that has just begun, if it is compressed or encrypted.
+    pub(crate) fn keep_decoded_start(&mut self, bytes: usize) {
+        self.wanted_decoded_bytes = bytes;
     }
 
     /// Takes the next piece of the content.
@@ -225,6 +236,7 @@ impl<'s> ContentCheck<'s> {
             kind,
             options: Arc::clone(&self.inner_options),
             budget,
+            wanted_decoded_bytes: self.wanted_decoded_bytes,
             sqlite_log_bytes: self.limits.sqlite_log_bytes.saturating_sub(self.held_bytes),
         };
         State::Opening(Box::new(Feed::start(archive, self.size)))

@@ -37,7 +37,7 @@ fn increments_match_the_digest_at_their_end() {
 
 #[test]
 fn a_snapshot_that_cannot_be_decompressed_does_not_pass() {
-    for suffix in ["Z", "lzw", "Z.final"] {
+    for suffix in ["Z", "lzw", "Z.final", "br", "gz.part"] {
         let name = format!("Incr-00000036-00000040-1720166701.{suffix}");
         assert!(!problems(&[(&name, b"\x00\xb7\xec\x11 unknown compression")]).is_empty(), "{name}");
     }
@@ -52,10 +52,19 @@ fn zlib(content: &[u8]) -> Vec<u8> {
     encoder.finish().unwrap()
 }
 
+/// The simplest valid stream of Go's `compress/lzw`: 9-bit literals, with a clear code before the table needs wider codes.
+fn lzw(content: &[u8]) -> Vec<u8> {
+    const CLEAR: u16 = 256;
+    const END: u16 = 257;
+    let runs = content.chunks(200).flat_map(|run| [CLEAR].into_iter().chain(run.iter().copied().map(u16::from)));
+    let bits: Vec<bool> = runs.chain([END]).flat_map(|code| (0..9).map(move |bit| code >> bit & 1 == 1)).collect();
+    bits.chunks(8).map(|byte| byte.iter().rev().fold(0, |value, bit| value << 1 | u8::from(*bit))).collect()
+}
+
 #[test]
 fn compressed_increments_match_the_digest_at_their_end() {
     let increment = containers::etcd_increment();
-    let compressions: [(&str, Compress); 3] = [("", <[u8]>::to_vec), (".gz", gzip), (".zlib", zlib)];
+    let compressions: [(&str, Compress); 4] = [("", <[u8]>::to_vec), (".gz", gzip), (".zlib", zlib), (".Z", lzw)];
     for (suffix, compress) in compressions {
         for last in ["", ".final"] {
             let name = format!("Incr-00000036-00000040-1720166701{suffix}{last}");

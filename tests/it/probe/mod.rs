@@ -7,6 +7,7 @@ mod certificate;
 mod digest;
 mod checksums;
 mod docker_inspect;
+mod duplicity;
 mod etcd_damage;
 pub mod etcd_damage_live;
 mod etcd_increment;

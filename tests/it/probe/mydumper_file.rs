@@ -2,7 +2,7 @@
 
 use crate::build::gzip;
 use crate::build::products::databases;
-use crate::support::members::{add, verify};
+use crate::support::members::{add, put, verify, without};
 
 /// The names follow the chapter "Output Files" of mydumper's manual.
 #[test]
@@ -24,4 +24,27 @@ fn rows_need_the_definition_of_their_table() {
             }
         }
     }
+}
+
+/// The sections are those that `print_dbt_on_metadata` in mydumper's source writes.
+#[test]
+fn each_table_in_the_metadata_needs_its_files() {
+    let metadata = "# Started dump at: 2026-12-01 02:00:00\n[config]\nquote-character = BACKTICK\n\n\
+        [`shop`.`goods`]\nreal_table_name=goods\nrows = 2\n\n[`shop`.`empty`]\nreal_table_name=empty\nrows = 0\n\n\
+        [`shop`.`numbers`]\nreal_table_name=numbers\nrows = 1\nis_sequence = 1\n\n\
+        [`shop.old`.`mydumper_0`]\nreal_table_name=a.b\nrows = 1\n\n[`shop`]\nschema_checksum = 0\n\
+        # Finished dump at: 2026-12-01 02:00:01\n";
+    for (missing, is_complete) in
+        [("shop.empty.sql", true), ("goods.00000.sql", false), ("shop.goods", false), ("shop.empty", false)]
+    {
+        let mut members = databases::mydumper();
+        put(&mut members, "metadata", metadata.as_bytes());
+        without(&mut members, missing);
+        let outcome = verify(&members);
+        assert_eq!(outcome.verdict == veritar::Verdict::Pass, is_complete, "{missing}: {:?}", outcome.findings);
+    }
+
+    let mut members = databases::mydumper();
+    put(&mut members, "metadata", &metadata.as_bytes()[..130]);
+    assert_eq!(verify(&members).verdict, veritar::Verdict::Fail);
 }

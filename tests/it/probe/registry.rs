@@ -735,3 +735,15 @@ fn blobs_stored_by_id() {
         assert_eq!(result.faults()[0].severity, Some(WARNING), "{path}");
     }
 }
+
+/// The digest is that of FIPS 180-4 for the empty message.
+#[test]
+fn an_empty_blob_is_intact_only_under_the_digest_of_nothing() {
+    let nothing = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+    for (digest, expected) in [(nothing, veritar::Verdict::Pass), (&"e3".repeat(32), veritar::Verdict::Fail)] {
+        let mut members = images::storage("", &images::all());
+        let path = format!("docker/registry/v2/blobs/sha256/e3/{digest}/data");
+        crate::support::members::add(&mut members, &path, b"");
+        assert_eq!(crate::support::members::verify(&members).verdict, expected, "{digest}");
+    }
+}

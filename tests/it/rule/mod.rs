@@ -4,4 +4,5 @@ pub mod builtin;
 mod extraction;
 mod features;
 pub mod files;
+mod real_programs;
 mod roots;

@@ -59,6 +59,19 @@ impl Parser {
         self.step(input, at_end)
     }
 
+    pub(super) fn skip_filler(&mut self, input: &[u8], at_end: bool) -> Step<'static> {
+        self.end_marker = EndMarker::Complete;
+        if !input.is_empty() {
+            self.consume(input.len(), |counts| &mut counts.trailer_bytes);
+            return Step::Frame { consumed: input.len(), frame: Frame::Trailer };
+        }
+        if !at_end {
+            return Step::Need(BLOCK_BYTES);
+        }
+        self.state = State::Ended;
+        Step::End
+    }
+
     /// Reads whole blocks, because another archive can only start at one.
     pub(super) fn read_trailer<'p>(
         &'p mut self,

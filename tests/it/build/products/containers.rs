@@ -300,3 +300,11 @@ pub fn home_assistant_partial(is_protected: bool) -> Vec<Member> {
     ));
     members
 }
+
+/// The archive of `gitlab-ctl backup-etc`.
+pub fn gitlab_settings() -> Vec<Member> {
+    vec![
+        file("etc/gitlab/gitlab.rb", "external_url 'https://git.example.com'\n"),
+        file("etc/gitlab/gitlab-secrets.json", r#"{"gitlab_rails":{"db_key_base":"0123"}}"#),
+    ]
+}

@@ -3,6 +3,7 @@
 pub mod containers;
 pub mod databases;
 pub mod dtr;
+pub mod duplicity;
 pub mod images;
 pub mod successors;
 pub mod swarm;

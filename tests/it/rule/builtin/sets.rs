@@ -8,7 +8,9 @@ use veritar_rule::{CoverageStatus, built_in_rules, find_built_in};
 use veritar_verify::{Archive, Outcome, Verdict};
 
 use crate::build::gzip;
-use crate::build::products::{self, Member, containers, databases, dtr, images, pack, successors, swarm, ucp};
+use crate::build::products::{
+    self, Member, containers, databases, dtr, duplicity, images, pack, successors, swarm, ucp,
+};
 use crate::build::raft::{Wal, snapshot};
 use crate::support::members::{add, each, put, rename, verify, without};
 use crate::support::{is_nightly, options, secrets, verify_file, verify_source, whole};
@@ -24,7 +26,9 @@ pub const GOOD: &[(&str, Good)] = &[
     ("etcd-backup-restore", containers::etcd_backup_restore),
     ("etcd-data", containers::etcd_data),
     ("etcd-snapshot", containers::etcd_snapshot),
+    ("duplicity", duplicity::chain),
     ("gitlab", containers::gitlab),
+    ("gitlab-settings", containers::gitlab_settings),
     ("home-assistant", || containers::home_assistant(false)),
     ("home-assistant-partial", || containers::home_assistant_partial(false)),
     ("k0s", containers::k0s),
@@ -811,6 +815,15 @@ const CASES: &[Case] = &[
         add(members, "shop-podvolumebackups.json.gz", &gzip(b"[]")[..15]);
     }),
     // Others.
+    case(&["duplicity"], "manifests", "rule/missing", |members| without(members, ".manifest")),
+    case(&["duplicity"], "signatures", "rule/unmatched", |members| without(members, ".sigtar")),
+    case(&["duplicity"], "chains", "reference/missing", |members| without(members, duplicity::FIRST_INCREMENT)),
+    case(&["duplicity"], "unchanged-volumes", "checksum/missing", |members| without(members, ".vol2.")),
+    case(&["duplicity"], "files", "reference/missing", |members| {
+        *members = duplicity::set(duplicity::FULL, &[duplicity::volume("snapshot/empty", b"")]);
+    }),
+    case(&["gitlab-settings"], "secrets", "rule/missing", |members| without(members, "secrets")),
+    case(&["gitlab-settings"], "settings", "rule/missing", |members| without(members, "gitlab.rb")),
     case(&["gitlab"], "information", "rule/missing", |members| without(members, "backup_information.yml")),
     case(&["gitlab"], "database", "gzip/checksum", |members| {
         each(members, "database.sql.gz", |dump| *dump.content.as_mut().unwrap().iter_mut().nth_back(7).unwrap() ^= 1);
@@ -931,6 +944,10 @@ const UNBREAKABLE: &[(&[&str], &str)] = &[
     (IMAGES, "replica"),
     (&["dtr-images"], "blob-content"),
     (&["mydumper"], "table-files"),
+    (&["mydumper"], "table-list"),
+    // An archive without volumes is not recognised; see `probe::duplicity`.
+    (&["duplicity"], "volumes"),
+    (&["duplicity"], "contents"),
     (&["oci-layout"], "first-reference"),
     (&["oci-layout"], "first-name"),
     (&["oci-layout"], "first-tag"),
@@ -1127,6 +1144,34 @@ fn gitlab_restores_without_the_parts_that_were_skipped() {
 }
 
 #[test]
+fn gitlab_fails_if_it_was_packed_one_directory_too_deep() {
+    let mut members = containers::gitlab();
+    without(&mut members, "uploads");
+    edit(&mut members, "backup_information.yml", ":skipped: registry", ":skipped: registry,uploads");
+    assert_eq!(verify(&members).verdict, Verdict::Pass);
+    members.iter_mut().for_each(|member| member.name.insert_str(0, "b/"));
+    let outcome = verify(&members);
+    assert_eq!((outcome.verdict, outcome.rules[0].id.as_str()), (Verdict::Fail, "gitlab"));
+}
+
+#[test]
+fn a_system_backup_is_not_taken_for_the_settings_of_gitlab() {
+    for other in ["etc/passwd", "var/log/syslog"] {
+        let mut members = containers::gitlab_settings();
+        add(&mut members, other, b"text\n");
+        assert_eq!(verify(&members).verdict, Verdict::Inconclusive, "{other}");
+    }
+}
+
+#[test]
+fn harbor_without_its_secrets_is_not_taken_for_plain_postgresql() {
+    let mut members = successors::msr_4();
+    members.retain(|member| !["secret", "ca_download", "trivy"].iter().any(|name| member.name.contains(name)));
+    let outcome = verify(&members);
+    assert!(above_info(&outcome).contains(&("rule/missing", Some("msr-4#secret-key"))), "{:#?}", outcome.findings);
+}
+
+#[test]
 fn incremental_bundles_of_gitlab_need_those_before_them() {
     let (complete, incremental) = (containers::git_bundle(), containers::incremental_git_bundle());
     let findings = |bundles: &[&str]| {
@@ -1192,6 +1237,10 @@ fn every_set_has_all_policies() {
                 && (set.starts_with("dtr-images")
                     || ["docker-archive", "docker-save", "oci-layout", "skopeo-dir"].contains(&set))
             {
+                continue;
+            }
+            // duplicity encrypts its own files, and `gitlab-ctl backup-etc` stores absolute paths.
+            if [("duplicity", "encryption"), ("gitlab-settings", "paths")].contains(&(set, key)) {
                 continue;
             }
             let outcome = verify_source("builtin", whole(&bytes), 1);

@@ -1,0 +1,246 @@
+//! The probe `duplicity`: the manifests, volumes and signature files of duplicity.
+//!
+//! A backup set has one manifest, one signature file and at least one volume. A chain is a full set and the incremental
+//! sets after it. The names of the files link the sets, and the manifest has the SHA-1 of each volume.
+
+mod manifest;
+mod name;
+
+use veritar_core::code::{self, Severity};
+use veritar_core::{ChecksumAlgorithm, parent_path};
+
+use crate::checksums::{ChecksumAlgorithms, ChecksumList, DigestNeed, FileTable, resolve};
+use crate::evidence::{Definition, Evidence, Reference};
+use crate::kind::{DecodedContent, Probe, ProbeInput, ProbeKind};
+use crate::result::ProbeResult;
+use crate::settings::has_word;
+use manifest::VolumeList;
+use name::{BackupTime, FileRole, SetFile};
+
+pub(crate) const KIND: ProbeKind = ProbeKind {
+    name: "duplicity",
+    about: "a manifest, volume or signature file of duplicity. A `[[reference]]` from these members to themselves checks that \
+            each chain is complete, and a `[[checksums]]` compares the volumes with their manifests",
+    settings: &[("check", "`files`: the references check instead that the newest chain has a volume with files")],
+    check_settings: |settings| has_word(settings, "check", "files").map(drop),
+    ..ProbeKind::new(|input| Box::new(DuplicityProbe::new(input)))
+};
+
+/// The part of a manifest that is read. It is enough for about 80,000 volumes.
+const MAX_MANIFEST_BYTES: usize = 16 << 20;
+
+/// The question that the evidence of a file answers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Check {
+    /// Are all files of each chain there?
+    Chain,
+    /// Does the newest chain hold any files?
+    Files,
+}
+
+struct DuplicityProbe {
+    check: Check,
+    directory: Vec<u8>,
+    /// The text before `duplicity-` in the name of the file.
+    prefix: String,
+    file: Option<SetFile>,
+    /// The start of a manifest. `None` as long as it could not be decrypted.
+    manifest: Option<Vec<u8>>,
+    has_data: bool,
+}
+
+impl DuplicityProbe {
+    fn new(input: &ProbeInput<'_>) -> Self {
+        let name = String::from_utf8_lossy(input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
+        let file = SetFile::parse(&name);
+        let is_plain_manifest = file.as_ref().is_some_and(|file| file.role == FileRole::Manifest && !file.is_encrypted);
+        Self {
+            check: if input.settings.contains_key("check") { Check::Files } else { Check::Chain },
+            directory: parent_path(input.path).to_vec(),
+            prefix: name.rsplit_once("duplicity-").map_or("", |(prefix, _)| prefix).to_owned(),
+            file,
+            manifest: is_plain_manifest.then(Vec::new),
+            has_data: true,
+        }
+    }
+
+    fn is_encrypted_manifest(&self) -> bool {
+        self.file.as_ref().is_some_and(|file| file.role == FileRole::Manifest && file.is_encrypted)
+    }
+
+    /// Returns the links between a file and the other files of its chain that follow from its name.
+    fn chain_evidence(file: &SetFile) -> Vec<Evidence> {
+        let backup = format!("backup of {}", file.time.text);
+        let signatures = format!("signatures of {}", file.time.text);
+        // Interrupted runs leave files without a manifest. They no longer matter after the next full backup.
+        let in_newest_chain = Some(file.time.number.saturating_add(1));
+        let needs_manifest = Reference { needed_after: in_newest_chain, ..reference("manifest", &backup) };
+
+        match file.role {
+            FileRole::Manifest => {
+                let full_up_to = file.previous.is_none().then_some(file.time.number);
+                // The next incremental backup needs all signatures.
+                let needs_signatures = Reference {
+                    severity: Some(Severity::Warning),
+                    needed_after: in_newest_chain,
+                    ..reference("signature file", &signatures)
+                };
+                let mut evidence = vec![
+                    Evidence::Definition(Definition { full_up_to, ..definition(&backup) }),
+                    Evidence::Reference(needs_signatures),
+                ];
+                if let Some(previous) = &file.previous {
+                    let previous_backup = format!("backup of {}", previous.text);
+                    // duplicity leaves the last incremental set out of a restore if its signatures are missing.
+                    let needs_confirmation = reference("end of the chain", &confirmation_name(&file.time));
+                    evidence.extend([
+                        Evidence::Reference(reference("previous manifest", &previous_backup)),
+                        Evidence::Reference(Reference { needed_after: in_newest_chain, ..needs_confirmation }),
+                        Evidence::Definition(definition(&confirmation_name(previous))),
+                    ]);
+                }
+                evidence
+            }
+            FileRole::Volume(number) => {
+                let is_listed = Reference {
+                    parent: Some(volume_list_name(file)),
+                    ..reference("entry in the manifest", &file.volume_name(number))
+                };
+                vec![Evidence::Reference(needs_manifest), Evidence::Reference(is_listed)]
+            }
+            FileRole::Signatures => vec![
+                Evidence::Reference(needs_manifest),
+                Evidence::Definition(definition(&signatures)),
+                Evidence::Definition(definition(&confirmation_name(&file.time))),
+            ],
+        }
+    }
+
+    /// Returns the evidence that a chain has files. A volume without any passes the question on to the next set.
+    fn files_evidence(&self, file: &SetFile) -> Vec<Evidence> {
+        let since = |time: &BackupTime| format!("any backup since {}", time.text);
+        let own_name = since(file.previous.as_ref().unwrap_or(&file.time));
+        let needs_files = reference("files", &since(&file.time));
+
+        match (file.role, &file.previous) {
+            (FileRole::Volume(_), _) if self.has_data => vec![Evidence::Definition(definition(&own_name))],
+            (FileRole::Volume(1), Some(_)) => vec![
+                Evidence::Definition(definition(&own_name)),
+                Evidence::Reference(Reference { parent: Some(own_name), ..needs_files }),
+            ],
+            (FileRole::Volume(1), None) => {
+                let in_newest_chain = Some(file.time.number.saturating_add(1));
+                vec![Evidence::Reference(Reference { needed_after: in_newest_chain, ..needs_files })]
+            }
+            (FileRole::Manifest, None) => {
+                let full_up_to = Some(file.time.number);
+                vec![Evidence::Definition(Definition { full_up_to, ..definition("a full backup") })]
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn name_evidence(&self) -> Vec<Evidence> {
+        match (&self.file, self.check) {
+            (Some(file), Check::Chain) => Self::chain_evidence(file),
+            (Some(file), Check::Files) => self.files_evidence(file),
+            (None, _) => Vec::new(),
+        }
+    }
+
+    fn read_manifest(&self, file: &SetFile, result: &mut ProbeResult) {
+        let Some(text) = &self.manifest else {
+            let message = "the volumes were not checked, because the manifest could not be decrypted; give the passphrase \
+                           with --passphrase-file, or the key with --secret-key";
+            return result.add_fault(&code::CHECKSUM_NOT_COMPARED, None, message);
+        };
+        let list = VolumeList::parse(text);
+        if text.len() >= MAX_MANIFEST_BYTES && !list.as_ref().is_ok_and(|list| list.has_end) {
+            return result.add_fault(&code::LIMIT_REACHED, None, "the manifest lists too many volumes to check them");
+        }
+        match list {
+            Ok(list) => result.evidence.extend(self.volume_evidence(file, &list)),
+            Err(damage) => result.add_fault(&code::CHECKSUM_LIST, None, format!("the manifest is damaged: {damage}")),
+        }
+    }
+
+    /// Requires that the listed volumes exist with their digests, and that the set has no further ones.
+    fn volume_evidence(&self, file: &SetFile, list: &VolumeList) -> Vec<Evidence> {
+        // The references of the volumes have this name as their parent, so they only count if the list could be read.
+        let list_name = volume_list_name(file);
+        let mut evidence =
+            vec![Evidence::Definition(definition(&list_name)), Evidence::Reference(reference("list", &list_name))];
+
+        let mut files = FileTable::default();
+        for (number, sha1) in (1_u64..).zip(&list.sha1_digests) {
+            let name = file.volume_name(number);
+            let path = resolve(&self.directory, format!("{}{name}", self.prefix).as_bytes()).unwrap_or_default();
+            files.add(&path, None, 0, [(ChecksumAlgorithm::Sha1, sha1.as_slice())]);
+            evidence.push(Evidence::Definition(definition(&name)));
+        }
+        evidence.push(Evidence::Checksums(Box::new(ChecksumList {
+            files,
+            optional_suffixes: &[".gpg", ".gz"],
+            algorithms: ChecksumAlgorithms::default().with(ChecksumAlgorithm::Sha1),
+            digests: DigestNeed::Required,
+            ..ChecksumList::default()
+        })));
+        evidence
+    }
+}
+
+fn confirmation_name(time: &BackupTime) -> String {
+    format!("signatures of {}, or a later backup", time.text)
+}
+
+fn volume_list_name(file: &SetFile) -> String {
+    format!("volumes of {}", file.time.text)
+}
+
+fn definition(name: &str) -> Definition {
+    Definition { name: name.to_owned(), ..Definition::default() }
+}
+
+fn reference(role: &'static str, name: &str) -> Reference {
+    Reference { role: role.into(), name: name.to_owned(), ..Reference::default() }
+}
+
+impl Probe for DuplicityProbe {
+    fn update(&mut self, bytes: &[u8]) {
+        if let Some(text) = &mut self.manifest {
+            let room = MAX_MANIFEST_BYTES.saturating_sub(text.len());
+            text.extend_from_slice(bytes.get(..room).unwrap_or(bytes));
+        }
+    }
+
+    fn wanted_decoded_bytes(&self) -> usize {
+        if self.is_encrypted_manifest() { MAX_MANIFEST_BYTES } else { 0 }
+    }
+
+    fn add_decoded(&mut self, content: DecodedContent<'_>) {
+        self.has_data = content.has_data;
+        if self.is_encrypted_manifest() {
+            self.manifest = content.start.map(<[u8]>::to_vec);
+        }
+    }
+
+    fn finish(self: Box<Self>) -> ProbeResult {
+        let mut result = ProbeResult::default();
+        result.evidence = self.name_evidence();
+        match &self.file {
+            Some(file) if file.role == FileRole::Manifest && self.check == Check::Chain => {
+                self.read_manifest(file, &mut result);
+            }
+            Some(_) => {}
+            None => {
+                let message = "the file was not checked, because duplicity does not give its files such names";
+                result.add_fault(&code::CHECKSUM_NOT_COMPARED, None, message);
+            }
+        }
+        result
+    }
+
+    fn evidence_from_path(self: Box<Self>) -> Vec<Evidence> {
+        self.name_evidence()
+    }
+}
