@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use veritar_core::last_name_str;
 use veritar_verify::document::ArchiveRecord;
 
 use crate::assessment::{AuditOptions, PartKind};
@@ -155,7 +156,7 @@ fn own_folders<'a>(without_id: &[(usize, &'a ArchiveRecord)]) -> BTreeSet<&'a st
 
 /// Whether the name of a folder says more than what is in it, or when it was written.
 fn is_named(folder: &str) -> bool {
-    folder.rsplit('/').next().is_some_and(|name| folder_words(name).next().is_some())
+    folder_words(last_name_str(folder)).next().is_some()
 }
 
 /// A folder without the parts of its path that change from day to day.

@@ -5,7 +5,7 @@
 
 use jiff::Timestamp;
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Finding, Location, escaped_message, escaped_short, hex, human_bytes};
+use veritar_core::{Finding, Location, counted, escaped_message, escaped_short, hex, human_bytes};
 use veritar_verify::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage};
 
 use crate::assessment::{AuditOptions, Part, PartKind, PartStatus};
@@ -198,7 +198,7 @@ fn describe(blobs: &[Listed<'_>]) -> String {
     });
     let named = named.collect::<Vec<_>>().join(", ");
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    format!("{} blob{}: {named}{more}", blobs.len(), if blobs.len() == 1 { "" } else { "s" })
+    format!("{}: {named}{more}", counted(blobs.len(), "blob"))
 }
 
 fn name(record: &ArchiveRecord) -> String {

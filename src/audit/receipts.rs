@@ -6,7 +6,7 @@ use std::panic::resume_unwind;
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use veritar_backup::{SeriesPosition, in_order};
-use veritar_core::decode_text;
+use veritar_core::{decode_text, parent_path_str};
 use veritar_io::ArchivePath;
 use veritar_verify::RECORD_BYTES;
 use veritar_verify::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions};
@@ -38,7 +38,7 @@ pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
     let mut by_folder = BTreeMap::<String, Vec<(usize, &Receipt)>>::new();
     for (index, (archive, receipt)) in archives.iter().zip(&receipts).enumerate() {
         let name = archive.name();
-        let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
+        let folder = parent_path_str(&name);
         by_folder.entry(folder.to_owned()).or_default().extend(receipt.iter().map(|receipt| (index, receipt)));
     }
     let mut summaries = vec![None; archives.len()];
@@ -100,7 +100,7 @@ pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String
         let of_name = || time_in_name(archive.file_name()?);
         let position = match receipt {
             Some(receipt) => {
-                let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
+                let folder = parent_path_str(name);
                 SeriesPosition { numbered: Some((folder, receipt.sequence)), taken: Some(receipt.created) }
             }
             None => SeriesPosition { numbered: None, taken: of_name().or_else(of_file) },

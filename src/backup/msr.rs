@@ -8,7 +8,7 @@
 
 use std::io::Write;
 
-use veritar_core::{escaped_path, escaped_short};
+use veritar_core::{escaped_path, escaped_short, last_name_str};
 
 use crate::client::{lines, unexpected_output, with_hint};
 use crate::context::BackupContext;
@@ -155,7 +155,7 @@ impl Product for Msr {
 /// one.
 fn api_image(images: &[String]) -> Option<&String> {
     let mut images = images.iter().filter(|image| !image.is_empty());
-    let is_api = |image: &&String| image.rsplit('/').next().is_some_and(|last| last.contains("api"));
+    let is_api = |image: &&String| last_name_str(image).contains("api");
     images.clone().find(is_api).or_else(|| images.next())
 }
 

@@ -159,12 +159,6 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// The path of the folder that `path` is in; empty at the top.
-#[must_use]
-pub fn parent_path(path: &[u8]) -> &[u8] {
-    path.iter().rposition(|byte| *byte == b'/').and_then(|slash| path.get(..slash)).unwrap_or_default()
-}
-
 /// The path as rules see it: without empty components, `.`, and slashes at either end.
 ///
 /// `./x`, `/x`, `x` and `x/` are the same; the root is empty. `..` is kept, because the extraction check reports it.

@@ -41,13 +41,14 @@ mod integer;
 mod limits;
 mod location;
 mod padding;
+mod path;
 mod secret;
 mod text;
 
 pub use budget::{Budget, Meter};
-pub use checksum::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, bytes_from_hex, unix_name};
+pub use checksum::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, unix_name};
 pub use condition::Condition;
-pub use entry::{Attribute, Entry, EntryKind, Timestamp, UNKNOWN_SIZE, known_size, normalized, parent_path};
+pub use entry::{Attribute, Entry, EntryKind, Timestamp, UNKNOWN_SIZE, known_size, normalized};
 pub use finding::{CappedFindings, Finding, sort_by_location};
 pub use hash_index::{HashIndex, KeyHash};
 pub use header_fields::{HeaderFields, Region, ToHeaderFields};
@@ -55,9 +56,10 @@ pub use integer::{be_u16, be_u32, bytes_at, le_u16, le_u32, le_u64, to_u64, to_u
 pub use limits::{Limits, UnknownLimit};
 pub use location::{Depth, Location, MAX_PATH_BYTES, clipped_path};
 pub use padding::{MAX_RECORD_BYTES, is_record_padding, is_usual_record_padding};
+pub use path::{last_name, last_name_str, parent_path, parent_path_str, split_path};
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretProvider};
 pub use text::{
-    Charset, CharsetGuesser, DURATION_HELP, TextDecoder, TextReader, composed, composed_text, decode_text, decode_utf8,
-    escaped, escaped_message, escaped_path, escaped_short, from_hex, hex, human_bytes, human_duration, is_plain,
-    parse_duration, read_escape, shell_quoted, unescaped,
+    Charset, CharsetGuesser, DURATION_HELP, TextDecoder, TextReader, bytes_from_hex, composed, composed_text, counted,
+    counted_as, decode_text, decode_utf8, escaped, escaped_message, escaped_path, escaped_short, from_hex, hex,
+    human_bytes, human_duration, is_plain, parse_duration, read_escape, shell_quoted, unescaped,
 };

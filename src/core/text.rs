@@ -127,18 +127,41 @@ pub fn hex(bytes: &[u8]) -> String {
     String::from_utf8(text).unwrap_or_default()
 }
 
-/// 32 bytes from 64 hexadecimal digits.
-pub fn from_hex(digits: &[u8]) -> Option<[u8; 32]> {
-    let value = |digit: u8| char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok());
-    let mut bytes = [0; 32];
+/// Decodes exactly `LENGTH` bytes from hexadecimal digits.
+pub fn from_hex<const LENGTH: usize>(digits: &[u8]) -> Option<[u8; LENGTH]> {
+    let mut bytes = [0; LENGTH];
+    decode_hex(digits, &mut bytes)?;
+    Some(bytes)
+}
+
+/// Decodes any even number of hexadecimal digits.
+pub fn bytes_from_hex(digits: &[u8]) -> Option<Vec<u8>> {
+    let mut bytes = vec![0; digits.len() / 2];
+    decode_hex(digits, &mut bytes)?;
+    Some(bytes)
+}
+
+/// Fills `bytes`. Returns `None` unless there are exactly two hexadecimal digits for each byte.
+fn decode_hex(digits: &[u8], bytes: &mut [u8]) -> Option<()> {
     if digits.len() != 2 * bytes.len() {
         return None;
     }
-    for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-        let [high, low] = pair else { return None };
+    let value = |digit: u8| char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok());
+    for (byte, [high, low]) in bytes.iter_mut().zip(digits.as_chunks().0) {
         *byte = value(*high)? << 4 | value(*low)?;
     }
-    Some(bytes)
+    Some(())
+}
+
+/// A number with a noun whose plural ends in `s`, such as `1 file` or `2 files`.
+pub fn counted<N: fmt::Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
+    counted_as(count, noun, &format!("{noun}s"))
+}
+
+/// A number with the words that agree with it, such as `1 entry` or `2 entries`.
+pub fn counted_as<N: fmt::Display + PartialEq + From<u8>>(count: N, singular: &str, plural: &str) -> String {
+    let words = if count == N::from(1) { singular } else { plural };
+    format!("{count} {words}")
 }
 
 /// The result of [`escaped`].
@@ -232,7 +255,7 @@ pub fn human_duration(seconds: i64) -> String {
         let number = left / length;
         left %= length;
         if number > 0 && parts.len() < 2 {
-            parts.push(format!("{number} {name}{}", if number == 1 { "" } else { "s" }));
+            parts.push(counted(number, name));
         }
     }
     if parts.is_empty() { "less than a minute".to_owned() } else { parts.join(" ") }

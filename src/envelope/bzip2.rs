@@ -7,7 +7,7 @@ use std::io;
 
 use bzip2::{Decompress, Status};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Depth, Limits};
+use veritar_core::{Depth, Limits, to_usize};
 use veritar_io::PooledBuffer;
 
 use crate::codec::{self, Codec, DecoderContext, MemberFormat};
@@ -90,7 +90,7 @@ impl Bzip2 {
         let status = decoder.decompress(window, output.free());
         let read = decoder.total_in().saturating_sub(read_before);
         let total = decoder.total_out();
-        let written = usize::try_from(total.saturating_sub(written_before)).unwrap_or(usize::MAX);
+        let written = to_usize(total.saturating_sub(written_before));
         output.advance(written);
         context.skip_u64(read)?;
         let is_stuck = read == 0 && written == 0;

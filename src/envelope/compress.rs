@@ -6,7 +6,7 @@
 
 use std::io;
 
-use veritar_core::{Depth, Limits, code};
+use veritar_core::{Depth, Limits, code, to_usize};
 use veritar_io::PooledBuffer;
 
 use crate::codec::{self, Codec, DecoderContext};
@@ -242,7 +242,7 @@ impl LzwDecoder {
 
     /// Writes the string of `entry`, last byte first, and keeps in `pending` what does not fit.
     fn write_string(&mut self, entry: TableEntry, output: &mut [u8], written: &mut usize) {
-        let length = usize::try_from(entry.length).unwrap_or(usize::MAX);
+        let length = to_usize(entry.length);
         let end = written.saturating_add(length);
         let mut entry = entry;
         if let Some(space) = output.get_mut(*written..end) {

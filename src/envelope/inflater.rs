@@ -3,6 +3,7 @@
 use std::io;
 
 use flate2::{Crc, Decompress, FlushDecompress, Status};
+use veritar_core::to_usize;
 use veritar_io::PooledBuffer;
 
 use crate::codec::DecoderContext;
@@ -57,7 +58,7 @@ impl DeflateDecoder for Inflater {
         let is_at_end = input.is_empty();
         let read = self.inflate.total_in().saturating_sub(read_before);
         let written = self.inflate.total_out().saturating_sub(written_before);
-        let written = usize::try_from(written).unwrap_or(usize::MAX);
+        let written = to_usize(written);
         if let Some(bytes) = output.free().get(..written) {
             self.crc.update(bytes);
         }

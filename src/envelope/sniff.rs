@@ -1,5 +1,7 @@
 //! Detects the format of a layer by its magic bytes, never by a file name.
 
+use veritar_core::to_usize;
+
 use crate::layer_report::Format;
 use crate::{openpgp, zip};
 
@@ -34,7 +36,7 @@ fn is_lz4(head: &[u8]) -> bool {
 /// What follows a skippable frame, which may come first in lz4 and zstd.
 fn after_skippable_frame(head: &[u8]) -> &[u8] {
     let [0x50..=0x5F, 0x2A, 0x4D, 0x18, s0, s1, s2, s3, rest @ ..] = head else { return &[] };
-    let size = usize::try_from(u32::from_le_bytes([*s0, *s1, *s2, *s3])).unwrap_or(usize::MAX);
+    let size = to_usize(u32::from_le_bytes([*s0, *s1, *s2, *s3]));
     rest.get(size..).unwrap_or_default()
 }
 

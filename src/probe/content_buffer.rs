@@ -1,6 +1,6 @@
 //! A buffer for content that a probe can only parse as a whole, such as PEM or JSON.
 
-use veritar_core::code;
+use veritar_core::{code, to_u64};
 use zeroize::Zeroizing;
 
 use crate::kind::{Probe, ProbeInput};
@@ -28,7 +28,7 @@ impl ContentBuffer {
     /// Appends the next piece of the content.
     pub fn extend(&mut self, bytes: &[u8]) {
         let length = self.bytes.len().saturating_add(bytes.len());
-        self.is_exceeded |= u64::try_from(length).unwrap_or(u64::MAX) > self.max_bytes;
+        self.is_exceeded |= to_u64(length) > self.max_bytes;
         if self.is_exceeded {
             self.bytes = Zeroizing::new(Vec::new());
         } else {

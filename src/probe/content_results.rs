@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use veritar_archive::SingleFile;
 use veritar_core::code::Severity;
-use veritar_core::{Limits, clipped_path};
+use veritar_core::{Limits, clipped_path, counted};
 
 use crate::by_content::damage_in;
 use crate::result::{ContentFault, ProbeResult};
@@ -122,8 +122,7 @@ impl<T> ContentResults<T> {
 
     /// The complete ones as text, such as `1 PostgreSQL dump and 2 SQLite databases`. `None` if there are none.
     pub fn complete(&self) -> Option<String> {
-        let counts =
-            self.complete.iter().map(|(name, count)| format!("{count} {name}{}", if *count == 1 { "" } else { "s" }));
+        let counts = self.complete.iter().map(|(name, count)| counted(*count, name));
         let counts: Vec<String> = counts.collect();
         let (last, others) = counts.split_last()?;
         Some(if others.is_empty() { last.clone() } else { format!("{} and {last}", others.join(", ")) })

@@ -1,7 +1,7 @@
 //! Probe `digest`: a file that other members refer to by its path or its SHA-256, such as the layer of an image.
 
 use sha2::{Digest as _, Sha256};
-use veritar_core::code;
+use veritar_core::{code, last_name, to_u64};
 
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind};
@@ -24,7 +24,7 @@ struct DigestProbe {
 
 impl DigestProbe {
     fn new(input: &ProbeInput<'_>) -> Self {
-        let name = input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+        let name = last_name(input.path);
         let name = name.strip_prefix(b"sha256:").unwrap_or(name);
         let stem = name.split(|byte| *byte == b'.').next().unwrap_or_default();
         let path = String::from_utf8_lossy(input.path).into_owned();
@@ -38,7 +38,7 @@ impl DigestProbe {
 
 impl Probe for DigestProbe {
     fn update(&mut self, bytes: &[u8]) {
-        self.bytes = self.bytes.saturating_add(u64::try_from(bytes.len()).unwrap_or(u64::MAX));
+        self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {

@@ -1,7 +1,7 @@
 //! The probe `docker-inspect`: the output of `docker inspect` for a container. Of its environment and arguments, only
 //! addresses are reported.
 
-use veritar_core::{code, escaped_short};
+use veritar_core::{code, escaped_short, last_name};
 
 use crate::content_buffer::check_whole;
 use crate::json::{JsonPointer, JsonValue, read_values};
@@ -26,7 +26,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
 
 /// The container name in the file name.
 fn expected_container(input: &ProbeInput<'_>) -> Option<Vec<u8>> {
-    let file = input.path.rsplit(|byte| *byte == b'/').next()?;
+    let file = last_name(input.path);
     file.strip_suffix(b".json").filter(|name| !name.is_empty()).map(<[u8]>::to_vec)
 }
 

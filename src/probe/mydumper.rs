@@ -1,6 +1,6 @@
 //! The probe `mydumper-file`: links the files of a table with each other, and with the list of tables in `metadata`.
 
-use veritar_core::{code, parent_path};
+use veritar_core::{code, last_name, parent_path};
 
 use crate::content_buffer::check_whole;
 use crate::evidence::{Definition, Evidence, Reference};
@@ -14,7 +14,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     facts: &[("table-list", "for `metadata`: `yes` if it lists the tables, otherwise `no`")],
     ..ProbeKind::new(|input| {
         let directory = parent_path(input.path).to_vec();
-        let name = String::from_utf8_lossy(input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
+        let name = String::from_utf8_lossy(last_name(input.path));
         if name == "metadata" {
             return check_whole(input, move |text, result| check_metadata(text, &directory, result));
         }

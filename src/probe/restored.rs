@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use veritar_core::{code, escaped_short};
+use veritar_core::{code, counted, escaped_short};
 
 use crate::result::ProbeResult;
 
@@ -67,5 +67,5 @@ impl Restored {
 
 /// The message about a dump whose tables are all empty.
 pub(crate) fn no_rows(tables: u64) -> String {
-    format!("the dump creates {tables} table{}, and has no row", if tables == 1 { "" } else { "s" })
+    format!("the dump creates {}, and has no row", counted(tables, "table"))
 }

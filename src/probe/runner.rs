@@ -1,7 +1,7 @@
 //! Runs the requested probes on one member after another.
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{Entry, EntryKind, Limits, escaped_short, normalized};
+use veritar_core::{Entry, EntryKind, Limits, escaped_short, normalized, parent_path};
 use veritar_io::zeros;
 
 use crate::checksums::{ChecksumAlgorithms, resolve};
@@ -35,8 +35,7 @@ impl ProbeSpec {
         if is_directory {
             result.evidence = probe.evidence_from_directory();
         } else if entry.kind == EntryKind::Symlink {
-            let folder = path.iter().rposition(|byte| *byte == b'/').and_then(|slash| path.get(..slash));
-            let target = resolve(folder.unwrap_or_default(), entry.link).unwrap_or_else(|| entry.link.to_vec());
+            let target = resolve(parent_path(&path), entry.link).unwrap_or_else(|| entry.link.to_vec());
             result.evidence = Some(probe.evidence_from_symlink(&target)).filter(|evidence| !evidence.is_empty())?;
         } else {
             result.evidence = probe.evidence_from_path();

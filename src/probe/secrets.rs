@@ -4,6 +4,7 @@
 //! or a token of the right shape. Binary keys and passwords in other text are not recognised.
 
 use memchr::memmem::Finder;
+use veritar_core::to_usize;
 use zeroize::Zeroize as _;
 
 use crate::kind::{Probe, ProbeKind};
@@ -72,7 +73,7 @@ impl Default for SecretScanner {
 impl SecretScanner {
     /// Starts a member with `size` bytes of content.
     pub fn begin(&mut self, size: u64) {
-        self.head_bytes = usize::try_from(size).unwrap_or(usize::MAX).min(SCANNED_BYTES);
+        self.head_bytes = to_usize(size).min(SCANNED_BYTES);
         self.head.clear();
         self.is_done = false;
         self.found.clear();

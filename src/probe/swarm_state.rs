@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 use veritar_core::code::{self, Severity};
+use veritar_core::last_name;
 
 use crate::content_buffer::check_whole;
 use crate::kind::ProbeKind;
@@ -39,9 +40,9 @@ enum StateFile {
 
 impl StateFile {
     fn of_path(path: &[u8]) -> Option<Self> {
-        match path.rsplit(|byte| *byte == b'/').next() {
-            Some(b"docker-state.json") => Some(Self::Node),
-            Some(b"state.json") => Some(Self::Managers),
+        match last_name(path) {
+            b"docker-state.json" => Some(Self::Node),
+            b"state.json" => Some(Self::Managers),
             _ => None,
         }
     }

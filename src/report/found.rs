@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{EntryKind, escaped, hex};
+use veritar_core::{EntryKind, counted, escaped, hex};
 use veritar_verify::ComparedMember;
 
 use crate::json;
@@ -100,10 +100,10 @@ pub fn write_found(out: &mut dyn Write, found: &[FoundMember], archives: usize) 
     let mut names: Vec<&str> = found.iter().map(|found| found.archive.as_str()).collect();
     names.sort_unstable();
     names.dedup();
-    let noun = if archives == 1 { "archive" } else { "archives" };
+    let archives = counted(archives, "archive");
     match names.len() {
-        0 => writeln!(out, "found in none of {archives} {noun}"),
-        count => writeln!(out, "found in {count} of {archives} {noun}"),
+        0 => writeln!(out, "found in none of {archives}"),
+        count => writeln!(out, "found in {count} of {archives}"),
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::io::{self, BufRead};
 
-use veritar_core::Finding;
 use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, counted};
 use veritar_verify::document::Overall;
 
 use crate::archive_report::ArchiveReport;
@@ -35,8 +35,7 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     let warnings = match count(Severity::Warning) {
         _ if overall != Overall::Pass => String::new(),
         0 => String::new(),
-        1 => ", 1 warning".to_owned(),
-        warnings => format!(", {warnings} warnings"),
+        warnings => format!(", {}", counted(warnings, "warning")),
     };
     out.headline(&subject, &format!("{}{warnings}", verdict_reason(outcome)))?;
     let Some(deciding) = deciding_finding(outcome) else { return Ok(()) };

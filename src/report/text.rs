@@ -7,7 +7,7 @@ use std::io::{self, BufRead};
 
 use anstyle::{AnsiColor, Style};
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Finding, escaped, escaped_message, escaped_short, human_bytes};
+use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, to_u64};
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::document::Overall;
 use veritar_verify::{Outcome, Verdict};
@@ -107,13 +107,12 @@ pub(crate) fn count_archives(summary: &Summary) -> String {
         counts.push("none verified".to_owned());
     }
     let (archives, left) = (summary.archives(), summary.unverified);
-    let (of, interrupted) = match left {
-        0 => (String::new(), String::new()),
-        1 => (format!(" of {}", archives + left), "; interrupted, 1 is left".to_owned()),
-        _ => (format!(" of {}", archives + left), format!("; interrupted, {left} are left")),
-    };
-    let noun = if archives + left == 1 { "archive" } else { "archives" };
-    format!("{archives}{of} {noun}: {}{interrupted}", counts.join(", "))
+    let total = counted(archives + left, "archive");
+    let counts = counts.join(", ");
+    if left == 0 {
+        return format!("{total}: {counts}");
+    }
+    format!("{archives} of {total}: {counts}; interrupted, {} left", counted_as(left, "is", "are"))
 }
 
 pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
@@ -140,8 +139,7 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
         shown = others;
     }
     if !notes.is_empty() {
-        let noun = if notes.len() == 1 { "note" } else { "notes" };
-        writeln!(out, "{DIMMED}{} {noun} not shown (--verbose){DIMMED:#}", notes.len())?;
+        writeln!(out, "{DIMMED}{} not shown (--verbose){DIMMED:#}", counted(notes.len(), "note"))?;
     }
     write_coverage(out, outcome, verbose)?;
     out.headline(&subject, &verdict_reason(outcome))
@@ -167,7 +165,7 @@ pub(crate) fn count_problems(outcome: &Outcome) -> String {
     let counts = [(Severity::Error, "error"), (Severity::Warning, "warning")];
     let count = |severity| outcome.findings.iter().filter(|finding| finding.severity == severity).count();
     let counts = counts.map(|(severity, word)| (count(severity), word));
-    let text = |(count, word): (usize, &str)| format!("{count} {word}{}", if count == 1 { "" } else { "s" });
+    let text = |(count, word): (usize, &str)| counted(count, word);
     if is_only_unjudged(outcome) {
         let warnings = counts.into_iter().skip(1).filter(|(count, _)| *count > 0).map(text);
         let warnings: String = warnings.map(|warnings| format!(" ({warnings})")).collect();
@@ -227,7 +225,7 @@ fn judged_content(outcome: &Outcome) -> Option<String> {
 }
 
 fn count_entries(count: u64) -> String {
-    if count == 1 { "1 entry".to_owned() } else { format!("{count} entries") }
+    counted_as(count, "entry", "entries")
 }
 
 fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
@@ -261,8 +259,7 @@ fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
         write_row(out, "content", &content)?;
     }
     if let Some(counts) = outcome.content_counts() {
-        let files = if counts.checked == 1 { "file" } else { "files" };
-        let mut value = format!("the content of {} {files}", counts.checked);
+        let mut value = format!("the content of {}", counted(counts.checked, "file"));
         if counts.not_checked > 0 {
             let _ = write!(value, "; {} more could not be checked", counts.not_checked);
         }
@@ -305,7 +302,7 @@ fn write_secrets(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> 
     if secrets.members == 0 {
         return Ok(());
     }
-    let members = if secrets.members == 1 { "1 member holds" } else { &format!("{} members hold", secrets.members) };
+    let members = counted_as(secrets.members, "member holds", "members hold");
     let encryption = if secrets.encrypted { "is encrypted" } else { "is not encrypted" };
     out.prose(&fact_label("secrets"), &format!("{members} private keys or tokens; the archive {encryption}"))?;
     if !verbose {
@@ -314,7 +311,7 @@ fn write_secrets(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> 
     for member in &secrets.list {
         writeln!(out, "    - {}: {}", escaped_short(&member.path), member.what.join("; "))?;
     }
-    let listed = u64::try_from(secrets.list.len()).unwrap_or(u64::MAX);
+    let listed = to_u64(secrets.list.len());
     match secrets.members.saturating_sub(listed) {
         0 => Ok(()),
         more => writeln!(out, "    - {more} more"),
@@ -331,8 +328,8 @@ fn describe_inventory(outcome: &Outcome) -> String {
         (inventory.others, "other", "others"),
     ];
     for (index, (count, singular, plural)) in kinds.iter().filter(|(count, ..)| *count > 0).enumerate() {
-        let noun = if *count == 1 { singular } else { plural };
-        let _ = write!(text, "{} {count} {noun}", if index == 0 { ":" } else { "," });
+        let members = counted_as(*count, singular, plural);
+        let _ = write!(text, "{} {members}", if index == 0 { ":" } else { "," });
     }
     let _ = write!(text, "; {} of content", human_bytes(inventory.content_bytes));
     text

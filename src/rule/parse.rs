@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use veritar_core::Limits;
+use veritar_core::{Limits, to_u64};
 
 use crate::catalog::base_rules;
 use crate::check::read;
@@ -28,7 +28,7 @@ pub fn parse_rules_with(
     bases: RuleSetResolver<'_>,
 ) -> Result<RuleSet, RuleErrors> {
     let problems = Problems::default();
-    let length = u64::try_from(text.len()).unwrap_or(u64::MAX);
+    let length = to_u64(text.len());
     if length > limits.rule_file_bytes {
         let max = limits.rule_file_bytes;
         problems

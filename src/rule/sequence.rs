@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use veritar_core::{counted, to_u64, to_usize};
+
 /// Bits that a sequence costs at least, for its name and its entry in the map.
 const SEQUENCE_BITS: u64 = 4_096;
 const WORD_BITS: u64 = 64;
@@ -34,12 +36,12 @@ impl Sequences {
 
     /// Adds `number`, counted from the first that is expected.
     pub(crate) fn add(&mut self, name: &[u8], number: u64) {
-        let word = usize::try_from(number / WORD_BITS).unwrap_or(usize::MAX);
+        let word = to_usize(number / WORD_BITS);
         let (words, new_bits) = match self.by_name.get(name) {
             Some(sequence) => (sequence.words.len(), 0),
             None => (0, SEQUENCE_BITS),
         };
-        let new_words = u64::try_from(word.saturating_add(1).saturating_sub(words)).unwrap_or(u64::MAX);
+        let new_words = to_u64(word.saturating_add(1).saturating_sub(words));
         let cost = new_words.saturating_mul(WORD_BITS).saturating_add(new_bits);
         let Some(free_bits) = self.free_bits.checked_sub(cost) else {
             self.is_truncated = true;
@@ -93,8 +95,8 @@ impl Sequence {
         if missing == 0 {
             return None;
         }
-        let noun = if missing == 1 { "number" } else { "numbers" };
-        let mut text = format!("{missing} {noun} missing from {first} to {}: ", highest.saturating_add(first));
+        let numbers = counted(missing, "number");
+        let mut text = format!("{numbers} missing from {first} to {}: ", highest.saturating_add(first));
         for (index, (from, to)) in gaps.iter().take(MAX_LISTED_GAPS).enumerate() {
             let (from, to) = (from.saturating_add(first), to.saturating_add(first));
             let comma = if index > 0 { ", " } else { "" };

@@ -1,7 +1,7 @@
 //! The manifest that `pg_basebackup --format tar` writes beside its archives.
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, Limits};
+use veritar_core::{Finding, Limits, to_u64};
 use veritar_probe::{BackupPart, Evidence, ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use crate::compare::Comparison;
@@ -60,7 +60,7 @@ impl BackupManifest {
     pub(crate) fn read(&self, limits: &Limits) -> Option<(&'static [u8], ProbeResult)> {
         let (_, json) = self.file.as_ref()?;
         let settings = ProbeSettings::new();
-        let size = u64::try_from(json.len()).unwrap_or(u64::MAX);
+        let size = to_u64(json.len());
         let input =
             ProbeInput { path: POSTGRES_MANIFEST.as_bytes(), size, settings: &settings, limits, restore_time: None };
         let mut result = ProbeResult::default();

@@ -3,6 +3,8 @@
 //! Intact content identifies itself. The name matters when a command has failed and left something else behind, such as
 //! an empty file or an error message.
 
+use veritar_core::last_name;
+
 /// The content that a name leads a user to expect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Promise {
@@ -55,7 +57,7 @@ pub struct FileName<'a> {
 impl<'a> FileName<'a> {
     /// Examines the last part of `path`, which is empty for a stream without a name.
     pub fn new(path: &'a [u8]) -> Self {
-        let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or(path);
+        let name = last_name(path);
         let stem = without_layer_suffixes(name);
         let promise = match (promise_of_plain_name(stem), stem.len() < without_rotation(name).len()) {
             (promise, false) | (promise @ Promise::Archive, true) => promise,
@@ -108,7 +110,7 @@ impl<'a> FileName<'a> {
 
     /// Whether `text` is a path that ends with this name. Uploads with `curl` store that if the `@` is missing.
     pub(super) fn is_named_by(self, text: &[u8]) -> bool {
-        !self.name.is_empty() && text.trim_ascii().rsplit(|byte| *byte == b'/').next() == Some(self.name)
+        !self.name.is_empty() && last_name(text.trim_ascii()) == self.name
     }
 }
 

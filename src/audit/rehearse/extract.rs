@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, fstatvfs, linkat, mkdirat, openat, statat, unlinkat};
 use rustix::io::Errno;
 use veritar_archive::{MemberAction, Sink};
-use veritar_core::{Entry, EntryKind, Limits, SecretProvider, escaped_short, human_bytes, normalized};
+use veritar_core::{Entry, EntryKind, Limits, SecretProvider, escaped_short, human_bytes, normalized, split_path};
 use veritar_io::Chunk;
 use veritar_verify::{Archive, Digests, Error, ReadOptions, walk};
 
@@ -249,7 +249,7 @@ impl<'a, S: Select> Extractor<'a, S> {
 
     /// Creates a file. A later copy replaces an earlier one, as with every tar program.
     fn create(&mut self, path: &[u8]) -> Result<File, Errno> {
-        let (parent, name) = split(path);
+        let (parent, name) = split_path(path);
         let parent = self.directory(parent)?;
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let open = || openat(parent, name, flags, Mode::RUSR | Mode::WUSR).map(File::from);
@@ -270,7 +270,7 @@ impl<'a, S: Select> Extractor<'a, S> {
         if target.split(|byte| *byte == b'/').any(|name| matches!(name, b"" | b"." | b"..")) {
             return Err(refused("it is a hard link that leads out of the directory"));
         }
-        let (target_parent, target_name) = split(&target);
+        let (target_parent, target_name) = split_path(&target);
         let mut link = || {
             let from = self.directory(target_parent)?.try_clone().map_err(|_| Errno::MFILE)?;
             if FileType::from_raw_mode(statat(&from, target_name, AtFlags::SYMLINK_NOFOLLOW)?.st_mode)
@@ -281,7 +281,7 @@ impl<'a, S: Select> Extractor<'a, S> {
             if target == path {
                 return Ok(());
             }
-            let (parent, name) = split(path);
+            let (parent, name) = split_path(path);
             let parent = self.directory(parent)?;
             remove_file(parent, name)?;
             linkat(&from, target_name, parent, name, AtFlags::empty())
@@ -346,14 +346,6 @@ impl OpenFile {
             self.bytes = self.bytes.saturating_add(block.len() as u64);
         }
         Ok(())
-    }
-}
-
-/// Splits a path into its directory and its name.
-fn split(path: &[u8]) -> (&[u8], &[u8]) {
-    match path.iter().rposition(|byte| *byte == b'/') {
-        Some(slash) => (path.get(..slash).unwrap_or_default(), path.get(slash + 1..).unwrap_or_default()),
-        None => (&[], path),
     }
 }
 

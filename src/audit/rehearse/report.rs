@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, escaped, escaped_message};
+use veritar_core::{Finding, counted, escaped, escaped_message};
 use veritar_report::{styled_verdict, write_json_pretty};
 use veritar_verify::document::{Overall, RehearsalReport, RehearsedArchive, Step};
 
@@ -142,9 +142,9 @@ fn write_rehearsal(out: &mut dyn Write, rehearsal: &Rehearsal) -> io::Result<()>
         writeln!(out, "  {verb} with {}", escaped_message(engine))?;
     }
     for kind in &rehearsal.restored {
-        let plural = if kind.expected == 1 { "" } else { "s" };
+        let expected = counted(kind.expected, &kind.what);
         let state = if kind.restored == kind.expected { "as in the backup" } else { "INCOMPLETE" };
-        writeln!(out, "  {:>6} of {} {}{plural}: {state}", kind.restored, kind.expected, kind.what)?;
+        writeln!(out, "  {:>6} of {expected}: {state}", kind.restored)?;
     }
     let steps: Vec<String> =
         rehearsal.steps.iter().map(|step| format!("{} {}", step.name, seconds(step.duration))).collect();

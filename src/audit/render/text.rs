@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::code::Severity;
-use veritar_core::{Finding, escaped, escaped_message, human_bytes};
+use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, human_bytes};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 use veritar_verify::document::{ArchiveRecord, Unverified};
 
@@ -113,9 +113,9 @@ fn total_line(audit: &Audit, records: &[ArchiveRecord]) -> String {
         .map(|verdict| format!("{} {}", count(verdict), word(verdict)))
         .collect();
     let counts = if counts.is_empty() { "no backups to judge".to_owned() } else { counts.join(", ") };
-    let clusters = if audit.sets.len() == 1 { "cluster" } else { "clusters" };
+    let clusters = counted(audit.sets.len(), "cluster");
     let reason = why_undecided(audit, records).map(|reason| format!(", but {reason}")).unwrap_or_default();
-    format!("{} {} {clusters}: {counts}{reason}", styled(audit.verdict), audit.sets.len())
+    format!("{} {clusters}: {counts}{reason}", styled(audit.verdict))
 }
 
 /// Why the verdict is undecided although that on each cluster is known.
@@ -132,7 +132,7 @@ fn why_undecided(audit: &Audit, records: &[ArchiveRecord]) -> Option<String> {
         (audit.unidentified.len(), "archive could not be recognised", "archives could not be recognised"),
     ];
     let (count, one, several) = counts.into_iter().find(|(count, ..)| *count > 0)?;
-    Some(format!("{count} {}", if count == 1 { one } else { several }))
+    Some(counted_as(count, one, several))
 }
 
 /// Writes a line for each archive, also for those that no set contains.

@@ -1,5 +1,6 @@
 //! Restores a registry without the metadata of DTR, such as Docker's own.
 
+use veritar_core::last_name_str;
 use veritar_verify::document::ArchiveRecord;
 
 use super::archive::Place;
@@ -23,7 +24,7 @@ pub(super) fn steps(images: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
 
 /// The folder that the images come from.
 fn storage(images: &ArchiveRecord) -> Place {
-    let volume = dtr::member(images).strip_suffix("/_data/docker").and_then(|path| path.rsplit('/').next());
+    let volume = dtr::member(images).strip_suffix("/_data/docker").map(last_name_str);
     // A path with escapes is for people only.
     let directory = images.recorded("directory").filter(|path| path.starts_with('/') && !path.contains('\\'));
     match (volume, directory) {

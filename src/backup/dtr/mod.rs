@@ -13,7 +13,7 @@ mod ucp_ca;
 use std::ffi::OsString;
 use std::io::Write;
 
-use veritar_core::{Secret, escaped_path, escaped_short};
+use veritar_core::{Secret, escaped_path, escaped_short, last_name_str};
 use veritar_verify::document::Receipt;
 
 use crate::client::logged_errors;
@@ -310,7 +310,7 @@ pub(crate) fn registry_version(registry: &Container) -> Option<Version> {
 /// The replica ID in the name of a container that begins with `prefix`.
 fn replica_of<'a>(name: &'a str, prefix: &str) -> Option<&'a str> {
     // Through a UCP client bundle, names begin with `NODE/`.
-    let name = name.rsplit_once('/').map_or(name, |(_, name)| name);
+    let name = last_name_str(name);
     name.strip_prefix(prefix).filter(|id| is_replica_id(id))
 }
 

@@ -17,7 +17,7 @@ use sequoia_openpgp::serialize::Marshal as _;
 use sequoia_openpgp::serialize::stream::{Encryptor, LiteralWriter, Message};
 use sequoia_openpgp::types::{AEADAlgorithm, DataFormat, HashAlgorithm, SymmetricAlgorithm};
 use sequoia_openpgp::{Packet, anyhow};
-use veritar_core::{Limits, Secret};
+use veritar_core::{Limits, Secret, to_u64};
 
 use super::certificates::{EncryptionKey, encryption_keys};
 use super::error::{EncryptError, error_chain};
@@ -58,7 +58,7 @@ impl<'a> MessageKeys<'a> {
         let recipients = encryption_keys(&encryption.certificates, encryption.seipd)?;
         let count = passphrases.len().saturating_add(recipients.len());
         let max = Limits::default().openpgp_session_keys;
-        if u64::try_from(count).unwrap_or(u64::MAX) > max {
+        if to_u64(count) > max {
             return Err(EncryptError::TooManyKeys { count, max });
         }
         Ok(Self { passphrases, recipients, seipd: encryption.seipd })

@@ -3,6 +3,7 @@
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 
+use veritar_core::last_name_str;
 use veritar_verify::document::Receipt;
 use veritar_verify::{HOLD_SUFFIX, par2_base};
 
@@ -97,7 +98,7 @@ pub(super) fn failed(archive: &str, number: u32) -> String {
 /// The report on a run on this machine that was refused before it wrote anything.
 pub(super) fn refused(receipt: &Receipt) -> String {
     // Other products are looked up first, and have one series on a machine.
-    let name = receipt.family.rsplit('/').next().filter(|_| receipt.product == "command").unwrap_or_default();
+    let name = if receipt.product == "command" { last_name_str(&receipt.family) } else { "" };
     let name = receipt.plan_entry.as_deref().unwrap_or(name);
     let dash = if name.is_empty() { "" } else { "-" };
     format!("{REFUSED_PREFIX}{}-{}{dash}{}.json", receipt.product, sanitize(&hostname()), sanitize(name))

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use veritar_core::human_bytes;
+use veritar_core::{counted, counted_as, human_bytes};
 use veritar_report::styled_verdict;
 use veritar_verify::document::Overall;
 
@@ -46,7 +46,6 @@ fn write_series(out: &mut dyn Write, series: &Series, has_namesake: bool) -> io:
         Some(problem) => writeln!(out, ": {problem}")?,
         None => writeln!(out)?,
     }
-    let archives = |count: usize| if count == 1 { "archive" } else { "archives" };
     let mut rows = Vec::new();
     if let Some(run) = last_good {
         let folder = series.folder.trim_end_matches('/');
@@ -63,23 +62,17 @@ fn write_series(out: &mut dyn Write, series: &Series, has_namesake: bool) -> io:
     rows.extend(series.cluster.clone().map(|cluster| ("cluster", cluster)));
     rows.extend(series.ended.clone().map(|time| ("ended", time)));
     rows.extend(series.secret_changed.as_ref().map(|time| {
-        let count = series.unopened_archives;
-        (
-            "secret",
-            format!(
-                "changed at {time}; {count} {} an earlier one",
-                if count == 1 { "archive needs" } else { "archives need" }
-            ),
-        )
+        let archives_need = counted_as(series.unopened_archives, "archive needs", "archives need");
+        ("secret", format!("changed at {time}; {archives_need} an earlier one"))
     }));
     rows.extend(series.shrank.as_ref().map(|shrinkage| ("size", shrinkage.to_string())));
-    rows.push(("kept", format!("{} good {}", series.good_archives, archives(series.good_archives))));
+    rows.push(("kept", counted(series.good_archives, "good archive")));
     if let Some(last) = &series.last_lost {
         let lost = series.lost_archives;
         let newest = if lost > 1 { "the newest is " } else { "" };
         rows.push((
             "lost",
-            format!("{lost} {} missing, or of another size than its receipt says: {newest}{last}", archives(lost)),
+            format!("{} missing, or of another size than its receipt says: {newest}{last}", counted(lost, "archive")),
         ));
     }
     if let Some(run) = &series.last_failure {
@@ -107,7 +100,7 @@ pub(super) fn duration(seconds: i64) -> String {
         7200..259_200 => (seconds / HOUR, "hour"),
         _ => (seconds / DAY, "day"),
     };
-    format!("{count} {unit}{}", if count == 1 { "" } else { "s" })
+    counted(count, unit)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_backup::{Expectations, History, Status, Target, TargetFolder, held_archives, write_status};
-use veritar_core::escaped;
+use veritar_core::{escaped, last_name_str};
 use veritar_verify::document::SeriesDecisions;
 
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -48,7 +48,7 @@ pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
         }
         folder.decide(&decisions)?;
         for archive in &args.release {
-            folder.remove_hold(file_name(archive))?;
+            folder.remove_hold(last_name_str(archive))?;
         }
     }
     let status = Status::read(std::slice::from_ref(&args.folder), &Expectations::default(), Timestamp::now());
@@ -104,7 +104,7 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
         decisions.held.insert(archive.to_owned(), reason.to_owned());
     }
     for archive in &args.release {
-        if decisions.held.remove(file_name(archive)).is_none() && !history.is_held(file_name(archive)) {
+        if decisions.held.remove(last_name_str(archive)).is_none() && !history.is_held(last_name_str(archive)) {
             return Err(CliError::Usage(format!("nobody holds an archive with the name {archive:?}")));
         }
     }
@@ -114,10 +114,6 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
 /// Splits `ARCHIVE=REASON` into the file name of the archive and the reason, which may be empty.
 fn parse_hold(typed: &str) -> (&str, &str) {
     let (archive, reason) = typed.split_once('=').unwrap_or((typed, ""));
-    (file_name(archive), reason)
-}
-
-/// People also type the path of an archive.
-fn file_name(archive: &str) -> &str {
-    archive.rsplit_once('/').map_or(archive, |(_, name)| name)
+    // People also type the path of an archive.
+    (last_name_str(archive), reason)
 }

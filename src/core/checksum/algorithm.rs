@@ -73,10 +73,3 @@ impl ChecksumAlgorithm {
         Self::ALL.into_iter().skip(1).find(|algorithm| algorithm.digest_bytes() == digest.len())
     }
 }
-
-/// Bytes from hexadecimal digits of any length.
-pub fn bytes_from_hex(digits: &[u8]) -> Option<Vec<u8>> {
-    let value = |digit: u8| char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok());
-    let (pairs, []) = digits.as_chunks::<2>() else { return None };
-    pairs.iter().map(|[high, low]| Some(value(*high)? << 4 | value(*low)?)).collect()
-}

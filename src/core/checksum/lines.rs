@@ -9,8 +9,8 @@
 
 use std::borrow::Cow;
 
-use crate::checksum::{ChecksumAlgorithm, bytes_from_hex};
-use crate::text::composed;
+use crate::checksum::ChecksumAlgorithm;
+use crate::text::{bytes_from_hex, composed};
 
 /// What a line says.
 #[derive(Debug, PartialEq, Eq)]

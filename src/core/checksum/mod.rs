@@ -3,5 +3,5 @@
 mod algorithm;
 mod lines;
 
-pub use algorithm::{ChecksumAlgorithm, bytes_from_hex};
+pub use algorithm::ChecksumAlgorithm;
 pub use lines::{ChecksumLine, ChecksumLines, ListedFile, unix_name};

@@ -4,7 +4,7 @@
 //! in 10^19. The members of a plain tar may be text from Windows, so counting proves nothing there. Instead, removing
 //! the carriage returns must put the member headers back in place.
 
-use veritar_core::code;
+use veritar_core::{code, to_u64};
 
 use super::{Cause, IsHeader, restores_alignment};
 
@@ -55,7 +55,7 @@ impl LineEndingCounts {
             }
             self.last = *byte;
         }
-        self.bytes = self.bytes.saturating_add(u64::try_from(bytes.len()).unwrap_or(u64::MAX));
+        self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
     }
 
     fn distinct_values(&self) -> usize {

@@ -23,6 +23,7 @@ pub(crate) use swapped::{is_byte_swapped, swapped_pairs};
 pub(crate) use text::quoted_first_line;
 
 use veritar_core::code::{self, Code};
+use veritar_core::to_u64;
 
 use crate::layer_report::Format;
 use crate::openpgp;
@@ -59,7 +60,7 @@ pub fn diagnose(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
         return Some(Cause::new(&code::SOURCE_EMPTY, "0 bytes"));
     }
     if head.iter().all(|byte| *byte == 0) {
-        return Some(all_zeros(u64::try_from(head.len()).unwrap_or(u64::MAX)));
+        return Some(all_zeros(to_u64(head.len())));
     }
     docker_stream::diagnose(head)
         .or_else(|| swapped::diagnose(head, is_header))

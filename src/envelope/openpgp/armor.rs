@@ -12,7 +12,7 @@ use std::io;
 use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
-use veritar_core::code;
+use veritar_core::{code, to_u64};
 use veritar_io::CHUNK_BYTES;
 
 use super::context::{DecoderContext, NextBytes, StreamEnd, StreamError};
@@ -303,7 +303,7 @@ fn is_end_line(line: &[u8]) -> bool {
 }
 
 fn advance(offset: u64, bytes: usize) -> u64 {
-    offset.saturating_add(u64::try_from(bytes).unwrap_or(u64::MAX))
+    offset.saturating_add(to_u64(bytes))
 }
 
 fn is_digit(byte: u8) -> bool {

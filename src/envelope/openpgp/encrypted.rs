@@ -5,7 +5,7 @@
 
 use std::io;
 
-use veritar_core::{Limits, SecretProvider, code};
+use veritar_core::{Limits, SecretProvider, code, to_u64};
 
 use super::aead::{Aead, AeadFormat, PARAMETER_BYTES, ParameterError};
 use super::context::StreamEnd;
@@ -150,7 +150,7 @@ impl EncryptedPacket<'_> {
         reason: NoKeyReason,
         rejected: &[CandidateKey],
     ) -> io::Result<()> {
-        let head_bytes = u64::try_from(head.len()).unwrap_or(u64::MAX);
+        let head_bytes = to_u64(head.len());
         // The version and parameters come before the head.
         let data_start = self.reader.body_position().saturating_sub(head_bytes);
         let mut tail = head;

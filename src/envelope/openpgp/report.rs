@@ -4,7 +4,7 @@
 //! finding says so, the same for every cause: anything more would help an attacker (RFC 9580, section 13.7).
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Depth, Finding, Location, escaped};
+use veritar_core::{Depth, Finding, Location, escaped, to_u64};
 
 use super::armor::{ArmorNotes, checksum_line};
 use super::context::{DecoderContext, StreamError};
@@ -281,7 +281,7 @@ impl ReportBuilder {
             return;
         }
         let issuers = self.issuers.join(", ");
-        let has_more = self.signatures > u64::try_from(MAX_ISSUERS).unwrap_or(u64::MAX);
+        let has_more = self.signatures > to_u64(MAX_ISSUERS);
         let message = match self.signatures {
             1 => format!("signature not verified (signer: {issuers})"),
             count if has_more => format!("{count} signatures not verified, by {issuers} and others"),

@@ -10,7 +10,7 @@ use sequoia_openpgp::parse::Parse as _;
 use sequoia_openpgp::policy::{S2KContext, StandardPolicy};
 use sha1::Sha1;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
-use veritar_core::Secret;
+use veritar_core::{Secret, to_usize};
 use zeroize::Zeroizing;
 
 /// An iterated S2K that hashes fewer octets is weak; the default of gpg and sequoia is 65,011,712.
@@ -207,7 +207,7 @@ impl IteratedS2k<'_> {
     fn hash<D: Digest>(self, zeros: usize, buffer: &[u8], part: &mut [u8]) {
         let unit_bytes = self.salt.len().saturating_add(self.passphrase.len());
         // Salt and passphrase are hashed completely at least once, even if the count is lower.
-        let mut left = usize::try_from(self.octets).unwrap_or(usize::MAX).max(unit_bytes);
+        let mut left = to_usize(self.octets).max(unit_bytes);
         let mut digest = D::new();
         (0..zeros).for_each(|_| digest.update([0]));
         while left > 0 {

@@ -5,6 +5,7 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
+use veritar_core::to_usize;
 
 use super::Source;
 
@@ -221,7 +222,7 @@ impl<F: ChunkStream> Source for BufferedSource<F> {
                     continue;
                 }
             }
-            let left = usize::try_from(count - skipped).unwrap_or(usize::MAX);
+            let left = to_usize(count - skipped);
             match self.take(left)? {
                 Some(chunk) => skipped += chunk.bytes.len() as u64,
                 None => break,

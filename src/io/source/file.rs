@@ -9,6 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use veritar_core::to_usize;
 
 use super::guarded_map::GuardedMap;
 use super::page_prefetcher::PagePrefetcher;
@@ -194,7 +195,7 @@ impl Source for MappedFile {
     }
 
     fn prefetch_pages(&mut self) {
-        let position = usize::try_from(self.view.position()).unwrap_or(usize::MAX);
+        let position = to_usize(self.view.position());
         if self.prefetcher.is_none() {
             self.prefetcher = PagePrefetcher::start(&self.map, position);
         }

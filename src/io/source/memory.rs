@@ -3,6 +3,7 @@
 use std::io;
 
 use bytes::Bytes;
+use veritar_core::to_usize;
 
 use super::{BufferedSource, Chunk, ChunkStream, Source};
 
@@ -41,7 +42,7 @@ impl Source for MemorySource {
 
     fn skip(&mut self, count: u64) -> io::Result<u64> {
         let left = self.bytes.len().saturating_sub(self.position);
-        let step = usize::try_from(count).unwrap_or(usize::MAX).min(left);
+        let step = to_usize(count).min(left);
         self.position = self.position.saturating_add(step);
         Ok(step as u64)
     }

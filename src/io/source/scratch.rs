@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Write};
 
 use bytes::Bytes;
+use veritar_core::to_u64;
 
 use super::guarded_map::GuardedMap;
 use super::{CHUNK_BYTES, Source};
@@ -52,7 +53,7 @@ impl Write for Scratch {
             self.memory.clear();
         }
         self.memory.extend_from_slice(bytes);
-        self.bytes = self.bytes.saturating_add(u64::try_from(bytes.len()).unwrap_or(u64::MAX));
+        self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
         Ok(bytes.len())
     }
 

@@ -1,8 +1,8 @@
 //! All files of an archive with their digests, to compare them with lists that may come later.
 
-use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits};
+use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, parent_path, to_usize};
 
-use super::{BackupPart, Content, FileTable, folder_of, resolve};
+use super::{BackupPart, Content, FileTable, resolve};
 use crate::evidence::Evidence;
 use crate::result::ProbeResult;
 
@@ -24,7 +24,7 @@ pub struct ArchiveFiles {
 impl ArchiveFiles {
     /// Starts without files.
     pub fn new(limits: &Limits) -> Self {
-        let max_bytes = usize::try_from(limits.checksum_bytes).unwrap_or(usize::MAX);
+        let max_bytes = to_usize(limits.checksum_bytes);
         Self { max_bytes, ..Self::default() }
     }
 
@@ -47,7 +47,7 @@ impl ArchiveFiles {
         let target = match entry.kind {
             // The target of a hard link is relative to the archive.
             EntryKind::Hardlink => resolve(&[], entry.link),
-            EntryKind::Symlink => resolve(folder_of(path), entry.link),
+            EntryKind::Symlink => resolve(parent_path(path), entry.link),
             _ => None,
         };
         if !self.is_full {

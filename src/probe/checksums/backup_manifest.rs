@@ -4,7 +4,7 @@
 
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
-use veritar_core::{ChecksumAlgorithm, bytes_from_hex as from_hex, hex};
+use veritar_core::{ChecksumAlgorithm, bytes_from_hex, hex};
 
 /// Maximum size of one file's object. Paths have at most 4 KiB.
 const MAX_OBJECT_BYTES: usize = 64 << 10;
@@ -136,13 +136,14 @@ fn item(object: &[u8]) -> Option<Item> {
     }
     let path = match (raw.path, raw.encoded_path) {
         (Some(path), _) => path.into_bytes(),
-        (None, Some(encoded)) => from_hex(encoded.as_bytes())?,
+        (None, Some(encoded)) => bytes_from_hex(encoded.as_bytes())?,
         (None, None) => return None,
     };
     let digest = match (raw.algorithm, raw.checksum) {
         (Some(name), Some(checksum)) => {
             let algorithm = ChecksumAlgorithm::from_name(&name)?;
-            let digest = from_hex(checksum.as_bytes()).filter(|digest| digest.len() == algorithm.digest_bytes())?;
+            let digest =
+                bytes_from_hex(checksum.as_bytes()).filter(|digest| digest.len() == algorithm.digest_bytes())?;
             Some((algorithm, digest))
         }
         _ => None,

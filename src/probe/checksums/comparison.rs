@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Limits, escaped_short, hex, normalized};
+use veritar_core::{Limits, escaped_short, hex, last_name, normalized, parent_path, split_path, to_usize};
 
 use super::data_directory::DataDirectories;
 use super::disk::{Disk, Found};
 use super::relocation::{below, relocated};
-use super::{ArchiveFiles, ChecksumList, Content, DigestNeed, File, FileTable, folder_of, resolve};
+use super::{ArchiveFiles, ChecksumList, Content, DigestNeed, File, FileTable, resolve};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
 use crate::postgres::{self, WalSegment, check_wal};
 use crate::restored::no_rows;
@@ -31,7 +31,7 @@ pub struct ChecksumComparison {
 impl ChecksumComparison {
     /// Starts without lists.
     pub fn new(limits: &Limits) -> Self {
-        let max_bytes = usize::try_from(limits.checksum_bytes).unwrap_or(usize::MAX);
+        let max_bytes = to_usize(limits.checksum_bytes);
         Self { sources: Vec::new(), held_bytes: 0, max_bytes }
     }
 
@@ -139,7 +139,7 @@ impl<'a> ListComparison<'a, '_> {
             let with_suffix = |suffix: &&str| self.disk.file(&[listed.path, suffix.as_bytes()].concat());
             let found =
                 self.disk.file(listed.path).or_else(|| self.list.optional_suffixes.iter().find_map(with_suffix));
-            let name = |found: Found<'a>| found.file.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+            let name = |found: Found<'a>| last_name(found.file.path);
             if let Some(found) = found.filter(|_| self.list.is_ordered)
                 && let Some(is_filled) = postgres::has_rows(name(found), found.file.size.unwrap_or(u64::MAX))
             {
@@ -251,7 +251,7 @@ impl<'a> ListComparison<'a, '_> {
     /// Reports a dump that was packed again. pg_restore takes names as they are, and does not go back. Only `--format tar` writes a script;
     /// dumps in a directory are extracted first.
     fn check_order(&mut self) {
-        let script = resolve(folder_of(&self.source.path), b"restore.sql");
+        let script = resolve(parent_path(&self.source.path), b"restore.sql");
         if script.and_then(|script| self.disk.at(&script)).is_none() {
             return;
         }
@@ -276,13 +276,13 @@ impl<'a> ListComparison<'a, '_> {
     /// Reports dumps in a directory beside this one whose table of contents is missing. Only the files beside a complete one tell what they are.
     fn find_dumps_without_contents(&mut self) {
         let own = normalized(&self.source.path);
-        let (own, name) = (folder_of(&own), own.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
+        let (own, name) = split_path(&own);
         let is_data = |name: &[u8]| postgres::has_rows(name, 0).is_some();
-        let parent = folder_of(own);
+        let parent = parent_path(own);
         let mut folders: Vec<&[u8]> = Vec::new();
         for found in self.disk.below(parent) {
-            let folder = folder_of(found.file.path);
-            let is_beside = folder != own && !folder.is_empty() && folder_of(folder) == parent;
+            let folder = parent_path(found.file.path);
+            let is_beside = folder != own && !folder.is_empty() && parent_path(folder) == parent;
             if is_beside && folders.last() != Some(&folder) && below(found.file.path, folder).is_some_and(is_data) {
                 folders.push(folder);
             }
@@ -312,7 +312,7 @@ impl<'a> ListComparison<'a, '_> {
                 continue;
             };
             let is_exempt = |name: &&str| inside == name.as_bytes() || below(inside, name.as_bytes()).is_some();
-            let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+            let name = last_name(path);
             // Lists are not in themselves, and neither are their signatures. macOS adds `._` files.
             if name.starts_with(b"._")
                 || listed.binary_search(&path).is_ok()

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::escaped_short;
+use veritar_core::{escaped_short, parent_path};
 
 use super::comparison::Faults;
 use super::databases::{CatalogCheck, Catalogs, PAGE_BYTES, Tablespaces};
 use super::disk::{Disk, inside};
-use super::{ArchiveFiles, Content, WalRange, folder_of};
+use super::{ArchiveFiles, Content, WalRange};
 use crate::evidence::{Evidence, MemberEvidence};
 use crate::postgres::{DataFile, StartWal, check_wal};
 
@@ -193,7 +193,7 @@ impl<'a> DataDirectories<'a> {
         }
         let file_maps = disk.below(b"").iter().filter(|found| found.file.path.ends_with(b"global/pg_filenode.map"));
         for file_map in file_maps {
-            let folder = folder_of(folder_of(file_map.file.path));
+            let folder = parent_path(parent_path(file_map.file.path));
             let control = inside(folder, "global/pg_control");
             let is_probed = self.directories.get(folder).is_some_and(|directory| directory.control.is_some());
             if !is_probed && disk.at(&control).is_none() {
@@ -302,7 +302,7 @@ fn check_tablespaces(
         let name = found.file.path.get(links.len().saturating_add(1)..)?.split(|byte| *byte == b'/').next()?;
         let number = std::str::from_utf8(name).ok()?.parse::<u32>().ok()?;
         match found.file.content {
-            Content::Symlink(target) if folder_of(found.file.path) == links => Some((number, target)),
+            Content::Symlink(target) if parent_path(found.file.path) == links => Some((number, target)),
             // The tablespace itself, or a link out of the archive.
             _ => Some((number, &[][..])),
         }
@@ -318,7 +318,7 @@ fn check_tablespaces(
         let ends = ends.take(MAX_PATH_PARTS).filter(|end| !end.is_empty());
         let beside =
             |above: &[u8], end: &[u8]| if above.is_empty() { end.to_vec() } else { [above, b"/", end].concat() };
-        let places = ends.flat_map(|end| [end.to_vec(), beside(folder, end), beside(folder_of(folder), end)]);
+        let places = ends.flat_map(|end| [end.to_vec(), beside(folder, end), beside(parent_path(folder), end)]);
         let mut places = std::iter::once(inside(&links, &number.to_string())).chain(places);
         let tables = places.find_map(|place| {
             let first = disk.first_with(&[place.as_slice(), b"/PG_"].concat())?;

@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
 use std::collections::{HashMap, HashSet};
 
-use veritar_core::{composed, escaped_short, normalized};
+use veritar_core::{composed, escaped_short, last_name, normalized, parent_path};
 
-use super::{ArchiveFiles, Content, File, FileTable, folder_of};
+use super::{ArchiveFiles, Content, File, FileTable};
 use crate::evidence::{Evidence, MemberEvidence};
 use crate::postgres::WalSegment;
 
@@ -86,7 +86,7 @@ impl<'a> Disk<'a> {
         let files: Vec<Found<'a>> = last.collect();
         let segment = |found: &Found<'a>| {
             let segment = *segments.get(&found.origin)?;
-            let name = found.file.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+            let name = last_name(found.file.path);
             (escaped_short(name) == segment.name).then_some((found.file.path, segment))
         };
         let wal = files.iter().filter_map(segment).collect();
@@ -152,7 +152,7 @@ impl<'a> Disk<'a> {
             path.iter().position(|byte| *byte == b'/').and_then(|slash| path.get(slash.saturating_add(1)..))
         });
         let above =
-            std::iter::successors(Some(folder_of(link)), |folder| (!folder.is_empty()).then(|| folder_of(folder)));
+            std::iter::successors(Some(parent_path(link)), |folder| (!folder.is_empty()).then(|| parent_path(folder)));
         ends.take(MAX_LINKS).find_map(|end| {
             let folders = above.clone().take(MAX_LINKS).map(|folder| match folder {
                 [] => end.to_vec(),
@@ -186,7 +186,7 @@ impl<'a> Disk<'a> {
 
     /// Whether `path` is a list, an archive that was read or WAL, or a signature beside one of them, such as `SHA256SUMS.asc`.
     pub(super) fn is_source(&self, path: &[u8]) -> bool {
-        let name = path.len().saturating_sub(path.rsplit(|byte| *byte == b'/').next().unwrap_or_default().len());
+        let name = path.len().saturating_sub(last_name(path).len());
         let dots = path.iter().enumerate().skip(name).filter(|(_, byte)| **byte == b'.').map(|(at, _)| at);
         dots.rev()
             .take(2)
@@ -205,9 +205,9 @@ impl<'a> Disk<'a> {
 
     /// Whether the WAL segment at `path` is in a data directory other than `folder`.
     fn is_wal_of_other(&self, path: &[u8], folder: &[u8]) -> bool {
-        let owner = folder_of(folder_of(path));
+        let owner = parent_path(parent_path(path));
         let is_data_directory = self.at(&inside(owner, "PG_VERSION")).is_some();
-        is_data_directory && owner != folder && folder_of(path) == inside(owner, "pg_wal")
+        is_data_directory && owner != folder && parent_path(path) == inside(owner, "pg_wal")
     }
 }
 

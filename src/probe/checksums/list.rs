@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, Limits, TextDecoder, to_usize};
+use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, Limits, TextDecoder, split_path, to_usize};
 
 use super::backup_manifest::{Item, ManifestReader};
 use super::mtree::Mtree;
@@ -141,7 +141,7 @@ struct ListProbe {
 impl ListProbe {
     fn new(input: &ProbeInput<'_>) -> Self {
         let Limits { path_bytes, checksum_bytes, .. } = *input.limits;
-        let (folder, name) = split_name(input.path);
+        let (folder, name) = split_path(input.path);
         let is_manifest = name == b"backup_manifest";
         let is_bagit = name.starts_with(b"manifest-") && name.ends_with(b".txt");
         // dpkg keeps these files in folders of their own, and lists paths from the root.
@@ -370,14 +370,6 @@ impl Probe for ListProbe {
         self.list.algorithms.iter().for_each(|algorithm| result.add_fact("algorithm", algorithm.as_str()));
         result.evidence.push(Evidence::Checksums(Box::new(self.list)));
         result
-    }
-}
-
-/// The folder and the name of a path.
-fn split_name(path: &[u8]) -> (&[u8], &[u8]) {
-    match path.iter().rposition(|byte| *byte == b'/') {
-        Some(slash) => (path.get(..slash).unwrap_or_default(), path.get(slash.saturating_add(1)..).unwrap_or_default()),
-        None => (&[], path),
     }
 }
 

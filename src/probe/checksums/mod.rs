@@ -36,11 +36,6 @@ pub use member::member_probe;
 pub(crate) use packed::PackedFiles;
 pub(crate) use table::{Content, File, FileTable};
 
-/// The folder that the file `path` is in.
-fn folder_of(path: &[u8]) -> &[u8] {
-    path.iter().rposition(|byte| *byte == b'/').and_then(|slash| path.get(..slash)).unwrap_or_default()
-}
-
 /// The path of `name`, which is relative to `folder` unless it begins with a slash. `None` if it leads out of the archive.
 pub(crate) fn resolve(folder: &[u8], name: &[u8]) -> Option<Vec<u8>> {
     let folder = if name.starts_with(b"/") { &[] } else { folder };

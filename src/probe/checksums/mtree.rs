@@ -1,6 +1,6 @@
 //! Specifications of `mtree`, as NetBSD's program and libarchive write them.
 
-use veritar_core::{ChecksumAlgorithm, bytes_from_hex as from_hex};
+use veritar_core::{ChecksumAlgorithm, bytes_from_hex};
 
 /// Folders below which a specification may descend.
 const MAX_DEPTH: usize = 1_024;
@@ -79,7 +79,7 @@ impl Mtree {
                     let Some(algorithm) = std::str::from_utf8(key).ok().and_then(ChecksumAlgorithm::from_name) else {
                         continue;
                     };
-                    let digest = from_hex(value).filter(|digest| digest.len() == algorithm.digest_bytes());
+                    let digest = bytes_from_hex(value).filter(|digest| digest.len() == algorithm.digest_bytes());
                     file.digests.push((algorithm, digest.ok_or(())?));
                 }
             }

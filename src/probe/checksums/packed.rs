@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, OnceLock};
 
-use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, normalized};
+use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, last_name, normalized, parent_path, to_usize};
 
 use super::algorithm::ChecksumHasher;
-use super::{ChecksumAlgorithms, FileTable, folder_of, resolve};
+use super::{ChecksumAlgorithms, FileTable, resolve};
 use crate::evidence::Evidence;
 use crate::kind::ProbeInput;
 use crate::postgres::{WalReader, WalSegment, is_data_file, read_data_file};
@@ -45,14 +45,14 @@ impl PackedFiles {
     /// `into` is the folder that the archive is extracted to, relative to its own. `{name}` in it is the archive's name up to the
     /// first dot.
     pub(crate) fn new(input: &ProbeInput<'_>, into: &str, known: Arc<OnceLock<ChecksumAlgorithms>>) -> Self {
-        let name = input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+        let name = last_name(input.path);
         let stem = String::from_utf8_lossy(name.split(|byte| *byte == b'.').next().unwrap_or_default());
         let own = input.path.strip_suffix(name).unwrap_or_default();
         Self {
             folder: resolve(own, into.replace("{name}", &stem).as_bytes()).unwrap_or_default(),
             known,
             default: DEFAULT.into_iter().fold(ChecksumAlgorithms::default(), ChecksumAlgorithms::with),
-            max_bytes: usize::try_from(input.limits.checksum_bytes).unwrap_or(usize::MAX),
+            max_bytes: to_usize(input.limits.checksum_bytes),
             ..Self::default()
         }
     }
@@ -72,7 +72,7 @@ impl PackedFiles {
         }
         let target = match entry.kind {
             EntryKind::Hardlink => inside(entry.link),
-            EntryKind::Symlink => resolve(folder_of(&path), entry.link),
+            EntryKind::Symlink => resolve(parent_path(&path), entry.link),
             _ => None,
         };
         self.files.add_other(&path, entry, target.as_deref());

@@ -3,10 +3,10 @@
 
 use std::borrow::Cow;
 
-use veritar_core::unix_name;
+use veritar_core::{parent_path, unix_name};
 
 use super::disk::Disk;
-use super::{ChecksumList, Content, FileTable, folder_of};
+use super::{ChecksumList, Content, FileTable};
 
 /// Folders above that of a list in which its files are looked for.
 const MAX_FOLDERS: usize = 16;
@@ -16,12 +16,12 @@ pub(super) fn relocated(path: &[u8], list: &ChecksumList, disk: &Disk<'_>) -> Op
     if list.files.iter().any(|file| disk.at(file.path).is_some()) {
         return None;
     }
-    let folder = folder_of(path);
+    let folder = parent_path(path);
     let names: Vec<Cow<'_, [u8]>> =
         list.files.iter().map(|file| unix_name(below(file.path, folder).unwrap_or(file.path))).collect();
     // The whole names below a folder, or the names without the folder that all of them begin with.
     let own = [(folder, 0), (folder, common_folder_bytes(&names))];
-    let above = std::iter::successors(Some(folder), |folder| (!folder.is_empty()).then(|| folder_of(folder))).skip(1);
+    let above = std::iter::successors(Some(folder), |folder| (!folder.is_empty()).then(|| parent_path(folder))).skip(1);
     let places = own.into_iter().chain(above.take(MAX_FOLDERS).map(|folder| (folder, 0)));
     let join = |(folder, skipped): (&[u8], usize), name: &[u8]| {
         let name = name.get(skipped..).unwrap_or_default();

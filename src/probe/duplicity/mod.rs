@@ -7,7 +7,7 @@ mod manifest;
 mod name;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{ChecksumAlgorithm, parent_path};
+use veritar_core::{ChecksumAlgorithm, last_name, parent_path};
 
 use crate::checksums::{ChecksumAlgorithms, ChecksumList, DigestNeed, FileTable, resolve};
 use crate::evidence::{Definition, Evidence, Reference};
@@ -51,7 +51,7 @@ struct DuplicityProbe {
 
 impl DuplicityProbe {
     fn new(input: &ProbeInput<'_>) -> Self {
-        let name = String::from_utf8_lossy(input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
+        let name = String::from_utf8_lossy(last_name(input.path));
         let file = SetFile::parse(&name);
         let is_plain_manifest = file.as_ref().is_some_and(|file| file.role == FileRole::Manifest && !file.is_encrypted);
         Self {

@@ -1,7 +1,7 @@
 //! Probe `etcd-increment`: the snapshots of etcd-backup-restore, `Full-0-LAST-TIME` and `Incr-FIRST-LAST-TIME`, with the first and last
 //! revision in them. A restore takes the latest full one, and then all incremental ones.
 
-use veritar_core::code;
+use veritar_core::{code, last_name};
 
 use super::trailer::{LzwTrailerProbe, ZlibTrailerProbe};
 use super::{DIGEST_BYTES, LastBytes};
@@ -19,7 +19,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     digest: Some(DigestScope::WithoutTrailer(DIGEST_BYTES)),
     check_settings: |_| Ok(()),
     start: |input| {
-        let name = input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+        let name = last_name(input.path);
         let name = SnapshotName::parse(name);
         let decoder: Option<Box<dyn Probe>> = match name.as_ref().map(|name| name.compression) {
             Some(Compression::Zlib) => Some(Box::new(ZlibTrailerProbe::new())),

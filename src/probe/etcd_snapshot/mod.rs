@@ -12,7 +12,7 @@ mod kubernetes;
 mod revisions;
 mod trailer;
 
-use veritar_core::code;
+use veritar_core::{code, to_u64};
 
 use crate::bbolt::{Database, DatabaseReader, TrackedNames, check_database};
 use crate::evidence::Evidence;
@@ -117,7 +117,7 @@ struct LastBytes {
 
 impl LastBytes {
     fn update(&mut self, bytes: &[u8]) {
-        self.bytes = self.bytes.saturating_add(u64::try_from(bytes.len()).unwrap_or(u64::MAX));
+        self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
         if let Some(last) = bytes.last_chunk() {
             self.digest = *last;
         } else {

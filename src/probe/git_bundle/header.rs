@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use veritar_core::{ChecksumAlgorithm, bytes_from_hex as from_hex, code, escaped_short, to_u64};
+use veritar_core::{ChecksumAlgorithm, bytes_from_hex, code, escaped_short, to_u64};
 
 use super::damaged;
 use crate::result::ContentFault;
@@ -74,7 +74,7 @@ impl Header {
         let (line, is_prerequisite) = line.strip_prefix(b"-").map_or((line, false), |rest| (rest, true));
         let digits = self.format.digest_bytes().saturating_mul(2);
         let (name, rest) = line.split_at_checked(digits).unwrap_or_default();
-        let object = from_hex(name).filter(|name| !name.is_empty());
+        let object = bytes_from_hex(name).filter(|name| !name.is_empty());
         match (object, rest) {
             (Some(_), [] | [b' ', ..]) if is_prerequisite => self.prerequisites = self.prerequisites.saturating_add(1),
             (Some(object), [b' ', reference @ ..]) if line.len() < MAX_LINE_BYTES && is_reference_name(reference) => {

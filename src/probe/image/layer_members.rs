@@ -7,7 +7,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use veritar_archive::{MemberAction, Segment, Sink};
 use veritar_core::code::{self, Code};
-use veritar_core::{Entry, EntryKind, Finding, HashIndex, escaped_short, normalized, parent_path};
+use veritar_core::{Entry, EntryKind, Finding, HashIndex, escaped_short, last_name, normalized, parent_path};
 
 /// Where Go's reader stops, apart from truncation. It accepts everything else, also a missing end marker.
 const FATAL: [&Code; 4] = [&code::TAR_HEADER, &code::TAR_LONE_ZERO_BLOCK, &code::TAR_PAX_MALFORMED, &code::TAR_NUMBER];
@@ -117,7 +117,7 @@ impl Sink for LayerMembers {
             self.damage.get_or_insert_with(|| format!("{}: engines refuse members of type {tar_type}", shown()));
         }
         // A whiteout only says what to remove of the lower layers.
-        let is_whiteout = path.rsplit(|byte| *byte == b'/').next().is_some_and(|name| name.starts_with(b".wh."));
+        let is_whiteout = last_name(&path).starts_with(b".wh.");
         if let Some(file) = self.file_above(is_absolute, &path).filter(|_| !is_whiteout) {
             self.damage.get_or_insert_with(|| format!("{} is below the file {}", shown(), escaped_short(file)));
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use veritar_core::{code, escaped_short};
+use veritar_core::{code, escaped_short, parent_path_str};
 
 use super::{ImagePart, ImagePartKind, NeededBy};
 use crate::content_buffer::check_whole;
@@ -38,7 +38,7 @@ fn check(content: &[u8], path: &str, result: &mut ProbeResult) {
     if let Some(diff_ids) = diff_ids(content) {
         return result.evidence.push(part("", ImagePartKind::Config(diff_ids)));
     }
-    let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
+    let folder = parent_path_str(&path);
     if let Some(image) = container_image(content) {
         return result.evidence.push(part(folder, image));
     }

@@ -10,7 +10,7 @@ pub(crate) use read::{JsonValue, read_values};
 
 use std::collections::BTreeMap;
 
-use veritar_core::{code, escaped_short};
+use veritar_core::{code, escaped_short, parent_path, to_u64};
 
 use crate::content_buffer::check_whole;
 use crate::evidence::{Definition, Evidence, Reference};
@@ -59,7 +59,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     ..ProbeKind::new(|input| {
         let query = Query::new(input.settings).unwrap_or_default();
         let max_references = input.limits.references.min(MAX_REFERENCES);
-        let directory = input.path.rsplitn(2, |byte| *byte == b'/').nth(1).unwrap_or_default().to_vec();
+        let directory = parent_path(input.path).to_vec();
         check_whole(input, move |bytes, result| check(bytes, &query, max_references, &directory, result))
     })
 };
@@ -283,7 +283,7 @@ impl FoundValues {
         update: impl FnOnce(&mut FoundReference),
     ) {
         let key = (index, positions.get(..depth).unwrap_or_default().to_vec());
-        let count = u64::try_from(self.references.len()).unwrap_or(u64::MAX);
+        let count = to_u64(self.references.len());
         if count < self.max_references || self.references.contains_key(&key) {
             update(self.references.entry(key).or_default());
         } else {

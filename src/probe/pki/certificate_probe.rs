@@ -1,7 +1,7 @@
 //! The probe `certificate`: a file with one or more certificates.
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::hex;
+use veritar_core::{hex, to_usize};
 
 use super::certificate::Certificate;
 use super::content_type::{self, ContentType};
@@ -51,7 +51,7 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
     check_settings: |settings| Settings::parse(settings).map(drop),
     ..ProbeKind::new(|input| {
         let settings = Settings::parse(input.settings).unwrap_or_default();
-        let max_certificates = usize::try_from(input.limits.certificates).unwrap_or(usize::MAX);
+        let max_certificates = to_usize(input.limits.certificates);
         let mut checker =
             Checker { settings, restore_time: input.restore_time, max_certificates, ..Checker::default() };
         check_whole(input, move |content, result| {

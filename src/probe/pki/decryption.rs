@@ -7,6 +7,7 @@ use aes::cipher::{BlockModeDecrypt as _, KeyIvInit as _};
 use const_oid::ObjectIdentifier as Oid;
 use md5::{Digest as _, Md5};
 use sha1::Sha1;
+use veritar_core::from_hex;
 use zeroize::Zeroizing;
 
 use super::content_type::ContentType;
@@ -57,7 +58,7 @@ pub(crate) fn decrypt_traditional(
     if cipher != "AES-256-CBC" {
         return Err(DecryptionError::Unsupported);
     }
-    let iv = parse_hex(iv.trim()).ok_or(DecryptionError::Damaged)?;
+    let iv = from_hex::<AES_BLOCK_BYTES>(iv.trim().as_bytes()).ok_or(DecryptionError::Damaged)?;
     let salt = iv.get(..SALT_BYTES).ok_or(DecryptionError::Damaged)?;
     // EVP_BytesToKey: each digest covers the one before.
     let first: Zeroizing<[u8; 16]> =
@@ -122,9 +123,4 @@ impl<'a> Pbes2<'a> {
         let has_defaults = derivation.peek().is_none() && iv.len() == AES_BLOCK_BYTES;
         Ok(iterations.filter(|_| has_defaults).map(|iterations| Self { salt, iterations, iv, ciphertext }))
     }
-}
-
-fn parse_hex(text: &str) -> Option<[u8; AES_BLOCK_BYTES]> {
-    let number = Some(text).filter(|text| text.len() == 2 * AES_BLOCK_BYTES && !text.starts_with('+'))?;
-    u128::from_str_radix(number, 16).ok().map(u128::to_be_bytes)
 }

@@ -2,6 +2,8 @@
 //!
 //! Lengths are never trusted, and errors quote nothing of the content: it may be a private key.
 
+use veritar_core::to_usize;
+
 pub(super) const BOOLEAN: u8 = 0x01;
 pub(super) const INTEGER: u8 = 0x02;
 pub(super) const BIT_STRING: u8 = 0x03;
@@ -75,7 +77,7 @@ impl<'a> DerReader<'a> {
                 if length < 0x80 || digits.first() == Some(&0) {
                     return Err(error("length field not in the shortest form, as DER requires"));
                 }
-                (usize::try_from(length).unwrap_or(usize::MAX), rest)
+                (to_usize(length), rest)
             }
             0x80 => return Err(error("indefinite length (BER), which DER forbids")),
             _ => return Err(error("length field longer than four bytes")),

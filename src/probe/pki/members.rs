@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{escaped_short, normalized, parent_path};
+use veritar_core::{escaped_short, normalized, parent_path, to_u64};
 
 use super::{Certificate, MAX_SIGNATURE_CHECKS, PairCheck, PublicHalf, check_issuer, check_key};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
@@ -18,7 +18,7 @@ struct Budget(u64);
 impl Budget {
     /// Whether this many more are allowed. If not, `faults` says so.
     fn spend(&mut self, comparisons: usize, faults: &mut Vec<ComparedFault>) -> bool {
-        let left = self.0.checked_sub(u64::try_from(comparisons).unwrap_or(u64::MAX));
+        let left = self.0.checked_sub(to_u64(comparisons));
         self.0 = left.unwrap_or(self.0);
         if left.is_none() {
             let message = "not all keys and certificates compared: too many (--limit evidence=N)";

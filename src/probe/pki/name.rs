@@ -2,7 +2,7 @@
 
 use jiff::civil::DateTime;
 use sha2::{Digest as _, Sha256};
-use veritar_core::escaped_short;
+use veritar_core::{escaped_short, to_u64};
 
 use super::der::{DerError, DerReader, DerValue, GENERALIZED_TIME, OID, SEQUENCE, SET, UTC_TIME};
 use super::oid;
@@ -80,7 +80,7 @@ pub(super) fn attribute(name: &[u8], kind: &str) -> Option<String> {
 pub(super) fn digest(name: &[u8]) -> [u8; 32] {
     let mut hash = Sha256::new();
     let mut add = |bytes: &[u8]| {
-        hash.update(u64::try_from(bytes.len()).unwrap_or(u64::MAX).to_be_bytes());
+        hash.update(to_u64(bytes.len()).to_be_bytes());
         hash.update(bytes);
     };
     match attributes(name) {

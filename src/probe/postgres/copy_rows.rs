@@ -1,6 +1,7 @@
 //! Counts the columns of rows in the text format of `COPY`.
 
 use memchr::memchr_iter;
+use veritar_core::to_u64;
 
 /// Rows that come in pieces. Tabs and line ends in values are escaped, so that each line is a row.
 #[derive(Debug, Default)]
@@ -54,7 +55,7 @@ impl CopyRows {
         let missing = END.len().saturating_sub(self.start.len());
         self.start.extend_from_slice(part.get(..missing).unwrap_or(part));
         let tabs = memchr_iter(b'\t', part).count();
-        self.tabs = self.tabs.saturating_add(u64::try_from(tabs).unwrap_or(u64::MAX));
+        self.tabs = self.tabs.saturating_add(to_u64(tabs));
     }
 
     fn end_row(&mut self) {

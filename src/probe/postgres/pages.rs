@@ -1,6 +1,6 @@
 //! The probe `postgres-pages`: the checksums of the pages of tables and indexes (`src/include/storage/checksum_impl.h`).
 
-use veritar_core::{bytes_at, code, parent_path};
+use veritar_core::{bytes_at, code, last_name, parent_path};
 
 use super::catalog::CatalogReader;
 use super::data_file::DataFile;
@@ -13,11 +13,10 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     about: "the pages of a table or index of a PostgreSQL server that was stopped and has data checksums: each must match its \
             checksum. Files with other names than `16384` or `16384.1` are ignored. [[checksums]] finds out from them which files there must be",
     ..ProbeKind::new(|input: &ProbeInput<'_>| {
-        let name = |path: &[u8]| path.rsplit(|byte| *byte == b'/').next().unwrap_or_default().to_vec();
         let folder = parent_path(input.path).to_vec();
         Box::new(PagesProbe {
-            file: file(&name(input.path)),
-            catalog: CatalogReader::in_folder(&name(&folder)),
+            file: file(last_name(input.path)),
+            catalog: CatalogReader::in_folder(last_name(&folder)),
             folder,
             page: Vec::new(),
             pages: 0,

@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use veritar_core::code;
+use veritar_core::{code, last_name};
 
 use super::dump_head::{FORMAT_TAR, Fields, Header, TocEntry};
 use crate::checksums::{ChecksumList, FileTable};
@@ -31,7 +31,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
 
 /// The folder of the file, with a slash at its end.
 fn folder(path: &[u8]) -> Vec<u8> {
-    let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+    let name = last_name(path);
     path.strip_suffix(name).unwrap_or_default().to_vec()
 }
 

@@ -6,7 +6,7 @@
 //! Old segments are used again, so their rest may be anything. A segment reports how far it is valid, and the manifest of the backup
 //! says how far it must be.
 
-use veritar_core::{bytes_at, code, escaped_short, le_u32, to_u64, to_usize};
+use veritar_core::{bytes_at, code, escaped_short, last_name, le_u32, to_u64, to_usize};
 
 use super::wal_chain::{OpenRecord, RecordChain, RecordTail};
 use super::{lsn, segment_name};
@@ -22,7 +22,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("valid-to", "end of its last valid record"),
     ],
     ..ProbeKind::new(|input| {
-        let name = input.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+        let name = last_name(input.path);
         Box::new(WalReader::new(name))
     })
 };

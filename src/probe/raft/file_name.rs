@@ -1,5 +1,7 @@
 //! The file names of WAL files and snapshots: two numbers of 16 lower-case hexadecimal digits.
 
+use veritar_core::{last_name, parent_path};
+
 /// `<sequence>-<index>.wal`
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WalName {
@@ -17,21 +19,17 @@ pub(super) struct SnapshotName {
     pub(super) index: u64,
 }
 
-pub(super) fn file_name(path: &[u8]) -> &[u8] {
-    path.rsplit(|byte| *byte == b'/').next().unwrap_or_default()
-}
-
 pub(super) fn parse_wal(path: &[u8]) -> Option<WalName> {
-    parse_numbers(file_name(path).strip_suffix(b".wal")?).map(|(sequence, index)| WalName { sequence, index })
+    parse_numbers(last_name(path).strip_suffix(b".wal")?).map(|(sequence, index)| WalName { sequence, index })
 }
 
 pub(super) fn parse_snapshot(path: &[u8]) -> Option<SnapshotName> {
-    parse_numbers(file_name(path).strip_suffix(b".snap")?).map(|(term, index)| SnapshotName { term, index })
+    parse_numbers(last_name(path).strip_suffix(b".snap")?).map(|(term, index)| SnapshotName { term, index })
 }
 
 /// Whether the file is in a folder of encrypted files, such as `wal-v3-encrypted`. Docker uses them since 1.13.
 pub(super) fn is_encrypted(path: &[u8]) -> bool {
-    path.rsplit(|byte| *byte == b'/').nth(1).is_some_and(|folder| folder.ends_with(b"-encrypted"))
+    parent_path(path).ends_with(b"-encrypted")
 }
 
 fn parse_numbers(name: &[u8]) -> Option<(u64, u64)> {

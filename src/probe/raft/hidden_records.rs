@@ -3,6 +3,8 @@
 //! To the engine, a length of zero marks the end of the log. One sector of zeros at the start of a record therefore hides all
 //! later records, and the engine overwrites them when it starts. All records start at multiples of 8 bytes.
 
+use veritar_core::to_usize;
+
 use super::frames::{ENTRY, RecordHeader, STATE, split_length};
 use super::protobuf::{FieldValue, Fields};
 
@@ -72,7 +74,7 @@ impl HiddenRecord {
     /// Parses a record, and rejects data with inconsistent lengths.
     fn parse(length_field: u64, bytes: &[u8]) -> Option<Self> {
         let (length, _) = split_length(length_field)?;
-        let end = usize::try_from(length).unwrap_or(usize::MAX).min(bytes.len());
+        let end = to_usize(length).min(bytes.len());
         let record = bytes.get(..end)?;
         let header = RecordHeader::parse(record).filter(|header| header.record_bytes() == length)?;
         let mut fields = Fields(record.get(header.data_offset..)?);

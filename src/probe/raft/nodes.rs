@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use veritar_core::{Secret, parent_path};
+use veritar_core::{Secret, last_name, parent_path};
 
 use super::node::{NodeFiles, check_node};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
@@ -62,6 +62,6 @@ fn newest<'m>(files: &[NodeFile<'m>], knows_leftovers: bool) -> NodeFiles<'m, &'
 
 /// The generation of the folder of `path`: `wal`, then `wal-v3`, then `wal-v3-encrypted`. Each name is longer than the last.
 fn generation(path: &[u8]) -> usize {
-    let folder = path.rsplit(|byte| *byte == b'/').nth(1).unwrap_or_default();
+    let folder = last_name(parent_path(path));
     folder.iter().skip_while(|byte| **byte != b'-').count()
 }

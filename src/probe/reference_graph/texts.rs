@@ -3,6 +3,7 @@
 //! There may be millions, and only those of the first problems are ever read. So they are compressed in blocks. Neighbours resemble
 //! each other, and of two texts with the same SHA-256 hardly more than its 32 bytes remain.
 
+use veritar_core::to_usize;
 use zstd_safe::CCtx;
 
 /// Bytes of a text that are kept.
@@ -48,7 +49,7 @@ impl Texts {
     }
 
     pub(super) fn get(&self, id: TextId) -> Vec<u8> {
-        let [high, low] = [id >> 16, id & 0xFFFF].map(|half| usize::try_from(half).unwrap_or(usize::MAX));
+        let [high, low] = [id >> 16, id & 0xFFFF].map(to_usize);
         let mut decompressed = Vec::new();
         let block = match self.compressed.get(high) {
             Some(compressed) => {

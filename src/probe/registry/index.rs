@@ -1,6 +1,6 @@
 //! Probe `oci-index`: reads `index.json` of an OCI image layout, which lists its images.
 
-use veritar_core::code;
+use veritar_core::{code, parent_path};
 
 use super::manifest::{JsonKind, parse_manifest};
 use crate::content_buffer::check_whole;
@@ -14,7 +14,7 @@ pub(super) const KIND: ProbeKind = ProbeKind {
     about: "reads `index.json` of an OCI image layout: all images that it lists must exist and be complete",
     ..ProbeKind::new(|input| {
         // The root folder of the layout, as for its blobs.
-        let namespace = input.path.rsplitn(2, |byte| *byte == b'/').nth(1).unwrap_or_default().to_vec();
+        let namespace = parent_path(input.path).to_vec();
         check_whole(input, move |content, result| check(content, &namespace, result))
     })
 };

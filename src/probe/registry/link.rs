@@ -1,7 +1,7 @@
 //! Probe `registry-link`: checks a link file, which holds the digest of a manifest or blob.
 
 use veritar_core::code::{self, Severity};
-use veritar_core::escaped;
+use veritar_core::{escaped, to_u64};
 
 use super::path::{LinkKind, LinkPath, parse_digest, storage_root};
 use crate::evidence::{Definition, Evidence, Reference};
@@ -91,7 +91,7 @@ impl LinkProbe {
 
 impl Probe for LinkProbe {
     fn update(&mut self, bytes: &[u8]) {
-        self.bytes = self.bytes.saturating_add(u64::try_from(bytes.len()).unwrap_or(u64::MAX));
+        self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
         let taken = LINK_BYTES.saturating_sub(self.content.len()).min(bytes.len());
         self.content.extend_from_slice(bytes.get(..taken).unwrap_or_default());
     }

@@ -1,6 +1,6 @@
 //! Parses the paths of a registry's storage, and the digests in them.
 
-use veritar_core::{escaped, normalized, parent_path};
+use veritar_core::{escaped, from_hex, last_name, normalized, parent_path};
 
 /// Checks that `text` is a SHA-256 as registries write it: 64 lower-case hexadecimal digits.
 pub(crate) fn parse_digest(text: &[u8]) -> Option<&str> {
@@ -10,12 +10,7 @@ pub(crate) fn parse_digest(text: &[u8]) -> Option<&str> {
 
 /// Decodes a digest that [`parse_digest`] returned.
 pub(crate) fn digest_bytes(digest: &str) -> [u8; 32] {
-    let mut bytes = [0; 32];
-    let value = |digit: u8| char::from(digit).to_digit(16).and_then(|digit| u8::try_from(digit).ok()).unwrap_or(0);
-    for (byte, pair) in bytes.iter_mut().zip(digest.as_bytes().chunks_exact(2)) {
-        *byte = pair.iter().fold(0, |byte, digit| (byte << 4) | value(*digit));
-    }
-    bytes
+    from_hex(digest.as_bytes()).unwrap_or_default()
 }
 
 /// `…/blobs/<kind>/<folder>/<name>/data`
@@ -37,7 +32,7 @@ impl<'a> BlobPath<'a> {
 
     /// Parses the path of a blob in an OCI image layout, `…/blobs/sha256/<name>`, or in a folder of skopeo, `…/<name>`.
     pub(super) fn parse_in_layout(path: &'a [u8]) -> Option<Self> {
-        let name = path.rsplit(|byte| *byte == b'/').next()?;
+        let name = last_name(path);
         let is_blob = parent_path(path).ends_with(b"blobs/sha256") || parse_digest(name).is_some();
         is_blob.then_some(Self { folder: name.get(..2)?, name })
     }

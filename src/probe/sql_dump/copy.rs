@@ -1,8 +1,8 @@
 //! Reads `COPY … FROM stdin` in dumps by PostgreSQL, and the rows after it, up to a line with `\.`.
 
 use memchr::memchr_iter;
+use veritar_core::to_u64;
 
-use super::lines::to_u64;
 use super::stream_finder::StreamFinder;
 use crate::postgres::{CopyRows, WrongRow};
 

@@ -1,5 +1,7 @@
 //! Splits a dump by `mysqldump` or phpMyAdmin into lines. Both escape line ends in values, so that lines show its structure.
 
+use veritar_core::to_u64;
+
 /// Bytes of a line that are kept. A line with rows can have gigabytes.
 pub(super) const MAX_LINE_BYTES: usize = 512;
 
@@ -49,8 +51,4 @@ impl LineReader {
         self.partial.extend_from_slice(text.get(..missing).unwrap_or(text));
         self.partial_bytes = self.partial_bytes.saturating_add(to_u64(text.len()));
     }
-}
-
-pub(super) fn to_u64(bytes: usize) -> u64 {
-    u64::try_from(bytes).unwrap_or(u64::MAX)
 }

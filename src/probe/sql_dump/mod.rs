@@ -22,13 +22,13 @@ mod values;
 
 use veritar_archive::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump};
 use veritar_core::code::{self, Severity};
-use veritar_core::escaped;
+use veritar_core::{escaped, to_u64};
 
 use crate::kind::{Probe, ProbeKind, ProbeSettings};
 use crate::result::{ContentFault, ProbeResult};
 use crate::settings::{has_word, value};
 use contents::Contents;
-use lines::{LineReader, to_u64};
+use lines::LineReader;
 use statements::StatementReader;
 use stream_finder::StreamFinder;
 

@@ -3,13 +3,13 @@
 
 use memchr::{memchr, memchr2, memchr3};
 use veritar_archive::SqlProgram;
+use veritar_core::to_u64;
 
 use super::comments::Comment;
 use super::copy::{CopyReader, RowsEnd};
 use super::definitions::DefinitionLines;
 use super::dialect::{Dialect, find_special};
 use super::dollar_quotes::{DollarQuote, is_in_name};
-use super::lines::to_u64;
 use super::stream_finder::StreamFinder;
 use super::values::{Flaw, StatementValues};
 use crate::postgres::WrongRow;

@@ -3,9 +3,8 @@
 use memchr::{memchr, memmem};
 use veritar_archive::SqlProgram;
 use veritar_core::code::{self, Severity};
-use veritar_core::escaped;
+use veritar_core::{escaped, to_u64};
 
-use super::lines::to_u64;
 use super::quoted;
 use super::values::Flaw;
 use crate::result::{ContentFault, ProbeResult};

@@ -1,6 +1,6 @@
 //! Finds bytes that are no UTF-8 in text that comes in pieces.
 
-use super::to_u64;
+use veritar_core::to_u64;
 
 #[derive(Debug, Default)]
 pub(crate) struct Utf8Check {

@@ -2,8 +2,7 @@
 //! rows stand together.
 
 use memchr::{memchr_iter, memchr2};
-
-use super::lines::to_u64;
+use veritar_core::to_u64;
 
 /// Why a restore stops at a statement, although its words are known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

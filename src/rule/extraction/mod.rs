@@ -43,7 +43,10 @@ pub use path_watch::PathWatch;
 use std::borrow::Cow;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{Depth, Entry, EntryKind, Finding, KeyHash, Limits, Location, escaped_short, normalized, to_u64};
+use veritar_core::{
+    Depth, Entry, EntryKind, Finding, KeyHash, Limits, Location, escaped_short, last_name, normalized, parent_path,
+    split_path, to_u64,
+};
 
 use findings::{FindingCollector, MemberTally, location};
 use members::MemberChecks;
@@ -116,12 +119,7 @@ impl ExtractionCheck {
             EntryKind::Character | EntryKind::Block | EntryKind::Fifo => PathKind::Special,
             _ => PathKind::File,
         };
-        let (parent, name) = match path.iter().rposition(|byte| *byte == b'/') {
-            Some(slash) => {
-                (path.get(..slash).unwrap_or_default(), path.get(slash.saturating_add(1)..).unwrap_or_default())
-            }
-            None => (&[][..], path),
-        };
+        let (parent, name) = split_path(path);
         self.members.check(entry, name);
         let previous = self.paths.add_member(self.paths.hash(path), kind);
         let earlier = match previous {
@@ -247,7 +245,7 @@ impl ExtractionCheck {
             match self.paths.add_implied(self.paths.hash(directory), PathKind::ImpliedDirectory) {
                 Previous::Nothing => {
                     self.check_collision(entry, directory);
-                    let name = directory.rsplit(|byte| *byte == b'/').next().unwrap_or(directory);
+                    let name = last_name(directory);
                     self.members.check_name(entry, name);
                 }
                 Previous::Unknown => {}
@@ -257,7 +255,7 @@ impl ExtractionCheck {
                 }
                 Previous::Kind(_) => break,
             }
-            directory = parent_of(directory);
+            directory = parent_path(directory);
         }
         let is_plain = self.symlinks.move_without_links(&mut self.plain_directory, parent);
         if let (true, Some(path)) = (is_plain, blocking) {
@@ -325,10 +323,8 @@ impl ExtractionCheck {
         let target = |place: &ExtractedPath| {
             let (mut path, mut place) = (path, place.path());
             // The directories below the link are made with the member.
-            while path.contains(&b'/')
-                && path.rsplit(|byte| *byte == b'/').next() == place.rsplit(|byte| *byte == b'/').next()
-            {
-                (path, place) = (parent_of(path), parent_of(place));
+            while path.contains(&b'/') && last_name(path) == last_name(place) {
+                (path, place) = (parent_path(path), parent_path(place));
             }
             place.to_vec()
         };
@@ -368,7 +364,7 @@ impl ExtractionCheck {
         let is_checked = to_u64(path.len()) <= self.max_path_bytes;
         let mut is_new = previous == Previous::Nothing && is_checked;
         while is_new {
-            path = parent_of(path);
+            path = parent_path(path);
             kind = PathKind::ImpliedDirectory;
             is_new = !path.is_empty() && self.paths.add_implied(self.paths.hash(path), kind) == Previous::Nothing;
         }
@@ -533,9 +529,4 @@ impl ExtractionCheck {
 /// Whether `path` is `directory` or below it.
 fn contains(directory: &[u8], path: &[u8]) -> bool {
     path.strip_prefix(directory).is_some_and(|rest| rest.is_empty() || rest.starts_with(b"/"))
-}
-
-/// The path without its last component; empty for a single one.
-fn parent_of(path: &[u8]) -> &[u8] {
-    path.iter().rposition(|byte| *byte == b'/').and_then(|end| path.get(..end)).unwrap_or_default()
 }

@@ -4,7 +4,7 @@
 //! more, for a hash of the folded path and the position of its text. All others are their own folded form, so the first
 //! hash finds them.
 
-use veritar_core::{HashIndex, KeyHash, Limits};
+use veritar_core::{HashIndex, KeyHash, Limits, to_usize};
 
 use super::names::{folded, is_folded};
 
@@ -74,7 +74,7 @@ impl PathIndex {
     pub(super) fn new(limits: &Limits) -> Self {
         Self {
             kinds: HashIndex::default(),
-            max_paths: usize::try_from(limits.unique_paths).unwrap_or(usize::MAX),
+            max_paths: to_usize(limits.unique_paths),
             folded: HashIndex::default(),
             texts: Vec::new(),
             untracked: 0,

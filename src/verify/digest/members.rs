@@ -8,6 +8,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use veritar_archive::WorkerPool;
+use veritar_core::to_usize;
 use veritar_io::zeros;
 
 use super::{DigestHasher, Digests, HashAlgorithms, sha256_of_each};
@@ -157,7 +158,7 @@ impl<T> Results<T> {
     fn put(&self, results: impl IntoIterator<Item = (u64, Option<Digests>)>) {
         let mut pending = self.lock();
         for (number, digests) in results {
-            let index = usize::try_from(number - pending.first).unwrap_or(usize::MAX);
+            let index = to_usize(number - pending.first);
             if let Some(slot) = pending.slots.get_mut(index) {
                 slot.result = Some(digests);
             }

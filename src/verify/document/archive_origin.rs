@@ -1,5 +1,7 @@
 //! Accessors for the name of an archive in a report, and for the cluster and host that it comes from.
 
+use veritar_core::{last_name_str, parent_path_str};
+
 use super::ArchiveRecord;
 
 impl ArchiveRecord {
@@ -32,11 +34,11 @@ impl ArchiveRecord {
 
     /// The last part of its name.
     pub fn file_name(&self) -> &str {
-        self.source.rsplit('/').next().unwrap_or(&self.source)
+        last_name_str(&self.source)
     }
 
     /// The folder it is in; empty if its name has none.
     pub fn folder(&self) -> &str {
-        self.source.rsplit_once('/').map_or("", |(folder, _)| folder)
+        parent_path_str(&self.source)
     }
 }

@@ -25,7 +25,7 @@ mod mend;
 use std::io::{self, Read, Seek, Write};
 
 use thiserror::Error;
-use veritar_core::{Limits, escaped_message, to_u64, to_usize};
+use veritar_core::{Limits, counted, escaped_message, to_u64, to_usize};
 use veritar_io::{ArchivePath, ReadAt};
 
 use find::{FoundSet, OpenedFile};
@@ -119,7 +119,7 @@ impl std::fmt::Display for ParityAssessment {
         if self.damaged_elsewhere > 0 {
             write!(f, "{} more in other files of the set, ", self.damaged_elsewhere)?;
         }
-        write!(f, "{} recovery block{}", self.recovery_blocks, if self.recovery_blocks == 1 { "" } else { "s" })
+        f.write_str(&counted(self.recovery_blocks, "recovery block"))
     }
 }
 

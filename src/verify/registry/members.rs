@@ -94,5 +94,5 @@ impl BlobLister {
 
 /// The first half of a SHA-256 in hexadecimal.
 pub(super) fn digest(digits: &str) -> Option<[u8; 16]> {
-    Some(first(&from_hex(digits.as_bytes())?))
+    Some(first(&from_hex::<32>(digits.as_bytes())?))
 }

@@ -12,7 +12,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use veritar_core::{code, escaped_path};
+use veritar_core::{code, escaped_path, last_name};
 use veritar_io::{ArchivePath, open_file};
 use veritar_verify::{
     Archive, FolderChecksums, Outcome, ReadOptions, Repair, RepairChange, RepairError, RepairRequest, Repaired,
@@ -123,7 +123,7 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
 
 fn check_arguments(args: &RepairArgs, files: &ArchiveFiles) -> Result<(), CliError> {
     let (to, list) = (args.to.as_path(), args.member_list());
-    let last_part = to.as_os_str().as_bytes().rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+    let last_part = last_name(to.as_os_str().as_bytes());
     let existing = [to, &list].into_iter().find(|path| path.symlink_metadata().is_ok());
 
     let problem = if !args.reading.inside.is_empty() {

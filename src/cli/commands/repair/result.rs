@@ -1,6 +1,6 @@
 //! The result of `veritar repair`: its status, its exit code, and the sentence that all formats share.
 
-use veritar_core::{Finding, code};
+use veritar_core::{Finding, code, counted};
 use veritar_envelope::Undone;
 use veritar_verify::document::RepairStatus;
 use veritar_verify::{
@@ -91,7 +91,7 @@ impl WrittenFile {
             RepairChange::Blocks(blocks) => {
                 let change = match blocks.damaged_blocks {
                     0 => "bytes that the PAR2 files do not describe were removed".to_owned(),
-                    damaged => format!("{} of {} came from the PAR2 files", count(damaged, "block"), blocks.blocks),
+                    damaged => format!("{} of {} came from the PAR2 files", counted(damaged, "block"), blocks.blocks),
                 };
                 let evidence = match is_proved {
                     true => "their digest proves that it is the original",
@@ -127,7 +127,7 @@ impl WrittenFile {
                 }
             }
             RepairChange::Members(new) => {
-                let members = count(members(new).count(), "member");
+                let members = counted(members(new).count(), "member");
                 let key = if new.is_encrypted { ", which the same passphrase or key opens" } else { "" };
                 match self.certainty {
                     Certainty::Proved => format!("all members are proved, and are in a new archive{key}"),
@@ -154,8 +154,4 @@ pub(super) fn gaps(new: &NewArchive) -> impl Iterator<Item = [Option<&RecoveredM
 /// Whether the finding only says that no secret was given.
 pub(super) fn lacks_secret(finding: &Finding) -> bool {
     [&code::OPENPGP_PASSPHRASE_MISSING, &code::OPENPGP_KEY_MISSING].contains(&finding.code)
-}
-
-pub(super) fn count(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

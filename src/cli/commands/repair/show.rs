@@ -4,14 +4,14 @@ use std::io;
 use std::path::Path;
 
 use anstyle::AnsiColor;
-use veritar_core::{Condition, Finding, code, escaped, escaped_message, escaped_path, shell_quoted};
+use veritar_core::{Condition, Finding, code, counted, escaped, escaped_message, escaped_path, shell_quoted};
 use veritar_envelope::{Format, Undone};
 use veritar_report::TextWriter;
 use veritar_verify::document::RepairStatus;
 use veritar_verify::{Certainty, NewArchive, Recovered, RecoveredMember};
 
 use super::RepairArgs;
-use super::result::{Ending, Finished, WrittenFile, count, gaps, lacks_secret, members};
+use super::result::{Ending, Finished, WrittenFile, gaps, lacks_secret, members};
 use super::text::{Content, Text};
 
 const ALLOW_UNAUTHENTICATED: &str = "chunks that fail their authentication were left out; --allow-unauthenticated keeps \
@@ -114,7 +114,10 @@ fn add_written(text: &mut Text, finished: &Finished<'_>, written: &WrittenFile) 
             text.row("checked", "its content was not read, because no passphrase or key was given");
         }
         errors => {
-            text.row("checked", format_args!("the new file was read again, and has {}:", count(errors.len(), "error")));
+            text.row(
+                "checked",
+                format_args!("the new file was read again, and has {}:", counted(errors.len(), "error")),
+            );
             text.rows("", errors.iter().map(described));
         }
     }
@@ -166,7 +169,7 @@ fn add_members(text: &mut Text, new: &NewArchive) {
     for (condition, meaning) in rows {
         let number = files(condition).count();
         if number > 0 {
-            text.row(condition.as_str(), format_args!("{}: {meaning}", count(number, "file")));
+            text.row(condition.as_str(), format_args!("{}: {meaning}", counted(number, "file")));
         }
         if condition >= Condition::Suspect {
             text.paths("", files(condition).map(name_and_loss));
@@ -175,7 +178,7 @@ fn add_members(text: &mut Text, new: &NewArchive) {
 
     let renamed = members(new).filter(|member| member.original_path.is_some());
     if let number @ 1.. = members(new).filter(|member| member.original_path.is_some()).count() {
-        text.row("renamed", format_args!("{}: a better copy has the original name", count(number, "member")));
+        text.row("renamed", format_args!("{}: a better copy has the original name", counted(number, "member")));
         text.paths("", renamed.map(|member| escaped(&member.path).to_string()));
     }
     text.paths("missing", new.missing.iter().map(|path| escaped(path).to_string()));

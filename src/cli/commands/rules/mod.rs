@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, Subcommand};
-use veritar_core::{Limits, escaped_path};
+use veritar_core::{Limits, counted, escaped_path};
 use veritar_rule::{RULE_TEMPLATE, built_in_rules};
 
 use crate::cli::args::options;
@@ -78,9 +78,8 @@ fn check(out: &mut dyn Write, files: &[PathBuf]) -> Result<Exit, CliError> {
                     let (line, column) = (warning.line, warning.column);
                     output::print_warning(&format!("{name}:{line}:{column}: {}{help}", warning.message));
                 }
-                let (id, rules) = (set.id(), set.rule_ids().count());
-                let noun = if rules == 1 { "rule" } else { "rules" };
-                writeln!(out, "{name}: valid ({id}, {rules} {noun})").map_err(|error| CliError::output(&error))?;
+                let (id, rules) = (set.id(), counted(set.rule_ids().count(), "rule"));
+                writeln!(out, "{name}: valid ({id}, {rules})").map_err(|error| CliError::output(&error))?;
             }
             Err(trouble) => {
                 trouble.print();

@@ -8,7 +8,7 @@
 
 use std::io;
 
-use veritar_core::to_u64;
+use veritar_core::{to_u64, to_usize};
 
 use super::codes::{DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY, find_block};
 use super::doubt::{DOUBT, Doubt, GAP_MARGIN_BYTES, OddityCluster};
@@ -295,7 +295,7 @@ impl<'a> Decoder<'a> {
     fn mind_the_gap(&mut self) {
         let position = self.position();
         if let Some(gap) = self.gap.take_if(|gap| gap.end <= position) {
-            let index = |position: u64| usize::try_from(position.saturating_sub(self.start)).unwrap_or(usize::MAX);
+            let index = |position: u64| to_usize(position.saturating_sub(self.start));
             // The last copy can be longer than the gap.
             let after = self.output.split_off(index(gap.end).min(self.output.len()));
             self.output.truncate(index(gap.start).max(self.passed_on));

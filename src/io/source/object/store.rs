@@ -14,6 +14,7 @@ use object_store::{
     Error, GetOptions, GetRange, GetResult, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, PutPayload,
 };
 use tokio::runtime::Runtime;
+use veritar_core::to_usize;
 
 use super::checksum::StoredChecksum;
 use super::client::AnswerHeaders;
@@ -133,7 +134,7 @@ impl ObjectUrl {
         // The rest of a large object would be sent in vain.
         let is_start = limit <= MAX_START_BYTES && !self.is_web();
         let range = is_start.then_some(GetRange::Bounded(0..limit));
-        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+        let limit = to_usize(limit);
         wait(async {
             let (store, path) = self.connect_to_object().await?;
             let answer = match store.get_opts(&path, GetOptions { range, ..GetOptions::default() }).await {

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use futures_util::TryStreamExt as _;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::task::JoinHandle;
+use veritar_core::to_usize;
 
 use super::checksum::StoredChecksum;
 use super::error::explained;
@@ -165,7 +166,7 @@ impl ReadAt for Arc<Object> {
         let pool = BufferPool::new(CHUNK_BYTES.min(buffer.len()));
         let (end, mut rest) = (offset + buffer.len() as u64, buffer);
         let request = |start: u64| PendingRange::start(self, &pool, start..end.min(start + MAX_RANGE_BYTES));
-        let starts = (offset..end).step_by(usize::try_from(MAX_RANGE_BYTES).unwrap_or(usize::MAX));
+        let starts = (offset..end).step_by(to_usize(MAX_RANGE_BYTES));
         for mut range in starts.map(request).collect::<io::Result<Vec<_>>>()? {
             while let Some(bytes) = range.chunks.blocking_recv().transpose()? {
                 io::Write::write_all(&mut rest, &bytes)?;
@@ -178,7 +179,7 @@ impl ReadAt for Arc<Object> {
 impl PendingRange {
     fn start(object: &Arc<Object>, pool: &BufferPool, range: Range<u64>) -> io::Result<Self> {
         // Holds the largest range. A server that cannot send ranges waits for the reader.
-        let chunks = usize::try_from(MAX_RANGE_BYTES).unwrap_or(usize::MAX) / CHUNK_BYTES;
+        let chunks = to_usize(MAX_RANGE_BYTES) / CHUNK_BYTES;
         let (sender, receiver) = channel(chunks);
         let (object, pool, bytes) = (Arc::clone(object), pool.clone(), range.end - range.start);
         let task = runtime()?.spawn(async move {

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use object_store::path::Path;
+use veritar_core::last_name_str;
 
 use super::split_scheme;
 
@@ -98,7 +99,7 @@ impl ObjectUrl {
     /// The last part of the path; empty for a folder.
     #[must_use]
     pub fn file_name(&self) -> &str {
-        self.key.rsplit('/').next().unwrap_or_default()
+        last_name_str(&self.key)
     }
 
     /// Whether it stands for all objects whose keys begin with it.

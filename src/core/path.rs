@@ -1,0 +1,52 @@
+//! Splits paths at their last slash. These are the paths of members and objects, so nothing is normalised.
+
+/// The directory and the last name of a path. The directory is empty if the path has no slash.
+#[inline]
+#[must_use]
+pub fn split_path(path: &[u8]) -> (&[u8], &[u8]) {
+    match path.iter().rposition(|byte| *byte == b'/') {
+        Some(slash) => (&path[..slash], &path[slash + 1..]),
+        None => (&[], path),
+    }
+}
+
+/// The path of the directory that `path` is in. It is empty at the top.
+#[inline]
+#[must_use]
+pub fn parent_path(path: &[u8]) -> &[u8] {
+    split_path(path).0
+}
+
+/// The name after the last slash. It is empty if the path ends in a slash.
+#[inline]
+#[must_use]
+pub fn last_name(path: &[u8]) -> &[u8] {
+    split_path(path).1
+}
+
+/// The same as [`parent_path`], for text.
+#[must_use]
+pub fn parent_path_str(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(parent, _)| parent)
+}
+
+/// The same as [`last_name`], for text.
+#[must_use]
+pub fn last_name_str(path: &str) -> &str {
+    path.rsplit_once('/').map_or(path, |(_, name)| name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_are_split_at_their_last_slash() {
+        for (path, parent, name) in
+            [("", "", ""), ("a", "", "a"), ("/a", "", "a"), ("a/", "a", ""), ("a/b/c", "a/b", "c")]
+        {
+            assert_eq!(split_path(path.as_bytes()), (parent.as_bytes(), name.as_bytes()), "{path}");
+            assert_eq!((parent_path_str(path), last_name_str(path)), (parent, name), "{path}");
+        }
+    }
+}
