@@ -64,7 +64,7 @@ pub use detect::{
 };
 pub use pack::{
     ChangedFile, DatabaseFile, DatabaseLimits, DatabaseSnapshot, FileChange, PackError, PackOptions, PackSummary,
-    PathSelector, estimate_size, is_sqlite_file, pack, pack_all,
+    PathSelector, TarWriter, estimate_size, is_sqlite_file, pack, pack_all,
 };
 pub use walk::{
     COMPRESSED_SEGMENT, MemberAction, NoContent, Segment, Sink, Volume, VolumeLog, WalkOptions, WalkSummary,

@@ -20,6 +20,7 @@ mod owners;
 mod output;
 mod settled;
 mod sparse;
+mod tar_writer;
 mod error;
 
 use std::collections::HashMap;
@@ -28,14 +29,14 @@ use std::fs::{File, Metadata};
 use std::io::Write;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::fs::{Advice, AtFlags, CWD, FileType, Mode, OFlags, RawDir};
 use rustix::io::Errno;
 use veritar_core::{Attribute, Entry, EntryKind, Limits, Timestamp};
 
 use crate::tar::Region;
-use crate::tar::write::{padding_bytes, write_sparse_header};
+use crate::tar::write::write_sparse_header;
 use attributes::AttributeReader;
 use output::{CopyError, Output};
 use owners::OwnerNames;
@@ -44,6 +45,7 @@ pub use database::DatabaseLimits;
 pub use database::{DatabaseFile, DatabaseSnapshot, is_sqlite_file};
 pub use error::{ChangedFile, FileChange, PackError, SkipReason, SkippedFile};
 pub use estimate::estimate_size;
+pub use tar_writer::TarWriter;
 
 /// Selects paths in an archive.
 pub trait PathSelector: std::fmt::Debug + Sync {
@@ -122,7 +124,7 @@ pub fn pack_all(
 ) -> Result<PackSummary, PackError> {
     let mut packer = Packer {
         options,
-        out: Output::new(out, options.stop),
+        out: TarWriter::new(Output::new(out)),
         path: Vec::new(),
         device: 0,
         owners: if options.numeric_owner { OwnerNames::default() } else { OwnerNames::read() },
@@ -141,7 +143,9 @@ pub fn pack_all(
         packer.device = metadata.dev();
         packer.pack_tree(directory, &metadata)?;
     }
-    packer.summary.bytes = packer.out.finish()?;
+    packer.check_stop()?;
+    packer.out.end_archive().and_then(|()| packer.out.flush()).map_err(PackError::Write)?;
+    packer.summary.bytes = packer.out.bytes();
     Ok(packer.summary)
 }
 
@@ -188,7 +192,7 @@ struct OpenEntry {
 
 struct Packer<'a, 'o> {
     options: &'a PackOptions<'a>,
-    out: Output<'o>,
+    out: TarWriter<Output<'o>>,
     /// Archive path of the current entry; directories end in a slash.
     path: Vec<u8>,
     /// Device of the current root.
@@ -255,7 +259,7 @@ impl Packer<'_, '_> {
         name: &CString,
         file_type: FileType,
     ) -> Result<Option<OpenDirectory>, PackError> {
-        self.out.check_stop()?;
+        self.check_stop()?;
         if self.options.exclude_paths.is_some_and(|excluded| excluded.selects(&self.path)) {
             self.skip(SkipReason::Excluded);
             return Ok(None);
@@ -378,8 +382,7 @@ impl Packer<'_, '_> {
                 settled::read_settled(file).map_err(|error| PackError::read(&self.path, "read", error))?
         {
             self.write_header(file, &metadata, EntryKind::File, &[], &[])?;
-            self.out.write(&content)?;
-            return self.out.write_zeros(padding_bytes(metadata.size()));
+            return self.write_payload(&content);
         }
         self.write_file(file, metadata)?;
         self.report_changes(file, metadata)
@@ -457,7 +460,7 @@ impl Packer<'_, '_> {
         self.header.clear();
         write_sparse_header(&entry, regions, &mut self.header)
             .map_err(|error| PackError::Header { path: self.path.clone(), error })?;
-        self.out.write(&self.header)?;
+        self.out.write_all(&self.header).map_err(PackError::Write)?;
         self.summary.members += 1;
         Ok(())
     }
@@ -468,23 +471,38 @@ impl Packer<'_, '_> {
             // Only a hint, so errors do not matter.
             let _ = rustix::fs::fadvise(file, 0, None, Advice::Sequential);
         }
-        let mut stored = 0;
         for region in regions {
-            stored += region.bytes;
             let mut copied = 0;
             while copied < region.bytes {
-                match self.out.copy_from(file, region.offset + copied, region.bytes - copied) {
+                self.check_stop()?;
+                match self.out.write_with(|out| out.copy_from(file, region.offset + copied, region.bytes - copied)) {
                     Ok(0) => {
                         let actual = region.offset + copied;
                         return Err(PackError::Shrank { path: self.path.clone(), expected: size, actual });
                     }
                     Ok(bytes) => copied += bytes,
                     Err(CopyError::Read(error)) => return Err(PackError::read(&self.path, "read", error)),
-                    Err(CopyError::Write(error)) => return Err(error),
+                    Err(CopyError::Write(error)) => return Err(PackError::Write(error)),
                 }
             }
         }
-        self.out.write_zeros(padding_bytes(stored))
+        self.out.end_member().map_err(PackError::Write)
+    }
+
+    /// Writes content that is already in memory, and the padding.
+    fn write_payload(&mut self, content: &[u8]) -> Result<(), PackError> {
+        for piece in content.chunks(output::BUFFER_BYTES) {
+            self.check_stop()?;
+            self.out.write_all(piece).map_err(PackError::Write)?;
+        }
+        self.out.end_member().map_err(PackError::Write)
+    }
+
+    fn check_stop(&self) -> Result<(), PackError> {
+        match self.options.stop {
+            Some(stop) if stop.load(Ordering::Relaxed) => Err(PackError::Stopped),
+            _ => Ok(()),
+        }
     }
 
     /// Compares an open file or directory with its metadata `before` it was read.

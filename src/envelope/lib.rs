@@ -96,8 +96,8 @@ pub use mangled::{
     diagnose_missing_header, diagnose_zero_start, find_headers, quoted_log_line,
 };
 pub use openpgp::{
-    DetachedSignatures, MessageEncoding, MessageKey, MessageOutput, SignatureResult, WriteContent, detect_message,
-    has_secret_key, has_unknown_key, is_encrypted_message, message_starts, public_certificates,
+    DetachedSignatures, MessageEncoding, MessageKey, MessageOutput, PacketWriter, SignatureResult, WriteContent,
+    detect_message, has_secret_key, has_unknown_key, is_encrypted_message, message_starts, public_certificates,
 };
 pub use proof::Proof;
 pub use salvage::deflate::{BlockCodes, DEFLATE_WINDOW, DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY};

@@ -3,8 +3,8 @@
 use std::io::{self, BufWriter, Read as _, Write};
 
 use crate::folder::ExcludedPaths;
-use veritar_archive::tar::write::{end_marker_bytes, padding_bytes, write_header};
-use veritar_archive::{PackError, PackSummary};
+use veritar_archive::tar::write::write_header;
+use veritar_archive::{PackError, PackSummary, TarWriter};
 use veritar_core::{Entry, EntryKind, Timestamp};
 use veritar_io::{ArchivePath, SourceReader, StoredObject};
 
@@ -25,7 +25,7 @@ pub(crate) fn pack_objects(
     objects
         .retain(|(_, object)| !others.iter().any(|other| matches!(other, ArchivePath::Object(one) if one == object)));
     objects.retain(|(path, _)| !excluded.contains(path.as_bytes()));
-    let mut tar = Tar { out: BufWriter::with_capacity(256 << 10, out), bytes: 0, folder: Vec::new() };
+    let mut tar = Tar { out: TarWriter::new(BufWriter::with_capacity(256 << 10, out)), folder: Vec::new() };
     let size = |object: &StoredObject| object.info.as_ref().map_or(0, |info| info.bytes);
     let mut left = objects.as_slice();
     while let Some((first, after)) = left.split_first() {
@@ -55,15 +55,13 @@ pub(crate) fn pack_objects(
         }
         left = later;
     }
-    let end = usize::try_from(end_marker_bytes(tar.bytes)).unwrap_or_default();
-    tar.out.write_all(&vec![0; end]).and_then(|()| tar.out.flush()).map_err(PackError::Write)?;
+    tar.out.end_archive().and_then(|()| tar.out.flush()).map_err(PackError::Write)?;
     Ok(PackSummary::default())
 }
 
 /// A tar that is being written.
 struct Tar<'o> {
-    out: BufWriter<&'o mut dyn Write>,
-    bytes: u64,
+    out: TarWriter<BufWriter<&'o mut dyn Write>>,
     /// The last directory, with a slash at its end.
     folder: Vec<u8>,
 }
@@ -93,21 +91,15 @@ impl Tar<'_> {
     fn header(&mut self, fields: Entry<'_>) -> Result<(), PackError> {
         let mut header = Vec::new();
         write_header(&fields, &mut header).map_err(|error| PackError::Header { path: fields.path.to_vec(), error })?;
-        self.write(&header).map_err(PackError::Write)
+        self.out.write_all(&header).map_err(PackError::Write)
     }
 
     /// Copies exactly `size` bytes, because the header says so.
     fn content(&mut self, content: &mut dyn io::Read, size: u64) -> io::Result<()> {
-        let copied = io::copy(&mut content.take(size), &mut self.out)?;
+        let copied = self.out.write_with(|out| io::copy(&mut content.take(size), out))?;
         if copied < size {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        self.bytes = self.bytes.saturating_add(size);
-        self.write(&vec![0; padding_bytes(size)])
-    }
-
-    fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.bytes = self.bytes.saturating_add(bytes.len() as u64);
-        self.out.write_all(bytes)
+        self.out.end_member()
     }
 }

@@ -8,7 +8,6 @@ use veritar_core::EntryKind;
 
 use super::database::{DatabaseFile, DatabaseLimits, DatabaseSnapshot, SIDECARS, is_sqlite_file};
 use super::{OpenDirectory, PackError, Packer};
-use crate::tar::write::padding_bytes;
 
 impl Packer<'_, '_> {
     /// Returns the limits if this regular file is to be packed as a database.
@@ -78,7 +77,6 @@ impl Packer<'_, '_> {
 
         let size = content.len() as u64;
         self.write_header_with_size(&part.file, &part.metadata, size, EntryKind::File, &[], &[])?;
-        self.out.write(content)?;
-        self.out.write_zeros(padding_bytes(size))
+        self.write_payload(content)
     }
 }

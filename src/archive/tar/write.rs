@@ -8,18 +8,30 @@
 //! Everything that fits is written as ustar, the rest in a pax header, and files with holes in GNU sparse format 1.0:
 //! all readers agree on these. Fields that would be ambiguous are a [`HeaderError`]; nothing is shortened.
 
+use tar::{EntryType, Header};
 use thiserror::Error;
-use veritar_core::{Attribute, Entry, EntryKind, Limits, Timestamp, escaped_short, to_u64};
+use veritar_core::{Attribute, Entry, EntryKind, Limits, Region, Timestamp, escaped_short, to_u64};
 
 use super::extension::is_attribute_keyword;
 use super::header::BLOCK_BYTES;
-use veritar_core::Region;
 
 #[doc(inline)]
 pub use veritar_core::{HeaderFields, ToHeaderFields};
 
 /// Size of a record: twenty blocks, the default blocking factor of tar. An archive ends at a whole record.
 pub const RECORD_BYTES: u64 = 10_240;
+
+/// The largest number in a field of seven octal digits: owner, group and device numbers.
+const MAX_SHORT_NUMBER: u64 = 0o7_777_777;
+
+/// The largest number in a field of eleven octal digits: size and time.
+const MAX_LONG_NUMBER: u64 = 0o77_777_777_777;
+
+/// The size of the fields for the name and the link target.
+const NAME_BYTES: usize = 100;
+
+/// The longest owner or group name. POSIX requires them to end in a NUL, unlike the name and the link target.
+const OWNER_BYTES: usize = 31;
 
 /// Why a member cannot be written so that every reader understands it.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -100,7 +112,7 @@ pub fn write_sparse_header(entry: &Entry<'_>, regions: &[Region], out: &mut Vec<
     let payload_bytes = map.as_ref().map_or(entry.size, |map| map.stored);
     let size = map.as_ref().map_or(Some(payload_bytes), |map| payload_bytes.checked_add(to_u64(map.text.len())));
     let size = size.filter(|size| *size <= MAX_SIZE).ok_or(HeaderError::Number("size"))?;
-    let mut block = HeaderBlock::new(typeflag, entry.mode);
+
     let mut records = Vec::new();
     if map.is_some() {
         push_record(&mut records, b"GNU.sparse.major", b"1");
@@ -108,22 +120,33 @@ pub fn write_sparse_header(entry: &Entry<'_>, regions: &[Region], out: &mut Vec<
         push_record(&mut records, b"GNU.sparse.realsize", entry.size.to_string().as_bytes());
     }
     let placeholder = map.is_some().then(|| in_folder(entry.path, b"GNUSparseFile.0"));
-    block.path(entry.path, placeholder.as_deref(), &mut records)?;
-    block.text((157, 100), ("linkpath", "link target"), entry.link, &mut records)?;
-    block.number((124, 11), "size", size, &mut records);
-    block.number((108, 7), "uid", entry.uid, &mut records);
-    block.number((116, 7), "gid", entry.gid, &mut records);
-    block.time(entry.mtime, &mut records)?;
-    // POSIX requires these two to end in a NUL, unlike name and link target.
-    block.text((265, 31), ("uname", "owner name"), entry.uname, &mut records)?;
-    block.text((297, 31), ("gname", "group name"), entry.gname, &mut records)?;
+    let (prefix, name) = path_fields(entry.path, placeholder.as_deref(), &mut records)?;
+    let link = text_field(entry.link, NAME_BYTES, ("linkpath", "link target"), &mut records)?;
+
+    let mut header = new_header(typeflag, name, entry.mode);
+    header.set_size(number_field(size, MAX_LONG_NUMBER, "size", &mut records).unwrap_or(0));
+    // For readers without pax, an owner that does not exist is safer than root.
+    header.set_uid(number_field(entry.uid, MAX_SHORT_NUMBER, "uid", &mut records).unwrap_or(MAX_SHORT_NUMBER));
+    header.set_gid(number_field(entry.gid, MAX_SHORT_NUMBER, "gid", &mut records).unwrap_or(MAX_SHORT_NUMBER));
+    push_time(entry.mtime, &mut records)?;
+    header.set_mtime(time_field(entry.mtime).unwrap_or(0));
+
+    let uname = text_field(entry.uname, OWNER_BYTES, ("uname", "owner name"), &mut records)?;
+    let gname = text_field(entry.gname, OWNER_BYTES, ("gname", "group name"), &mut records)?;
     let (major, minor) = entry.device.unwrap_or_default();
-    if !block.octal(329, 7, major) || !block.octal(337, 7, minor) {
-        return Err(HeaderError::Number("device number"));
+    // The setters of the `tar` crate would rewrite or refuse texts that a repair must keep.
+    if let Some(ustar) = header.as_ustar_mut() {
+        fill(&mut ustar.prefix, prefix);
+        fill(&mut ustar.linkname, link);
+        fill(&mut ustar.uname, uname);
+        fill(&mut ustar.gname, gname);
+        ustar.set_device_major(device_field(major)?);
+        ustar.set_device_minor(device_field(minor)?);
     }
+
     push_attributes(entry.attributes, &mut records)?;
     write_pax_header(entry, &records, out)?;
-    out.extend_from_slice(&block.with_checksum());
+    push_header(header, out);
     if let Some(map) = map {
         out.extend_from_slice(&map.text);
     }
@@ -135,27 +158,20 @@ pub fn write_sparse_header(entry: &Entry<'_>, regions: &[Region], out: &mut Vec<
 pub fn write_salvage_mark(text: &str, out: &mut Vec<u8>) {
     let mut records = Vec::new();
     push_record(&mut records, b"comment", [super::extension::SALVAGED_COMMENT, text].concat().as_bytes());
-    let mut block = HeaderBlock::new(b'g', 0o644);
-    block.put(0, b"pax_global_header");
-    for (offset, digits, number) in [(108, 7, 0), (116, 7, 0), (124, 11, to_u64(records.len())), (136, 11, 0)] {
-        block.octal(offset, digits, number);
-    }
-    out.extend_from_slice(&block.with_checksum());
-    out.extend_from_slice(&records);
-    pad_to_block(out);
+    push_extension(new_header(EntryType::XGlobalHeader, b"pax_global_header", 0o644), &records, out);
 }
 
 /// Checks the entry for contradictions and against the parser's limits, and returns the typeflag.
-fn check(entry: &Entry<'_>, regions: &[Region]) -> Result<u8, HeaderError> {
+fn check(entry: &Entry<'_>, regions: &[Region]) -> Result<EntryType, HeaderError> {
     let typeflag = match entry.kind {
-        EntryKind::File | EntryKind::Sparse => b'0',
-        EntryKind::Hardlink => b'1',
-        EntryKind::Symlink => b'2',
-        EntryKind::Character => b'3',
-        EntryKind::Block => b'4',
-        EntryKind::Directory => b'5',
-        EntryKind::Fifo => b'6',
-        EntryKind::Contiguous => b'7',
+        EntryKind::File | EntryKind::Sparse => EntryType::Regular,
+        EntryKind::Hardlink => EntryType::Link,
+        EntryKind::Symlink => EntryType::Symlink,
+        EntryKind::Character => EntryType::Char,
+        EntryKind::Block => EntryType::Block,
+        EntryKind::Directory => EntryType::Directory,
+        EntryKind::Fifo => EntryType::Fifo,
+        EntryKind::Contiguous => EntryType::Continuous,
         EntryKind::Other => return Err(HeaderError::Kind(entry.kind)),
     };
     if entry.path.is_empty() {
@@ -264,20 +280,10 @@ fn write_pax_header(entry: &Entry<'_>, records: &[u8], out: &mut Vec<u8>) -> Res
     if wanted > limit {
         return Err(HeaderError::Limit("extension-bytes", limit, wanted));
     }
-    let mut block = HeaderBlock::new(b'x', 0o644);
-    let name = in_folder(entry.path, b"PaxHeaders");
-    block.put(0, name.get(..100).unwrap_or(&name));
-    block.octal(124, 11, wanted);
+    let mut header = new_header(EntryType::XHeader, &in_folder(entry.path, b"PaxHeaders"), 0o644);
     // Readers without pax extract this header as a file, with the time of the member.
-    let seconds = u64::try_from(entry.mtime.seconds).unwrap_or(0);
-    if !block.octal(136, 11, seconds) {
-        block.octal(136, 11, 0);
-    }
-    block.octal(108, 7, 0);
-    block.octal(116, 7, 0);
-    out.extend_from_slice(&block.with_checksum());
-    out.extend_from_slice(records);
-    pad_to_block(out);
+    header.set_mtime(time_field(entry.mtime).unwrap_or(0));
+    push_extension(header, records, out);
     Ok(())
 }
 
@@ -294,117 +300,110 @@ fn push_record(records: &mut Vec<u8>, keyword: &[u8], value: &[u8]) {
     }
 }
 
-/// A header block that is being filled.
-struct HeaderBlock([u8; BLOCK_BYTES]);
+/// A ustar header that belongs to root, with as much of `name` as fits.
+fn new_header(typeflag: EntryType, name: &[u8], mode: u32) -> Header {
+    let mut header = Header::new_ustar();
+    fill(&mut header.as_old_mut().name, name);
+    header.set_entry_type(typeflag);
+    header.set_mode(mode);
+    header.set_uid(0);
+    header.set_gid(0);
+    header
+}
 
-impl HeaderBlock {
-    fn new(typeflag: u8, mode: u32) -> Self {
-        let mut block = Self([0; BLOCK_BYTES]);
-        block.octal(100, 7, u64::from(mode));
-        block.put(156, &[typeflag]);
-        block.put(257, b"ustar\x0000");
-        block
-    }
+/// Copies as much of `text` as fits into `field`.
+fn fill(field: &mut [u8], text: &[u8]) {
+    field.iter_mut().zip(text).for_each(|(to, from)| *to = *from);
+}
 
-    fn put(&mut self, at: usize, bytes: &[u8]) {
-        if let Some(field) = at.checked_add(bytes.len()).and_then(|end| self.0.get_mut(at..end)) {
-            field.copy_from_slice(bytes);
-        }
-    }
+fn push_header(mut header: Header, out: &mut Vec<u8>) {
+    header.set_cksum();
+    out.extend_from_slice(header.as_bytes());
+}
 
-    /// Writes a number with this many octal digits. Returns false, and writes nothing, if they are too few.
-    fn octal(&mut self, at: usize, digits: usize, value: u64) -> bool {
-        let mut rest = value;
-        let mut text = [0; 12];
-        let Some(field) = text.get_mut(..digits) else { return false };
-        for digit in field.iter_mut().rev() {
-            *digit = b'0' | u8::try_from(rest & 7).unwrap_or(0);
-            rest >>= 3;
-        }
-        if rest == 0 {
-            self.put(at, text.get(..digits).unwrap_or_default());
-        }
-        rest == 0
-    }
+/// Appends a header whose payload is pax records.
+fn push_extension(mut header: Header, records: &[u8], out: &mut Vec<u8>) {
+    header.set_size(to_u64(records.len()));
+    push_header(header, out);
+    out.extend_from_slice(records);
+    pad_to_block(out);
+}
 
-    /// Writes a number to its field, or to a pax record if it is too large. The field of an ID then gets its highest
-    /// value: for readers without pax, an owner that does not exist is safer than root.
-    fn number(&mut self, (at, digits): (usize, usize), keyword: &str, value: u64, records: &mut Vec<u8>) {
-        if !self.octal(at, digits, value) {
-            push_record(records, keyword.as_bytes(), value.to_string().as_bytes());
-            self.octal(at, digits, if keyword == "size" { 0 } else { 0o7_777_777 });
-        }
+/// Returns the number if it fits its field, and otherwise appends a pax record. The `tar` crate would write a larger
+/// number in base 256, which not all readers understand.
+fn number_field(value: u64, max: u64, keyword: &str, records: &mut Vec<u8>) -> Option<u64> {
+    if value <= max {
+        return Some(value);
     }
+    push_record(records, keyword.as_bytes(), value.to_string().as_bytes());
+    None
+}
 
-    fn time(&mut self, time: Timestamp, records: &mut Vec<u8>) -> Result<(), HeaderError> {
-        const SECOND: u32 = 1_000_000_000;
-        // Nanoseconds count forwards, but the decimal fraction of a negative time counts backwards.
-        let (seconds, fraction, sign) = match (time.seconds < 0, time.nanoseconds) {
-            (true, 0) => (time.seconds.unsigned_abs(), 0, "-"),
-            (true, part) => (time.seconds.unsigned_abs().saturating_sub(1), SECOND.saturating_sub(part), "-"),
-            (false, part) => (time.seconds.unsigned_abs(), part, ""),
-        };
-        if time.nanoseconds >= SECOND || i64::try_from(seconds).is_err() {
-            return Err(HeaderError::Number("time"));
-        }
-        let fits = sign.is_empty() && self.octal(136, 11, seconds);
-        if !fits {
-            self.octal(136, 11, 0);
-        }
-        if fraction > 0 {
-            let text = format!("{sign}{seconds}.{fraction:09}");
-            push_record(records, b"mtime", text.trim_end_matches('0').as_bytes());
-        } else if !fits {
-            push_record(records, b"mtime", format!("{sign}{seconds}").as_bytes());
-        }
-        Ok(())
-    }
+/// Device numbers have no pax record, so they must fit their fields.
+fn device_field(number: u64) -> Result<u32, HeaderError> {
+    u32::try_from(number).ok().filter(|_| number <= MAX_SHORT_NUMBER).ok_or(HeaderError::Number("device number"))
+}
 
-    /// Writes a text to its field, and to a pax record if it is too long or not ASCII. `name` is its name in an error.
-    fn text(
-        &mut self,
-        (at, bytes): (usize, usize),
-        (keyword, name): (&str, &'static str),
-        text: &[u8],
-        records: &mut Vec<u8>,
-    ) -> Result<(), HeaderError> {
-        self.put(at, text.get(..bytes).unwrap_or(text));
-        if needs_record(text, text.len() <= bytes, name)? {
-            push_record(records, keyword.as_bytes(), text);
-        }
-        Ok(())
-    }
+/// The whole seconds of a time, if they fit their field.
+fn time_field(time: Timestamp) -> Option<u64> {
+    u64::try_from(time.seconds).ok().filter(|seconds| *seconds <= MAX_LONG_NUMBER)
+}
 
-    /// Writes the path to the name and prefix fields, or to a pax record. For a sparse file, the fields get a
-    /// `placeholder`.
-    fn path(&mut self, path: &[u8], placeholder: Option<&[u8]>, records: &mut Vec<u8>) -> Result<(), HeaderError> {
-        let split = split_prefix(path);
-        let mut needs_record = needs_record(path, split.is_some(), "name")?;
-        // pax requires UTF-8, so other names of sparse files stay in the fields.
-        if placeholder.is_some() && std::str::from_utf8(path).is_ok() {
-            needs_record = true;
-        }
-        match (placeholder.filter(|_| needs_record), split) {
-            (Some(placeholder), _) => self.put(0, placeholder.get(..100).unwrap_or(placeholder)),
-            (None, Some((prefix, name))) => {
-                self.put(0, name);
-                self.put(345, prefix);
-            }
-            (None, None) => self.put(0, path.get(..100).unwrap_or(path)),
-        }
-        if needs_record {
-            push_record(records, if placeholder.is_some() { b"GNU.sparse.name" } else { b"path" }, path);
-        }
-        Ok(())
+/// Appends a pax record if the time has a fraction or does not fit its field.
+fn push_time(time: Timestamp, records: &mut Vec<u8>) -> Result<(), HeaderError> {
+    const SECOND: u32 = 1_000_000_000;
+    // Nanoseconds count forwards, but the decimal fraction of a negative time counts backwards.
+    let (seconds, fraction, sign) = match (time.seconds < 0, time.nanoseconds) {
+        (true, 0) => (time.seconds.unsigned_abs(), 0, "-"),
+        (true, part) => (time.seconds.unsigned_abs().saturating_sub(1), SECOND.saturating_sub(part), "-"),
+        (false, part) => (time.seconds.unsigned_abs(), part, ""),
+    };
+    if time.nanoseconds >= SECOND || i64::try_from(seconds).is_err() {
+        return Err(HeaderError::Number("time"));
     }
+    if fraction > 0 {
+        let text = format!("{sign}{seconds}.{fraction:09}");
+        push_record(records, b"mtime", text.trim_end_matches('0').as_bytes());
+    } else if time_field(time).is_none() {
+        push_record(records, b"mtime", format!("{sign}{seconds}").as_bytes());
+    }
+    Ok(())
+}
 
-    fn with_checksum(mut self) -> [u8; BLOCK_BYTES] {
-        self.put(148, b"        ");
-        let sum = self.0.iter().fold(0_u64, |sum, byte| sum.saturating_add(u64::from(*byte)));
-        self.octal(148, 6, sum);
-        self.put(154, b"\0 ");
-        self.0
+/// Returns the part of a text that fits its field, and appends a pax record if the text is too long or not ASCII.
+/// `name` is what an error calls the field.
+fn text_field<'t>(
+    text: &'t [u8],
+    field_bytes: usize,
+    (keyword, name): (&str, &'static str),
+    records: &mut Vec<u8>,
+) -> Result<&'t [u8], HeaderError> {
+    if needs_record(text, text.len() <= field_bytes, name)? {
+        push_record(records, keyword.as_bytes(), text);
     }
+    Ok(text.get(..field_bytes).unwrap_or(text))
+}
+
+/// Returns the texts for the prefix and name fields, and appends a pax record if they cannot hold the path. For a
+/// sparse file, the fields get a `placeholder`.
+fn path_fields<'p>(
+    path: &'p [u8],
+    placeholder: Option<&'p [u8]>,
+    records: &mut Vec<u8>,
+) -> Result<(&'p [u8], &'p [u8]), HeaderError> {
+    let split = split_prefix(path);
+    let needs_record = needs_record(path, split.is_some(), "name")?;
+    // pax requires UTF-8, so other names of sparse files stay in the fields.
+    if let Some(placeholder) = placeholder
+        && std::str::from_utf8(path).is_ok()
+    {
+        push_record(records, b"GNU.sparse.name", path);
+        return Ok((&[], placeholder));
+    }
+    if needs_record {
+        push_record(records, b"path", path);
+    }
+    Ok(split.unwrap_or((&[], path)))
 }
 
 /// Whether a text needs a pax record. Anything but ASCII does, because ustar fields have no defined charset.
@@ -419,7 +418,6 @@ fn needs_record(text: &[u8], fits: bool, name: &'static str) -> Result<bool, Hea
 
 /// Splits a path at a slash so that both parts fit the prefix and name fields, if possible.
 fn split_prefix(path: &[u8]) -> Option<(&[u8], &[u8])> {
-    const NAME_BYTES: usize = 100;
     const PREFIX_BYTES: usize = 155;
     let Some(excess) = path.len().checked_sub(NAME_BYTES).filter(|excess| *excess > 0) else {
         return Some((&[], path));

@@ -15,7 +15,7 @@ use super::damaged_armor::is_armored;
 use super::encrypted::IMPLICIT_SKESK;
 use super::message_key::MessageKey;
 use super::packet::tag;
-use super::parts::PART;
+use super::packet_writer::PacketWriter;
 
 /// As gpg writes them. After damage, less is lost of short parts.
 const PART_POWER: u8 = 13;
@@ -85,7 +85,7 @@ impl MessageKey {
                 (chunks, bytes) = (chunks.saturating_add(1), bytes.saturating_add(to_u64(chunk.len())));
                 Ok(())
             };
-            let last = in_pieces(aead.chunk_bytes, &[], content, &mut write_chunk)?;
+            let last = in_pieces(aead.chunk_bytes, content, &mut write_chunk)?;
             write_chunk(&last)?;
             out.write_all(&cipher.seal(chunks, Some(bytes), &[]).map_err(io_error)?)
         })
@@ -94,21 +94,20 @@ impl MessageKey {
 
 /// Writes a packet whose body is `start` and `content`.
 fn write_packet(tag: u8, start: &[u8], out: MessageOutput<'_>, content: WriteContent<'_>) -> io::Result<()> {
-    out.write_all(&[0xC0 | tag])?;
-    let mut write_part = |part: &[u8]| out.write_all(&[PART | PART_POWER]).and_then(|()| out.write_all(part));
-    let last = in_pieces(1 << PART_POWER, start, content, &mut write_part)?;
-    let length = u32::try_from(last.len()).map_err(io::Error::other)?;
-    out.write_all(&[&[0xFF], &length.to_be_bytes()[..], &last].concat())
+    let mut packet = PacketWriter::new(out, tag, PART_POWER);
+    packet.write_all(start)?;
+    content(&mut packet)?;
+    packet.finish()?;
+    Ok(())
 }
 
-/// Passes `start` and `content` to `full` in pieces of `bytes`, and returns the last piece.
+/// Passes `content` to `full` in pieces of `bytes`, and returns the last piece.
 fn in_pieces(
     bytes: usize,
-    start: &[u8],
     content: WriteContent<'_>,
     full: &mut (dyn FnMut(&[u8]) -> io::Result<()> + Send + Sync),
 ) -> io::Result<Vec<u8>> {
-    let mut pieces = Pieces { bytes, held: start.to_vec(), full };
+    let mut pieces = Pieces { bytes, held: Vec::new(), full };
     content(&mut pieces)?;
     Ok(pieces.held)
 }

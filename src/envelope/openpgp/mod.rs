@@ -20,7 +20,8 @@
 //! damaged_chunks          decrypts the AEAD chunks after a damaged one
 //! message_key             finds the key of a damaged message, and decrypts it
 //! message_starts          finds further messages in a file
-//! encrypt                 writes a new message with that key
+//! packet_writer           writes a packet in parts
+//! encrypt                 writes a new message with the key of a damaged one
 //! ```
 //!
 //! Content is handed out before the integrity check at the end of the message. Only after it has passed is the layer
@@ -53,6 +54,7 @@ mod damaged_armor;
 mod damaged_chunks;
 mod message_key;
 mod message_starts;
+mod packet_writer;
 mod encrypt;
 
 pub(crate) use damaged_armor::{is_armored, without_armor};
@@ -61,6 +63,7 @@ pub use key_search::has_secret_key;
 pub use message_key::MessageKey;
 pub use message_starts::message_starts;
 pub(crate) use message_starts::{session_keys_bytes, starts_encrypted_message};
+pub use packet_writer::PacketWriter;
 pub use signature::{DetachedSignatures, SignatureResult, has_unknown_key, public_certificates};
 pub(crate) use sniff::describe_non_message;
 pub use sniff::{MessageEncoding, detect_message, is_encrypted_message};

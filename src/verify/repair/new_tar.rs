@@ -6,13 +6,13 @@
 use std::io::{self, Write};
 use std::ops::{ControlFlow, Range};
 
-use veritar_archive::tar::write::{end_marker_bytes, padding_bytes, write_salvage_mark, write_sparse_header};
+use veritar_archive::tar::write::{write_salvage_mark, write_sparse_header};
 use veritar_archive::tar::{RawHeader, Region};
-use veritar_archive::{MemberAction, SQL_HEAD_BYTES, Segment, SingleFile, Sink};
+use veritar_archive::{MemberAction, SQL_HEAD_BYTES, Segment, SingleFile, Sink, TarWriter};
 use veritar_core::code::Severity;
 use veritar_core::{Condition, Entry, EntryKind, Finding};
 use veritar_envelope::SalvagedArchive;
-use veritar_io::{Chunk, Scratch, zeros};
+use veritar_io::{Chunk, Scratch};
 
 use super::assessment::{AssessedMember, Assessment, Certainty};
 use super::survey::walk_content;
@@ -78,8 +78,7 @@ pub fn write_salvaged_tar(
     let mut tar = NewTar {
         input,
         assessed: assessment.members.iter(),
-        out,
-        bytes: 0,
+        out: TarWriter::new(out),
         error: None,
         found: Vec::new(),
         headers: None,
@@ -101,8 +100,11 @@ pub fn write_salvaged_tar(
     if assessment.has_gap_at_end {
         tar.add_gap();
     }
-    zeros(end_marker_bytes(tar.bytes)).for_each(|zeros| tar.write(&zeros));
-    tar.error.map_or(Ok(tar.found), Err)
+    if let Some(error) = tar.error {
+        return Err(error);
+    }
+    tar.out.end_archive()?;
+    Ok(tar.found)
 }
 
 /// Describes content that is no archive as one member.
@@ -127,8 +129,7 @@ struct NewTar<'a> {
     input: &'a [u8],
     /// The conclusions about the members that have not ended yet.
     assessed: std::slice::Iter<'a, AssessedMember>,
-    out: &'a mut dyn Write,
-    bytes: u64,
+    out: TarWriter<&'a mut dyn Write>,
     /// After an error, nothing more is written.
     error: Option<io::Error>,
     found: Vec<Recovered>,
@@ -161,7 +162,6 @@ impl<'a> NewTar<'a> {
 
     fn write(&mut self, bytes: &[u8]) {
         self.error = self.error.take().or_else(|| self.out.write_all(bytes).err());
-        self.bytes += bytes.len() as u64;
     }
 
     fn add_gap(&mut self) {
@@ -264,7 +264,7 @@ impl Sink for NewTar<'_> {
             self.add_gap();
             return ControlFlow::Continue(());
         }
-        self.write(&[0; 512][..padding_bytes(self.bytes)]);
+        self.error = self.error.take().or_else(|| self.out.end_member().err());
 
         let [path, ..] = member.texts;
         let (path, original_path) = match assessed.renaming.path.clone() {
