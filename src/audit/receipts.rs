@@ -1,13 +1,12 @@
 //! Reads what the receipts beside archives say about the backups: their series, and the cluster and host they come from.
 
 use std::collections::BTreeMap;
-use std::panic::resume_unwind;
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use veritar_backup::{SeriesPosition, in_order};
 use veritar_core::{decode_text, parent_path_str};
-use veritar_io::ArchivePath;
+use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::RECORD_BYTES;
 use veritar_verify::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions};
 
@@ -29,12 +28,7 @@ fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
 
 /// The receipts of several archives. Their series are those that people have decided on.
 pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
-    let share = archives.len().div_ceil(PARALLEL_REQUESTS).max(1);
-    let receipts: Vec<Option<Receipt>> = std::thread::scope(|scope| {
-        let read = |archives: &[ArchivePath]| archives.iter().map(read_receipt).collect::<Vec<_>>();
-        let threads: Vec<_> = archives.chunks(share).map(|archives| scope.spawn(move || read(archives))).collect();
-        threads.into_iter().flat_map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
-    });
+    let receipts = map_in_parallel(archives, PARALLEL_REQUESTS, read_receipt);
     let mut by_folder = BTreeMap::<String, Vec<(usize, &Receipt)>>::new();
     for (index, (archive, receipt)) in archives.iter().zip(&receipts).enumerate() {
         let name = archive.name();

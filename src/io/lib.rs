@@ -37,17 +37,20 @@
 //! - A [`StoredObject`] keeps the listing in which it was found, so that asking for a missing sidecar file needs no request. If
 //!   the object has been replaced since the listing, the object and its sidecar files are requested again.
 
+mod parallel;
 mod path;
 mod source;
 #[cfg(feature = "tls")]
 mod tls;
 
+pub use parallel::map_in_parallel;
 pub use path::{ArchivePath, Child, StoredObject, add_times, add_times_if_there, file_version, read_up_to};
 pub use source::{
-    BackgroundFold, BufferPool, BufferedSource, CHUNK_BYTES, Chunk, ChunkStream, MemorySource, Object, ObjectInfo,
-    ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer, ReadAhead, ReadAt, ReaderStream, STORE_WARNINGS, Scratch,
-    SizedFile, Source, SourceReader, SplitSource, Upload, WARM_PIECE_BYTES, for_each_warm_piece, leading_zeros,
-    modified_time, open_file, prefetch, prefetch_next_piece, touch_pages, whole_content, zeros,
+    BackgroundFold, BufferPool, BufferedSource, CHUNK_BYTES, Chunk, ChunkSender, ChunkStream, MemorySource, Object,
+    ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer, ReadAhead, ReadAt, ReaderStream, STORE_WARNINGS,
+    Scratch, SizedFile, Source, SourceReader, SplitSource, Upload, WARM_PIECE_BYTES, chunk_channel,
+    for_each_warm_piece, leading_zeros, modified_time, open_file, prefetch, prefetch_next_piece, touch_pages,
+    whole_content, zeros,
 };
 #[cfg(feature = "tls")]
 pub use tls::tls_provider;

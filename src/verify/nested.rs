@@ -10,7 +10,7 @@
 use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
@@ -18,7 +18,7 @@ use veritar_archive::{MemberAction, Sink};
 use veritar_core::{
     Entry, Finding, Limits, Location, SecretProvider, code, composed, escaped, escaped_short, normalized,
 };
-use veritar_io::{BufferedSource, Chunk, ChunkStream, touch_pages, zeros};
+use veritar_io::{BufferedSource, Chunk, touch_pages, zeros};
 use veritar_rule::PathWatch;
 
 use crate::archive::Archive;
@@ -112,7 +112,7 @@ impl OuterArchives {
             if !is_readable {
                 return Ok((None, Self(readings)));
             }
-            archive = Archive::inside(&name, member, Box::new(BufferedSource::new(MemberFeed(receiver))));
+            archive = Archive::inside(&name, member, Box::new(BufferedSource::new(receiver)));
         }
         Ok((Some(archive), Self(readings)))
     }
@@ -287,14 +287,5 @@ impl Sink for MemberExtractor {
             self.sender = None;
         }
         ControlFlow::Continue(())
-    }
-}
-
-/// The content of the member, on the side of the inner archive.
-pub(crate) struct MemberFeed(pub(crate) Receiver<Bytes>);
-
-impl ChunkStream for MemberFeed {
-    fn next(&mut self) -> io::Result<Option<Bytes>> {
-        Ok(self.0.recv().ok())
     }
 }

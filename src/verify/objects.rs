@@ -6,7 +6,7 @@ use crate::folder::ExcludedPaths;
 use veritar_archive::tar::write::write_header;
 use veritar_archive::{PackError, PackSummary, TarWriter};
 use veritar_core::{Entry, EntryKind, Timestamp};
-use veritar_io::{ArchivePath, SourceReader, StoredObject};
+use veritar_io::{ArchivePath, SourceReader, StoredObject, map_in_parallel};
 
 /// Objects up to this size are read several at a time: most of the time, they wait for an answer.
 const SMALL_BYTES: u64 = 1 << 20;
@@ -43,11 +43,7 @@ pub(crate) fn pack_objects(
             let mut content = Vec::new();
             SourceReader(object.open().0?.open().source).read_to_end(&mut content).map(|_| content)
         };
-        let contents: Vec<io::Result<Vec<u8>>> = std::thread::scope(|scope| {
-            let threads: Vec<_> = now.iter().map(|(_, object)| scope.spawn(move || read(object))).collect();
-            let failed = |_| Err(io::Error::other("reading panicked; please report this"));
-            threads.into_iter().map(|thread| thread.join().unwrap_or_else(failed)).collect()
-        });
+        let contents = map_in_parallel(now, SMALL_AT_A_TIME, |(_, object)| read(object));
         for ((path, object), content) in now.iter().zip(contents) {
             let content = content.map_err(|error| read_error(path, error))?;
             tar.begin(prefix, path, object)?;

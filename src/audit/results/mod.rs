@@ -13,14 +13,13 @@ mod storage;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
-use std::panic::resume_unwind;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use veritar_core::hex;
-use veritar_io::ArchivePath;
+use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
 use veritar_verify::{FolderChecksums, FoundArchives, VerifyOptions};
 
@@ -252,14 +251,7 @@ impl Results {
     }
 
     fn read_reports(&self, archives: &[ArchivePath]) -> Vec<ArchiveRecord> {
-        let share = archives.len().div_ceil(PARALLEL_REQUESTS).max(1);
-        std::thread::scope(|scope| {
-            let read =
-                |archives: &[ArchivePath]| archives.iter().map(|archive| self.report(archive)).collect::<Vec<_>>();
-            let threads: Vec<_> = archives.chunks(share).map(|archives| scope.spawn(move || read(archives))).collect();
-            let reports = threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)));
-            reports.flatten().collect()
-        })
+        map_in_parallel(archives, PARALLEL_REQUESTS, |archive| self.report(archive))
     }
 
     fn report(&self, archive: &ArchivePath) -> ArchiveRecord {

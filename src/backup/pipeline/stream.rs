@@ -8,12 +8,10 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use bytes::Bytes;
 use veritar_archive::PackError;
 use veritar_core::SecretProvider;
-use veritar_io::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer};
+use veritar_io::{BufferedSource, ChunkSender, chunk_channel};
 use veritar_verify::document::VerifiedBytes;
 use veritar_verify::{Archive, Outcome, VerifyOptions, verify};
 
@@ -54,7 +52,7 @@ pub(super) fn stream(
     secrets: &mut dyn SecretProvider,
     write_archive: impl FnOnce(&mut dyn Write) -> Result<ProductReport, BackupError>,
 ) -> StreamResult {
-    let (sender, receiver) = chunk_queue();
+    let (sender, receiver) = chunk_channel(MAX_QUEUED_CHUNKS);
     let archive = Archive::from_source(options.name, Box::new(BufferedSource::new(receiver)))
         .with_backup_time(options.created.as_second())
         .encrypted_later(options.verified == VerifiedBytes::BeforeEncryption);
@@ -163,55 +161,5 @@ impl<W: Write> Write for Tee<W> {
 
     fn flush(&mut self) -> io::Result<()> {
         self.out.flush()
-    }
-}
-
-/// Collects bytes into chunks for the verifier.
-struct ChunkSender {
-    pool: BufferPool,
-    buffer: PooledBuffer,
-    /// `None` once the verifier has ended, because it found enough or panicked; its thread has the result.
-    queue: Option<SyncSender<Bytes>>,
-}
-
-struct ChunkReceiver(Receiver<Bytes>);
-
-fn chunk_queue() -> (ChunkSender, ChunkReceiver) {
-    let (sender, receiver) = sync_channel(MAX_QUEUED_CHUNKS);
-    let pool = BufferPool::new(CHUNK_BYTES);
-    (ChunkSender { buffer: pool.buffer(), pool, queue: Some(sender) }, ChunkReceiver(receiver))
-}
-
-impl ChunkSender {
-    fn push(&mut self, bytes: &[u8]) {
-        let mut left = bytes;
-        while !left.is_empty() && self.queue.is_some() {
-            let free = self.buffer.free();
-            let (now, later) = left.split_at(left.len().min(free.len()));
-            free[..now.len()].copy_from_slice(now);
-            self.buffer.advance(now.len());
-            left = later;
-            if self.buffer.free().is_empty() {
-                self.send();
-            }
-        }
-    }
-
-    fn send(&mut self) {
-        let filled = std::mem::replace(&mut self.buffer, self.pool.buffer());
-        if filled.used() > 0 && self.queue.as_ref().is_some_and(|queue| queue.send(filled.freeze()).is_err()) {
-            self.queue = None;
-        }
-    }
-
-    /// Sends the last chunk. Dropping the queue ends the verifier's input.
-    fn finish(mut self) {
-        self.send();
-    }
-}
-
-impl ChunkStream for ChunkReceiver {
-    fn next(&mut self) -> io::Result<Option<Bytes>> {
-        Ok(self.0.recv().ok())
     }
 }

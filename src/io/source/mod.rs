@@ -4,6 +4,7 @@
 //! only real input errors are errors.
 
 mod background_fold;
+mod channel;
 mod chunk;
 mod file;
 mod guarded_map;
@@ -17,6 +18,7 @@ mod stream;
 mod warm_pieces;
 
 pub use background_fold::BackgroundFold;
+pub use channel::{ChunkSender, chunk_channel};
 pub use chunk::{BufferPool, BufferedSource, Chunk, ChunkStream, PooledBuffer, leading_zeros, zeros};
 pub(crate) use file::OpenFile;
 pub use file::{modified_time, open_file};

@@ -174,7 +174,7 @@ impl LayerReader {
         let gzip_threads = if self.size > LARGE_BYTES { self.threads } else { 1 };
         let (limits, unfinished) = (self.limits.clone(), Unfinished(Arc::clone(&self.layer)));
         let unpack = move || {
-            let content = unpack(Queue(receiver), &limits, gzip_threads);
+            let content = unpack(receiver, &limits, gzip_threads);
             let _ = unfinished.0.0.set(content);
             drop(place);
         };
@@ -186,7 +186,7 @@ impl LayerReader {
 
     pub(crate) fn finish(mut self) -> Arc<UnpackedLayer> {
         if self.queue.is_none() && !self.is_refused() {
-            let _ = self.layer.0.set(unpack(Queue(once(self.start)), &self.limits, 1));
+            let _ = self.layer.0.set(unpack(once(self.start), &self.limits, 1));
         }
         self.queue = None;
         if self.threads == 1 {
@@ -202,9 +202,7 @@ impl LayerReader {
 /// A queue with only this content.
 fn once(content: Vec<u8>) -> Receiver<Bytes> {
     let (sender, receiver) = sync_channel(1);
-    if !content.is_empty() {
-        let _ = sender.send(content.into());
-    }
+    let _ = sender.send(content.into());
     receiver
 }
 
@@ -241,15 +239,6 @@ impl Drop for Place {
     }
 }
 
-struct Queue(Receiver<Bytes>);
-
-impl ChunkStream for Queue {
-    fn next(&mut self) -> io::Result<Option<Bytes>> {
-        // The start is empty if the first piece was large.
-        Ok(self.0.iter().find(|bytes| !bytes.is_empty()))
-    }
-}
-
 /// The decompressed content, hashed while it is read.
 struct Hashed {
     layer: Box<dyn Layer>,
@@ -271,7 +260,7 @@ impl ChunkStream for Hashed {
     }
 }
 
-fn unpack(queue: Queue, limits: &Limits, threads: usize) -> LayerContent {
+fn unpack(queue: Receiver<Bytes>, limits: &Limits, threads: usize) -> LayerContent {
     if limits.nested_archives == 0 {
         return LayerContent::unread("raise --limit nested-archives=1".to_owned());
     }
@@ -301,7 +290,7 @@ fn unpack(queue: Queue, limits: &Limits, threads: usize) -> LayerContent {
 
 /// Reads a layer to its end, with what is around its tar.
 fn read(
-    queue: Queue,
+    queue: Receiver<Bytes>,
     limits: &Limits,
     threads: usize,
     contents: &mut LayerMembers,

@@ -12,7 +12,7 @@ use std::time::SystemTime;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use veritar_io::ArchivePath;
+use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_probe::BackupPart;
 
 use crate::compare::{ChecksumList, ChecksumScope, Record};
@@ -144,10 +144,7 @@ fn read_files(
         found.iter().filter_map(read).collect()
     } else {
         // A store takes its time for each, also for those that are not there.
-        std::thread::scope(|scope| {
-            let threads: Vec<_> = found.iter().map(|file| scope.spawn(move || read(file))).collect();
-            threads.into_iter().filter_map(|thread| thread.join().ok().flatten()).collect()
-        })
+        map_in_parallel(&found, found.len(), read).into_iter().flatten().collect()
     };
     // One digest is enough.
     if records.iter().any(|record| !record.digests().is_empty()) {
