@@ -64,6 +64,7 @@ mod bomb_guard;
 mod bzip2;
 mod codec;
 mod compress;
+mod deflate_blocks;
 mod frames;
 mod gzip;
 mod inflater;

@@ -49,6 +49,7 @@ mod catalog;
 mod checksums;
 mod content_buffer;
 mod content_results;
+mod crc32c;
 mod digest;
 mod docker_inspect;
 mod duplicity;

@@ -12,6 +12,7 @@ use std::io;
 use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
+use crc_fast::{CrcParams, Digest};
 use veritar_core::{code, to_u64};
 use veritar_io::CHUNK_BYTES;
 
@@ -39,8 +40,6 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(&STANDARD, NO_PAD.with_decode
 
 /// Bytes kept of trailing text, to identify it.
 const MAX_TRAILING_BYTES: usize = 512;
-
-const CRC_START: u32 = 0x00b7_04ce;
 
 /// Whether `head`, the first bytes of a stream, contains the start of an armored message, after text at most.
 pub(super) fn is_armored_message(head: &[u8]) -> bool {
@@ -83,7 +82,7 @@ pub(super) struct ArmorReader {
     /// Base64 digits of an incomplete group.
     digits: Vec<u8>,
     at_line_start: bool,
-    crc: u32,
+    crc: Crc24,
     expected_crc: Option<u32>,
     has_no_checksum: bool,
     trailing: Option<(u64, Vec<u8>)>,
@@ -110,7 +109,7 @@ impl ArmorReader {
             line_offset: 0,
             digits: Vec::new(),
             at_line_start: true,
-            crc: CRC_START,
+            crc: Crc24::new(),
             expected_crc: None,
             has_no_checksum: false,
             trailing: None,
@@ -120,7 +119,8 @@ impl ArmorReader {
 
     /// Returns the layer, and the notes on its text; they are complete once the text was read to its end.
     pub(super) fn into_parts(self) -> (Box<dyn Layer>, ArmorNotes) {
-        let checksum_mismatch = self.expected_crc.filter(|crc| *crc != self.crc).map(|crc| (crc, self.crc));
+        let computed = self.crc.value();
+        let checksum_mismatch = self.expected_crc.filter(|crc| *crc != computed).map(|crc| (crc, computed));
         let Self { layer, has_no_checksum, trailing, leading, .. } = self;
         (layer, ArmorNotes { checksum_mismatch, has_no_checksum, trailing, leading })
     }
@@ -145,7 +145,7 @@ impl ArmorReader {
             let mut data = context.buffers.buffer();
             let decoded = BASE64.decode_slice(&digits, data.free());
             data.advance(*decoded.as_ref().unwrap_or(&0));
-            self.crc = crc24(self.crc, data.as_ref());
+            self.crc.update(data.as_ref());
             let decoded = decoded.map_err(|_| malformed(chunk.offset, "incomplete base64 group in the ASCII armor"));
             if let Err(error) = scanned.and(decoded) {
                 context.input_error.get_or_insert(error);
@@ -310,55 +310,35 @@ fn is_digit(byte: u8) -> bool {
     DIGITS.get(usize::from(byte)).copied().unwrap_or(false)
 }
 
-/// Continues the CRC-24 of RFC 9580, section 6.1.1, over `bytes`, eight at a time.
-fn crc24(crc: u32, bytes: &[u8]) -> u32 {
-    let lookup = |table: usize, byte: u8| CRC24.get(table).and_then(|table| table.get(usize::from(byte))).unwrap_or(&0);
-    // The register is kept at the top of 32 bits, as the tables are.
-    let mut crc = crc << 8;
-    let mut eights = bytes.chunks_exact(8);
-    for eight in &mut eights {
-        let [a, b, c, d, e, f, g, h] = *eight else { continue };
-        let [w, x, y, z] = crc.to_be_bytes();
-        crc = lookup(7, a ^ w) ^ lookup(6, b ^ x) ^ lookup(5, c ^ y) ^ lookup(4, d ^ z);
-        crc ^= lookup(3, e) ^ lookup(2, f) ^ lookup(1, g) ^ lookup(0, h);
-    }
-    for byte in eights.remainder() {
-        let [top, ..] = crc.to_be_bytes();
-        crc = crc << 8 ^ lookup(0, top ^ byte);
-    }
-    crc >> 8
-}
+/// The CRC-24 of RFC 9580, section 6.1.1.
+///
+/// crc-fast has no width of 24 bits. A CRC-32 whose parameters are shifted left by eight bits gives the same checksum
+/// in its upper 24 bits.
+struct Crc24(Digest);
 
-/// Slicing-by-8 tables: table `n` has the CRC of each byte value followed by `n` zero bytes.
-static CRC24: [[u32; 256]; 8] = crc24_tables();
+impl Crc24 {
+    const POLYNOMIAL: u64 = 0x86_4CFB;
+    const START: u64 = 0xB7_04CE;
+    /// The checksum of the text `123456789`.
+    const CHECK: u64 = 0x21_CF02;
+
+    fn new() -> Self {
+        let (polynomial, start, check) = (Self::POLYNOMIAL << 8, Self::START << 8, Self::CHECK << 8);
+        let (is_reflected, final_xor) = (false, 0);
+        let parameters = CrcParams::new("CRC-24/OPENPGP", 32, polynomial, start, is_reflected, final_xor, check);
+        Self(Digest::new_with_params(parameters))
+    }
+
+    fn update(&mut self, bytes: &[u8]) {
+        self.0.update(bytes);
+    }
+
+    fn value(&self) -> u32 {
+        u32::try_from(self.0.finalize() >> 8).unwrap_or_default()
+    }
+}
 
 static DIGITS: [bool; 256] = digits();
-
-#[expect(
-    clippy::indexing_slicing,
-    clippy::arithmetic_side_effects,
-    clippy::as_conversions,
-    reason = "evaluated by the compiler, which refuses a wrong index"
-)]
-const fn crc24_tables() -> [[u32; 256]; 8] {
-    let mut tables = [[0; 256]; 8];
-    let mut byte = 0;
-    while byte < 256 {
-        let mut crc = (byte as u32) << 24;
-        let mut table = 0;
-        while table < 8 {
-            let mut bit = 0;
-            while bit < 8 {
-                crc = if crc & 0x8000_0000 == 0 { crc << 1 } else { crc << 1 ^ 0x864c_fb00 };
-                bit += 1;
-            }
-            tables[table][byte] = crc;
-            table += 1;
-        }
-        byte += 1;
-    }
-    tables
-}
 
 #[expect(
     clippy::indexing_slicing,
@@ -383,7 +363,7 @@ mod tests {
 
     /// The algorithm of the RFC, one bit at a time.
     fn crc24_bitwise(bytes: &[u8]) -> u32 {
-        bytes.iter().fold(CRC_START, |crc, byte| {
+        bytes.iter().fold(0xb7_04ce, |crc, byte| {
             (0..8).fold(crc ^ u32::from(*byte) << 16, |crc, _| {
                 if crc & 0x80_0000 == 0 { crc << 1 } else { (crc << 1 ^ 0x0186_4cfb) & 0x00ff_ffff }
             })
@@ -392,12 +372,17 @@ mod tests {
 
     #[test]
     fn crc24_matches_the_bitwise_algorithm() {
-        let bytes: Vec<u8> = (0..1000_u32).map(|i| ((i * i) >> 3) as u8).collect();
-        for length in [0, 1, 7, 8, 9, 64, 999, 1000] {
-            let crc = crc24(CRC_START, &bytes[..length]);
-            assert_eq!(crc, crc24_bitwise(&bytes[..length]), "{length} bytes");
-            let (first, rest) = bytes[..length].split_at(length / 3);
-            assert_eq!(crc24(crc24(CRC_START, first), rest), crc, "{length} bytes");
+        assert_eq!(u64::from(crc24_bitwise(b"123456789")), Crc24::CHECK);
+        let bytes: Vec<u8> = (0..10_000_u32).map(|i| ((i * i) >> 3) as u8).collect();
+        // crc-fast has different code for short and long input.
+        for length in (0..600).chain([999, 4096, 10_000]) {
+            for split in [0, length / 3] {
+                let (first, rest) = bytes[..length].split_at(split);
+                let mut crc = Crc24::new();
+                crc.update(first);
+                crc.update(rest);
+                assert_eq!(crc.value(), crc24_bitwise(&bytes[..length]), "{length} bytes, split at {split}");
+            }
         }
     }
 }

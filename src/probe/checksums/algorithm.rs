@@ -1,9 +1,12 @@
 //! Sets of checksum algorithms, and the digests of a member with all of them.
 
-use md5::{Digest as _, Md5};
+use md5::Md5;
 use sha1::Sha1;
+use sha2::digest::DynDigest;
 use sha2::{Sha224, Sha256, Sha384, Sha512};
 use veritar_core::ChecksumAlgorithm;
+
+use crate::crc32c;
 
 /// A set of algorithms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -57,61 +60,54 @@ fn bit(algorithm: ChecksumAlgorithm) -> u8 {
 }
 
 /// Computes several digests of the same content.
-pub struct ChecksumHasher(Vec<State>);
+pub struct ChecksumHasher(Vec<(ChecksumAlgorithm, State)>);
 
 enum State {
     Crc32c(u32),
-    Md5(Md5),
-    Sha1(Sha1),
-    Sha224(Sha224),
-    Sha256(Sha256),
-    Sha384(Sha384),
-    Sha512(Sha512),
+    Digest(Box<dyn DynDigest + Send + Sync>),
+}
+
+impl State {
+    fn new(algorithm: ChecksumAlgorithm) -> Self {
+        match algorithm {
+            ChecksumAlgorithm::Crc32c => Self::Crc32c(0),
+            ChecksumAlgorithm::Md5 => Self::Digest(Box::<Md5>::default()),
+            ChecksumAlgorithm::Sha1 => Self::Digest(Box::<Sha1>::default()),
+            ChecksumAlgorithm::Sha224 => Self::Digest(Box::<Sha224>::default()),
+            ChecksumAlgorithm::Sha256 => Self::Digest(Box::<Sha256>::default()),
+            ChecksumAlgorithm::Sha384 => Self::Digest(Box::<Sha384>::default()),
+            ChecksumAlgorithm::Sha512 => Self::Digest(Box::<Sha512>::default()),
+        }
+    }
+
+    fn finish(self) -> Vec<u8> {
+        match self {
+            // PostgreSQL prints the bytes as they are in the memory of its machine.
+            Self::Crc32c(checksum) => checksum.to_le_bytes().to_vec(),
+            Self::Digest(hasher) => hasher.finalize().into_vec(),
+        }
+    }
 }
 
 impl ChecksumHasher {
     /// Starts one hasher for each of the algorithms.
     pub fn new(algorithms: ChecksumAlgorithms) -> Self {
-        let state = |algorithm| match algorithm {
-            ChecksumAlgorithm::Crc32c => State::Crc32c(0),
-            ChecksumAlgorithm::Md5 => State::Md5(Md5::default()),
-            ChecksumAlgorithm::Sha1 => State::Sha1(Sha1::default()),
-            ChecksumAlgorithm::Sha224 => State::Sha224(Sha224::default()),
-            ChecksumAlgorithm::Sha256 => State::Sha256(Sha256::default()),
-            ChecksumAlgorithm::Sha384 => State::Sha384(Sha384::default()),
-            ChecksumAlgorithm::Sha512 => State::Sha512(Sha512::default()),
-        };
-        Self(algorithms.iter().map(state).collect())
+        Self(algorithms.iter().map(|algorithm| (algorithm, State::new(algorithm))).collect())
     }
 
     /// Hashes the next piece of the content.
     pub fn update(&mut self, bytes: &[u8]) {
-        for state in &mut self.0 {
+        for (_, state) in &mut self.0 {
             match state {
-                State::Crc32c(checksum) => *checksum = crc32c::crc32c_append(*checksum, bytes),
-                State::Md5(hasher) => hasher.update(bytes),
-                State::Sha1(hasher) => sha2::Digest::update(hasher, bytes),
-                State::Sha224(hasher) => sha2::Digest::update(hasher, bytes),
-                State::Sha256(hasher) => sha2::Digest::update(hasher, bytes),
-                State::Sha384(hasher) => sha2::Digest::update(hasher, bytes),
-                State::Sha512(hasher) => sha2::Digest::update(hasher, bytes),
+                State::Crc32c(checksum) => *checksum = crc32c::append(*checksum, bytes),
+                State::Digest(hasher) => hasher.update(bytes),
             }
         }
     }
 
     /// The digests, the weakest first.
     pub(super) fn finish(self) -> Vec<(ChecksumAlgorithm, Vec<u8>)> {
-        let digest = |state| match state {
-            // PostgreSQL prints the bytes as they are in the memory of its machine.
-            State::Crc32c(checksum) => (ChecksumAlgorithm::Crc32c, checksum.to_le_bytes().to_vec()),
-            State::Md5(hasher) => (ChecksumAlgorithm::Md5, hasher.finalize().to_vec()),
-            State::Sha1(hasher) => (ChecksumAlgorithm::Sha1, sha2::Digest::finalize(hasher).to_vec()),
-            State::Sha224(hasher) => (ChecksumAlgorithm::Sha224, sha2::Digest::finalize(hasher).to_vec()),
-            State::Sha256(hasher) => (ChecksumAlgorithm::Sha256, sha2::Digest::finalize(hasher).to_vec()),
-            State::Sha384(hasher) => (ChecksumAlgorithm::Sha384, sha2::Digest::finalize(hasher).to_vec()),
-            State::Sha512(hasher) => (ChecksumAlgorithm::Sha512, sha2::Digest::finalize(hasher).to_vec()),
-        };
-        self.0.into_iter().map(digest).collect()
+        self.0.into_iter().map(|(algorithm, state)| (algorithm, state.finish())).collect()
     }
 
     /// The digest of a hasher with one algorithm.

@@ -6,6 +6,7 @@ use super::data_file::{DataFile, StartWal};
 use super::segment_name;
 use crate::checksums::WalRange;
 use crate::content_buffer::check_whole;
+use crate::crc32c;
 use crate::evidence::Evidence;
 use crate::kind::ProbeKind;
 use crate::result::ProbeResult;
@@ -77,7 +78,7 @@ impl ControlFile {
     /// `None` if the checksum is wrong. Numbers have the byte order of the server.
     pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
         let is_little = CHECKSUMS.step_by(4).find_map(|end| {
-            let (checksum, stored) = (crc32c::crc32c(bytes.get(..end)?), bytes_at(bytes, end)?);
+            let (checksum, stored) = (crc32c::checksum(bytes.get(..end)?), bytes_at(bytes, end)?);
             let is_little = stored == checksum.to_le_bytes();
             (is_little || stored == checksum.to_be_bytes()).then_some(is_little)
         })?;

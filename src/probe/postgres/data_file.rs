@@ -6,6 +6,7 @@ use super::catalog::CatalogRow;
 use super::control::ControlFile;
 use crate::checksums::{WalRange, parse_lsn};
 use crate::content_buffer::check_whole;
+use crate::crc32c;
 use crate::evidence::Evidence;
 use crate::kind::ProbeKind;
 use crate::result::ProbeResult;
@@ -169,7 +170,7 @@ fn file_map(content: &[u8]) -> Option<Vec<(u32, u32)>> {
     /// Where the checksum is, in PostgreSQL 16 and in those before it.
     const CHECKSUMS: [usize; 2] = [520, 504];
     let number = |at: usize| bytes_at(content, at).map(u32::from_le_bytes);
-    let checksum = |end: usize| content.get(..end).map(crc32c::crc32c);
+    let checksum = |end: usize| content.get(..end).map(crc32c::checksum);
     if !CHECKSUMS.into_iter().any(|end| checksum(end) == number(end)) {
         // Numbers in another byte order are not read.
         let is_of_other_order = |end: usize| checksum(end) == number(end).map(u32::swap_bytes);

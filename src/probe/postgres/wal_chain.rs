@@ -3,6 +3,7 @@
 use veritar_core::{bytes_at, to_u64, to_usize};
 
 use super::lsn;
+use crate::crc32c;
 
 /// Length, transaction, previous record, type and CRC (`XLogRecord`).
 const HEADER_BYTES: usize = 24;
@@ -90,7 +91,7 @@ impl OpenRecord {
     }
 
     fn add(&mut self, content: &[u8]) {
-        self.crc = crc32c::crc32c_append(self.crc, content);
+        self.crc = crc32c::append(self.crc, content);
         self.bytes = self.bytes.saturating_add(to_u64(content.len()));
     }
 
@@ -101,14 +102,14 @@ impl OpenRecord {
         self.header.extend_from_slice(header);
         self.add(content);
         let after = tail.bytes.saturating_sub(to_u64(tail.first.len()));
-        self.crc = crc32c::crc32c_combine(self.crc, tail.crc, to_usize(after));
+        self.crc = crc32c::combine(self.crc, tail.crc, after);
         self.bytes = self.bytes.saturating_add(after);
         (tail.missing == 0).then(|| tail.is_replaced || self.missing() == 0 && self.has_valid_crc())
     }
 
     fn has_valid_crc(&self) -> bool {
         let Some((covered, crc)) = self.header.split_at_checked(CRC_AT) else { return false };
-        crc == crc32c::crc32c_append(self.crc, covered).to_le_bytes()
+        crc == crc32c::append(self.crc, covered).to_le_bytes()
     }
 
     /// Whether the rest of the segment is unused (`XLOG_SWITCH`).
@@ -200,7 +201,7 @@ impl RecordChain {
         let free = MAX_SPLIT_HEADER.saturating_sub(self.tail.first.len());
         let (first, after) = now.split_at_checked(free).unwrap_or((now, &[]));
         self.tail.first.extend_from_slice(first);
-        self.tail.crc = crc32c::crc32c_append(self.tail.crc, after);
+        self.tail.crc = crc32c::append(self.tail.crc, after);
         self.tail.bytes = self.tail.bytes.saturating_add(to_u64(used));
         let missing = missing.saturating_sub(u32::try_from(used).unwrap_or(u32::MAX));
         self.state = if missing == 0 { State::Between } else { State::Tail(missing) };

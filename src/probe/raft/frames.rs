@@ -14,6 +14,7 @@ use zeroize::Zeroizing;
 use super::extend;
 use super::hidden_records::HiddenRecords;
 use super::protobuf::{FieldValue, Fields};
+use crate::crc32c;
 use crate::kind::ProbeInput;
 use crate::result::ContentFault;
 
@@ -234,7 +235,7 @@ impl FrameReader {
         let expected = match (is_checksum, self.initial_checksum) {
             (true, None) => header.checksum,
             (true, Some(_)) => self.checksum,
-            (false, _) => crc32c::crc32c_append(self.checksum, data),
+            (false, _) => crc32c::append(self.checksum, data),
         };
         if expected != header.checksum {
             if has_empty_sector(start.saturating_add(LENGTH_BYTES), record) {

@@ -10,6 +10,7 @@ use super::file_name::{self, SnapshotName};
 use super::lock;
 use super::protobuf::{FieldValue, Fields};
 use super::snapshot_content::{ContentCollector, Message};
+use crate::crc32c;
 use crate::evidence::Evidence;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
 use crate::result::ProbeResult;
@@ -109,7 +110,7 @@ impl SnapshotProbe {
     }
 
     fn add_content(&mut self, bytes: &[u8]) {
-        self.checksum = crc32c::crc32c_append(self.checksum, bytes);
+        self.checksum = crc32c::append(self.checksum, bytes);
         self.content.add(bytes);
     }
 

@@ -4,6 +4,8 @@
 
 use std::collections::VecDeque;
 
+use md5::{Digest as _, Md5};
+use sha1::Sha1;
 use veritar_core::hex;
 
 /// The legacy digests to compute.
@@ -29,8 +31,8 @@ pub type LegacyDigests = Vec<(&'static str, String)>;
 /// Computes the legacy digests of the same bytes.
 #[derive(Clone, Default)]
 pub(crate) struct LegacyHasher {
-    md5: Option<md5::Md5>,
-    sha1: Option<sha1::Sha1>,
+    md5: Option<Md5>,
+    sha1: Option<Sha1>,
 }
 
 impl LegacyHasher {
@@ -42,16 +44,15 @@ impl LegacyHasher {
 
     /// Adds bytes.
     pub(crate) fn update(&mut self, bytes: &[u8]) {
-        // The two crates have different versions of the trait.
-        self.md5.iter_mut().for_each(|hasher| md5::Digest::update(hasher, bytes));
-        self.sha1.iter_mut().for_each(|hasher| sha1::Digest::update(hasher, bytes));
+        self.md5.iter_mut().for_each(|hasher| hasher.update(bytes));
+        self.sha1.iter_mut().for_each(|hasher| hasher.update(bytes));
     }
 
     /// The digests of all bytes added.
     #[must_use]
     pub(crate) fn finish(self) -> LegacyDigests {
-        let md5 = self.md5.map(|hasher| ("md5", hex(&md5::Digest::finalize(hasher))));
-        let sha1 = self.sha1.map(|hasher| ("sha1", hex(&sha1::Digest::finalize(hasher))));
+        let md5 = self.md5.map(|hasher| ("md5", hex(&hasher.finalize())));
+        let sha1 = self.sha1.map(|hasher| ("sha1", hex(&hasher.finalize())));
         md5.into_iter().chain(sha1).collect()
     }
 }

@@ -142,8 +142,15 @@ impl<W: Read + Write + Seek> Mender<'_, W> {
         self.out.flush()?;
         self.out.rewind()?;
         let mut md5 = Md5::new();
-        io::copy(&mut io::BufReader::with_capacity(TILE_BYTES, &mut self.out), &mut md5)?;
-        Ok(md5.finalize().into())
+        let mut buffer = vec![0; TILE_BYTES];
+        loop {
+            match self.out.read(&mut buffer) {
+                Ok(0) => return Ok(md5.finalize().into()),
+                Ok(length) => md5.update(buffer.get(..length).unwrap_or_default()),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
     }
 
     fn unusable(&self, reason: String) -> ParityError {

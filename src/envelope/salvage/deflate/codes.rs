@@ -2,6 +2,8 @@
 
 use veritar_core::{bytes_at, to_u64, to_usize};
 
+use crate::deflate_blocks::{STORED_START_BIT, dynamic_block_starts, stored_block_length};
+
 /// A position in the input, by bits.
 #[derive(Debug, Clone, Copy)]
 pub struct DeflateBits<'a> {
@@ -26,12 +28,7 @@ impl<'a> DeflateBits<'a> {
     /// The next 57 bits or more, the first one lowest. Zeros follow the end.
     #[inline]
     fn peek(self) -> u64 {
-        let start = self.position >> 3;
-        let word = bytes_at(self.input, start).unwrap_or_else(|| {
-            let mut last = [0; 8];
-            last.iter_mut().zip(self.input.get(start..).unwrap_or_default()).for_each(|(to, from)| *to = *from);
-            last
-        });
+        let word = padded_bytes(self.input, self.position >> 3);
         let ahead = self.flipped.wrapping_sub(self.position);
         u64::from_le_bytes(word) >> (self.position & 7) ^ if ahead < 64 { 1 << ahead } else { 0 }
     }
@@ -59,6 +56,16 @@ impl<'a> DeflateBits<'a> {
     pub fn is_at_end(self) -> bool {
         self.position >= self.end()
     }
+}
+
+/// The bytes from `start` on. Zeros follow the end of the input.
+#[inline]
+fn padded_bytes<const LENGTH: usize>(input: &[u8], start: usize) -> [u8; LENGTH] {
+    bytes_at(input, start).unwrap_or_else(|| {
+        let mut last = [0; LENGTH];
+        last.iter_mut().zip(input.get(start..).unwrap_or_default()).for_each(|(to, from)| *to = *from);
+        last
+    })
 }
 
 /// Looks up the symbol that the next bits stand for.
@@ -284,16 +291,21 @@ const FOLLOWING_BLOCKS: u32 = 3;
 /// that of a stored one.
 pub(super) fn find_block(input: &[u8], from: usize) -> Option<usize> {
     let end = input.len().saturating_mul(8).saturating_sub(MIN_BLOCK_BITS);
-    (from..end).find(|position| {
-        let bits = DeflateBits::new(input, *position);
-        let word = bits.peek();
-        match word >> 1 & 3 {
-            2 => word >> 3 & 31 <= 29 && word >> 8 & 31 <= 29 && is_block(bits, 0),
-            // Zeros fill the byte before the length, so the last possible place is as good as any.
-            0 => position & 7 == 5 && is_block(bits, FOLLOWING_BLOCKS),
-            _ => false,
+    for index in from >> 3..end.div_ceil(8) {
+        let mut starts = dynamic_block_starts(u128::from_le_bytes(padded_bytes(input, index)), 0xFF);
+        if stored_block_length(padded_bytes(input, index)).is_some() {
+            starts |= 1 << STORED_START_BIT;
         }
-    })
+        while starts != 0 {
+            let place = starts.trailing_zeros();
+            starts ^= 1 << place;
+            let position = index.saturating_mul(8).saturating_add(to_usize(place));
+            if (from..end).contains(&position) && is_block(DeflateBits::new(input, position), FOLLOWING_BLOCKS) {
+                return Some(position);
+            }
+        }
+    }
+    None
 }
 
 fn is_block(mut bits: DeflateBits<'_>, following: u32) -> bool {
@@ -317,4 +329,40 @@ fn is_block(mut bits: DeflateBits<'_>, following: u32) -> bool {
 fn stored_length(bits: &mut DeflateBits<'_>) -> Option<usize> {
     let (length, complement) = (bits.take(16), bits.take(16));
     (length ^ complement == 0xFFFF).then_some(length)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use flate2::Compression;
+    use flate2::write::DeflateEncoder;
+
+    use super::*;
+
+    #[test]
+    fn the_search_finds_the_same_blocks_as_a_test_of_every_bit() {
+        let mut input = Vec::new();
+        for level in [Compression::best(), Compression::none()] {
+            let mut encoder = DeflateEncoder::new(&mut input, level);
+            for block in 0..12_u32 {
+                (0..200).for_each(|line| writeln!(encoder, "{}", block.pow(3).saturating_mul(line)).unwrap());
+                encoder.flush().unwrap();
+            }
+            encoder.finish().unwrap();
+        }
+
+        let is_start = |position: &usize| {
+            let bits = DeflateBits::new(&input, *position);
+            let is_stored = bits.peek() & 6 == 0;
+            (!is_stored || position & 7 == 5) && is_block(bits, FOLLOWING_BLOCKS)
+        };
+        let end = input.len().saturating_mul(8).saturating_sub(MIN_BLOCK_BITS);
+        let expected: Vec<usize> = (0..end).filter(is_start).collect();
+        let next = |position: &usize| find_block(&input, position.saturating_add(1));
+        let found: Vec<usize> = std::iter::successors(find_block(&input, 0), next).collect();
+
+        assert!(expected.len() > 24, "{expected:?}");
+        assert_eq!(found, expected);
+    }
 }

@@ -1,0 +1,57 @@
+//! Finds the places in deflate data where a block may begin (RFC 1951, section 3.2).
+//!
+//! These tests are quick, and other bits can pass them. Parallel inflation confirms a place by decoding from it, and
+//! salvage confirms it by reading the whole header.
+
+use veritar_core::to_usize;
+
+/// The length of a stored block, if `header` can be the byte with its type, its length, and the complement of that.
+///
+/// Zeros fill the byte after the type, so the block is taken to begin at the last possible place, [`STORED_START_BIT`].
+#[inline]
+pub(crate) fn stored_block_length(header: [u8; 5]) -> Option<u16> {
+    let [kind, low, high, not_low, not_high] = header;
+    let is_header = low == !not_low && high == !not_high && kind >> 6 == 0;
+    is_header.then_some(u16::from_le_bytes([low, high]))
+}
+
+/// The bit in the first byte of a stored block's header that says whether it is the last block.
+pub(crate) const STORED_START_BIT: u32 = 5;
+
+/// The places in `bits` where a block with codes of its own can begin. The result and the places to test, `wanted`, are
+/// masks of the lowest 16 bits.
+#[inline]
+pub(crate) fn dynamic_block_starts(bits: u128, wanted: u16) -> u64 {
+    // This tests for all places at once that the type is 2, and that the numbers of codes are not 30 or 31.
+    let low = u64::try_from(bits & u128::from(u64::MAX)).unwrap_or_default();
+    let four_ones = low & low >> 1 & low >> 2 & low >> 3;
+    let mut places = !low >> 1 & low >> 2 & !four_ones >> 4 & !four_ones >> 9 & u64::from(wanted);
+    let mut found = 0;
+    while places != 0 {
+        let place = places.trailing_zeros();
+        places ^= 1 << place;
+        if has_complete_code(bits >> place) {
+            found |= 1 << place;
+        }
+    }
+    found
+}
+
+/// Whether the code for code lengths in this header uses all sequences of bits, as zlib demands.
+#[inline]
+fn has_complete_code(header: u128) -> bool {
+    /// For four lengths of 3 bits: how many of the 128 sequences of 7 bits they use.
+    #[expect(clippy::indexing_slicing, reason = "evaluated by the compiler")]
+    static USED: [u16; 4096] = {
+        let (mut used, mut lengths) = ([0; 4096], 1);
+        while lengths < used.len() {
+            used[lengths] = used[lengths >> 3] + if lengths & 7 == 0 { 0 } else { 128 >> (lengths & 7) };
+            lengths += 1;
+        }
+        used
+    };
+    let count = (header >> 13 & 15).wrapping_add(4);
+    let lengths = u64::try_from(header >> 17 & u128::from(!(u64::MAX << count.wrapping_mul(3)))).unwrap_or_default();
+    let used = |shift: &u32| USED.get(to_usize(lengths >> shift & 0xFFF)).copied();
+    [0, 12, 24, 36, 48].iter().filter_map(used).sum::<u16>() == 128
+}
