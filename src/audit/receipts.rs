@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use veritar_backup::{SeriesPosition, in_order};
-use veritar_core::{decode_text, parent_path_str};
+use veritar_core::parent_path_str;
 use veritar_io::{ArchivePath, map_in_parallel};
-use veritar_verify::RECORD_BYTES;
-use veritar_verify::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions};
+use veritar_verify::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions, parse_json};
+use veritar_verify::{RECORD_BYTES, sidecar_receipt};
 
 use crate::record::time_in_name;
 use crate::series::series;
@@ -18,9 +18,7 @@ const PARALLEL_REQUESTS: usize = 16;
 
 /// The receipt of an archive; `None` if it has none that is its own.
 fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
-    let path = archive.with_suffix(".manifest.json").filter(|path| !path.is_missing())?;
-    let (_, json) = path.read_if_there(RECORD_BYTES).ok()??;
-    let mut receipt = Receipt::parse(&json).ok()?;
+    let mut receipt = sidecar_receipt(archive)?;
     // Thousands are in memory together, and these take 4 KB in each.
     (receipt.report, receipt.digests) = (None, BTreeMap::new());
     (Some(&*receipt.archive) == archive.file_name()).then(|| receipt.without_details())
@@ -68,7 +66,7 @@ fn decisions_beside(archive: &ArchivePath) -> SeriesDecisions {
 fn parse_sidecar<T: DeserializeOwned>(archive: &ArchivePath, name: &str) -> Option<T> {
     let file = archive.with_file_name(name).filter(|file| !file.is_missing())?;
     let (_, json) = file.read_if_there(RECORD_BYTES).ok()??;
-    serde_json::from_slice(&decode_text(&json)).ok()
+    parse_json(&json).ok()
 }
 
 /// An archive in its series.

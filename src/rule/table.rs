@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use strsim::levenshtein;
 use toml::de::{DeTable, DeValue};
 
 use crate::problem::Problems;
@@ -290,9 +291,9 @@ pub fn closest<'n>(written: &str, names: &[&'n str]) -> Option<&'n str> {
     if written.len() > 64 {
         return None;
     }
-    let closest = names.iter().min_by_key(|name| distance(written, name))?;
+    let closest = names.iter().min_by_key(|name| levenshtein(written, name))?;
     let max_distance = written.chars().count().max(closest.len()).div_ceil(3);
-    (distance(written, closest) <= max_distance).then_some(*closest)
+    (levenshtein(written, closest) <= max_distance).then_some(*closest)
 }
 
 /// The items of a list, or the value alone.
@@ -323,43 +324,9 @@ fn describe(value: &DeValue<'_>) -> String {
     }
 }
 
-/// The Levenshtein distance between two words, in characters.
-fn distance(left: &str, right: &str) -> usize {
-    let right: Vec<char> = right.chars().collect();
-    let mut row: Vec<usize> = (0..=right.len()).collect();
-    for (index, from) in left.chars().enumerate() {
-        let mut diagonal = index;
-        let mut before = index.saturating_add(1);
-        if let Some(first) = row.first_mut() {
-            *first = before;
-        }
-        for (to, cell) in right.iter().zip(row.iter_mut().skip(1)) {
-            let replaced = diagonal.saturating_add(usize::from(from != *to));
-            diagonal = *cell;
-            *cell = replaced.min(before.saturating_add(1)).min(diagonal.saturating_add(1));
-            before = *cell;
-        }
-    }
-    row.last().copied().unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn distance_is_that_of_levenshtein() {
-        for (left, right, expected) in [
-            ("", "", 0),
-            ("", "abc", 3),
-            ("abc", "", 3),
-            ("kitten", "sitting", 3),
-            ("same", "same", 0),
-            ("pth", "path", 1),
-        ] {
-            assert_eq!(distance(left, right), expected, "{left} {right}");
-        }
-    }
 
     #[test]
     fn closest_finds_typing_errors_only() {

@@ -88,8 +88,8 @@ pub use compare::members::{
     PathFilter, Property, TooManyMembers,
 };
 pub use compare::{
-    ChecksumList, ChecksumScope, Comparison, ContentSummary, ListingError, Record, is_jsonl, is_other_listing,
-    read_jsonl,
+    ChecksumList, ChecksumScope, Comparison, ContentSummary, ListingError, Record, RecordedDigest, is_jsonl,
+    is_other_listing, read_jsonl,
 };
 pub use content::ContentCounts;
 pub use digest::{
@@ -107,7 +107,7 @@ pub use parity::{ParityLayout, Percent, write_parity};
 pub use reader::{ArchiveReader, walk};
 pub use records::{
     FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, detached_signatures, par2_base,
-    paths_in_checksum_lists, records_in_shared_lists, resolved_path, sidecar_paths, sidecar_records,
+    paths_in_checksum_lists, records_in_shared_lists, resolved_path, sidecar_paths, sidecar_receipt, sidecar_records,
 };
 #[cfg(feature = "parity")]
 pub use repair::{

@@ -4,7 +4,7 @@ use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 
 use veritar_core::last_name_str;
-use veritar_verify::document::Receipt;
+use veritar_verify::document::{RECEIPT_SUFFIX, Receipt};
 use veritar_verify::{HOLD_SUFFIX, par2_base};
 
 use super::PublishError;
@@ -13,7 +13,6 @@ use crate::naming::{hostname, sanitize};
 /// The folder's lock file.
 pub(super) const LOCK: &str = ".veritar.lock";
 
-const RECEIPT_SUFFIX: &str = ".manifest.json";
 const FAILED_SUFFIX: &str = ".failed";
 const REFUSED_PREFIX: &str = ".veritar-refused-";
 const RESERVATION_SUFFIX: &str = ".upload";

@@ -5,8 +5,7 @@ use std::io;
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
-use veritar_core::decode_text;
-use veritar_verify::document::{MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId};
+use veritar_verify::document::{MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId, parse_json};
 
 use super::files::{FileState, Files};
 use super::{PublishError, Target, names};
@@ -37,7 +36,7 @@ pub(super) fn decisions(folder: &dyn Files) -> Result<SeriesDecisions, PublishEr
 /// Parses one of the files with decisions. A missing file has none.
 fn read_decisions<T: DeserializeOwned + Default>(folder: &dyn Files, name: &str) -> Result<T, PublishError> {
     let Some(json) = read_file(folder, name)? else { return Ok(T::default()) };
-    serde_json::from_slice(&decode_text(&json)).map_err(|error| {
+    parse_json(&json).map_err(|error| {
         let reason = format!("{error}; mend it, or delete it if its decisions are no longer needed");
         let error = io::Error::new(io::ErrorKind::InvalidData, reason);
         PublishError::io("read", folder.path_of(name))(error)

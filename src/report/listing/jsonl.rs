@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use serde::Serialize;
-use veritar_core::{Condition, Entry, Finding, known_size};
-use veritar_verify::document::{self, TextOrBytes};
+use veritar_core::{Condition, Entry, Finding};
+use veritar_verify::document::{self, MemberLine};
 
 use super::{ArchiveFile, EntryResult, Extras, ListingLine, ListingWriter, rfc3339};
 use crate::json;
@@ -17,7 +17,7 @@ impl ListingWriter for JsonlWriter {
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut head = Vec::new();
         // Writing to memory cannot fail. `write` adds more fields and the closing brace.
-        let _ = json::write_json(&mut head, &Member::of(entry)).inspect(|()| {
+        let _ = json::write_json(&mut head, &MemberLine::new(entry, rfc3339(entry.mtime))).inspect(|()| {
             head.pop();
         });
         ListingLine { head, salvaged: entry.salvaged, ..ListingLine::default() }
@@ -76,59 +76,6 @@ impl ListingWriter for JsonlWriter {
 #[derive(Serialize)]
 struct FindingLine {
     finding: document::Finding,
-}
-
-/// The fields known from the header.
-#[derive(Serialize)]
-struct Member<'a> {
-    path: TextOrBytes<'a>,
-    kind: &'static str,
-    /// Without a size, only the end of the content shows it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    size: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    stored_size: Option<u64>,
-    mode: String,
-    uid: u64,
-    gid: u64,
-    uname: TextOrBytes<'a>,
-    gname: TextOrBytes<'a>,
-    mtime: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    link: Option<TextOrBytes<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    device: Option<[u64; 2]>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    attributes: Vec<[TextOrBytes<'a>; 2]>,
-    offset: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    archive: Option<u64>,
-}
-
-impl<'a> Member<'a> {
-    fn of(entry: &Entry<'a>) -> Self {
-        Self {
-            path: TextOrBytes::of(entry.path),
-            kind: entry.kind.as_str(),
-            size: known_size(entry.size),
-            stored_size: known_size(entry.stored_size),
-            mode: format!("{:04o}", entry.mode),
-            uid: entry.uid,
-            gid: entry.gid,
-            uname: TextOrBytes::of(entry.uname),
-            gname: TextOrBytes::of(entry.gname),
-            mtime: rfc3339(entry.mtime),
-            link: (!entry.link.is_empty()).then(|| TextOrBytes::of(entry.link)),
-            device: entry.device.map(|(major, minor)| [major, minor]),
-            attributes: entry
-                .attributes
-                .iter()
-                .map(|attribute| [TextOrBytes::of(&attribute.name), TextOrBytes::of(&attribute.value)])
-                .collect(),
-            offset: entry.offset,
-            archive: (entry.archive > 0).then(|| entry.archive.saturating_add(1)),
-        }
-    }
 }
 
 #[cfg(test)]

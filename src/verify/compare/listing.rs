@@ -1,15 +1,14 @@
 //! Reads listings by `--format jsonl` again.
 
-use std::collections::BTreeMap;
 use std::io::{self, BufRead, Read as _};
 use std::ops::ControlFlow;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use veritar_core::{Attribute, Entry, EntryKind, Timestamp, UNKNOWN_SIZE, from_hex};
+use veritar_core::{Attribute, Entry, EntryKind, Timestamp, from_hex};
 
 use crate::digest::Digests;
-use crate::document::TextOrBytes;
+use crate::document::{MemberLine, TextOrBytes};
 
 /// A longer line is no member: pax headers, which hold the longest fields, have up to 1 MiB.
 const MAX_LINE_BYTES: u64 = 16 << 20;
@@ -28,35 +27,6 @@ pub enum ListingError {
         /// Why the line was rejected.
         reason: String,
     },
-}
-
-/// The fields that `--format jsonl` writes.
-#[derive(Deserialize)]
-struct MemberLine {
-    path: TextOrBytes<'static>,
-    kind: String,
-    #[serde(default = "unknown_size")]
-    size: u64,
-    #[serde(default = "unknown_size")]
-    stored_size: u64,
-    mode: String,
-    uid: u64,
-    gid: u64,
-    uname: TextOrBytes<'static>,
-    gname: TextOrBytes<'static>,
-    mtime: String,
-    link: Option<TextOrBytes<'static>>,
-    device: Option<[u64; 2]>,
-    #[serde(default)]
-    attributes: Vec<[TextOrBytes<'static>; 2]>,
-    offset: u64,
-    archive: Option<u64>,
-    #[serde(default)]
-    digests: BTreeMap<String, String>,
-}
-
-fn unknown_size() -> u64 {
-    UNKNOWN_SIZE
 }
 
 /// Whether a file that starts like this is a listing by `--format jsonl`.
@@ -111,7 +81,7 @@ fn read_member(
     if member.is_err() && serde_json::from_slice::<FileLine>(line).is_ok() {
         return Ok(ControlFlow::Continue(()));
     }
-    let member: MemberLine = member.map_err(|error| {
+    let member: MemberLine<'_> = member.map_err(|error| {
         if serde_json::from_slice::<FindingLine>(line).is_ok() {
             return "it is a finding; listings with --anomalies do not have all members".to_owned();
         }

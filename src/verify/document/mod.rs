@@ -7,6 +7,7 @@ mod archive;
 mod archive_origin;
 mod blobs;
 mod lineage;
+mod listing;
 mod receipt;
 mod receipt_sizes;
 mod receipt_writing;
@@ -20,6 +21,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
 use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use veritar_core::decode_text;
 
@@ -30,6 +32,7 @@ pub use archive::{
 pub(crate) use blobs::first;
 pub use blobs::{Blob, RegistryBlobs, TaggedImage};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
+pub use listing::MemberLine;
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_family};
 pub use rehearsal::{RehearsalReport, RehearsedArchive, Restored, Step};
@@ -38,6 +41,17 @@ pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};
 
 /// The name by which reports identify veritar. It must not change, because stored reports are recognised by it.
 pub const TOOL_NAME: &str = "veritar";
+
+/// What is added to the name of an archive to name its receipt.
+pub const RECEIPT_SUFFIX: &str = ".manifest.json";
+
+/// Parses a stored document. An editor may have saved it with a byte order mark or in UTF-16.
+///
+/// # Errors
+/// It is damaged, or another kind of document.
+pub fn parse_json<T: DeserializeOwned>(json: &[u8]) -> Result<T, serde_json::Error> {
+    serde_json::from_slice(&decode_text(json))
+}
 
 /// The report on one or several archives. `A` is a list of them.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -91,7 +105,7 @@ struct AnyDocument {
 /// # Errors
 /// Why it is none of them.
 pub fn reported_archives(json: &[u8]) -> Result<Vec<ArchiveRecord>, String> {
-    let document: AnyDocument = serde_json::from_slice(&decode_text(json)).map_err(|error| match error.classify() {
+    let document: AnyDocument = parse_json(json).map_err(|error| match error.classify() {
         serde_json::error::Category::Data => format!("not a receipt or report by veritar: {error}"),
         _ => format!("invalid JSON: {error}"),
     })?;

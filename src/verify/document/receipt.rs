@@ -7,9 +7,8 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::Severity;
-use veritar_core::decode_text;
 
-use super::{ArchiveRecord, Overall, ReceiptSummary, Report, Tool};
+use super::{ArchiveRecord, Overall, ReceiptSummary, Report, Tool, parse_json};
 
 /// The receipt of a backup: the commands that ran, the result and the verifier's report. Times are RFC 3339.
 ///
@@ -240,7 +239,7 @@ impl Receipt {
     /// # Errors
     /// It is damaged, or no receipt.
     pub fn parse(json: &[u8]) -> Result<Self, serde_json::Error> {
-        serde_json::from_slice(&decode_text(json))
+        parse_json(json)
     }
 
     /// The same without what grows with the archive and the number of commands: there can be thousands of receipts.

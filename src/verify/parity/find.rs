@@ -14,6 +14,7 @@ use super::ParityError;
 use super::identity::{Identity, Match, directory_count, file_in_set};
 use super::packet::scan;
 use super::set::{CoveredFile, FileDescription, Packets, RecoverySet, SetPackets};
+use crate::document::RECEIPT_SUFFIX;
 use crate::records::{CoveredProperty, FolderChecksums, Par2Files, par2_base};
 
 /// PAR2 files are searched for in this many directories above the archive, as in `backups/2026/12/31/ARCHIVE`.
@@ -114,7 +115,7 @@ fn volumes(files: &Par2Files, base: &str, place: &ArchivePath) -> Vec<ArchivePat
 /// Reads which files the PAR2 files in the directory of `place` cover.
 fn index_of(files: &Par2Files, place: &ArchivePath) -> HashMap<CoveredProperty, Vec<String>> {
     // The PAR2 files that veritar wrote for an archive cover nothing else, and there may be thousands of them.
-    let is_for_one_archive = |base: &&String| files.has(base) && files.has(&format!("{base}.manifest.json"));
+    let is_for_one_archive = |base: &&String| files.has(base) && files.has(&format!("{base}{RECEIPT_SUFFIX}"));
     let mut index: HashMap<CoveredProperty, Vec<String>> = HashMap::new();
     for base in files.groups.keys().filter(|base| !is_for_one_archive(base)) {
         for file in descriptions(&volumes(files, base, place)).into_iter().flatten() {
@@ -138,7 +139,7 @@ fn index_of(files: &Par2Files, place: &ArchivePath) -> HashMap<CoveredProperty, 
 
 /// Web servers have no lists, and some credentials allow none. Then the receipt tells the names.
 fn names_without_list(archive: &ArchivePath, name: &str) -> Vec<String> {
-    let recorded = crate::records::receipt(archive).and_then(|receipt| receipt.redundancy);
+    let recorded = crate::records::sidecar_receipt(archive).and_then(|receipt| receipt.redundancy);
     let mut names: Vec<String> = recorded.into_iter().flat_map(|redundancy| redundancy.files).collect();
     let is_there = |file: &String| archive.with_file_name(file).is_some_and(|path| path.exists());
     names.retain(|file| par2_base(file) == Some(name));

@@ -16,8 +16,8 @@ use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_probe::BackupPart;
 
 use crate::compare::{ChecksumList, ChecksumScope, Record};
-use crate::document::Receipt;
-use crate::records::names::{FOLDER_CHECKSUMS, RECEIPT_SUFFIX, RecordKind, SUFFIXES, described};
+use crate::document::{RECEIPT_SUFFIX, Receipt};
+use crate::records::names::{FOLDER_CHECKSUMS, RecordKind, SUFFIXES, described};
 
 pub use folder_checksums::FolderChecksums;
 pub use names::{RECORD_BYTES, par2_base};
@@ -92,14 +92,15 @@ pub fn sidecar_records(archive: &ArchivePath, certificates: &[Vec<u8>], lists: &
 }
 
 /// The receipt beside `archive`, if there is one that can be read.
-pub(crate) fn receipt(archive: &ArchivePath) -> Option<Receipt> {
-    let (_, json) = archive.with_suffix(RECEIPT_SUFFIX)?.read_if_there(RECORD_BYTES).ok()??;
+pub fn sidecar_receipt(archive: &ArchivePath) -> Option<Receipt> {
+    let path = archive.with_suffix(RECEIPT_SUFFIX).filter(|path| !path.is_missing())?;
+    let (_, json) = path.read_if_there(RECORD_BYTES).ok()??;
     Receipt::parse(&json).ok()
 }
 
 /// The first bytes of an encrypted archive, from the receipt beside it: see [`Receipt::encryption_header`].
 pub fn recorded_start(archive: &ArchivePath) -> Option<Vec<u8>> {
-    BASE64_STANDARD.decode(receipt(archive)?.encryption_header?).ok()
+    BASE64_STANDARD.decode(sidecar_receipt(archive)?.encryption_header?).ok()
 }
 
 /// Reads only the detached signatures.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::compare::ChecksumScope;
+use crate::document::RECEIPT_SUFFIX;
 
 /// Maximum size of a receipt or checksum file.
 pub const RECORD_BYTES: u64 = 64 << 20;
@@ -13,8 +14,6 @@ pub(super) enum RecordKind {
     Checksums(ChecksumScope),
     Signatures,
 }
-
-pub(super) const RECEIPT_SUFFIX: &str = ".manifest.json";
 
 /// Suffixes that are added to the archive's name.
 pub(super) const SUFFIXES: [(&str, RecordKind); 4] = [

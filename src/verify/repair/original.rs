@@ -81,7 +81,7 @@ impl<F: NewFile> Job<'_, F> {
         if in_place.count() * 2 >= start.len() {
             return 0;
         }
-        let recorded_bytes = records::receipt(self.request.archive).map_or(0, |receipt| receipt.bytes);
+        let recorded_bytes = records::sidecar_receipt(self.request.archive).map_or(0, |receipt| receipt.bytes);
         recorded_bytes.saturating_sub(to_u64(self.file.len()))
     }
 

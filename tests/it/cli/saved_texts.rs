@@ -76,6 +76,46 @@ fn listings_and_reports_are_read() {
 }
 
 #[test]
+fn backup_verify_and_audit_read_receipts_and_decisions() {
+    for way in 0..saved("").len() {
+        let directory = scratch();
+        let to = directory.path().to_str().unwrap();
+        let back_up = || {
+            let options = ["--to", to, "--name", "dtr", "--unencrypted", "--format", "json"];
+            let (code, out, error) = run(&[&["backup", "command"], &options[..], &["--", "cat", &at(GOOD)]].concat());
+            assert_eq!(code, 0, "way {way}: {out}{error}");
+            serde_json::from_str::<serde_json::Value>(&out).unwrap()
+        };
+        let first = back_up();
+        let archive = format!("{to}/{}", first["archive"].as_str().unwrap());
+        assert_eq!(run(&["series", to, "--end", first["family"].as_str().unwrap()]).0, 0);
+
+        for file in [format!("{archive}.manifest.json"), format!("{to}/.veritar-series.json")] {
+            let (_, bytes) = saved(&fs::read_to_string(&file).unwrap()).swap_remove(way);
+            fs::remove_file(&file).unwrap();
+            fs::write(&file, bytes).unwrap();
+        }
+
+        // Only the receipt and the decisions together show that the series of this archive has ended.
+        let (_, audit, _) = run(&["audit", to, "--format", "json"]);
+        assert!(audit.contains("\"ended\": true"), "way {way}: {audit}");
+        let (_, series, _) = run(&["series", to]);
+        assert!(series.contains("  ended "), "way {way}: {series}");
+
+        // A backup continues the numbers in the receipts, and would warn about decisions that it cannot read.
+        let second = back_up();
+        assert_eq!(second["sequence"], 2, "way {way}");
+        assert!(!second.to_string().contains(".veritar-series.json"), "way {way}: {second}");
+
+        // Only the digest in the receipt shows that the archive was replaced.
+        fs::remove_file(&archive).unwrap();
+        fs::copy(at("good/ucp-mke-3.4.5.tar"), &archive).unwrap();
+        let (code, out, _) = run(&["verify", &archive]);
+        assert!(code == 1 && out.contains("source/digest"), "way {way}: {out}");
+    }
+}
+
+#[test]
 fn the_message_with_an_unlock_key_is_a_key_file() {
     let folder = scratch();
     let (path, archive) = (folder.path().join("key"), at(GOOD));

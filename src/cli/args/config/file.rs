@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
-use toml::de::DeTable;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Limits, escaped_path};
-use veritar_rule::{Problems, RuleErrors, Spanned, TableReader, closest, find_built_in};
+use veritar_rule::{Problems, RuleErrors, Spanned, TableReader, closest, find_built_in, parse_toml};
 use veritar_verify::SeverityOverrides;
 
 use super::{ConfigFile, KEYS, Key, ValueKind};
@@ -14,12 +13,7 @@ use crate::cli::args::values;
 /// Reads the text of the file at `path`.
 pub(super) fn parse(path: &Path, text: &str) -> Result<ConfigFile, RuleErrors> {
     let problems = Problems::default();
-    let (tree, errors) = DeTable::parse_recoverable(text);
-    for error in errors {
-        // Errors without a span are about the end of the file.
-        let span = error.span().unwrap_or(text.len()..text.len());
-        problems.syntax(span, error.message());
-    }
+    let tree = parse_toml(text, &problems);
     let folder = path.parent().unwrap_or(Path::new(""));
     let file = read(TableReader::new(tree.get_ref(), 0..0, "the configuration", &problems), folder, &problems);
     if problems.is_empty() {

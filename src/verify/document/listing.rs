@@ -1,0 +1,75 @@
+//! The line of a member in a listing by `--format jsonl`.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use veritar_core::{Entry, UNKNOWN_SIZE, known_size};
+
+use super::TextOrBytes;
+
+/// A member in a listing by `--format jsonl`.
+#[derive(Serialize, Deserialize)]
+pub struct MemberLine<'a> {
+    pub(crate) path: TextOrBytes<'a>,
+    pub(crate) kind: Cow<'a, str>,
+    /// Without a size, only the end of the content shows it.
+    #[serde(default = "unknown_size", skip_serializing_if = "is_unknown_size")]
+    pub(crate) size: u64,
+    #[serde(default = "unknown_size", skip_serializing_if = "is_unknown_size")]
+    pub(crate) stored_size: u64,
+    pub(crate) mode: String,
+    pub(crate) uid: u64,
+    pub(crate) gid: u64,
+    pub(crate) uname: TextOrBytes<'a>,
+    pub(crate) gname: TextOrBytes<'a>,
+    pub(crate) mtime: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) link: Option<TextOrBytes<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) device: Option<[u64; 2]>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) attributes: Vec<[TextOrBytes<'a>; 2]>,
+    pub(crate) offset: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) archive: Option<u64>,
+    /// The writer appends the digests itself, because they are known only after the content has been read.
+    #[serde(default, skip_serializing)]
+    pub(crate) digests: BTreeMap<String, String>,
+}
+
+impl<'a> MemberLine<'a> {
+    /// The fields that are known from the header. `mtime` is the time of the member as listings write it.
+    pub fn new(entry: &Entry<'a>, mtime: String) -> Self {
+        Self {
+            path: TextOrBytes::of(entry.path),
+            kind: entry.kind.as_str().into(),
+            size: entry.size,
+            stored_size: entry.stored_size,
+            mode: format!("{:04o}", entry.mode),
+            uid: entry.uid,
+            gid: entry.gid,
+            uname: TextOrBytes::of(entry.uname),
+            gname: TextOrBytes::of(entry.gname),
+            mtime,
+            link: (!entry.link.is_empty()).then(|| TextOrBytes::of(entry.link)),
+            device: entry.device.map(|(major, minor)| [major, minor]),
+            attributes: entry
+                .attributes
+                .iter()
+                .map(|attribute| [TextOrBytes::of(&attribute.name), TextOrBytes::of(&attribute.value)])
+                .collect(),
+            offset: entry.offset,
+            archive: (entry.archive > 0).then(|| entry.archive.saturating_add(1)),
+            digests: BTreeMap::new(),
+        }
+    }
+}
+
+fn is_unknown_size(size: &u64) -> bool {
+    known_size(*size).is_none()
+}
+
+fn unknown_size() -> u64 {
+    UNKNOWN_SIZE
+}
