@@ -54,6 +54,12 @@ macro_rules! limits {
                 Self { budget, ..self.clone() }
             }
 
+            /// Name and value of every limit.
+            #[doc(hidden)]
+            pub fn values(&self) -> impl Iterator<Item = (&'static str, u64)> {
+                [$(($name, self.$field),)+].into_iter()
+            }
+
             /// Name, value and default of every limit that differs from its default.
             pub fn changed(&self) -> impl Iterator<Item = (&'static str, u64, u64)> {
                 let defaults = Self::default();

@@ -125,6 +125,10 @@ pub use veritar_archive::WalkSummary;
 pub use veritar_archive::tar::ByteCounts;
 pub use veritar_envelope::LayerReport;
 
+// The options contain these. They are repeated here so that audits need no dependency on their crates.
+pub use veritar_envelope::TrustPolicy;
+pub use veritar_rule::RuleSelection;
+
 // Only the tests, benchmarks and fuzz targets use these.
 pub use digest::hash_source;
 #[cfg(feature = "parity")]

@@ -25,6 +25,13 @@ impl SeverityOverrides {
         Ok(())
     }
 
+    /// All settings, in the order in which they were made.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn settings(&self) -> &[(&'static Code, Severity)] {
+        &self.0
+    }
+
     /// The severity set for `code`.
     #[must_use]
     pub fn get(&self, code: &'static Code) -> Option<Severity> {

@@ -2,11 +2,12 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use blake3::Hasher;
 use veritar_io::{ArchivePath, add_times, add_times_if_there, file_version};
-use veritar_verify::{FolderChecksums, ReadOptions, VerifyOptions, records_in_shared_lists, sidecar_paths};
+use veritar_verify::{FolderChecksums, VerifyOptions, records_in_shared_lists, sidecar_paths};
+
+use super::encoding;
 
 /// Where the containers of a job find their files.
 pub const JOB_FILES: &str = "/run/secrets/veritar";
@@ -47,7 +48,7 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
         }
         ArchivePath::Object(folder) if folder.url.is_folder() => {
             for (path, object) in folder.below()? {
-                hasher.update(format!("{path} {:?} ", object.info).as_bytes());
+                hasher.update(format!("{path} {} ", encoding::object_info(object.info.as_ref())).as_bytes());
             }
         }
         ArchivePath::Object(object) => {
@@ -55,16 +56,16 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
             if info.version.is_none() && info.modified.is_none() {
                 return Err(io::Error::other("its server does not say when it changes, so it has no result"));
             }
-            hasher.update(format!("{info:?}").as_bytes());
+            hasher.update(info.version_text().as_bytes());
             for record in sidecar_paths(archive, checksums) {
                 let info = if let ArchivePath::Object(record) = record { record.find() } else { None };
-                hasher.update(format!(" {info:?}").as_bytes());
+                hasher.update(format!(" {}", encoding::object_info(info.as_ref())).as_bytes());
             }
         }
     }
     // A new line about another archive changes nothing.
     for list in records_in_shared_lists(archive, checksums) {
-        hasher.update(format!(" {:?} {:?}", list.digests(), list.unreadable_reason()).as_bytes());
+        hasher.update(format!(" {}", encoding::checksum_record(list.digests(), list.unreadable_reason())).as_bytes());
     }
     Ok(hasher.finalize().to_string())
 }
@@ -82,10 +83,7 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> S
     };
     add_all("version", &[env!("CARGO_PKG_VERSION").as_bytes()]);
     add_all("rules", &options.rules.iter().flat_map(|rules| rules.texts()).map(str::as_bytes).collect::<Vec<_>>());
-    // Everything but what has no effect on the verdict, or differs from run to run.
-    let read = ReadOptions { threads: 1, now: None, progress: Arc::default(), ..options.read.clone() };
-    let judged = format!("{:?}", VerifyOptions { read, rules: Vec::new(), ..options.clone() });
-    add_all("options", &[judged.as_bytes()]);
+    add_all("options", &[encoding::verify_options(options).as_bytes()]);
     add_all("certificates", &options.read.trust.certificates.iter().map(Vec::as_slice).collect::<Vec<_>>());
     add_all("inside", &reading.inside.iter().map(Vec::as_slice).collect::<Vec<_>>());
     for (name, paths) in [

@@ -6,6 +6,7 @@
 //! So an interrupted audit continues, archives that have not changed are not read again, and what many machines found is judged together.
 //! If an entry stays without a report, the verification ended the process, for example because memory ran out.
 
+mod encoding;
 mod inputs;
 mod partition;
 mod storage;

@@ -51,9 +51,12 @@ enum Content {
 /// A size and digests. At least one is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RecordedDigest {
-    sha256: Option<[u8; 32]>,
-    blake3: Option<[u8; 32]>,
-    pub(crate) bytes: Option<u64>,
+    /// The SHA-256 of the archive file.
+    pub sha256: Option<[u8; 32]>,
+    /// Its BLAKE3 digest.
+    pub blake3: Option<[u8; 32]>,
+    /// Its size.
+    pub bytes: Option<u64>,
 }
 
 /// The result of one comparison.

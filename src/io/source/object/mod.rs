@@ -68,6 +68,18 @@ pub struct ObjectInfo {
     pub version: Option<String>,
 }
 
+impl ObjectInfo {
+    /// The text by which stored results of audits identify this state of the object. Changing it invalidates them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn version_text(&self) -> String {
+        let Self { bytes, modified, version } = self;
+        let modified = modified.map_or("None".to_owned(), |seconds| format!("Some({seconds})"));
+        let version = version.as_ref().map_or("None".to_owned(), |version| format!("Some({version:?})"));
+        format!("ObjectInfo {{ bytes: {bytes}, modified: {modified}, version: {version} }}")
+    }
+}
+
 /// How an object is protected from being deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ObjectLock {
@@ -102,4 +114,17 @@ fn split_scheme(text: &str) -> Option<(&str, &str)> {
     let (scheme, rest) = text.split_once("://")?;
     let is_scheme = |byte: u8| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte);
     (!scheme.is_empty() && scheme.bytes().all(is_scheme)).then_some((scheme, rest))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_version_text_is_that_of_stored_results() {
+        let known = ObjectInfo { bytes: 5, modified: Some(7), version: Some("\"etag\"".to_owned()) };
+        assert_eq!(known.version_text(), r#"ObjectInfo { bytes: 5, modified: Some(7), version: Some("\"etag\"") }"#);
+        let unknown = ObjectInfo { bytes: 0, modified: None, version: None };
+        assert_eq!(unknown.version_text(), "ObjectInfo { bytes: 0, modified: None, version: None }");
+    }
 }

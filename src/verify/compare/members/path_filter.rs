@@ -9,9 +9,16 @@ use veritar_core::{composed, composed_text};
 #[derive(Debug, Clone, Default)]
 pub struct PathFilter {
     /// Empty if all paths are selected.
-    only: GlobSet,
-    excluded: GlobSet,
+    only: Globs,
+    excluded: Globs,
     excluded_patterns: Vec<String>,
+}
+
+/// Compiled globs with their texts, which a [`GlobSet`] does not reveal.
+#[derive(Debug, Clone, Default)]
+struct Globs {
+    set: GlobSet,
+    texts: Vec<String>,
 }
 
 /// A pattern that cannot be used.
@@ -45,6 +52,13 @@ impl PathFilter {
         &self.excluded_patterns
     }
 
+    /// The globs that were made of the patterns: first those that select paths, then those that leave paths out.
+    #[doc(hidden)]
+    pub fn globs(&self) -> (&[String], &[String]) {
+        let Self { only, excluded, excluded_patterns: _ } = self;
+        (&only.texts, &excluded.texts)
+    }
+
     /// Selects paths that match `pattern`, and nothing below them.
     ///
     /// # Errors
@@ -56,17 +70,19 @@ impl PathFilter {
 
     /// Whether a normalised path is selected.
     pub fn matches(&self, path: &[u8]) -> bool {
-        if self.only.is_empty() && self.excluded.is_empty() {
+        if self.only.set.is_empty() && self.excluded.set.is_empty() {
             return true;
         }
         let path = composed(path);
         let path = Candidate::from_bytes(&*path);
-        (self.only.is_empty() || self.only.is_match_candidate(&path)) && !self.excluded.is_match_candidate(&path)
+        (self.only.set.is_empty() || self.only.set.is_match_candidate(&path))
+            && !self.excluded.set.is_match_candidate(&path)
     }
 }
 
-fn globs(patterns: &[String], with_content: bool, ignore_case: bool) -> Result<GlobSet, InvalidPattern> {
+fn globs(patterns: &[String], with_content: bool, ignore_case: bool) -> Result<Globs, InvalidPattern> {
     let mut set = GlobSetBuilder::new();
+    let mut texts = Vec::new();
     for pattern in patterns {
         let invalid = |reason: String| InvalidPattern { pattern: pattern.clone(), reason };
         let pattern = &*composed_text(pattern);
@@ -87,9 +103,13 @@ fn globs(patterns: &[String], with_content: bool, ignore_case: bool) -> Result<G
                 .case_insensitive(ignore_case)
                 .build();
             set.add(glob.map_err(|error| invalid(error.kind().to_string()))?);
+            texts.push(text);
         }
     }
-    set.build().map_err(|error| InvalidPattern { pattern: patterns.join(" "), reason: error.kind().to_string() })
+    let set = set
+        .build()
+        .map_err(|error| InvalidPattern { pattern: patterns.join(" "), reason: error.kind().to_string() })?;
+    Ok(Globs { set, texts })
 }
 
 #[cfg(test)]

@@ -1,0 +1,232 @@
+//! Writes settings and digests as the text that stored results are identified by.
+//!
+//! Any change to this text invalidates all stored results. It looks like `Debug` output because earlier releases hashed
+//! that, but the names are spelled out here, so that fields and variants can be renamed. Structs are destructured
+//! without `..`, so that a new field does not compile until it is added here or deliberately left out.
+
+use std::fmt::Display;
+
+use veritar_core::Limits;
+use veritar_core::code::{Code, OnError, Severity};
+use veritar_io::ObjectInfo;
+use veritar_verify::{
+    HashAlgorithms, PathFilter, ReadOptions, RecordedDigest, RuleSelection, TrustPolicy, VerifyOptions,
+};
+
+/// The progress has no effect on a verdict, so it is always written like this.
+const NO_PROGRESS: &str = "Progress { archive: OnceLock(<uninit>), total_bytes: OnceLock(<uninit>), members: 0, \
+    is_walking: false, is_watched: false, member: Mutex { data: [], poisoned: false, .. } }";
+
+/// The options that a verdict depends on. The caller hashes the rules and the certificates separately.
+pub(super) fn verify_options(options: &VerifyOptions) -> String {
+    let VerifyOptions { read, rules: _, selection, fail_on_warning, severities, previous_bytes, judged_content } =
+        options;
+    let selection = match selection {
+        RuleSelection::Auto => "Auto",
+        RuleSelection::Named => "Named",
+        RuleSelection::AutoOrLast => "AutoOrLast",
+    };
+    let severities = list(severities.settings().iter().map(|(of, to)| format!("({}, {})", code(of), severity(*to))));
+    format!(
+        "VerifyOptions {{ read: {read}, rules: [], selection: {selection}, fail_on_warning: {fail_on_warning}, \
+         severities: SeverityOverrides({severities}), previous_bytes: {previous_bytes}, judged_content: {filter} }}",
+        read = read_options(read),
+        previous_bytes = optional(*previous_bytes),
+        filter = path_filter(judged_content),
+    )
+}
+
+/// What a store says about an object, if the object exists.
+pub(super) fn object_info(info: Option<&ObjectInfo>) -> String {
+    optional(info.map(ObjectInfo::version_text))
+}
+
+/// What a checksum file says about an archive, and why the file cannot be read, if so.
+pub(super) fn checksum_record(digests: &[RecordedDigest], unreadable_reason: Option<&str>) -> String {
+    format!("{} {}", list(digests.iter().map(recorded_digest)), optional(unreadable_reason.map(quoted)))
+}
+
+fn read_options(options: &ReadOptions) -> String {
+    // The threads and the progress have no effect on the verdict, and the time differs from run to run.
+    let ReadOptions {
+        limits,
+        trust,
+        threads: _,
+        hashes,
+        archive_hashes,
+        blobs,
+        salvage,
+        now: _,
+        restore_time,
+        progress: _,
+    } = options;
+    format!(
+        "ReadOptions {{ limits: {limits}, trust: {trust}, threads: 1, hashes: {hashes}, \
+         archive_hashes: {archive_hashes}, blobs: {blobs}, salvage: {salvage}, now: None, \
+         restore_time: {restore_time}, progress: {NO_PROGRESS} }}",
+        limits = all_limits(limits),
+        trust = trust_policy(trust),
+        hashes = hash_algorithms(*hashes),
+        archive_hashes = hash_algorithms(*archive_hashes),
+        restore_time = optional(*restore_time),
+    )
+}
+
+/// The names come from those that `--limit` takes, which are released and so do not change.
+fn all_limits(limits: &Limits) -> String {
+    let fields: Vec<String> =
+        limits.values().map(|(name, value)| format!("{}: {value}", name.replace('-', "_"))).collect();
+    format!("Limits {{ {} }}", fields.join(", "))
+}
+
+fn trust_policy(trust: &TrustPolicy) -> String {
+    let TrustPolicy { allow_unauthenticated, certificates } = trust;
+    let files = certificates.len();
+    format!("TrustPolicy {{ allow_unauthenticated: {allow_unauthenticated}, {files} certificate files }}")
+}
+
+fn hash_algorithms(algorithms: HashAlgorithms) -> String {
+    let HashAlgorithms { sha256, blake3 } = algorithms;
+    format!("HashAlgorithms {{ sha256: {sha256}, blake3: {blake3} }}")
+}
+
+fn code(code: &Code) -> String {
+    let Code { id, severity: default_severity, on_error, title, why, fix } = *code;
+    let severity = severity(default_severity);
+    let on_error = match on_error {
+        OnError::Fail => "Fail",
+        OnError::Inconclusive => "Inconclusive",
+    };
+    let [id, title, why, fix] = [id, title, why, fix].map(quoted);
+    format!("Code {{ id: {id}, severity: {severity}, on_error: {on_error}, title: {title}, why: {why}, fix: {fix} }}")
+}
+
+fn severity(severity: Severity) -> &'static str {
+    match severity {
+        Severity::Info => "Info",
+        Severity::Warning => "Warning",
+        Severity::Error => "Error",
+    }
+}
+
+fn path_filter(filter: &PathFilter) -> String {
+    let globs = |texts: &[String]| list(texts.iter().map(|text| format!("Glob({})", quoted(text))));
+    let (only, excluded) = filter.globs();
+    let (only, excluded) = (globs(only), globs(excluded));
+    let patterns = list(filter.excluded().iter().map(|pattern| quoted(pattern)));
+    format!("PathFilter {{ only: GlobSet({only}), excluded: GlobSet({excluded}), excluded_patterns: {patterns} }}")
+}
+
+fn recorded_digest(digest: &RecordedDigest) -> String {
+    let RecordedDigest { sha256, blake3, bytes } = *digest;
+    let [sha256, blake3] = [sha256, blake3].map(|digest| optional(digest.map(list)));
+    format!("RecordedDigest {{ sha256: {sha256}, blake3: {blake3}, bytes: {} }}", optional(bytes))
+}
+
+fn optional(value: Option<impl Display>) -> String {
+    value.map_or("None".to_owned(), |value| format!("Some({value})"))
+}
+
+fn list(items: impl IntoIterator<Item: Display>) -> String {
+    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    format!("[{}]", items.join(", "))
+}
+
+/// Quotes and escapes a text like a string literal of Rust.
+fn quoted(text: &str) -> String {
+    format!("{text:?}")
+}
+
+#[cfg(test)]
+mod tests {
+    //! The expected texts are the `Debug` output that stored results were written with.
+
+    use super::*;
+
+    /// A new limit or a new default changes this text, and so makes audits verify all archives again.
+    const DEFAULT_LIMITS: &str = "Limits { \
+        extension_bytes: 1048576, extension_headers: 16, sparse_regions: 10000, hole_bytes: \
+        34359738368, path_bytes_warn: 4095, path_bytes: 65536, path_depth: 1024, layers: 4, nested_archives: 4, \
+        openpgp_nesting: 4, openpgp_session_keys: 64, openpgp_packet_bytes: 1048576, openpgp_chunk_bytes: \
+        67108864, ratio: 1000, ratio_after_bytes: 1073741824, budget_bytes: 2147483648, inner_archives: 25000, \
+        temporary_bytes: 1073741824, salvage_work_bytes: 268435456, par2_growth_bytes: 1073741824, \
+        output_bytes: 0, decoder_memory: 134217728, findings_per_code: 100, unique_paths: 16777216, \
+        symlink_bytes: 67108864, hard_link_bytes: 268435456, symlink_steps: 40, probe_bytes: 16777216, \
+        raft_held_bytes: 33554432, bbolt_pages: 4194304, bbolt_overlaps: 64, sqlite_pages: 16777216, \
+        sqlite_log_bytes: 268435456, references: 16777216, layer_bytes: 10000000000, group_numbers: 67108864, \
+        roots: 4096, evidence: 16384, checksum_bytes: 268435456, certificates: 256, compared_bytes: 1073741824, \
+        draft_bytes: 268435456, rule_file_bytes: 1048576, extracted_members: 16777216, extracted_bytes: 0, \
+        argon2_bytes: 2147483648 }";
+
+    #[test]
+    fn default_options_keep_their_text() {
+        let rest = "\
+            trust: TrustPolicy { allow_unauthenticated: false, 0 certificate files }, threads: 1, hashes: \
+            HashAlgorithms { sha256: true, blake3: false }, archive_hashes: HashAlgorithms { sha256: true, blake3: \
+            false }, blobs: false, salvage: false, now: None, restore_time: None, progress: Progress { archive: \
+            OnceLock(<uninit>), total_bytes: OnceLock(<uninit>), members: 0, is_walking: false, is_watched: false, \
+            member: Mutex { data: [], poisoned: false, .. } } }, rules: [], selection: Auto, fail_on_warning: \
+            false, severities: SeverityOverrides([]), previous_bytes: None, judged_content: PathFilter { only: \
+            GlobSet([]), excluded: GlobSet([]), excluded_patterns: [] } }";
+        let expected = format!("VerifyOptions {{ read: ReadOptions {{ limits: {DEFAULT_LIMITS}, {rest}");
+        assert_eq!(verify_options(&VerifyOptions::default()), expected);
+    }
+
+    #[test]
+    fn changed_options_keep_their_text() {
+        let mut options = VerifyOptions {
+            read: ReadOptions {
+                limits: Limits::default().adjusted(|limits| limits.ratio = 7),
+                trust: TrustPolicy { allow_unauthenticated: true, certificates: vec![vec![1], vec![2]].into() },
+                threads: 9,
+                hashes: HashAlgorithms { sha256: false, blake3: true },
+                archive_hashes: HashAlgorithms::NONE,
+                blobs: true,
+                salvage: true,
+                restore_time: Some(-5),
+                ..ReadOptions::default()
+            },
+            selection: RuleSelection::AutoOrLast,
+            fail_on_warning: true,
+            previous_bytes: Some(9),
+            judged_content: PathFilter::new(&["etc/a".to_owned()], &["*.log".to_owned(), "/\"é".to_owned()]).unwrap(),
+            ..VerifyOptions::default()
+        };
+        static CODE: Code = Code {
+            id: "a/b",
+            severity: Severity::Warning,
+            on_error: OnError::Inconclusive,
+            title: "it's \"t\"",
+            why: "w",
+            fix: "f",
+        };
+        options.severities.set(&CODE, Severity::Info).unwrap();
+        options.severities.set(&CODE, Severity::Error).unwrap();
+
+        let limits = DEFAULT_LIMITS.replace("ratio: 1000", "ratio: 7");
+        let rest = "\
+            trust: TrustPolicy { allow_unauthenticated: true, 2 certificate files }, threads: 1, hashes: \
+            HashAlgorithms { sha256: false, blake3: true }, archive_hashes: HashAlgorithms { sha256: false, blake3: \
+            false }, blobs: true, salvage: true, now: None, restore_time: Some(-5), progress: Progress { archive: \
+            OnceLock(<uninit>), total_bytes: OnceLock(<uninit>), members: 0, is_walking: false, is_watched: false, \
+            member: Mutex { data: [], poisoned: false, .. } } }, rules: [], selection: AutoOrLast, fail_on_warning: \
+            true, severities: SeverityOverrides([(Code { id: \"a/b\", severity: Warning, on_error: Inconclusive, \
+            title: \"it's \\\"t\\\"\", why: \"w\", fix: \"f\" }, Info), (Code { id: \"a/b\", severity: Warning, \
+            on_error: Inconclusive, title: \"it's \\\"t\\\"\", why: \"w\", fix: \"f\" }, Error)]), previous_bytes: \
+            Some(9), judged_content: PathFilter { only: GlobSet([Glob(\"etc/a\"), Glob(\"etc/a/**\")]), excluded: \
+            GlobSet([Glob(\"**/*.log\"), Glob(\"**/*.log/**\"), Glob(\"\\\"é\"), Glob(\"\\\"é/**\")]), \
+            excluded_patterns: [\"*.log\", \"/\\\"é\"] } }";
+        let expected = format!("VerifyOptions {{ read: ReadOptions {{ limits: {limits}, {rest}");
+        assert_eq!(verify_options(&options), expected);
+    }
+
+    #[test]
+    fn checksum_records_keep_their_text() {
+        let digest = RecordedDigest { sha256: None, blake3: Some([10; 32]), bytes: None };
+        let expected = "\
+            [RecordedDigest { sha256: None, blake3: Some([10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, \
+            10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10]), bytes: None }] None";
+        assert_eq!(checksum_record(&[digest], None), expected);
+        assert_eq!(checksum_record(&[], Some("it's \"cut\"\n")), r#"[] Some("it's \"cut\"\n")"#);
+    }
+}
