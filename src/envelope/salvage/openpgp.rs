@@ -22,6 +22,9 @@ pub(super) struct OpenPgp;
 /// The work for finding the key of a message. gpg derives it by hashing 65 MB.
 pub(super) const KEY_SEARCH_WORK: u64 = 64 << 20;
 
+/// The part of a further message that is searched for signs that a key is right. There may be many false starts.
+const NEXT_MESSAGE_SAMPLE_BYTES: usize = 256 << 10;
+
 impl Salvage for OpenPgp {
     fn first_block(&self, input: &[u8]) -> Option<usize> {
         message_starts(input).next()
@@ -102,7 +105,8 @@ pub(super) fn next_message(input: &Bytes, context: &mut SalvageContext<'_>) -> i
             break;
         }
         context.effort.charge(KEY_SEARCH_WORK);
-        if message_key(&input.slice(start..), context)?.is_some() {
+        let message = without_armor(&input.slice(start..).into())?;
+        if find_key_within(&message.bytes, NEXT_MESSAGE_SAMPLE_BYTES, context)?.is_some() {
             return Ok(Some(start));
         }
         // Hashing with SHA-1 is slower than decoding, which only matters if many searches fail.
@@ -141,9 +145,19 @@ pub fn message_key(message: &Bytes, context: &mut SalvageContext<'_>) -> io::Res
 }
 
 fn find_key(message: &Bytes, context: &mut SalvageContext<'_>) -> io::Result<Option<MessageKey>> {
+    find_key_within(message, usize::MAX, context)
+}
+
+/// Finds the key of a message. If its start is damaged, at most `sample_bytes` of its content are examined.
+fn find_key_within(
+    message: &Bytes,
+    sample_bytes: usize,
+    context: &mut SalvageContext<'_>,
+) -> io::Result<Option<MessageKey>> {
     let is_header = context.is_header;
     // With a wrong key, all bytes are random.
     let is_decrypted = |packets: &Salvaged| {
+        let packets = &packets.slice(0..sample_bytes);
         let bytes = &*packets.bytes;
         let literal = parts::find_content(bytes).and_then(|(_, at)| parts::body(packets, at, 1).ok());
         literal.is_some_and(|body| sniff(&parts::literal_data(&body).bytes).is_some())

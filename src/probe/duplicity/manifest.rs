@@ -10,11 +10,12 @@
 //! Filelist 5
 //! ```
 
-use veritar_core::{ChecksumAlgorithm, bytes_from_hex, to_u64};
+use std::collections::BTreeMap;
 
 /// The volumes of a backup set. The first has the number 1.
 pub(super) struct VolumeList {
-    pub(super) sha1_digests: Vec<Vec<u8>>,
+    /// The SHA-1 of each volume, as hexadecimal digits.
+    pub(super) sha1_digests: Vec<String>,
     /// Whether the list of files was reached, which follows the volumes since duplicity 0.7.
     pub(super) has_end: bool,
 }
@@ -22,30 +23,40 @@ pub(super) struct VolumeList {
 impl VolumeList {
     /// Parses the start of a manifest. The error describes the damage.
     pub(super) fn parse(text: &[u8]) -> Result<Self, String> {
-        let mut digests: Vec<Option<Vec<u8>>> = Vec::new();
+        // A run that was resumed lists one volume twice. The later entry replaces the earlier one.
+        let mut digests: BTreeMap<u64, Option<String>> = BTreeMap::new();
+        let mut current_volume = None;
         let mut has_end = false;
-        for line in text.split(|byte| *byte == b'\n') {
-            let line = line.trim_ascii();
-            if line.starts_with(b"Filelist ") {
+        for line in String::from_utf8_lossy(text).lines().map(str::trim) {
+            if line.starts_with("Filelist ") {
                 has_end = true;
                 break;
             }
-            if line.starts_with(b"Volume ") {
-                digests.push(None);
-                if line != format!("Volume {}:", digests.len()).as_bytes() {
-                    return Err(format!("volume {} is not listed", digests.len()));
-                }
-            } else if let (Some(digits), Some(digest)) = (line.strip_prefix(b"Hash SHA1 "), digests.last_mut()) {
-                *digest = bytes_from_hex(digits).filter(|bytes| bytes.len() == ChecksumAlgorithm::Sha1.digest_bytes());
+            if let Some(number) = line.strip_prefix("Volume ") {
+                let number = number.strip_suffix(':').and_then(|digits| digits.parse().ok());
+                let number = number.ok_or("a volume has no number")?;
+                digests.insert(number, None);
+                current_volume = Some(number);
+            } else if let (Some(digits), Some(number)) = (line.strip_prefix("Hash SHA1 "), current_volume) {
+                digests.insert(number, Some(digits.to_owned()));
             }
         }
 
-        if digests.is_empty() {
+        let mut sha1_digests = Vec::new();
+        for (expected_number, (number, digest)) in (1_u64..).zip(digests) {
+            if number != expected_number {
+                return Err(format!("volume {expected_number} is not listed"));
+            }
+            let digest = digest.filter(|digits| is_sha1(digits));
+            sha1_digests.push(digest.ok_or_else(|| format!("volume {number} has no valid SHA-1"))?);
+        }
+        if sha1_digests.is_empty() {
             return Err("it lists no volume".to_owned());
         }
-        if let Some(index) = digests.iter().position(Option::is_none) {
-            return Err(format!("volume {} has no valid SHA-1", to_u64(index).saturating_add(1)));
-        }
-        Ok(Self { sha1_digests: digests.into_iter().flatten().collect(), has_end })
+        Ok(Self { sha1_digests, has_end })
     }
+}
+
+fn is_sha1(digits: &str) -> bool {
+    digits.len() == 40 && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
 }

@@ -6,10 +6,10 @@
 mod manifest;
 mod name;
 
+use sha1::{Digest as _, Sha1};
 use veritar_core::code::{self, Severity};
-use veritar_core::{ChecksumAlgorithm, last_name, parent_path};
+use veritar_core::hex;
 
-use crate::checksums::{ChecksumAlgorithms, ChecksumList, DigestNeed, FileTable, resolve};
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{DecodedContent, Probe, ProbeInput, ProbeKind};
 use crate::result::ProbeResult;
@@ -20,7 +20,7 @@ use name::{BackupTime, FileRole, SetFile};
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "duplicity",
     about: "a manifest, volume or signature file of duplicity. A `[[reference]]` from these members to themselves checks that \
-            each chain is complete, and a `[[checksums]]` compares the volumes with their manifests",
+            each chain is complete, and that each volume has the SHA-1 that its manifest states",
     settings: &[("check", "`files`: the references check instead that the newest chain has a volume with files")],
     check_settings: |settings| has_word(settings, "check", "files").map(drop),
     ..ProbeKind::new(|input| Box::new(DuplicityProbe::new(input)))
@@ -40,12 +40,11 @@ enum Check {
 
 struct DuplicityProbe {
     check: Check,
-    directory: Vec<u8>,
-    /// The text before `duplicity-` in the name of the file.
-    prefix: String,
     file: Option<SetFile>,
     /// The start of a manifest. `None` as long as it could not be decrypted.
     manifest: Option<Vec<u8>>,
+    /// Hashes a volume.
+    sha1: Option<Sha1>,
     has_data: bool,
 }
 
@@ -54,10 +53,11 @@ impl DuplicityProbe {
         let name = String::from_utf8_lossy(last_name(input.path));
         let file = SetFile::parse(&name);
         let is_plain_manifest = file.as_ref().is_some_and(|file| file.role == FileRole::Manifest && !file.is_encrypted);
+        let is_volume = file.as_ref().is_some_and(|file| matches!(file.role, FileRole::Volume(_)));
+        let check = if input.settings.contains_key("check") { Check::Files } else { Check::Chain };
         Self {
-            check: if input.settings.contains_key("check") { Check::Files } else { Check::Chain },
-            directory: parent_path(input.path).to_vec(),
-            prefix: name.rsplit_once("duplicity-").map_or("", |(prefix, _)| prefix).to_owned(),
+            check,
+            sha1: (is_volume && check == Check::Chain).then(Sha1::new),
             file,
             manifest: is_plain_manifest.then(Vec::new),
             has_data: true,
@@ -104,9 +104,13 @@ impl DuplicityProbe {
             FileRole::Volume(number) => {
                 let is_listed = Reference {
                     parent: Some(volume_list_name(file)),
-                    ..reference("entry in the manifest", &file.volume_name(number))
+                    ..reference("entry in the manifest", &listing_name(file, number))
                 };
-                vec![Evidence::Reference(needs_manifest), Evidence::Reference(is_listed)]
+                vec![
+                    Evidence::Definition(definition(&file.volume_name(number))),
+                    Evidence::Reference(needs_manifest),
+                    Evidence::Reference(is_listed),
+                ]
             }
             FileRole::Signatures => vec![
                 Evidence::Reference(needs_manifest),
@@ -159,34 +163,48 @@ impl DuplicityProbe {
             return result.add_fault(&code::LIMIT_REACHED, None, "the manifest lists too many volumes to check them");
         }
         match list {
-            Ok(list) => result.evidence.extend(self.volume_evidence(file, &list)),
+            Ok(list) => {
+                result.evidence.extend(Self::volume_evidence(file, &list));
+                if !list.has_end {
+                    let message = "volumes may be missing: the manifest is truncated, or duplicity was older than 0.7";
+                    result.add_fault(&code::CHECKSUM_NOT_COMPARED, None, message);
+                }
+            }
             Err(damage) => result.add_fault(&code::CHECKSUM_LIST, None, format!("the manifest is damaged: {damage}")),
         }
     }
 
     /// Requires that the listed volumes exist with their digests, and that the set has no further ones.
-    fn volume_evidence(&self, file: &SetFile, list: &VolumeList) -> Vec<Evidence> {
-        // The references of the volumes have this name as their parent, so they only count if the list could be read.
-        let list_name = volume_list_name(file);
-        let mut evidence =
-            vec![Evidence::Definition(definition(&list_name)), Evidence::Reference(reference("list", &list_name))];
-
-        let mut files = FileTable::default();
+    fn volume_evidence(file: &SetFile, list: &VolumeList) -> Vec<Evidence> {
+        let mut evidence = Vec::from(enable_references_below(&volume_list_name(file)));
         for (number, sha1) in (1_u64..).zip(&list.sha1_digests) {
-            let name = file.volume_name(number);
-            let path = resolve(&self.directory, format!("{}{name}", self.prefix).as_bytes()).unwrap_or_default();
-            files.add(&path, None, 0, [(ChecksumAlgorithm::Sha1, sha1.as_slice())]);
-            evidence.push(Evidence::Definition(definition(&name)));
+            let needs_digest = reference("intact volume", &name_with_digest(file, number, sha1));
+            evidence.extend([
+                Evidence::Definition(definition(&listing_name(file, number))),
+                Evidence::Reference(reference("volume", &file.volume_name(number))),
+                Evidence::Reference(Reference { parent: Some(hashed_name(file, number)), ..needs_digest }),
+            ]);
         }
-        evidence.push(Evidence::Checksums(Box::new(ChecksumList {
-            files,
-            optional_suffixes: &[".gpg", ".gz"],
-            algorithms: ChecksumAlgorithms::default().with(ChecksumAlgorithm::Sha1),
-            digests: DigestNeed::Required,
-            ..ChecksumList::default()
-        })));
         evidence
     }
+}
+
+/// Makes the references count that have `name` as their parent. This avoids findings that only follow from a missing or
+/// unreadable file.
+fn enable_references_below(name: &str) -> [Evidence; 2] {
+    [Evidence::Definition(definition(name)), Evidence::Reference(reference("file", name))]
+}
+
+fn listing_name(file: &SetFile, volume: u64) -> String {
+    format!("volume {volume} of {}", file.time.text)
+}
+
+fn hashed_name(file: &SetFile, volume: u64) -> String {
+    format!("SHA-1 of {}", file.volume_name(volume))
+}
+
+fn name_with_digest(file: &SetFile, volume: u64, sha1: &str) -> String {
+    format!("{} with the SHA-1 {sha1}", file.volume_name(volume))
 }
 
 fn confirmation_name(time: &BackupTime) -> String {
@@ -207,6 +225,9 @@ fn reference(role: &'static str, name: &str) -> Reference {
 
 impl Probe for DuplicityProbe {
     fn update(&mut self, bytes: &[u8]) {
+        if let Some(sha1) = &mut self.sha1 {
+            sha1.update(bytes);
+        }
         if let Some(text) = &mut self.manifest {
             let room = MAX_MANIFEST_BYTES.saturating_sub(text.len());
             text.extend_from_slice(bytes.get(..room).unwrap_or(bytes));
@@ -224,14 +245,20 @@ impl Probe for DuplicityProbe {
         }
     }
 
-    fn finish(self: Box<Self>) -> ProbeResult {
+    fn finish(mut self: Box<Self>) -> ProbeResult {
         let mut result = ProbeResult::default();
         result.evidence = self.name_evidence();
         match &self.file {
             Some(file) if file.role == FileRole::Manifest && self.check == Check::Chain => {
                 self.read_manifest(file, &mut result);
             }
-            Some(_) => {}
+            Some(file) => {
+                if let (FileRole::Volume(number), Some(sha1)) = (file.role, self.sha1.take()) {
+                    let name = name_with_digest(file, number, &hex(&sha1.finalize()));
+                    result.evidence.push(Evidence::Definition(definition(&name)));
+                    result.evidence.extend(enable_references_below(&hashed_name(file, number)));
+                }
+            }
             None => {
                 let message = "the file was not checked, because duplicity does not give its files such names";
                 result.add_fault(&code::CHECKSUM_NOT_COMPARED, None, message);

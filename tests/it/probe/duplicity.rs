@@ -5,7 +5,7 @@ use veritar_verify::Verdict;
 use crate::build::products::duplicity::{FIRST_INCREMENT, FULL, chain, set, volume};
 use crate::build::products::pack;
 use crate::build::tarball::Tarball;
-use crate::support::members::{put, verify};
+use crate::support::members::{each, put, verify};
 use crate::support::program;
 use crate::support::shell::Shell;
 
@@ -24,7 +24,28 @@ fn every_manifest_and_volume_of_a_chain_is_needed() {
 fn an_intact_volume_of_another_run_fails() {
     let mut members = chain();
     put(&mut members, "vol2.difftar.gz", &volume("snapshot/other.txt", b"other\n"));
-    assert!(verify(&members).findings.iter().any(|finding| finding.code.id == "checksum/mismatch"));
+    assert_eq!(verify(&members).verdict, Verdict::Fail);
+}
+
+#[test]
+fn each_kind_of_file_may_have_its_own_prefix() {
+    let mut members = chain();
+    for member in &mut members {
+        let kind = ["manifest", "difftar", "sigtar"].into_iter().find(|kind| member.name.contains(kind)).unwrap();
+        member.name = member.name.replace("/duplicity-", &format!("/{}_duplicity-", &kind[..1]));
+    }
+    assert_eq!(verify(&members).verdict, Verdict::Pass);
+}
+
+#[test]
+fn the_later_entry_of_a_resumed_volume_is_used() {
+    let mut members = chain();
+    each(&mut members, &format!("{FULL}.manifest"), |manifest| {
+        let text = String::from_utf8(manifest.content.take().unwrap()).unwrap();
+        let interrupted = format!("Volume 2:\n    Hash SHA1 {}\nVolume 2:", "0".repeat(40));
+        manifest.content = Some(text.replace("Volume 2:", &interrupted).into_bytes());
+    });
+    assert_eq!(verify(&members).verdict, Verdict::Pass);
 }
 
 #[test]
@@ -95,6 +116,7 @@ fn chains_pass_if_duplicity_restores_them() {
             "echo tea > pw; chmod 600 pw; mkdir source
             sqlite3 source/app.db 'create table a (b); insert into a values (randomblob(2500000))'
             tar -czf source/site.tar.gz pw
+            {duplicity} --fail-on-volume 2 source file://good || true
             {duplicity} source file://good; sleep 1
             {duplicity} source file://good; sleep 1
             rm source/site.tar.gz; echo 2 > source/new; {duplicity} source file://good"

@@ -818,7 +818,7 @@ const CASES: &[Case] = &[
     case(&["duplicity"], "manifests", "rule/missing", |members| without(members, ".manifest")),
     case(&["duplicity"], "signatures", "rule/unmatched", |members| without(members, ".sigtar")),
     case(&["duplicity"], "chains", "reference/missing", |members| without(members, duplicity::FIRST_INCREMENT)),
-    case(&["duplicity"], "unchanged-volumes", "checksum/missing", |members| without(members, ".vol2.")),
+    case(&["mydumper"], "not-empty", "rule/size", |members| put(members, "goods-schema.sql", b"")),
     case(&["duplicity"], "files", "reference/missing", |members| {
         *members = duplicity::set(duplicity::FULL, &[duplicity::volume("snapshot/empty", b"")]);
     }),
@@ -1155,6 +1155,13 @@ fn gitlab_fails_if_it_was_packed_one_directory_too_deep() {
 }
 
 #[test]
+fn k0s_fails_if_it_was_packed_one_directory_too_deep() {
+    let mut members = containers::k0s();
+    members.iter_mut().for_each(|member| member.name.insert_str(0, "b/"));
+    assert_eq!(verify(&members).verdict, Verdict::Fail);
+}
+
+#[test]
 fn a_system_backup_is_not_taken_for_the_settings_of_gitlab() {
     for other in ["etc/passwd", "var/log/syslog"] {
         let mut members = containers::gitlab_settings();
@@ -1169,6 +1176,11 @@ fn harbor_without_its_secrets_is_not_taken_for_plain_postgresql() {
     members.retain(|member| !["secret", "ca_download", "trivy"].iter().any(|name| member.name.contains(name)));
     let outcome = verify(&members);
     assert!(above_info(&outcome).contains(&("rule/missing", Some("msr-4#secret-key"))), "{:#?}", outcome.findings);
+
+    let shell = crate::support::shell::Shell::new("true");
+    shell.write("data.tar", &pack(&members));
+    let (exit_code, report, _) = shell.run("tar -xf data.tar; veritar verify data");
+    assert!(exit_code == 1 && report.contains("secretkey"), "{report}");
 }
 
 #[test]
