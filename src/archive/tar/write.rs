@@ -318,6 +318,11 @@ fn fill(field: &mut [u8], text: &[u8]) {
 
 fn push_header(mut header: Header, out: &mut Vec<u8>) {
     header.set_cksum();
+    // GNU tar and Go write six digits, a NUL and a space. Salvaging relies on that form to rebuild damaged headers.
+    let checksum = &mut header.as_old_mut().cksum;
+    let [_leading_zero, digits @ .., _nul] = *checksum;
+    *checksum = *b"000000\0 ";
+    fill(checksum, &digits);
     out.extend_from_slice(header.as_bytes());
 }
 

@@ -8,7 +8,7 @@ mod name;
 
 use sha1::{Digest as _, Sha1};
 use veritar_core::code::{self, Severity};
-use veritar_core::hex;
+use veritar_core::{hex, last_name};
 
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{DecodedContent, Probe, ProbeInput, ProbeKind};

@@ -38,7 +38,7 @@ fn check(content: &[u8], path: &str, result: &mut ProbeResult) {
     if let Some(diff_ids) = diff_ids(content) {
         return result.evidence.push(part("", ImagePartKind::Config(diff_ids)));
     }
-    let folder = parent_path_str(&path);
+    let folder = parent_path_str(path);
     if let Some(image) = container_image(content) {
         return result.evidence.push(part(folder, image));
     }

@@ -27,7 +27,7 @@ pub(super) struct StoredChecksum {
 
 #[derive(Clone)]
 enum Hasher {
-    Crc(Crc),
+    Crc(Box<Crc>),
     Md5(Md5),
 }
 
@@ -39,13 +39,13 @@ impl StoredChecksum {
             // That of an object in parts is a checksum of their checksums, and ends with their number.
             let value = text(header)
                 .filter(|value| !value.contains('-') && text("x-amz-checksum-type") != Some("COMPOSITE"))?;
-            Some((name, value, Hasher::Crc(Crc::new(algorithm))))
+            Some((name, value, Hasher::Crc(Box::new(Crc::new(algorithm)))))
         });
         let of_google = || {
             let hashes = headers.get_all("x-goog-hash").iter().filter_map(|value| value.to_str().ok());
             let value =
                 hashes.flat_map(|value| value.split(',')).find_map(|hash| hash.trim().strip_prefix("crc32c="))?;
-            Some(("CRC-32C", value, Hasher::Crc(Crc::new(CrcAlgorithm::Crc32Iscsi))))
+            Some(("CRC-32C", value, Hasher::Crc(Box::new(Crc::new(CrcAlgorithm::Crc32Iscsi)))))
         };
         let of_azure = || Some(("MD5", text("content-md5")?, Hasher::Md5(Md5::new())));
         let (name, value, hasher) = of_s3.or_else(of_google).or_else(of_azure)?;
