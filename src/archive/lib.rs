@@ -3,11 +3,15 @@
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
 //! - The module [`tar`] parses tar without any input or output, and writes headers. It is part of the released library.
-//! - [`walk_tar`] and [`walk_cpio`] read an archive from a source, and pass each member to a [`Sink`]. Every command reads
-//!   archives through these loops, and [`walk_tar`] is the hot path of the program. They return a [`WalkSummary`].
-//! - [`classify`] says what a file or member is, and [`treatment()`] says what that means where it was found. A backup that is
-//!   not an archive, such as an SQL dump, is a [`SingleFile`]. [`walk_file`] presents it as an archive with one member.
-//! - [`pack()`] writes a directory as a tar, and [`join_volumes`] joins the files of a multi-volume archive into one stream.
+//! - [`walk_tar`] and [`walk_cpio`] read an archive from a source, pass each member to a [`Sink`], and return a
+//!   [`WalkSummary`]. Every command reads archives through these loops, and [`walk_tar`] is the hot path of the
+//!   program.
+//! - [`classify`] determines what a file or member contains, and [`treatment()`] decides whether to check, reject or
+//!   skip it.
+//! - A backup that is not an archive, such as an SQL dump, is a [`SingleFile`]. [`walk_file`] presents it as an archive
+//!   with one member.
+//! - [`pack()`] writes a directory as a tar, and [`join_volumes`] joins the files of a multi-volume archive into one
+//!   stream.
 //!
 //! # Example
 //!
@@ -42,14 +46,16 @@
 //!
 //! # Design
 //!
-//! - Some archives make different programs look for the next header at different offsets. `tar/differential.rs` follows both chains
-//!   and names the members that only one of them reaches. `tar/misplaced.rs` reports fields that some programs use and others
-//!   ignore. A mutation test extracts randomly changed archives with GNU tar, bsdtar and Python to find more such differences.
-//! - The threads of a [`WorkerPool`] sleep while they are idle. A spinning pool took a tenth of the time away from the threads that
-//!   decompress.
-//! - An SQLite database that is in use is packed without locks, so that its writer is never blocked. The database is read before
-//!   its log, and both are read again unless the log covers every change made in between ([`DatabaseSnapshot`]). Checking the
-//!   structure afterwards cannot replace this, because that check does not compare values.
+//! - Some archives make different programs look for the next header at different offsets. `tar/differential.rs` follows
+//!   both chains of headers, and names the members that only one of them reaches. `tar/misplaced.rs` reports fields
+//!   that some programs use and others ignore. A mutation test extracts randomly changed archives with GNU tar, bsdtar
+//!   and Python to find more such differences.
+//! - The threads of a [`WorkerPool`] sleep while they are idle. A spinning pool would take a tenth of the processor
+//!   time away from the threads that decompress.
+//! - An SQLite database that is in use is packed without locks, so that its writer is never blocked. The database is
+//!   read before its log, and both are read again unless the log covers every change made in between
+//!   ([`DatabaseSnapshot`]). Checking the structure afterwards cannot replace this, because that check does not compare
+//!   values.
 
 mod cpio;
 mod detect;

@@ -3,14 +3,16 @@
 //! ```text
 //! list a directory, sorted ──► open each entry ──► fstat ──► header ──► content ──► fstat again, to report changes
 //! ```
-//! Every entry is opened relative to its open parent directory, and its header describes the opened file. So a tree that
-//! changes meanwhile cannot lead the packer out of the root. A file that shrinks while it is read is an error, because its
-//! size is already written; other changes are reported in the [`PackSummary`].
+//! Every entry is opened relative to its open parent directory, and its header describes the opened file. Concurrent
+//! changes to the tree therefore cannot lead the packer out of the root. A file that shrinks while it is read is an
+//! error, because its size has already been written. Other changes are reported in the [`PackSummary`].
 //!
-//! With [`PackOptions::databases`], an SQLite database is read together with its sidecar files, which follow it directly.
+//! With [`PackOptions::databases`], an SQLite database is read together with its sidecar files, which follow it
+//! directly.
 //!
-//! The same tree always gives the same members in the same order, with owners, modes, times, links, devices, attributes and
-//! holes. Memory use grows with the largest directory and the number of open hard links, not with the tree.
+//! The same tree always gives the same members in the same order, with owners, modes, times, links, devices, attributes
+//! and holes. Memory use grows with the largest directory and with the number of files whose hard links have not all
+//! been seen, but not with the size of the tree.
 
 mod attributes;
 mod database;
@@ -49,14 +51,15 @@ pub use tar_writer::TarWriter;
 
 /// Selects paths in an archive.
 pub trait PathSelector: std::fmt::Debug + Sync {
-    /// Whether it selects this path.
+    /// Whether `path` is selected.
     fn selects(&self, path: &[u8]) -> bool;
 }
 
-/// How to pack.
+/// The options of [`pack`] and [`pack_all`].
 #[derive(Debug, Clone)]
 pub struct PackOptions<'a> {
-    /// Name of the root in the archive, such as `var/lib/docker/swarm`; empty for `.`, as with `tar -C root .`.
+    /// The name of the root in the archive, such as `var/lib/docker/swarm`. If it is empty, the root is called `.`, as
+    /// with `tar -C root .`.
     pub prefix: Vec<u8>,
     /// Skips the content of mount points below the root, like `tar --one-file-system`.
     pub one_file_system: bool,
@@ -64,17 +67,18 @@ pub struct PackOptions<'a> {
     pub attributes: bool,
     /// Stores no user and group names, like `tar --numeric-owner`.
     pub numeric_owner: bool,
-    /// Device and inode of files to skip, such as the archive itself.
+    /// The device and inode of each file to skip, such as the archive itself.
     pub exclude: Vec<(u64, u64)>,
-    /// Skips the entries whose path in the archive it selects.
+    /// Skips the files whose path in the archive matches this selector.
     pub exclude_paths: Option<&'a dyn PathSelector>,
     /// Packs the entries of a directory in descending order.
     pub reverse_order: bool,
-    /// Waits for files that another program is just writing, and reads small ones again if they change meanwhile.
+    /// Waits for files that another program is currently writing, and reads a small file again if it changes while it
+    /// is read.
     pub wait_for_writers: bool,
     /// Reads each SQLite database and its log in a consistent state, or fails. This has no effect with `reverse_order`.
     pub databases: Option<DatabaseLimits>,
-    /// Stop flag, checked for every entry and every buffer.
+    /// Stops the packing when it is set. The flag is checked for every entry and every buffer.
     pub stop: Option<&'a AtomicBool>,
 }
 
@@ -95,7 +99,7 @@ impl Default for PackOptions<'_> {
     }
 }
 
-/// What was packed. Files are in the order of the archive.
+/// The result of packing. Both lists are in the order of the archive.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PackSummary {
     /// Number of members.
@@ -111,12 +115,13 @@ pub struct PackSummary {
 /// Writes the directory `root` and everything below it to `out` as a tar. Only `root` itself may be a symbolic link.
 ///
 /// # Errors
-/// A file could not be read or represented, or shrank; `out` failed; or the stop flag was set. The output is incomplete.
+/// A file could not be read, could not be represented in tar, or shrank. Writing to `out` may also fail, or the stop
+/// flag may be set. In all cases, the output is incomplete.
 pub fn pack(root: &Path, options: &PackOptions<'_>, out: &mut dyn Write) -> Result<PackSummary, PackError> {
     pack_all(&[(root.to_owned(), options.prefix.clone())], options, out)
 }
 
-/// The same for several directories, each with its own [prefix](PackOptions::prefix).
+/// Like [`pack`], but for several directories, each with its own [prefix](PackOptions::prefix).
 pub fn pack_all(
     roots: &[(PathBuf, Vec<u8>)],
     options: &PackOptions<'_>,
@@ -134,6 +139,7 @@ pub fn pack_all(
         listing: Vec::with_capacity(LISTING_BYTES),
         summary: PackSummary::default(),
     };
+
     for (root, prefix) in roots {
         let root_error = |error| PackError::Root { path: root.clone(), error };
         packer.path = root_path(prefix)?;
@@ -143,6 +149,7 @@ pub fn pack_all(
         packer.device = metadata.dev();
         packer.pack_tree(directory, &metadata)?;
     }
+
     packer.check_stop()?;
     packer.out.end_archive().and_then(|()| packer.out.flush()).map_err(PackError::Write)?;
     packer.summary.bytes = packer.out.bytes();
@@ -152,16 +159,16 @@ pub fn pack_all(
 const OPEN_FILE: OFlags =
     OFlags::RDONLY.union(OFlags::NOFOLLOW).union(OFlags::NONBLOCK).union(OFlags::NOCTTY).union(OFlags::CLOEXEC);
 const OPEN_DIRECTORY: OFlags = OFlags::DIRECTORY.union(OPEN_FILE);
-/// For links, pipes and devices: `O_PATH` has no effect on the device.
+/// The flags for links, pipes and devices. Opening a device with `O_PATH` has no side effects.
 const OPEN_PATH: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
 
-/// Buffer for `getdents`.
+/// The size of the buffer for `getdents`.
 const LISTING_BYTES: usize = 64 << 10;
 
-/// Attempts to open an entry that has another type each time.
+/// The maximum number of attempts to open an entry whose type keeps changing.
 const MAX_OPEN_ATTEMPTS: u32 = 8;
 
-/// The prefix, with one slash at its end.
+/// Validates the prefix, and returns it with a slash at its end.
 fn root_path(prefix: &[u8]) -> Result<Vec<u8>, PackError> {
     let is_invalid =
         prefix.starts_with(b"/") || prefix.contains(&0) || prefix.split(|byte| *byte == b'/').any(|part| part == b"..");
@@ -179,8 +186,9 @@ fn root_path(prefix: &[u8]) -> Result<Vec<u8>, PackError> {
 struct OpenDirectory {
     file: File,
     metadata: Metadata,
-    /// Entries still to pack, the next one last.
+    /// The entries that are still to be packed, in reverse order, so that the next one can be popped.
     entries: Vec<(CString, FileType)>,
+    /// The length of the directory's path in the archive.
     path_length: usize,
 }
 
@@ -190,18 +198,25 @@ struct OpenEntry {
     file_type: FileType,
 }
 
+/// A packed file whose other hard links may still follow.
+struct LinkTarget {
+    /// The path under which the content was packed.
+    path: Vec<u8>,
+    unseen_links: u64,
+}
+
 struct Packer<'a, 'o> {
     options: &'a PackOptions<'a>,
     out: TarWriter<Output<'o>>,
-    /// Archive path of the current entry; directories end in a slash.
+    /// The path of the current entry in the archive. The path of a directory ends in a slash.
     path: Vec<u8>,
     /// Device of the current root.
     device: u64,
     owners: OwnerNames,
     attributes: AttributeReader,
     header: Vec<u8>,
-    /// Files with several links, by device and inode: the path of the first one, and the number of links not yet seen.
-    hard_links: HashMap<(u64, u64), (Vec<u8>, u64)>,
+    /// The files that have several hard links, by device and inode.
+    hard_links: HashMap<(u64, u64), LinkTarget>,
     listing: Vec<u8>,
     summary: PackSummary,
 }
@@ -245,7 +260,9 @@ impl Packer<'_, '_> {
                 entries.push((name.to_owned(), entry.file_type()));
             }
         }
-        entries.sort_unstable_by(|(one, _), (other, _)| other.as_bytes().cmp(one.as_bytes()));
+
+        // The sort is descending because entries are popped from the end.
+        entries.sort_unstable_by(|(left, _), (right, _)| right.as_bytes().cmp(left.as_bytes()));
         if self.options.reverse_order {
             entries.reverse();
         }
@@ -268,6 +285,7 @@ impl Packer<'_, '_> {
             self.skip(SkipReason::Socket);
             return Ok(None);
         }
+
         let Some(OpenEntry { file, metadata, file_type }) = self.open(&parent.file, name, file_type)? else {
             return Ok(None);
         };
@@ -275,6 +293,7 @@ impl Packer<'_, '_> {
             self.skip(SkipReason::Excluded);
             return Ok(None);
         }
+
         let is_mount_point = self.options.one_file_system && metadata.dev() != self.device;
         if file_type == FileType::Directory {
             self.path.push(b'/');
@@ -289,42 +308,57 @@ impl Packer<'_, '_> {
             self.skip(SkipReason::OtherFileSystem);
             return Ok(None);
         }
-        if let Some(target) = self.hard_link_target(&metadata) {
-            self.write_header(&file, &metadata, EntryKind::Hardlink, &target, &[])?;
-            return Ok(None);
-        }
-        match file_type {
-            FileType::RegularFile => match self.database_limits(&file)? {
-                Some(limits) => {
-                    if !self.pack_database(parent, name, limits)? {
-                        self.report_change(FileChange::Gone);
-                        return Ok(None);
-                    }
-                }
-                None => self.pack_file(&file, &metadata)?,
-            },
-            FileType::Symlink => {
-                let target = rustix::fs::readlinkat(&file, c"", Vec::new());
-                let target = target.map_err(|error| PackError::read(&self.path, "read link", error))?;
-                self.write_header(&file, &metadata, EntryKind::Symlink, target.as_bytes(), &[])?;
-            }
-            FileType::Fifo => self.write_header(&file, &metadata, EntryKind::Fifo, &[], &[])?,
-            FileType::CharacterDevice => self.write_header(&file, &metadata, EntryKind::Character, &[], &[])?,
-            FileType::BlockDevice => self.write_header(&file, &metadata, EntryKind::Block, &[], &[])?,
-            // A socket that replaced another file since the listing.
-            _ => {
-                self.skip(SkipReason::Socket);
-                return Ok(None);
-            }
-        }
-        if metadata.nlink() > 1 {
-            let key = (metadata.dev(), metadata.ino());
-            self.hard_links.insert(key, (self.path.clone(), metadata.nlink() - 1));
-        }
+
+        self.pack_non_directory(parent, name, &OpenEntry { file, metadata, file_type })?;
         Ok(None)
     }
 
-    /// Opens an entry as the type that it has now. `None` if it is gone.
+    /// Packs a file, link, pipe or device, and remembers it if further hard links to it may follow.
+    fn pack_non_directory(
+        &mut self,
+        parent: &mut OpenDirectory,
+        name: &CString,
+        entry: &OpenEntry,
+    ) -> Result<(), PackError> {
+        let OpenEntry { file, metadata, file_type } = entry;
+        if let Some(target) = self.hard_link_target(metadata) {
+            return self.write_header(file, metadata, EntryKind::Hardlink, &target, &[]);
+        }
+
+        match file_type {
+            FileType::RegularFile => match self.database_limits(file)? {
+                Some(limits) => {
+                    let still_exists = self.pack_database(parent, name, limits)?;
+                    if !still_exists {
+                        self.report_change(FileChange::Gone);
+                        return Ok(());
+                    }
+                }
+                None => self.pack_file(file, metadata)?,
+            },
+            FileType::Symlink => {
+                let target = rustix::fs::readlinkat(file, c"", Vec::new());
+                let target = target.map_err(|error| PackError::read(&self.path, "read link", error))?;
+                self.write_header(file, metadata, EntryKind::Symlink, target.as_bytes(), &[])?;
+            }
+            FileType::Fifo => self.write_header(file, metadata, EntryKind::Fifo, &[], &[])?,
+            FileType::CharacterDevice => self.write_header(file, metadata, EntryKind::Character, &[], &[])?,
+            FileType::BlockDevice => self.write_header(file, metadata, EntryKind::Block, &[], &[])?,
+            // A socket has replaced the entry since the directory was listed.
+            _ => {
+                self.skip(SkipReason::Socket);
+                return Ok(());
+            }
+        }
+
+        if metadata.nlink() > 1 {
+            let target = LinkTarget { path: self.path.clone(), unseen_links: metadata.nlink() - 1 };
+            self.hard_links.insert((metadata.dev(), metadata.ino()), target);
+        }
+        Ok(())
+    }
+
+    /// Opens an entry, even if its type has changed since the listing. Returns `None` if it no longer exists.
     fn open(&mut self, parent: &File, name: &CString, mut file_type: FileType) -> Result<Option<OpenEntry>, PackError> {
         for _ in 0..MAX_OPEN_ATTEMPTS {
             if file_type == FileType::Unknown {
@@ -335,6 +369,7 @@ impl Packer<'_, '_> {
                     Err(error) => return Err(PackError::read(&self.path, "stat", error)),
                 }
             }
+
             let flags = match file_type {
                 FileType::RegularFile => OPEN_FILE,
                 FileType::Directory => OPEN_DIRECTORY,
@@ -343,13 +378,14 @@ impl Packer<'_, '_> {
             let file = match rustix::fs::openat(parent, name, flags, Mode::empty()) {
                 Ok(file) => File::from(file),
                 Err(Errno::NOENT) => break,
-                // Replaced since the listing: by a link, by another type than a directory, by a socket.
+                // The entry has been replaced since the listing, by a link, a non-directory or a socket.
                 Err(Errno::LOOP | Errno::NOTDIR | Errno::NXIO) => {
                     file_type = FileType::Unknown;
                     continue;
                 }
                 Err(error) => return Err(PackError::read(&self.path, "open", error)),
             };
+
             let metadata = file.metadata().map_err(|error| PackError::read(&self.path, "stat", error))?;
             let actual = FileType::from_raw_mode(metadata.mode());
             let needs_content = matches!(actual, FileType::RegularFile | FileType::Directory);
@@ -362,18 +398,18 @@ impl Packer<'_, '_> {
         Ok(None)
     }
 
-    /// The path under which this file was packed already.
+    /// Returns the path under which another hard link to this file has already been packed.
     fn hard_link_target(&mut self, metadata: &Metadata) -> Option<Vec<u8>> {
         if metadata.nlink() < 2 {
             return None;
         }
         let key = (metadata.dev(), metadata.ino());
-        let (target, left) = self.hard_links.get_mut(&key)?;
-        *left = left.saturating_sub(1);
-        if *left > 0 {
-            return Some(target.clone());
+        let target = self.hard_links.get_mut(&key)?;
+        target.unseen_links = target.unseen_links.saturating_sub(1);
+        if target.unseen_links > 0 {
+            return Some(target.path.clone());
         }
-        self.hard_links.remove(&key).map(|(target, _)| target)
+        self.hard_links.remove(&key).map(|target| target.path)
     }
 
     fn pack_file(&mut self, file: &File, metadata: &Metadata) -> Result<(), PackError> {
@@ -419,7 +455,7 @@ impl Packer<'_, '_> {
         self.write_header_with_size(file, metadata, size, kind, link, regions)
     }
 
-    /// The same for content whose size differs from that in `metadata`.
+    /// Like [`Self::write_header`], but for content whose size differs from the size in `metadata`.
     fn write_header_with_size(
         &mut self,
         file: &File,
@@ -429,14 +465,8 @@ impl Packer<'_, '_> {
         link: &[u8],
         regions: &[Region],
     ) -> Result<(), PackError> {
-        let attributes: Vec<Attribute> = if self.options.attributes && kind != EntryKind::Hardlink {
-            let Self { attributes, summary, path, .. } = self;
-            let is_readable = matches!(kind, EntryKind::File | EntryKind::Sparse | EntryKind::Directory);
-            let mut skip = |reason| summary.skipped.push(SkippedFile { path: path.clone(), reason });
-            attributes.read(file, is_readable, &mut skip)
-        } else {
-            Vec::new()
-        };
+        let has_attributes = self.options.attributes && kind != EntryKind::Hardlink;
+        let attributes = if has_attributes { self.read_attributes(file, kind) } else { Vec::new() };
         let is_device = matches!(kind, EntryKind::Character | EntryKind::Block);
         let entry = Entry {
             size,
@@ -457,6 +487,7 @@ impl Packer<'_, '_> {
             attributes: &attributes,
             ..Entry::new(&self.path, kind)
         };
+
         self.header.clear();
         write_sparse_header(&entry, regions, &mut self.header)
             .map_err(|error| PackError::Header { path: self.path.clone(), error })?;
@@ -465,10 +496,18 @@ impl Packer<'_, '_> {
         Ok(())
     }
 
+    /// Reads the extended attributes of a file, and records those that cannot be stored in the summary.
+    fn read_attributes(&mut self, file: &File, kind: EntryKind) -> Vec<Attribute> {
+        let Self { attributes, summary, path, .. } = self;
+        let is_readable = matches!(kind, EntryKind::File | EntryKind::Sparse | EntryKind::Directory);
+        let mut skip = |reason| summary.skipped.push(SkippedFile { path: path.clone(), reason });
+        attributes.read(file, is_readable, &mut skip)
+    }
+
     /// Writes the data regions of a file, and the padding.
     fn write_content(&mut self, file: &File, size: u64, regions: &[Region]) -> Result<(), PackError> {
         if size > output::BUFFER_BYTES as u64 {
-            // Only a hint, so errors do not matter.
+            // This is only a hint, so errors do not matter.
             let _ = rustix::fs::fadvise(file, 0, None, Advice::Sequential);
         }
         for region in regions {

@@ -19,26 +19,32 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crate::integer::to_u64;
 use crate::limits::Limits;
 
-/// A further inner archive may be opened for every so many bytes of the file. The name, the time and the content of a
-/// real one take more than that.
+/// One more inner archive may be opened for each this many bytes that were read from the file. A real inner archive
+/// takes more space than that for its name, time and content.
 const INPUT_BYTES_PER_ARCHIVE: u64 = 4;
 
-/// Zeros count this many times less in the sum of all archives. They are not much faster to decode than other output.
+/// In the total for all archives, the number of decoded zeros is divided by this. The discount is small because zeros
+/// are not much faster to decode than other output.
 const TOTAL_ZEROS_DIVISOR: u64 = 2;
 
-/// Zeros count this many times less for a single decoder, so that an empty disk image of 32 GiB can be read.
+/// In the cost of a single decoder, the number of decoded zeros is divided by this, so that an empty disk image of 32
+/// GiB can be read.
 const DECODER_ZEROS_DIVISOR: u64 = 16;
 
-/// An inner archive may stay uncharged while it is read in the background, if this much of the budget is left for it.
+/// The part of the budget that is reserved for each inner archive that is still being read in the background. If less
+/// is left, the oldest such archive is waited for and charged.
 const BACKGROUND_RESERVE_BYTES: u64 = 8 << 30;
 
 /// The number of inner archives that may stay uncharged.
 const MAX_UNCHARGED: usize = 64;
 
-/// A decoder records its position whenever its output has grown by this fraction. A terabyte takes 20,000 records.
+/// A decoder records a checkpoint whenever its output has grown by 1/1024. A terabyte takes 20,000 checkpoints.
 const CHECKPOINT_FRACTION: u64 = 1024;
+/// Selects all decoders of an archive in [`Origin::file_bytes`].
+const ALL_DECODERS: usize = usize::MAX;
 
-/// One archive's share in the budget of a file. Clones are the same share. The default has no budget at all.
+/// One archive's share in the budget of a file. Clones refer to the same share. The default value has no budget, and
+/// allows any amount of work.
 #[derive(Clone, Default)]
 pub struct Budget(Option<Share>);
 
@@ -51,18 +57,21 @@ struct Share {
 
 /// The limits and the totals for one file.
 struct Account {
+    /// The decoded bytes that are allowed for each byte of the file. 0 means no limit.
     ratio: u64,
+    /// The decoded bytes that are allowed in addition to the ratio.
     free_bytes: u64,
+    /// The inner archives that are allowed regardless of the size of the file.
     free_archives: u64,
     charged_bytes: AtomicU64,
     opened_archives: AtomicU64,
 }
 
-/// Where the bytes of an archive come from.
+/// Maps offsets in an archive back to offsets in the file, through all decoders and enclosing archives.
 #[derive(Default)]
 struct Origin {
-    /// The archive around this one, and the member of it that this one is.
-    outer: Option<(Arc<Self>, MemberPlace)>,
+    /// For an inner archive, the enclosing archive and the member in which it is stored.
+    outer: Option<(Arc<Self>, MemberPosition)>,
     /// The checkpoints of each decoder of this archive, outermost first.
     decoders: Mutex<Vec<Vec<Checkpoint>>>,
 }
@@ -74,8 +83,9 @@ struct Checkpoint {
     output: u64,
 }
 
+/// The position of a member in its archive.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-struct MemberPlace {
+struct MemberPosition {
     offset: u64,
     /// Whether the content is stored without holes, so that an offset in it maps to an offset in the archive.
     is_contiguous: bool,
@@ -85,9 +95,10 @@ struct MemberPlace {
 #[derive(Default)]
 struct Work {
     decoded_bytes: AtomicU64,
-    current_member: Mutex<MemberPlace>,
-    inner: Mutex<VecDeque<(MemberPlace, Arc<Self>)>>,
-    /// Waits for the end of the work, if it continues after the end of its member.
+    current_member: Mutex<MemberPosition>,
+    /// The uncharged inner archives, oldest first, each with the member in which it is stored.
+    inner: Mutex<VecDeque<(MemberPosition, Arc<Self>)>>,
+    /// Blocks until the work has ended. It is only set for work that continues in the background.
     wait: Mutex<Option<Box<dyn FnOnce() + Send>>>,
 }
 
@@ -96,7 +107,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Budget {
-    /// A new budget for a file that is read with `limits`.
+    /// Creates the budget for a file that is read with `limits`.
     #[must_use]
     pub fn new(limits: &Limits) -> Self {
         let account = Account {
@@ -109,16 +120,17 @@ impl Budget {
         Self(Some(Share { account: Arc::new(account), origin: Arc::default(), work: Arc::default() }))
     }
 
-    /// Whether this is a share in a budget.
+    /// Whether a budget applies. This is false for the default value.
     #[must_use]
     pub fn is_set(&self) -> bool {
         self.0.is_some()
     }
 
-    /// Tells the budget that the member at `offset` of this archive is read next.
+    /// Tells the budget that the member at `offset` of this archive is read next. `is_contiguous` is false for a sparse
+    /// member.
     pub fn begin_member(&self, offset: u64, is_contiguous: bool) {
         if let Some(share) = &self.0 {
-            *lock(&share.work.current_member) = MemberPlace { offset, is_contiguous };
+            *lock(&share.work.current_member) = MemberPosition { offset, is_contiguous };
         }
     }
 
@@ -130,14 +142,15 @@ impl Budget {
     pub fn open_inner(&self) -> Result<Self, String> {
         let Some(Share { account, origin, work }) = &self.0 else { return Ok(Self::default()) };
         let member = *lock(&work.current_member);
-        let file_bytes = origin.file_bytes(member.offset, usize::MAX);
+        let file_bytes = origin.file_bytes(member.offset, ALL_DECODERS);
         let allowed_bytes = account.allowed_bytes(file_bytes);
         work.charge_earlier_members(member, account, allowed_bytes);
 
         if account.charged_bytes.load(Ordering::Relaxed) > allowed_bytes {
             return Err(account.too_many_bytes());
         }
-        // Several rule sets may each want to read a member.
+
+        // Several rule sets may open the same member, but it counts as only one inner archive.
         let is_new = lock(&work.inner).back().is_none_or(|(last, _)| *last != member);
         let allowed_archives = account.free_archives.saturating_add(file_bytes / INPUT_BYTES_PER_ARCHIVE);
         if is_new && account.opened_archives.load(Ordering::Relaxed) >= allowed_archives {
@@ -171,11 +184,12 @@ impl Budget {
     /// Registers the next decoder of this archive. Call it for the outermost layer first.
     #[must_use]
     pub fn meter(&self) -> Meter {
-        let index = self.0.as_ref().map_or(0, |share| {
+        let mut index = 0;
+        if let Some(share) = &self.0 {
             let mut decoders = lock(&share.origin.decoders);
+            index = decoders.len();
             decoders.push(Vec::new());
-            decoders.len().saturating_sub(1)
-        });
+        }
         Meter { budget: self.clone(), index, position: Checkpoint { input: 0, output: 0 }, recorded_output: 0, cost: 0 }
     }
 }
@@ -192,28 +206,37 @@ impl Account {
 }
 
 impl Origin {
-    /// The bytes of the file that are needed, at least, for `offset` bytes of output of the first `decoder_count` decoders.
-    /// These bytes have been decoded, so the result does not depend on how far any decoder is ahead.
+    /// Returns a lower bound for the bytes of the file that were read to produce `offset` bytes of output from the
+    /// first `decoder_count` decoders.
+    ///
+    /// That output has already been decoded, so the result does not depend on how far any decoder has run ahead.
     fn file_bytes(&self, offset: u64, decoder_count: usize) -> u64 {
-        let input_for = |output: u64, checkpoints: &Vec<Checkpoint>| {
-            let reached = checkpoints.partition_point(|checkpoint| checkpoint.output <= output);
-            reached.checked_sub(1).and_then(|last| checkpoints.get(last)).map_or(0, |checkpoint| checkpoint.input)
-        };
-        let input = lock(&self.decoders).iter().take(decoder_count).rev().fold(offset, input_for);
+        let mut input = offset;
+        for checkpoints in lock(&self.decoders).iter().take(decoder_count).rev() {
+            input = input_for_output(checkpoints, input);
+        }
+
         match &self.outer {
             None => input,
             Some((outer, member)) => {
                 let inside_member = if member.is_contiguous { input } else { 0 };
-                outer.file_bytes(member.offset.saturating_add(inside_member), usize::MAX)
+                outer.file_bytes(member.offset.saturating_add(inside_member), ALL_DECODERS)
             }
         }
     }
 }
 
+/// Returns the input of a decoder at its last checkpoint that does not exceed `output`.
+fn input_for_output(checkpoints: &[Checkpoint], output: u64) -> u64 {
+    let reached_count = checkpoints.partition_point(|checkpoint| checkpoint.output <= output);
+    let last_reached = checkpoints[..reached_count].last();
+    last_reached.map_or(0, |checkpoint| checkpoint.input)
+}
+
 impl Work {
     /// Charges the inner archives before the `current` member. Those that are read in the background are only waited
     /// for if little of the budget is left.
-    fn charge_earlier_members(&self, current: MemberPlace, account: &Account, allowed_bytes: u64) {
+    fn charge_earlier_members(&self, current: MemberPosition, account: &Account, allowed_bytes: u64) {
         let mut inner = lock(&self.inner);
         let is_in_background = |work: &Self| lock(&work.wait).is_some();
         inner.retain(|(member, work)| {
@@ -236,12 +259,16 @@ impl Work {
     /// Waits for the end of this work, and returns its bytes together with those of its uncharged inner archives.
     fn finish(&self) -> u64 {
         let wait = lock(&self.wait).take();
-        wait.into_iter().for_each(|wait| wait());
+        if let Some(wait) = wait {
+            wait();
+        }
+
         let inner = std::mem::take(&mut *lock(&self.inner));
-        inner
-            .iter()
-            .map(|(_, work)| work.finish())
-            .fold(self.decoded_bytes.load(Ordering::Relaxed), u64::saturating_add)
+        let mut total_bytes = self.decoded_bytes.load(Ordering::Relaxed);
+        for (_, work) in &inner {
+            total_bytes = total_bytes.saturating_add(work.finish());
+        }
+        total_bytes
     }
 }
 
@@ -251,12 +278,15 @@ pub struct Meter {
     /// The number of decoders before this one in its archive.
     index: usize,
     position: Checkpoint,
+    /// The output at the last recorded checkpoint.
     recorded_output: u64,
+    /// The output so far, with the discount for zeros.
     cost: u64,
 }
 
 impl Meter {
-    /// Adds a step that made `output` bytes of `input` bytes. `is_zeros` means that all bytes of the output are the same.
+    /// Records that the decoder turned `input` bytes into `output` bytes. `is_zeros` means that the output is one
+    /// repeated byte, usually zero.
     ///
     /// # Errors
     /// This decoder alone exceeds the budget. The message names the limit.
@@ -268,14 +298,15 @@ impl Meter {
         self.cost = self.cost.saturating_add(cost(DECODER_ZEROS_DIVISOR));
         self.budget.add_work(cost(TOTAL_ZEROS_DIVISOR));
 
-        if self.position.output.saturating_sub(self.recorded_output) > self.recorded_output / CHECKPOINT_FRACTION {
+        let unrecorded_output = self.position.output.saturating_sub(self.recorded_output);
+        if unrecorded_output > self.recorded_output / CHECKPOINT_FRACTION {
             self.recorded_output = self.position.output;
             if let Some(checkpoints) = lock(&origin.decoders).get_mut(self.index) {
                 checkpoints.push(self.position);
             }
         }
 
-        // The first decoder reads the file itself, so its own ratio is all that counts.
+        // The first decoder reads the file itself, so the ratio limit of its own layer is sufficient.
         let is_first = self.index == 0 && origin.outer.is_none();
         let is_free = is_first || self.cost <= account.free_bytes;
         if is_free || self.cost <= account.allowed_bytes(origin.file_bytes(self.position.input, self.index)) {
@@ -291,7 +322,8 @@ impl fmt::Debug for Meter {
     }
 }
 
-/// A budget is the state of one reading, and no setting. So it does not make limits differ.
+/// All budgets compare equal. A budget is the state of a run and not a setting, so it must not make two [`Limits`]
+/// differ.
 impl PartialEq for Budget {
     fn eq(&self, _: &Self) -> bool {
         true

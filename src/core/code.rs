@@ -1,6 +1,6 @@
-//! The catalogue of finding codes: what each means, why it matters and what to do.
+//! The catalogue of finding codes, with the meaning, the reason and the remedy for each.
 //!
-//! `veritar explain` shows it. An identifier never changes its meaning.
+//! `veritar explain` prints these texts. The meaning of an identifier never changes.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -21,13 +21,13 @@ impl Severity {
     /// All severities, the highest first.
     pub const ALL: [Self; 3] = [Self::Error, Self::Warning, Self::Info];
 
-    /// The severity with this name.
+    /// Parses a name that [`Self::as_str`] returns.
     #[must_use]
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|severity| severity.as_str() == word)
     }
 
-    /// Its name in every output.
+    /// Returns the name that all outputs use.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -56,15 +56,15 @@ pub enum OnError {
 /// A kind of finding.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub struct Code {
-    /// Its identifier, `area/name`.
+    /// The identifier, in the form `area/name`.
     pub id: &'static str,
-    /// Its severity, unless a rule or the user sets another.
+    /// The default severity. A rule or the user can override it.
     pub severity: Severity,
-    /// The verdict it causes as an error.
+    /// The verdict that the finding causes if its severity is [`Severity::Error`].
     pub on_error: OnError,
-    /// What it means.
+    /// A short statement of the problem.
     pub title: &'static str,
-    /// Why it matters to someone who wants to restore.
+    /// The reason why the problem matters for a restore.
     pub why: &'static str,
     /// The next step that the user should take.
     pub fix: &'static str,
@@ -81,20 +81,22 @@ impl Code {
         self.id.split_once('/').map_or(self.id, |(area, _)| area)
     }
 
-    /// Whether its errors cannot be lowered by the user: damage and unchecked data never become a pass. Findings of rules and
-    /// probes can be lowered.
+    /// Whether the user is forbidden to lower the severity of this code's errors. This ensures that damaged or
+    /// unchecked data never passes. The findings of rules and probes can be lowered.
     #[must_use]
     pub fn is_fixed(&self) -> bool {
         FIXED_AREAS.contains(&self.area())
     }
 }
 
-/// The code with this identifier.
+/// Looks up a code by its identifier.
 #[must_use]
 pub fn find(id: &str) -> Option<&'static Code> {
     ALL.iter().copied().find(|code| code.id == id)
 }
 
+/// Defines a static for each code, and the list [`ALL`]. The three texts of a code are its title, its reason and its
+/// remedy, and all of them are shown to users.
 macro_rules! codes {
     ($($name:ident = $id:literal, $severity:ident, $on_error:ident, $title:literal, $why:literal, $fix:literal;)+) => {
         $(

@@ -1,15 +1,16 @@
-//! The evidence for content that was salvaged from a damaged archive.
+//! Grades how far content that was salvaged from a damaged archive can be trusted.
 
 /// How far salvaged content can be trusted, from the best to the worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Condition {
-    /// A checksum or a digest confirms it, and nothing contradicts that.
+    /// A checksum or a digest confirms the content, and nothing contradicts that.
     Proved,
-    /// Nothing confirms it, and nothing points to damage.
+    /// Nothing confirms the content, and nothing points to damage.
     Unproved,
-    /// It is probably wrong: it was decoded or copied from damaged data, or the next header is not where it should be.
+    /// The content is probably wrong. It was decoded or copied from damaged data, or the next header is not where it
+    /// should be.
     Suspect,
-    /// Bytes in it are lost, or it differs from its digest.
+    /// Some bytes of the content are lost, or the content differs from its digest.
     Damaged,
 }
 
@@ -24,7 +25,7 @@ impl Condition {
         }
     }
 
-    /// The condition of data that is present, with or without proof.
+    /// Returns [`Self::Proved`] if `is_proved`, and [`Self::Unproved`] otherwise.
     pub fn proved_if(is_proved: bool) -> Self {
         if is_proved { Self::Proved } else { Self::Unproved }
     }

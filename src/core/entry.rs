@@ -1,8 +1,8 @@
-//! Entries: the members of an archive, independent of its format. Paths and names are raw bytes.
+//! Describes the members of an archive, independent of its format. Paths and names are raw bytes.
 
 use std::borrow::Cow;
 
-/// The type of an entry.
+/// The type of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
 pub enum EntryKind {
     /// A regular file.
@@ -12,7 +12,7 @@ pub enum EntryKind {
     Directory,
     /// A symbolic link.
     Symlink,
-    /// A hard link: another name for an earlier entry.
+    /// A hard link, which is another name for an earlier member.
     Hardlink,
     /// A character device.
     Character,
@@ -78,33 +78,34 @@ impl EntryKind {
 pub struct Timestamp {
     /// Seconds since 1970-01-01T00:00:00Z; negative before.
     pub seconds: i64,
-    /// Nanoseconds after that second: below 10^9, and positive before 1970, too.
+    /// The nanoseconds after that second, below 10^9. They count forwards even for times before 1970.
     pub nanoseconds: u32,
 }
 
 /// An extended attribute or an access control list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attribute {
-    /// Its name, such as `user.comment` or `SCHILY.acl.access`.
+    /// The name, such as `user.comment` or `SCHILY.acl.access`.
     pub name: Vec<u8>,
-    /// Its value.
+    /// The value, which may be binary.
     pub value: Vec<u8>,
 }
 
-/// The size of an entry that is a whole stream, such as a large SQL dump: it is known only at its end.
+/// Stands for the size of a member that is only known once it has been read, such as a large SQL dump in a stream.
 pub const UNKNOWN_SIZE: u64 = u64::MAX;
 
-/// An entry, borrowed for the duration of a call.
+/// The metadata of a member. It borrows from the parser, so it is only valid for the duration of a call.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Entry<'a> {
-    /// Path as written in the archive: it may be absolute, contain `..`, or be no UTF-8. [`normalized`] gives one
-    /// spelling for all.
+    /// The path as written in the archive. It may be absolute, contain `..`, or be invalid UTF-8. Use [`normalized`] to
+    /// compare paths.
     pub path: &'a [u8],
-    /// Type of the entry.
+    /// The type of the member.
     pub kind: EntryKind,
-    /// Size of the content; for a sparse file, with its holes. May be [`UNKNOWN_SIZE`].
+    /// The size of the content, including the holes of a sparse file. It may be [`UNKNOWN_SIZE`].
     pub size: u64,
-    /// Bytes stored in the archive: less than `size` for sparse files, whose map may be among them; 0 for links.
+    /// The number of bytes stored in the archive, which is 0 for links. For a sparse file, it excludes the holes, and
+    /// may include the sparse map.
     pub stored_size: u64,
     /// Permission bits with setuid, setgid and sticky: the low 12 bits.
     pub mode: u32,
@@ -124,22 +125,24 @@ pub struct Entry<'a> {
     pub device: Option<(u64, u64)>,
     /// Extended attributes and access control lists.
     pub attributes: &'a [Attribute],
-    /// Offset of the entry's first header in the archive.
+    /// The offset of the member's first header in the archive.
     pub offset: u64,
-    /// Index of the archive, if several are concatenated. Most readers stop after the first, 0.
+    /// The index of the archive, counted from 0, if several are concatenated. Most programs read only the first.
     pub archive: u64,
-    /// Whether the entry was found after damage.
+    /// Whether the member was found by searching after damage.
     pub salvaged: bool,
 }
 
-/// `size`, unless it is [`UNKNOWN_SIZE`].
+/// Returns `size`, or `None` if it is [`UNKNOWN_SIZE`].
 #[must_use]
 pub fn known_size(size: u64) -> Option<u64> {
     (size != UNKNOWN_SIZE).then_some(size)
 }
 
 impl<'a> Entry<'a> {
-    /// Whether it is a hard link to its own [`normalized`] `path`. `find | tar` stores files again like this, which changes nothing.
+    /// Whether the member is a hard link to itself. `path` is the member's [`normalized`] path.
+    ///
+    /// `find | tar` writes such a link when it passes a file twice. Extracting the link changes nothing.
     #[must_use]
     pub fn is_link_to_itself(&self, path: &[u8]) -> bool {
         self.kind == EntryKind::Hardlink && *normalized(self.link) == *path
@@ -151,15 +154,16 @@ impl<'a> Entry<'a> {
         Self { path, kind, ..Self::default() }
     }
 
-    /// Bytes of content that will be read, holes included; `None` for entries without content.
+    /// Returns the number of content bytes that will be read, including holes, or `None` if the member has no content.
     #[must_use]
     pub fn content_bytes(&self) -> Option<u64> {
         let bytes = if self.kind == EntryKind::Sparse { self.size } else { self.stored_size };
-        (self.kind.is_file() || self.stored_size > 0).then_some(bytes)
+        let has_content = self.kind.is_file() || self.stored_size > 0;
+        has_content.then_some(bytes)
     }
 }
 
-/// The path as rules see it: without empty components, `.`, and slashes at either end.
+/// Returns the path as rules see it, without empty components, `.` components, and slashes at either end.
 ///
 /// `./x`, `/x`, `x` and `x/` are the same; the root is empty. `..` is kept, because the extraction check reports it.
 #[must_use]
@@ -167,6 +171,7 @@ pub fn normalized(path: &[u8]) -> Cow<'_, [u8]> {
     if is_normalized(path) {
         return Cow::Borrowed(path);
     }
+
     let is_ignored = |part: &&[u8]| part.is_empty() || *part == b".";
     let trimmed = path.strip_prefix(b"./").unwrap_or(path);
     let trimmed = trimmed.strip_suffix(b"/").unwrap_or(trimmed);
@@ -178,12 +183,15 @@ pub fn normalized(path: &[u8]) -> Cow<'_, [u8]> {
 }
 
 /// Whether a path is certainly normalised. Most are, and this finds out in one pass without branches.
+///
+/// The result is false for some normalised paths, such as `a/.hidden`.
 fn is_normalized(path: &[u8]) -> bool {
-    let next = path.iter().skip(1);
-    let found = path.iter().zip(next).fold(0_u8, |found, (one, two)| {
-        found | u8::from(*one == b'/') & (u8::from(*two == b'/') | u8::from(*two == b'.'))
-    });
-    found == 0 && !matches!(path.first(), None | Some(b'/' | b'.')) && path.last() != Some(&b'/')
+    let mut has_suspect_pair = 0_u8;
+    for (byte, next) in path.iter().zip(path.iter().skip(1)) {
+        // A slash that is followed by a slash or a dot may start an empty component or `.`.
+        has_suspect_pair |= u8::from(*byte == b'/') & (u8::from(*next == b'/') | u8::from(*next == b'.'));
+    }
+    has_suspect_pair == 0 && !matches!(path.first(), None | Some(b'/' | b'.')) && path.last() != Some(&b'/')
 }
 
 #[cfg(test)]

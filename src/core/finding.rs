@@ -4,45 +4,48 @@ pub(crate) use crate::code::Severity;
 use crate::code::{self, Code};
 use crate::location::Location;
 
-/// Longer messages are cut: names in them may be a megabyte long, and a report holds thousands.
+/// Longer messages are truncated, because a name in a message may be a megabyte long and a report holds thousands of
+/// messages.
 const MAX_MESSAGE_BYTES: usize = 4 << 10;
 
-/// One finding.
+/// One observation about an archive, such as a wrong checksum.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// Its kind; `veritar explain` describes each.
+    /// The kind of the finding. `veritar explain` describes each code.
     pub code: &'static Code,
-    /// Its severity here, which a rule may set differently from the code's own.
+    /// The severity of this finding. A rule may override the default severity of the code.
     pub severity: Severity,
-    /// What happened, with figures: a lower-case fragment. It may contain text from the archive, which outputs escape.
+    /// A lower-case phrase that describes the problem, with figures. It may contain text from the archive, so outputs
+    /// must escape it.
     pub message: String,
-    /// Where in the archive.
+    /// The place in the archive that the finding is about.
     pub location: Location,
     /// The rule that was broken, as `set#rule`.
     pub rule: Option<String>,
-    /// The folder that the rule set judges as one backup, if that may be any folder; empty for the top of the archive.
+    /// The directory that the rule set checked as one backup, if the rule set accepts a backup in any directory. It is
+    /// empty for the top of the archive.
     pub root: Option<Vec<u8>>,
-    /// Why it matters, if the rule explains it better than the code.
+    /// The rule's own explanation of why the finding matters. It replaces that of the code.
     pub why: Option<String>,
-    /// What to do, if the rule explains it better than the code.
+    /// The rule's own remedy. It replaces that of the code.
     pub fix: Option<String>,
 }
 
 impl Finding {
-    /// A finding with the severity of its code.
+    /// Creates a finding with the default severity of its code.
     #[must_use]
     pub fn new(code: &'static Code, location: Location, message: impl Into<String>) -> Self {
         let message = clipped(message.into());
         Self { code, severity: code.severity, message, location, rule: None, root: None, why: None, fix: None }
     }
 
-    /// Why it matters.
+    /// Returns the reason why the finding matters, from the rule or else from the code.
     #[must_use]
     pub fn why(&self) -> &str {
         self.why.as_deref().unwrap_or(self.code.why)
     }
 
-    /// What to do.
+    /// Returns the remedy, from the rule or else from the code.
     #[must_use]
     pub fn fix(&self) -> &str {
         self.fix.as_deref().unwrap_or(self.code.fix)
@@ -56,7 +59,7 @@ impl Finding {
     }
 }
 
-/// Sorts findings by their location: outermost layer first, then by offset. Those of rules follow the others.
+/// Sorts findings by layer, outermost first, and then by offset. Within a layer, the findings of rules come last.
 pub fn sort_by_location(findings: &mut [Finding]) {
     findings.sort_by_key(|finding| {
         let location = &finding.location;
@@ -64,13 +67,21 @@ pub fn sort_by_location(findings: &mut [Finding]) {
     });
 }
 
-/// Findings kept up to a limit for each code and severity. Further ones are counted, so that neither memory nor a flood of
-/// warnings hides an error.
+/// Collects findings up to a limit for each code and severity, and only counts further ones. This bounds the memory,
+/// and a flood of warnings cannot crowd out an error.
 #[derive(Debug)]
 pub struct CappedFindings {
     limit: u64,
     kept: Vec<Finding>,
-    counts: Vec<(&'static Code, Severity, u64)>,
+    counts: Vec<FindingCount>,
+}
+
+/// The number of findings with one code and severity, including those that were not kept.
+#[derive(Debug)]
+struct FindingCount {
+    code: &'static Code,
+    severity: Severity,
+    count: u64,
 }
 
 impl CappedFindings {
@@ -89,10 +100,10 @@ impl CappedFindings {
     /// Whether there were findings of this severity.
     #[must_use]
     pub fn has(&self, severity: Severity) -> bool {
-        self.counts.iter().any(|(_, known, _)| *known == severity)
+        self.counts.iter().any(|counter| counter.severity == severity)
     }
 
-    /// Adds a finding, or only counts it past the limit.
+    /// Adds a finding. If the limit has been reached, the finding is only counted.
     pub fn add(&mut self, finding: Finding) {
         if self.count(finding.code, finding.severity, 1) <= self.limit {
             self.kept.push(finding);
@@ -104,12 +115,13 @@ impl CappedFindings {
         self.count(code, severity, number);
     }
 
-    /// The findings in the order they were added, then a note at `location` for each code that went past the limit.
+    /// Returns the findings in the order they were added, followed by a note at `location` for each code that exceeded
+    /// the limit.
     #[must_use]
     pub fn finish(mut self, location: &Location) -> Vec<Finding> {
-        self.counts.retain(|(_, _, count)| *count > self.limit);
-        self.counts.sort_by_key(|(code, severity, _)| (code.id, *severity));
-        for (code, severity, count) in self.counts {
+        self.counts.retain(|counter| counter.count > self.limit);
+        self.counts.sort_by_key(|counter| (counter.code.id, counter.severity));
+        for FindingCount { code, severity, count } in self.counts {
             let dropped = count.saturating_sub(self.limit);
             let message = format!(
                 "{dropped} more {} findings ({}) not listed; --limit findings-per-code=N lists more",
@@ -121,20 +133,24 @@ impl CappedFindings {
         self.kept
     }
 
+    /// Counts `number` more findings, and returns the new total for their code and severity.
     fn count(&mut self, code: &'static Code, severity: Severity, number: u64) -> u64 {
-        let same = |known: &&mut (&'static Code, Severity, u64)| std::ptr::eq(known.0, code) && known.1 == severity;
-        if let Some((.., count)) = self.counts.iter_mut().find(same) {
-            *count = count.saturating_add(number);
-            return *count;
+        for counter in &mut self.counts {
+            if std::ptr::eq(counter.code, code) && counter.severity == severity {
+                counter.count = counter.count.saturating_add(number);
+                return counter.count;
+            }
         }
-        self.counts.push((code, severity, number));
+        self.counts.push(FindingCount { code, severity, count: number });
         number
     }
 }
 
 impl Extend<Finding> for CappedFindings {
     fn extend<I: IntoIterator<Item = Finding>>(&mut self, findings: I) {
-        findings.into_iter().for_each(|finding| self.add(finding));
+        for finding in findings {
+            self.add(finding);
+        }
     }
 }
 
@@ -154,8 +170,8 @@ mod tests {
 
     #[test]
     fn a_message_is_cut_between_two_characters() {
-        let of = |message: String| Finding::new(&code::TAR_PADDING, Location::whole(), message).message;
-        assert_eq!(of("é".repeat(2048)), "é".repeat(2048));
-        assert_eq!(of(format!("a{}", "é".repeat(2048))), format!("a{}…", "é".repeat(2047)));
+        let stored = |message: String| Finding::new(&code::TAR_PADDING, Location::whole(), message).message;
+        assert_eq!(stored("é".repeat(2048)), "é".repeat(2048));
+        assert_eq!(stored(format!("a{}", "é".repeat(2048))), format!("a{}…", "é".repeat(2047)));
     }
 }

@@ -1,32 +1,35 @@
-//! A hash table that takes hardly more memory than the hashes in it, for the millions of paths and names of an archive.
+//! A compact hash table for the millions of paths and names in an archive.
 //!
-//! Most of them are only compared, so their hashes are kept instead: 80 bits with random keys. Nobody can craft a collision, and 16
-//! million keys have one by chance in one of 10^10 runs.
+//! Most paths only need to be compared, so the table stores an 80-bit hash in place of each key. The hash functions are
+//! seeded randomly, so nobody can craft a collision. With 16 million keys, one in 10^10 runs has a collision by chance.
 //!
-//! The slots are sorted by hash. Each hash lies in the slot that it would have if all were spread evenly, or in one of the next. So the
-//! table can grow by an eighth in place, where those of the standard library double and hold the old and the new table meanwhile. Small
-//! tables grow by half, which moves fewer hashes.
+//! The table uses linear probing, and keeps its slots sorted by hash. The *home slot* of a hash is its value scaled to
+//! the size of the table, and the hash is stored there or shortly after. This order lets the table grow by an eighth,
+//! in place. A `HashMap` would double its size, and hold both the old and the new table while it does so. Small tables
+//! grow by half, so that their hashes are moved less often.
 
 use std::collections::VecDeque;
 use std::hash::{BuildHasher as _, Hash, RandomState};
 
-/// Slots that are added at once, at least.
-const MIN_ADDED: usize = 64;
-/// Slots of a table that is small: some ten megabytes.
+/// The minimum number of slots by which the table grows.
+const MIN_ADDED_SLOTS: usize = 64;
+/// A table with fewer slots is considered small. This many slots take about ten megabytes.
 const MAX_SMALL_SLOTS: usize = 1 << 19;
-/// Slots after those that hashes are spread over, for hashes that find the last ones taken. More are added where these do not suffice.
+/// The number of extra slots after the last home slot, for hashes that are displaced beyond it. More are added if
+/// needed.
 const SPARE_SLOTS: usize = 64;
 
 /// The hash of a key, valid for one [`HashIndex`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct KeyHash {
-    /// Not zero, which marks an empty slot. In bytes, because a number would be aligned and take more memory.
+    /// The 64 bits by which hashes are sorted. Zero marks an empty slot. They are stored as bytes, because the
+    /// alignment of a `u64` would make each slot larger.
     high: [u8; 8],
     low: [u8; 2],
 }
 
 impl KeyHash {
-    fn number(self) -> u64 {
+    fn sort_key(self) -> u64 {
         u64::from_ne_bytes(self.high)
     }
 }
@@ -39,22 +42,22 @@ struct Slot<T> {
 
 impl<T> Slot<T> {
     fn is_empty(&self) -> bool {
-        self.hash.number() == 0
+        self.hash.sort_key() == 0
     }
 }
 
-/// Small values by the hashes of their keys. Values should consist of bytes, so that they need no alignment.
+/// Maps the hashes of keys to small values. A value should consist of bytes, so that it needs no alignment.
 #[derive(Debug, Default)]
 pub struct HashIndex<T> {
     hashers: [RandomState; 2],
     slots: Vec<Slot<T>>,
-    /// The slots that hashes are spread over, without the spare ones.
-    spread: usize,
+    /// The number of slots without the spare ones.
+    home_slot_count: usize,
     len: usize,
 }
 
 impl<T: Copy + Default> HashIndex<T> {
-    /// Number of keys.
+    /// Returns the number of keys.
     pub fn len(&self) -> usize {
         self.len
     }
@@ -64,38 +67,41 @@ impl<T: Copy + Default> HashIndex<T> {
         self.len == 0
     }
 
-    /// Memory for the slots.
+    /// Returns the memory that the table has allocated, in bytes.
     pub fn held_bytes(&self) -> usize {
         self.slots.capacity().saturating_mul(size_of::<Slot<T>>())
     }
 
-    /// The hash of a key.
+    /// Hashes a key for use with [`Self::get`] and [`Self::insert`].
     pub fn hash(&self, key: impl Hash) -> KeyHash {
         let [high, low] = self.hashers.each_ref().map(|hasher| hasher.hash_one(&key));
-        let [one, two, ..] = low.to_ne_bytes();
-        KeyHash { high: high.max(1).to_ne_bytes(), low: [one, two] }
+        let [first_byte, second_byte, ..] = low.to_ne_bytes();
+        KeyHash { high: high.max(1).to_ne_bytes(), low: [first_byte, second_byte] }
     }
 
-    /// The value of a key.
+    /// Returns the value of the key with this hash.
     pub fn get(&self, hash: KeyHash) -> Option<T> {
         let slot = self.slots.get(self.find(hash))?;
         (slot.hash == hash).then_some(slot.value)
     }
 
-    /// Sets the value of a key, and returns the one that it had.
+    /// Sets the value of the key with this hash, and returns its previous value.
     pub fn insert(&mut self, hash: KeyHash, value: T) -> Option<T> {
         let mut position = self.find(hash);
         if let Some(slot) = self.slots.get_mut(position).filter(|slot| slot.hash == hash) {
             return Some(std::mem::replace(&mut slot.value, value));
         }
-        // Above four fifths, the way to the next empty slot gets long.
-        if self.len >= self.spread / 5 * 4 {
+
+        // If the table is more than four fifths full, the runs of occupied slots get long.
+        if self.len >= self.home_slot_count / 5 * 4 {
             self.grow();
             position = self.find(hash);
         }
-        let is_empty = |slot: &Slot<T>| slot.is_empty();
+
+        // Make room by shifting the slots up to the next empty one.
         let following = self.slots.get(position..).unwrap_or_default();
-        let empty = position.saturating_add(following.iter().position(is_empty).unwrap_or(following.len()));
+        let occupied_count = following.iter().position(Slot::is_empty).unwrap_or(following.len());
+        let empty = position.saturating_add(occupied_count);
         if empty == self.slots.len() {
             self.slots.push(Slot::default());
         }
@@ -107,41 +113,43 @@ impl<T: Copy + Default> HashIndex<T> {
         None
     }
 
-    /// The slot that holds a hash or, if none does, the one where it belongs.
+    /// Returns the index of the slot that holds `hash`, or else the index at which it must be inserted.
     fn find(&self, hash: KeyHash) -> usize {
-        let first = first_slot(hash, self.spread);
+        let first = home_slot(hash, self.home_slot_count);
         let slots = self.slots.get(first..).unwrap_or_default();
-        let is_here = |slot: &Slot<T>| slot.is_empty() || slot.hash == hash || slot.hash.number() > hash.number();
+        let is_here = |slot: &Slot<T>| slot.is_empty() || slot.hash == hash || slot.hash.sort_key() > hash.sort_key();
         first.saturating_add(slots.iter().position(is_here).unwrap_or(slots.len()))
     }
 
-    /// Adds slots, and moves all hashes from the first to the last.
+    /// Enlarges the table, and moves each hash towards its new home slot in one pass from front to back.
     fn grow(&mut self) {
-        let share = if self.spread < MAX_SMALL_SLOTS { 2 } else { 8 };
-        self.spread = self.spread.saturating_add(self.spread / share).saturating_add(MIN_ADDED);
-        let slots = self.spread.saturating_add(SPARE_SLOTS).max(self.slots.len());
-        // Exactly, because a vector would double.
+        let growth =
+            if self.home_slot_count < MAX_SMALL_SLOTS { self.home_slot_count / 2 } else { self.home_slot_count / 8 };
+        self.home_slot_count = self.home_slot_count.saturating_add(growth).saturating_add(MIN_ADDED_SLOTS);
+        let slots = self.home_slot_count.saturating_add(SPARE_SLOTS).max(self.slots.len());
+        // Without an exact reservation, the vector would double its capacity.
         self.slots.reserve_exact(slots.saturating_sub(self.slots.len()));
         self.slots.resize(slots, Slot::default());
-        // Hashes between their old place and their new one.
+
+        // This queue holds the hashes that have left their old slot, until the pass reaches their new home slot.
         let mut moving: VecDeque<Slot<T>> = VecDeque::new();
         let mut position = 0_usize;
         while let Some(slot) = self.slots.get_mut(position) {
             if !slot.is_empty() {
                 moving.push_back(*slot);
             }
-            let is_here = |slot: &Slot<T>| first_slot(slot.hash, self.spread) <= position;
-            *slot = moving.pop_front_if(|slot| is_here(slot)).unwrap_or_default();
+            *slot =
+                moving.pop_front_if(|next| home_slot(next.hash, self.home_slot_count) <= position).unwrap_or_default();
             position = position.saturating_add(1);
         }
         self.slots.extend(moving);
     }
 }
 
-/// The first slot that a hash may have, if hashes are spread over `slots`.
-fn first_slot(hash: KeyHash, slots: usize) -> usize {
-    let spread = u128::from(hash.number()) * (slots as u128);
-    (spread >> 64) as usize
+/// Scales a hash to the range `0..slots`. Larger hashes never get smaller indexes.
+fn home_slot(hash: KeyHash, slots: usize) -> usize {
+    let product = u128::from(hash.sort_key()) * (slots as u128);
+    (product >> 64) as usize
 }
 
 #[cfg(test)]
@@ -165,7 +173,7 @@ mod tests {
         assert_eq!(index.get(index.hash(u32::MAX)), None);
     }
 
-    /// Hashes at both ends of the range, where slots are displaced past the last one.
+    /// The hashes lie at both ends of the range. At the upper end, they are displaced beyond the last slot.
     #[test]
     fn hashes_may_be_close_together() {
         for start in [1, u64::MAX / 2, u64::MAX - 999] {

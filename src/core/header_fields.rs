@@ -1,7 +1,7 @@
 //! The description of a member that the tar writer accepts.
 //!
-//! These types belong to the tar writer, but Rust allows the blanket implementation of [`ToHeaderFields`] only in the crate
-//! that defines [`Entry`].
+//! These types belong to the tar writer, but Rust allows the blanket implementation of [`ToHeaderFields`] only in the
+//! crate that defines [`Entry`].
 
 use std::ops::Deref;
 
@@ -10,9 +10,9 @@ use crate::entry::{Attribute, Entry, EntryKind, Timestamp};
 /// A region of a sparse file that is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Region {
-    /// Offset in the file.
+    /// The offset of the region in the file.
     pub offset: u64,
-    /// Length.
+    /// The length of the region.
     pub bytes: u64,
 }
 

@@ -1,18 +1,19 @@
 //! Conversions between integer types, and integers at an offset in a slice.
 
-/// Exact on all platforms of today.
+/// Converts a `usize` to `u64`. This is lossless on all current platforms.
 #[inline]
 pub fn to_u64(number: usize) -> u64 {
     u64::try_from(number).unwrap_or(u64::MAX)
 }
 
-/// Saturates where `usize` has fewer bits.
+/// Converts a number to `usize`, and saturates on platforms where it does not fit.
 #[inline]
 pub fn to_usize(number: impl Into<u64>) -> usize {
     usize::try_from(number.into()).unwrap_or(usize::MAX)
 }
 
-/// The bytes at `offset`, for functions like [`u32::from_le_bytes`]. `None` if the slice ends before the last of them.
+/// Returns the bytes at `offset` as an array for functions like [`u32::from_le_bytes`], or `None` if the slice is too
+/// short.
 #[inline]
 pub fn bytes_at<const LENGTH: usize>(bytes: &[u8], offset: usize) -> Option<[u8; LENGTH]> {
     bytes.get(offset..)?.first_chunk().copied()

@@ -8,7 +8,8 @@
 //!   [`Code`](code::Code). The module [`code`] lists every code with its severity, its reason and its remedy.
 //! - An [`Entry`] describes a member of an archive, independent of the archive's format.
 //! - [`Limits`] bounds every length, count, depth and ratio that an archive can demand.
-//! - A [`Secret`] holds a passphrase or key and zeroes it when it is dropped. A [`SecretProvider`] supplies secrets on demand.
+//! - A [`Secret`] holds a passphrase or key and zeroes it when it is dropped. A [`SecretProvider`] supplies secrets on
+//!   demand.
 //! - [`escaped`] makes bytes from an archive safe to print, and [`decode_text`] reads text files in the encodings that
 //!   editors produce.
 //! - [`ChecksumLines`] parses checksum files such as `SHA256SUMS`.

@@ -1,10 +1,14 @@
-//! Limits on what an archive may demand. Every length, count, depth and ratio read from the input is checked against one of
-//! these before it is used.
+//! Limits on the resources that an archive may demand. Every length, count, depth and ratio from the input is checked
+//! against one of these limits before it is used.
 
 use std::fmt;
 
 use crate::budget::Budget;
 
+/// Defines [`Limits`] from a list of fields, each with its name for `--limit` and its default.
+///
+/// The doc comment of a field is also the description that users see. Its lines are joined into one, so it can be
+/// wrapped at any space.
 macro_rules! limits {
     ($($(#[doc = $doc:literal])+ $field:ident : $name:literal = $value:expr;)+) => {
         /// The limits of one run. Sizes are in bytes.
@@ -28,11 +32,12 @@ macro_rules! limits {
         }
 
         impl Limits {
-            /// Name, default and description of every limit.
+            /// The name, default and description of every limit.
             pub const ALL: &'static [(&'static str, u64, &'static str)] =
                 &[$(($name, $value, concat!($($doc),+)),)+];
 
-            /// Returns the limits after `change`. Other crates cannot write a struct literal of this type.
+            /// Applies `change` to the limits. Other crates need this because they cannot write a struct literal of
+            /// this type.
             #[doc(hidden)]
             #[must_use]
             pub fn adjusted(mut self, change: impl FnOnce(&mut Self)) -> Self {
@@ -40,37 +45,37 @@ macro_rules! limits {
                 self
             }
 
-            /// The share in a budget that everything is charged to which is read with these limits.
+            /// Returns the budget that is charged for all work done under these limits.
             #[doc(hidden)]
             #[must_use]
             pub fn budget(&self) -> &Budget {
                 &self.budget
             }
 
-            /// The same limits with another share in a budget.
+            /// Returns a copy of the limits that charges work to `budget`.
             #[doc(hidden)]
             #[must_use]
             pub fn with_budget(&self, budget: Budget) -> Self {
                 Self { budget, ..self.clone() }
             }
 
-            /// Name and value of every limit.
+            /// Returns the name and value of every limit.
             #[doc(hidden)]
             pub fn values(&self) -> impl Iterator<Item = (&'static str, u64)> {
                 [$(($name, self.$field),)+].into_iter()
             }
 
-            /// Name, value and default of every limit that differs from its default.
+            /// Returns the name, value and default of every limit that differs from its default.
             pub fn changed(&self) -> impl Iterator<Item = (&'static str, u64, u64)> {
                 let defaults = Self::default();
-                let all = [$(($name, self.$field, defaults.$field),)+];
-                all.into_iter().filter(|(_, value, default)| value != default)
+                let limits = [$(($name, self.$field, defaults.$field),)+];
+                limits.into_iter().filter(|(_, value, default)| value != default)
             }
 
             /// Sets the limit called `name`.
             ///
             /// # Errors
-            /// [`UnknownLimit`] if there is none.
+            /// No limit has this name.
             pub fn set(&mut self, name: &str, value: u64) -> Result<(), UnknownLimit> {
                 match name {
                     $($name => self.$field = value,)+
@@ -87,13 +92,15 @@ const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
 limits! {
-    /// Bytes of extension headers (pax records, GNU long names) before one member. Go allows 1 MiB for each, tar-core 1 MiB for all.
+    /// Bytes of extension headers (pax records, GNU long names) before one member. Go allows 1 MiB for each, tar-core 1
+    /// MiB for all.
     extension_bytes: "extension-bytes" = MIB;
     /// Extension headers before one member; tar-core allows 16.
     extension_headers: "extension-headers" = 16;
     /// Sparse regions of one member; tar-core allows 10,000.
     sparse_regions: "sparse-regions" = 10_000;
-    /// Bytes of holes in all sparse members that are hashed or written as zeros. Hashing takes half a second per gigabyte. Files with more have no digest.
+    /// Bytes of holes in all sparse members that are hashed or written as zeros. Hashing takes half a second per
+    /// gigabyte. Files with more have no digest.
     hole_bytes: "hole-bytes" = 32 * GIB;
     /// Bytes of a path that can be restored: Linux counts a NUL at its end to the 4 KiB of PATH_MAX.
     path_bytes_warn: "path-bytes-warn" = 4 * KIB - 1;
@@ -111,21 +118,28 @@ limits! {
     openpgp_session_keys: "openpgp-session-keys" = 64;
     /// Bytes of an OpenPGP packet that is buffered completely (session keys, signatures).
     openpgp_packet_bytes: "openpgp-packet-bytes" = MIB;
-    /// Bytes of an AEAD chunk in an OpenPGP message, which must be buffered before it can be authenticated. RFC 9580 allows 4 MiB; GnuPG could write more.
+    /// Bytes of an AEAD chunk in an OpenPGP message, which must be buffered before it can be authenticated. RFC 9580
+    /// allows 4 MiB; GnuPG could write more.
     openpgp_chunk_bytes: "openpgp-chunk-bytes" = 64 * MIB;
     /// Decompressed bytes per compressed byte; 0 means no limit.
     ratio: "ratio" = 1_000;
-    /// Decompressed bytes of one layer in excess of `ratio`. Zeros count a thirty-second, so 32 GiB of them are allowed at once.
+    /// Decompressed bytes of one layer in excess of `ratio`. Zeros count a thirty-second, so 32 GiB of them are allowed
+    /// at once.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
-    /// Decompressed bytes of all inner archives and image layers together, in excess of `ratio` times the bytes read of the file. Zeros count half. It also applies to each inner layer of compression, where zeros count a sixteenth. A larger `ratio-after-bytes` applies instead.
+    /// Decompressed bytes of all inner archives and image layers together, in excess of `ratio` times the bytes read of
+    /// the file. Zeros count half. It also applies to each inner layer of compression, where zeros count a sixteenth. A
+    /// larger `ratio-after-bytes` applies instead.
     budget_bytes: "budget-bytes" = 2 * GIB;
-    /// Inner archives, compressed members and image layers that are opened, in addition to one for every 4 bytes read of the file.
+    /// Inner archives, compressed members and image layers that are opened, in addition to one for every 4 bytes read
+    /// of the file.
     inner_archives: "inner-archives" = 25_000;
     /// Bytes that salvaging keeps in memory and in `TMPDIR` at a time, in excess of `ratio` times the size of the file.
     temporary_bytes: "temporary-bytes" = GIB;
-    /// Work that salvaging spends on searches and failed attempts, counted in decoded bytes, in addition to 64 times the size of the file. Frames of gzip, bzip2 and xz with a correct checksum earn more.
+    /// Work that salvaging spends on searches and failed attempts, counted in decoded bytes, in addition to 64 times
+    /// the size of the file. Frames of gzip, bzip2 and xz with a correct checksum earn more.
     salvage_work_bytes: "salvage-work-bytes" = 256 * MIB;
-    /// Bytes by which a file that is restored from PAR2 files may exceed the damaged file and the recovery data together. Only repeated blocks, such as zeros, allow that.
+    /// Bytes by which a file that is restored from PAR2 files may exceed the damaged file and the recovery data
+    /// together. Only repeated blocks, such as zeros, allow that.
     par2_growth_bytes: "par2-growth-bytes" = GIB;
     /// Decompressed bytes of one layer; 0 means no limit.
     output_bytes: "output-bytes" = 0;
@@ -137,29 +151,37 @@ limits! {
     unique_paths: "unique-paths" = 16 * MIB;
     /// Bytes of symbolic links remembered to detect members that would be written through them.
     symlink_bytes: "symlink-bytes" = 64 * MIB;
-    /// Bytes of names in a cpio archive that are remembered to find the hard links among them. A name takes 256, and its path.
+    /// Bytes of names in a cpio archive that are remembered to find the hard links among them. A name takes 256, and
+    /// its path.
     hard_link_bytes: "hard-link-bytes" = 256 * MIB;
     /// Symbolic links followed for one path; Linux follows 40.
     symlink_steps: "symlink-steps" = 40;
     /// Bytes of a member that a probe must buffer completely: PEM, JSON.
     probe_bytes: "probe-bytes" = 16 * MIB;
-    /// Bytes of encrypted Raft entries and snapshots that are kept until their key is known. Above it, only the start of large records is kept, which is enough to test the key; then the oldest entries are dropped.
+    /// Bytes of encrypted Raft entries and snapshots that are kept until their key is known. Above it, only the start
+    /// of large records is kept, which is enough to test the key; then the oldest entries are dropped.
     raft_held_bytes: "raft-held-bytes" = 32 * MIB;
-    /// Pages of a bbolt database that are checked, at 100 bytes each, and eight times as many references between them: 16 GiB with pages of 4 KiB. etcd advises against more than 8 GiB.
+    /// Pages of a bbolt database that are checked, at 100 bytes each, and eight times as many references between them:
+    /// 16 GiB with pages of 4 KiB. etcd advises against more than 8 GiB.
     bbolt_pages: "bbolt-pages" = 4 * MIB;
     /// Overlapping pages of a bbolt database that are read in parallel: later pages may cover free ones.
     bbolt_overlaps: "bbolt-overlaps" = 64;
     /// Pages of an SQLite database that are checked, at about 60 bytes each: 64 GiB with pages of 4 KiB.
     sqlite_pages: "sqlite-pages" = 16 * MIB;
-    /// Bytes of memory for the changed pages in an SQLite log, and for databases and logs that wait for each other in an archive. Inner archives get what is left, and a larger `probe-bytes` applies instead. SQLite normally restarts a log at 4 MiB.
+    /// Bytes of memory for the changed pages in an SQLite log, and for databases and logs that wait for each other in
+    /// an archive. Inner archives get what is left, and a larger `probe-bytes` applies instead. SQLite normally
+    /// restarts a log at 4 MiB.
     sqlite_log_bytes: "sqlite-log-bytes" = 256 * MIB;
-    /// Names and references between members that are remembered to detect missing ones, at about 50 bytes each. A registry has 25 for each image.
+    /// Names and references between members that are remembered to detect missing ones, at about 50 bytes each. A
+    /// registry has 25 for each image.
     references: "references" = 16 * MIB;
-    /// Bytes of the layers in the storage of a registry that are unpacked, as engines do. Others are only compared with their digests.
+    /// Bytes of the layers in the storage of a registry that are unpacked, as engines do. Others are only compared with
+    /// their digests.
     layer_bytes: "layer-bytes" = 10_000_000_000;
     /// Numbers of numbered members (rows of tables) that are remembered to detect gaps, one bit each.
     group_numbers: "group-numbers" = 64 * MIB;
-    /// Folders in one archive that are judged as possible backups of a product. Those with the shortest paths come first.
+    /// Folders in one archive that are judged as possible backups of a product. Those with the shortest paths come
+    /// first.
     roots: "roots" = 4 * KIB;
     /// Members whose keys, certificates and logs are kept for comparison with each other.
     evidence: "evidence" = 16 * KIB;

@@ -1,6 +1,7 @@
-//! Where in an archive a finding applies.
+//! Describes the place in an archive that a finding is about.
 //!
-//! One archive is several streams inside each other, so an offset always names the layer whose input it counts in.
+//! A file such as `backup.tar.gz` consists of nested streams, and each has its own offsets. A location therefore names
+//! a layer, and its offset refers to the input of that layer.
 
 use std::fmt;
 
@@ -22,10 +23,10 @@ impl fmt::Display for Depth {
     }
 }
 
-/// Bytes of a path that are kept with a location: `PATH_MAX` on Linux. Paths in an archive can be far longer.
+/// The maximum length of the path in a location, which is `PATH_MAX` on Linux. Paths in an archive can be far longer.
 pub const MAX_PATH_BYTES: usize = 4 << 10;
 
-/// The path, cut to the part that is kept with a location.
+/// Truncates a path to [`MAX_PATH_BYTES`].
 #[must_use]
 pub fn clipped_path(path: &[u8]) -> &[u8] {
     path.get(..MAX_PATH_BYTES).unwrap_or(path)
@@ -34,7 +35,7 @@ pub fn clipped_path(path: &[u8]) -> &[u8] {
 /// A location: the layer, the offset in its input and the member, as far as they are known.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct Location {
-    /// The layer whose input `offset` counts in.
+    /// The layer to whose input `offset` refers.
     pub depth: Depth,
     /// Bytes from the start of that input.
     pub offset: Option<u64>,
@@ -55,7 +56,7 @@ impl Location {
         Self { depth, offset: Some(offset), entry: None }
     }
 
-    /// The same location in a member.
+    /// Adds the path of the member that this location is in.
     #[must_use]
     pub fn of_entry(mut self, path: &[u8]) -> Self {
         self.entry = Some(clipped_path(path).to_vec());

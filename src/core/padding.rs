@@ -1,23 +1,29 @@
-//! Tells padding from zeros that have replaced data.
+//! Distinguishes padding from zeros that have replaced data.
+//!
+//! Tape programs write in *records* of a fixed size, and fill the last record with zeros.
 
 /// Programs write records in multiples of this size.
 const BLOCK_BYTES: u64 = 512;
 
-/// The largest record that is taken for granted. `tar -b 2048` and `dd bs=1M conv=sync` write it.
+/// The largest record size that is considered normal. `tar -b 2048` and `dd bs=1M conv=sync` use it.
 pub const MAX_RECORD_BYTES: u64 = 1 << 20;
 
-/// Whether a run of `zeros` that ends at the offset `end` fills up a record, as on a tape.
+/// Whether a run of `zeros` that ends at the offset `end` can be the padding of a record of any size.
 ///
 /// Other long runs of zeros are probably what a crash or a full disk left in place of data.
 #[must_use]
 pub fn is_record_padding(end: u64, zeros: u64) -> bool {
-    let record_sizes = (1..=MAX_RECORD_BYTES / BLOCK_BYTES).map(|blocks| blocks * BLOCK_BYTES);
-    end.is_multiple_of(BLOCK_BYTES) && record_sizes.filter(|size| zeros < *size).any(|size| end.is_multiple_of(size))
+    if !end.is_multiple_of(BLOCK_BYTES) {
+        return false;
+    }
+    let mut record_sizes = (1..=MAX_RECORD_BYTES / BLOCK_BYTES).map(|blocks| blocks * BLOCK_BYTES);
+    record_sizes.any(|size| zeros < size && end.is_multiple_of(size))
 }
 
 /// Like [`is_record_padding`], but only for the usual record sizes: powers of two, and the default of tar.
 ///
-/// Between two parts of one file, padding is rare. One of 2,048 record sizes would too often fit by chance.
+/// Use this between two parts of one file, where padding is rare. If all 2,048 record sizes were accepted there, one of
+/// them would too often fit by chance.
 #[must_use]
 pub fn is_usual_record_padding(end: u64, zeros: u64) -> bool {
     const TAR_RECORD_BYTES: u64 = 10_240;

@@ -10,7 +10,7 @@ pub fn split_path(path: &[u8]) -> (&[u8], &[u8]) {
     }
 }
 
-/// The path of the directory that `path` is in. It is empty at the top.
+/// Returns the path of the directory that contains `path`. It is empty for a top-level name.
 #[inline]
 #[must_use]
 pub fn parent_path(path: &[u8]) -> &[u8] {

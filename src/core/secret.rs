@@ -1,4 +1,4 @@
-//! Passphrases and keys: zeroed when dropped, and never printed.
+//! Holds passphrases and keys, which are zeroed when they are dropped and are never printed.
 
 use std::fmt;
 use std::io;
@@ -31,61 +31,63 @@ impl fmt::Debug for Secret {
 
 /// Provides secrets when an archive needs them, and only then. [`KnownSecrets`] is the simplest provider.
 pub trait SecretProvider: Send {
-    /// Passphrases to try, in order; empty if there are none.
+    /// Returns the passphrases to try, in order. The list is empty if there are none.
     ///
     /// # Errors
-    /// They could not be read from where they are kept.
+    /// The passphrases could not be read from their source.
     fn passphrases(&mut self) -> io::Result<Vec<Secret>>;
 
-    /// The same as [`Self::passphrases`] for the archive with this name, which a prompt can show.
+    /// Like [`Self::passphrases`], but receives the name of the archive so that a prompt can show it.
     ///
     /// # Errors
-    /// They could not be read from where they are kept.
+    /// The passphrases could not be read from their source.
     fn passphrases_for(&mut self, _archive: &str) -> io::Result<Vec<Secret>> {
         self.passphrases()
     }
 
-    /// One more passphrase for an archive that none of the others opens; `None` if nobody can be asked again.
+    /// Asks for one more passphrase after all others have failed to open the archive. Returns `None` if the provider
+    /// cannot ask again.
     ///
     /// # Errors
-    /// It could not be read.
+    /// The passphrase could not be read.
     fn another_passphrase(&mut self, _archive: &str) -> io::Result<Option<Secret>> {
         Ok(None)
     }
 
-    /// OpenPGP secret keys to try, each the content of a key file, binary or armored; empty if there are none.
+    /// Returns the OpenPGP secret keys to try, if any. Each is the content of a binary or armored key file.
     ///
     /// # Errors
-    /// They could not be read from where they are kept.
+    /// The keys could not be read from their source.
     fn secret_keys(&mut self) -> io::Result<Vec<Secret>>;
 
-    /// Swarm unlock keys to try, each `SWMKEY-1-…`; empty if there are none.
+    /// Returns the Docker Swarm unlock keys to try, if any. Each has the form `SWMKEY-1-…`.
     ///
     /// # Errors
-    /// They could not be read from where they are kept.
+    /// The keys could not be read from their source.
     fn unlock_keys(&mut self) -> io::Result<Vec<Secret>> {
         Ok(Vec::new())
     }
 
-    /// Whether an archive that is not encrypted may be a forgery. Must not ask for any secret.
+    /// Says which archives should be encrypted. An unencrypted archive in place of an encrypted one may be a forgery.
+    /// This method must not prompt for a secret.
     fn expected_encryption(&self) -> ExpectedEncryption {
         ExpectedEncryption::Unknown
     }
 }
 
-/// Which archives should be encrypted, judging by the secrets that were given.
+/// Says which archives should be encrypted, based on the secrets that were given.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ExpectedEncryption {
-    /// Nobody gave a passphrase or secret key.
+    /// No passphrase or secret key was given, so nothing is expected.
     #[default]
     Unknown,
-    /// Secrets were given for several archives: those whose file name says so.
+    /// Secrets were given for several archives. An archive should be encrypted if its file name says so.
     Named,
-    /// Secrets were given for this archive alone.
+    /// Secrets were given for this archive alone, so it should be encrypted.
     Always,
 }
 
-/// Secrets known in advance; the default is none.
+/// A provider of secrets that are known in advance. The default value has no secrets.
 #[derive(Debug, Clone, Default)]
 pub struct KnownSecrets {
     /// Passphrases to try.

@@ -1,7 +1,8 @@
-//! Text that is safe to print (escaping, hexadecimal, sizes), text from files, and names in old character sets.
+//! Helpers for text: escaping, quoting, hexadecimal digits, sizes and durations. The submodules decode text files, and
+//! names in legacy character sets.
 //!
-//! Names and messages can carry bytes from an archive. What is printed here moves no cursor, changes no colour, breaks no
-//! line and reverses no text; every escape can be read back.
+//! Names and messages can contain arbitrary bytes from an archive. Once escaped, they cannot move the cursor, change
+//! colours, break a line or reverse the direction of text. [`unescaped`] restores the original bytes.
 
 mod charset;
 mod code_pages;
@@ -30,7 +31,8 @@ pub fn escaped_path(path: &Path) -> Escaped<'_> {
     escaped(path.as_os_str().as_encoded_bytes())
 }
 
-/// Escapes a message for output. Names in it were escaped when it was written, so backslashes stay as they are.
+/// Escapes a message for output. Backslashes are kept, because the names in a message were already escaped when the
+/// message was built.
 pub fn escaped_message(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for character in text.chars() {
@@ -44,7 +46,7 @@ pub fn escaped_message(text: &str) -> String {
     shown
 }
 
-/// Escapes a name and cuts it where it is too long for a message.
+/// Escapes a name, and truncates it if it is too long for a message.
 pub fn escaped_short(bytes: &[u8]) -> String {
     const MAX_BYTES: usize = 512;
     match bytes.get(..MAX_BYTES) {
@@ -53,13 +55,14 @@ pub fn escaped_short(bytes: &[u8]) -> String {
     }
 }
 
-/// A text with composed accents (NFC). macOS writes `é` in file names as two characters, other systems as one.
+/// Composes the accents in a text (Unicode NFC). macOS writes `é` in file names as two characters, and other systems
+/// write it as one.
 pub fn composed_text(text: &str) -> Cow<'_, str> {
     let is_composed = text.is_ascii() || is_nfc_quick(text.chars()) == IsNormalized::Yes;
     if is_composed { Cow::Borrowed(text) } else { Cow::Owned(text.nfc().collect()) }
 }
 
-/// The same for a name. Bytes that are not UTF-8 stay as they are.
+/// Like [`composed_text`], but for a name in raw bytes. Bytes that are not UTF-8 are kept.
 pub fn composed(name: &[u8]) -> Cow<'_, [u8]> {
     if name.is_ascii() || name.utf8_chunks().all(|chunk| is_nfc_quick(chunk.valid().chars()) == IsNormalized::Yes) {
         return Cow::Borrowed(name);
@@ -72,7 +75,8 @@ pub fn composed(name: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(bytes)
 }
 
-/// Quotes a word for bash. The result has only characters that print as themselves, so it can be copied from any output.
+/// Quotes a word for bash. The result has only characters that print as themselves, so it can be copied from any
+/// output.
 pub fn shell_quoted(word: &str) -> String {
     let is_safe = |character: char| character.is_ascii_alphanumeric() || "%+,-./:=@_".contains(character);
     let is_literal = |character: char| character != '\'' && (is_plain(character) || character == '\\');
@@ -82,9 +86,10 @@ pub fn shell_quoted(word: &str) -> String {
     if word.chars().all(is_literal) {
         return format!("'{word}'");
     }
+
     let mut quoted = "$'".to_owned();
     for character in word.chars() {
-        // Here, a backslash is special, and bash replaces exclamation marks by earlier commands.
+        // Inside `$'…'`, a backslash starts an escape, and an exclamation mark can trigger history expansion.
         if is_literal(character) && !matches!(character, '\\' | '!') {
             quoted.push(character);
         } else {
@@ -97,26 +102,27 @@ pub fn shell_quoted(word: &str) -> String {
     quoted
 }
 
-/// A size in binary units with one decimal: `82.9 KiB`.
+/// Formats a size in binary units with one decimal, such as `82.9 KiB`.
 pub fn human_bytes(bytes: u64) -> String {
     let units = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-    let (mut value, mut unit) = (bytes, None);
-    let mut rest = 0;
+    let mut value = bytes;
+    let mut unit = None;
+    let mut remainder = 0;
     for name in units {
         if value < 1024 {
             break;
         }
-        rest = value % 1024;
+        remainder = value % 1024;
         value /= 1024;
         unit = Some(name);
     }
     match unit {
         None => format!("{bytes} bytes"),
-        Some(unit) => format!("{value}.{} {unit}", rest * 10 / 1024),
+        Some(unit) => format!("{value}.{} {unit}", remainder * 10 / 1024),
     }
 }
 
-/// Lower-case hexadecimal digits.
+/// Encodes bytes as lower-case hexadecimal digits.
 pub fn hex(bytes: &[u8]) -> String {
     const DIGITS: [u8; 16] = *b"0123456789abcdef";
     let mut text = Vec::with_capacity(2 * bytes.len());
@@ -153,12 +159,12 @@ fn decode_hex(digits: &[u8], bytes: &mut [u8]) -> Option<()> {
     Some(())
 }
 
-/// A number with a noun whose plural ends in `s`, such as `1 file` or `2 files`.
+/// Formats a count with a noun whose plural ends in `s`, such as `1 file` or `2 files`.
 pub fn counted<N: fmt::Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
     counted_as(count, noun, &format!("{noun}s"))
 }
 
-/// A number with the words that agree with it, such as `1 entry` or `2 entries`.
+/// Formats a count with the singular or the plural, such as `1 entry` or `2 entries`.
 pub fn counted_as<N: fmt::Display + PartialEq + From<u8>>(count: N, singular: &str, plural: &str) -> String {
     let words = if count == N::from(1) { singular } else { plural };
     format!("{count} {words}")
@@ -180,22 +186,26 @@ impl Escaped<'_> {
     }
 }
 
-/// Whether all bytes are printable ASCII other than the backslash, as in nearly every name. Checks eight bytes at a time.
+/// Whether all bytes are printable ASCII other than the backslash, as in nearly every name. Checks eight bytes at a
+/// time.
 fn is_plain_ascii(bytes: &[u8]) -> bool {
     const ONES: u64 = 0x0101_0101_0101_0101;
     const SPACES: u64 = ONES * 0x20;
     const BACKSLASHES: u64 = ONES * 0x5C;
-    const TOPS: u64 = ONES * 0x80;
-    let is_plain = |eight: &[u8; 8]| {
-        let word = u64::from_le_bytes(*eight);
+    const HIGH_BITS: u64 = ONES * 0x80;
+
+    // Each of the three masks has a high bit set if, and only if, the word contains a byte of that kind.
+    let is_plain_word = |chunk: &[u8; 8]| {
+        let word = u64::from_le_bytes(*chunk);
         let below_space = word.wrapping_sub(SPACES) & !word;
         let above_tilde = word.wrapping_add(ONES) | word;
-        let rest = word ^ BACKSLASHES;
-        let backslash = rest.wrapping_sub(ONES) & !rest;
-        (below_space | above_tilde | backslash) & TOPS == 0
+        let backslashes_as_zeros = word ^ BACKSLASHES;
+        let backslash = backslashes_as_zeros.wrapping_sub(ONES) & !backslashes_as_zeros;
+        (below_space | above_tilde | backslash) & HIGH_BITS == 0
     };
     match bytes.last_chunk() {
-        Some(last) => is_plain(last) && bytes.as_chunks().0.iter().all(is_plain),
+        // The last eight bytes cover the remainder if the length is not a multiple of eight.
+        Some(last) => is_plain_word(last) && bytes.as_chunks().0.iter().all(is_plain_word),
         None => bytes.iter().all(|byte| (b' '..=b'~').contains(byte) && *byte != b'\\'),
     }
 }
@@ -240,14 +250,14 @@ fn write_escaped(f: &mut dyn fmt::Write, character: char) -> fmt::Result {
 pub fn is_plain(character: char) -> bool {
     match character {
         '\\' => false,
-        // Characters that change the direction of text, are invisible, or are no characters.
+        // These characters change the direction of text, are invisible, or are Unicode noncharacters.
         '\u{200B}'..='\u{200F}' | '\u{2028}'..='\u{202E}' | '\u{2060}'..='\u{206F}' | '\u{FEFF}' | '\u{061C}' => false,
         '\u{FFF9}'..='\u{FFFF}' | '\u{E0000}'..='\u{E007F}' => false,
         _ => !character.is_control(),
     }
 }
 
-/// A duration in its two largest units.
+/// Formats a duration in its two largest units, such as `2 days 3 hours`.
 pub fn human_duration(seconds: i64) -> String {
     let mut left = seconds.max(0);
     let mut parts = Vec::new();
@@ -261,11 +271,11 @@ pub fn human_duration(seconds: i64) -> String {
     if parts.is_empty() { "less than a minute".to_owned() } else { parts.join(" ") }
 }
 
-/// How durations are written, for messages about those that [`parse_duration`] refuses.
+/// Explains the syntax of durations, for the error message when [`parse_duration`] rejects a value.
 pub const DURATION_HELP: &str =
     "give a number and a unit, such as 90s, 15m, 26h, 2d or 1w; without a unit, it is a number of days";
 
-/// Parses a duration such as `90s`, `15m`, `26h`, `2d` or `1w`; a number without a unit is one of days.
+/// Parses a positive duration such as `90s`, `15m`, `26h`, `2d` or `1w`. A number without a unit means days.
 pub fn parse_duration(text: &str) -> Option<Duration> {
     let is_unit = |letter: char| !letter.is_ascii_digit() && letter != '.';
     let (number, unit) = text.split_at(text.find(is_unit).unwrap_or(text.len()));
@@ -329,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn eight_bytes_at_a_time_are_seen_as_each_by_itself() {
+    fn the_fast_check_agrees_with_a_check_of_each_byte() {
         for length in [1, 7, 8, 9, 15, 16, 17, 33] {
             for place in 0..length {
                 for other in [b'a', b' ', b'~', b'\\', b'\0', 0x7f, 0x80, 0xff] {

@@ -1,16 +1,20 @@
-//! The header of a member in each variant of cpio, with its name and the target of a symbolic link.
+//! Parses the member headers of all cpio variants.
+//!
+//! A header consists of a magic number, numeric fields of a fixed width, and the name. The target of a symbolic link is
+//! stored as the member's content, but is treated as part of the header here.
 
 use veritar_core::{Entry, EntryKind, Timestamp, bytes_at, to_u64, to_usize};
 
 /// The name of the member that ends an archive.
 const TRAILER: &[u8] = b"TRAILER!!!";
 
+/// The bits of the mode that hold the file type (`S_IFMT`).
 const TYPE_BITS: u64 = 0o170_000;
 
-/// The longest name that the binary format can have.
+/// The longest name that is accepted while searching for a header. It is the maximum of the binary format.
 const MAX_SEARCHED_NAME_BYTES: u64 = 0xFFFF;
 
-/// How the numbers of a header are written.
+/// A variant of cpio. The variants mainly differ in how they encode the numbers of a header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CpioVariant {
     /// Words of 16 bits, low byte first.
@@ -21,7 +25,7 @@ pub enum CpioVariant {
     Odc,
     /// Hexadecimal digits: the format of System V Release 4.
     Newc,
-    /// The same with the sum of the bytes of each file.
+    /// Like newc, but with a checksum for each file, which is the sum of its bytes.
     Crc,
 }
 
@@ -34,11 +38,15 @@ impl CpioVariant {
         Self::ALL.into_iter().find(|variant| input.starts_with(variant.magic()))
     }
 
-    /// The same for unknown content. Two bytes prove nothing, so a binary header must be valid.
+    /// Like [`Self::of`], but for content that may not be cpio. The two-byte magic of the binary variants often occurs
+    /// by chance, so their whole header must be valid.
     #[must_use]
     pub fn detect(input: &[u8]) -> Option<Self> {
-        let is_valid = |variant| Header::parse(input, variant, MAX_SEARCHED_NAME_BYTES).is_ok();
-        Self::of(input).filter(|variant| !variant.is_binary() || is_valid(*variant))
+        let variant = Self::of(input)?;
+        if variant.is_binary() && CpioHeader::parse(input, variant, MAX_SEARCHED_NAME_BYTES).is_err() {
+            return None;
+        }
+        Some(variant)
     }
 
     pub(super) fn magic(self) -> &'static [u8] {
@@ -65,13 +73,13 @@ impl CpioVariant {
         matches!(self, Self::BinaryLittleEndian | Self::BinaryBigEndian)
     }
 
-    /// Whether it is newc or crc.
+    /// Whether the variant is newc or crc.
     #[must_use]
     pub fn is_new(self) -> bool {
         matches!(self, Self::Newc | Self::Crc)
     }
 
-    /// Bytes of a header without the name.
+    /// Returns the length of a header without the name.
     fn fixed_bytes(self) -> usize {
         match self {
             Self::BinaryLittleEndian | Self::BinaryBigEndian => 26,
@@ -80,8 +88,9 @@ impl CpioVariant {
         }
     }
 
-    /// Bytes of padding after a header with its name, or after a payload, of this length.
+    /// Returns the length of the padding that follows a header or a payload of `bytes`.
     pub(super) fn padding(self, bytes: u64) -> usize {
+        // The variants align to 2, 1 and 4 bytes, and the mask is the alignment minus one.
         let mask = match self {
             Self::BinaryLittleEndian | Self::BinaryBigEndian => 1,
             Self::Odc => 0,
@@ -91,10 +100,10 @@ impl CpioVariant {
     }
 }
 
-/// Why there is no header.
+/// The reason why a header could not be parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum HeaderError {
-    /// It has at least this many bytes.
+    /// The input is too short. The header has at least this many bytes.
     Incomplete(usize),
     Invalid(&'static str),
 }
@@ -116,58 +125,100 @@ struct Fields {
     checksum: u64,
 }
 
-impl Fields {
-    fn read(fixed: &[u8], variant: CpioVariant) -> Option<Self> {
-        let mut rest = fixed.get(variant.magic().len()..)?;
-        // The width is in digits, or in words with the most significant first.
-        let mut next = |digits: usize, words: usize| {
-            let field = rest.split_off(..if variant.is_binary() { words.saturating_mul(2) } else { digits })?;
-            let word = |pair| match variant {
-                CpioVariant::BinaryLittleEndian => bytes_at(pair, 0).map(u16::from_le_bytes),
-                _ => bytes_at(pair, 0).map(u16::from_be_bytes),
-            };
-            let (radix, bits) = if variant.is_new() { (16, 4) } else { (8, 3) };
-            if variant.is_binary() {
-                field.chunks(2).try_fold(0_u64, |number, pair| Some(number << 16 | u64::from(word(pair)?)))
-            } else {
-                let digit = |byte: &u8| char::from(*byte).to_digit(radix).map(u64::from);
-                field.iter().try_fold(0_u64, |number, byte| Some(number.wrapping_shl(bits) | digit(byte)?))
-            }
-        };
-        if variant.is_new() {
-            let mut next = || next(8, 0);
-            return Some(Self {
-                inode: next()?,
-                mode: next()?,
-                uid: next()?,
-                gid: next()?,
-                links: next()?,
-                mtime: next()?,
-                size: next()?,
-                device: next()? << 32 | next()?,
-                special: (next()?, next()?),
-                name_bytes: next()?,
-                checksum: next()?,
-            });
+/// Reads the numeric fields of a header, one after the other.
+struct FieldReader<'a> {
+    rest: &'a [u8],
+    variant: CpioVariant,
+}
+
+impl FieldReader<'_> {
+    /// Reads a field of newc or crc.
+    fn hex(&mut self) -> Option<u64> {
+        self.digits(8, 16)
+    }
+
+    /// Reads an ordinary field of odc or of a binary variant.
+    fn short(&mut self) -> Option<u64> {
+        if self.variant.is_binary() { self.word() } else { self.digits(6, 8) }
+    }
+
+    /// Reads the time or the size of odc or of a binary variant.
+    fn long(&mut self) -> Option<u64> {
+        if !self.variant.is_binary() {
+            return self.digits(11, 8);
         }
-        let split = |device: u64| (device >> 8, device & 0xFF);
+        // The high word comes first in both byte orders.
+        let high = self.word()?;
+        let low = self.word()?;
+        Some(high << 16 | low)
+    }
+
+    fn word(&mut self) -> Option<u64> {
+        let bytes = bytes_at(self.rest.split_off(..2)?, 0)?;
+        let word = match self.variant {
+            CpioVariant::BinaryLittleEndian => u16::from_le_bytes(bytes),
+            _ => u16::from_be_bytes(bytes),
+        };
+        Some(u64::from(word))
+    }
+
+    fn digits(&mut self, count: usize, radix: u32) -> Option<u64> {
+        let mut number = 0_u64;
+        for byte in self.rest.split_off(..count)? {
+            let digit = char::from(*byte).to_digit(radix)?;
+            number = number.wrapping_mul(u64::from(radix)).wrapping_add(u64::from(digit));
+        }
+        Some(number)
+    }
+}
+
+impl Fields {
+    /// Parses the fixed part of a header. Returns `None` if a field has an invalid digit.
+    fn read(fixed: &[u8], variant: CpioVariant) -> Option<Self> {
+        let reader = FieldReader { rest: fixed.get(variant.magic().len()..)?, variant };
+        if variant.is_new() { Self::read_new(reader) } else { Self::read_old(reader) }
+    }
+
+    /// Reads the fields of newc or crc, which are listed here in their order in the header.
+    fn read_new(mut reader: FieldReader<'_>) -> Option<Self> {
+        Some(Self {
+            inode: reader.hex()?,
+            mode: reader.hex()?,
+            uid: reader.hex()?,
+            gid: reader.hex()?,
+            links: reader.hex()?,
+            mtime: reader.hex()?,
+            size: reader.hex()?,
+            // The major and the minor number are separate fields.
+            device: reader.hex()? << 32 | reader.hex()?,
+            special: (reader.hex()?, reader.hex()?),
+            name_bytes: reader.hex()?,
+            checksum: reader.hex()?,
+        })
+    }
+
+    /// Reads the fields of odc or of a binary variant, which are listed here in their order in the header.
+    fn read_old(mut reader: FieldReader<'_>) -> Option<Self> {
+        let major_and_minor = |device: u64| (device >> 8, device & 0xFF);
         let mut fields = Self {
-            device: next(6, 1)?,
-            inode: next(6, 1)?,
-            mode: next(6, 1)?,
-            uid: next(6, 1)?,
-            gid: next(6, 1)?,
-            links: next(6, 1)?,
-            special: split(next(6, 1)?),
-            mtime: next(11, 2)?,
-            name_bytes: next(6, 1)?,
-            size: next(11, 2)?,
+            device: reader.short()?,
+            inode: reader.short()?,
+            mode: reader.short()?,
+            uid: reader.short()?,
+            gid: reader.short()?,
+            links: reader.short()?,
+            special: major_and_minor(reader.short()?),
+            mtime: reader.long()?,
+            name_bytes: reader.short()?,
+            size: reader.long()?,
             checksum: 0,
         };
-        // HP-UX writes the number of a device into the size field, and 1 into its own.
+
+        // HP-UX writes the number of a device into the size field, and sets the device field to 1.
         let is_device = matches!(kind(fields.mode), EntryKind::Character | EntryKind::Block);
         if is_device && fields.special == (0, 1) && fields.size > 0 {
-            (fields.special, fields.size) = (split(fields.size), 0);
+            fields.special = major_and_minor(fields.size);
+            fields.size = 0;
         }
         Some(fields)
     }
@@ -188,12 +239,12 @@ fn kind(mode: u64) -> EntryKind {
 
 /// A valid header.
 #[derive(Debug, Clone)]
-pub(crate) struct Header<'a> {
+pub(crate) struct CpioHeader<'a> {
     /// The member.
     pub entry: Entry<'a>,
-    /// Bytes of the header with the name, the target of a symbolic link, and the padding of both.
+    /// The length of the header, including the name, the target of a symbolic link, and the padding of both.
     pub bytes: usize,
-    /// Device and inode: the same for all names of a file.
+    /// The device and inode, which are the same for all names of a file.
     pub(super) file_id: (u64, u64),
     /// The number of names that the file had.
     pub(super) links: u64,
@@ -202,7 +253,7 @@ pub(crate) struct Header<'a> {
     pub(super) checksum: Option<u32>,
 }
 
-impl<'a> Header<'a> {
+impl<'a> CpioHeader<'a> {
     pub(super) fn parse(input: &'a [u8], variant: CpioVariant, max_name_bytes: u64) -> Result<Self, HeaderError> {
         use HeaderError::{Incomplete, Invalid};
         let fixed_bytes = variant.fixed_bytes();
@@ -211,23 +262,28 @@ impl<'a> Header<'a> {
         }
         let fixed = input.get(..fixed_bytes).ok_or(Incomplete(fixed_bytes))?;
         let fields = Fields::read(fixed, variant).ok_or(Invalid("a number has an invalid digit"))?;
+
         let kind = kind(fields.mode);
         let link_bytes = if kind == EntryKind::Symlink { fields.size } else { 0 };
         if fields.name_bytes.max(link_bytes) > max_name_bytes {
             return Err(Invalid("the length of the name or link target is impossible"));
         }
+
         let name_end = fixed_bytes.saturating_add(to_usize(fields.name_bytes));
         let link_start = name_end.saturating_add(variant.padding(to_u64(name_end)));
         let link_end = link_start.saturating_add(to_usize(link_bytes));
         let bytes = link_end.saturating_add(variant.padding(link_bytes));
         let whole = input.get(..bytes).ok_or(Incomplete(bytes))?;
+
         let name = whole.get(fixed_bytes..name_end).filter(|name| name.ends_with(&[0]));
         let path = name.and_then(text).ok_or(Invalid("the name does not have the stated length"))?;
         let link = whole.get(link_start..link_end).and_then(text);
         let link = link.ok_or(Invalid("the link target does not have the stated length"))?;
-        if path.is_empty() || path != TRAILER && (fields.mode & TYPE_BITS == 0 || fields.mode > 0o777_777) {
+        let has_valid_mode = fields.mode & TYPE_BITS != 0 && fields.mode <= 0o777_777;
+        if path.is_empty() || (path != TRAILER && !has_valid_mode) {
             return Err(Invalid("the member has no name or no file type"));
         }
+
         let size = if kind == EntryKind::Symlink { 0 } else { fields.size };
         let entry = Entry {
             size,
@@ -240,41 +296,52 @@ impl<'a> Header<'a> {
             device: matches!(kind, EntryKind::Character | EntryKind::Block).then_some(fields.special),
             ..Entry::new(path, kind)
         };
-        // Programs differ in whether other types have a checksum, and none checks it.
-        let checksum = u32::try_from(fields.checksum).ok().filter(|_| variant == CpioVariant::Crc && kind.is_file());
+
+        // Only the checksums of files are used. Programs differ in whether other members have one, and no program
+        // verifies it.
+        let has_checksum = variant == CpioVariant::Crc && kind.is_file();
+        let checksum = if has_checksum { u32::try_from(fields.checksum).ok() } else { None };
         Ok(Self { entry, bytes, file_id: (fields.device, fields.inode), links: fields.links, variant, checksum })
     }
 
-    /// Whether it ends the archive. A file with this name has content.
+    /// Whether this member ends the archive. A member named `TRAILER!!!` that has content is an ordinary file.
     pub(super) fn is_trailer(&self) -> bool {
         self.entry.path == TRAILER && self.entry.size == 0
     }
 }
 
-/// A field without the NULs at its end, of which dracut writes several to align the content. `None` if there are others.
+/// Removes the NULs from the end of a field. dracut writes several of them to align the content. Returns `None` if the
+/// field has a NUL in the middle.
 fn text(field: &[u8]) -> Option<&[u8]> {
     let (text, zeros) = field.split_at_checked(memchr::memchr(0, field).unwrap_or(field.len()))?;
     zeros.iter().all(|byte| *byte == 0).then_some(text)
 }
 
-/// The offsets in `input` at which a header of this variant may start. Without a variant, binary ones are left out: their magic is too
-/// short for a search in unknown content.
+/// Returns the offsets in `input` at which a header of this variant may start. If `variant` is `None`, all text
+/// variants are searched for. The magic of the binary variants is too short for a search in unknown content.
 pub(super) fn candidates(input: &[u8], variant: Option<CpioVariant>) -> impl Iterator<Item = (usize, CpioVariant)> {
-    let offsets = memchr::memmem::find_iter(input, variant.map_or(&b"07070"[..], CpioVariant::magic));
-    // Matches do not overlap, but magics do: `070707` after `07`.
-    let offsets =
-        offsets.flat_map(|offset| (0..3_usize).map(move |step| offset.saturating_add(step.saturating_mul(2))));
+    /// The magics of all text variants begin with these bytes.
+    const TEXT_MAGIC_PREFIX: &[u8] = b"07070";
+
+    let matches = memchr::memmem::find_iter(input, variant.map_or(TEXT_MAGIC_PREFIX, CpioVariant::magic));
+    // The search skips overlapping matches, but a magic can begin inside a match, as `070707` does after `07`.
+    let offsets = matches.flat_map(|offset| [offset, offset.saturating_add(2), offset.saturating_add(4)]);
     offsets.filter_map(move |offset| {
         let found = CpioVariant::of(input.get(offset..)?)?;
-        variant.map_or(!found.is_binary(), |variant| variant == found).then_some((offset, found))
+        let is_wanted = match variant {
+            Some(wanted) => found == wanted,
+            None => !found.is_binary(),
+        };
+        is_wanted.then_some((offset, found))
     })
 }
 
-/// The offset of the first valid header in `input`: of this variant, or of any that is not binary.
+/// Returns the offset of the first valid header of this variant in `input`. If `variant` is `None`, any text variant is
+/// accepted.
 #[must_use]
 pub(crate) fn find_header(input: &[u8], variant: Option<CpioVariant>) -> Option<usize> {
     let is_valid = |(offset, variant): &(usize, CpioVariant)| {
-        Header::parse(input.get(*offset..).unwrap_or_default(), *variant, MAX_SEARCHED_NAME_BYTES).is_ok()
+        CpioHeader::parse(input.get(*offset..).unwrap_or_default(), *variant, MAX_SEARCHED_NAME_BYTES).is_ok()
     };
     candidates(input, variant).find(is_valid).map(|(offset, _)| offset)
 }

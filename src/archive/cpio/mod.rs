@@ -1,7 +1,7 @@
 //! A parser for cpio: the old binary format in both byte orders, odc, newc and crc.
 //!
-//! [`Parser::step`] splits the input into [`Frame`]s and does no I/O, like that of tar. [`HardLinks`] brings the names of one file into
-//! the order that entries have.
+//! Like the tar parser, [`CpioParser::step`] splits the input into [`CpioFrame`]s and performs no input or output.
+//! [`HardLinks`] reorders the names of a file so that the name with the content comes before its hard links.
 //!
 //! ```text
 //!  AwaitingHeader ──► member header ──► AwaitingPayload ──► AwaitingPadding ──► AwaitingHeader
@@ -15,7 +15,7 @@ mod hard_links;
 mod header;
 mod parser;
 
-pub(crate) use hard_links::{HardLinks, LinkedName, Role};
+pub(crate) use hard_links::{HardLinks, LinkRole, LinkedName};
 pub use header::CpioVariant;
-pub(crate) use header::{Header, find_header};
-pub(crate) use parser::{Frame, Parser, Step};
+pub(crate) use header::{CpioHeader, find_header};
+pub(crate) use parser::{CpioFrame, CpioParser, CpioStep};

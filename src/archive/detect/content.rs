@@ -9,7 +9,7 @@ use super::name::{FileName, Promise};
 use super::treatment::Position;
 use super::{SQL_HEAD_BYTES, SingleFile, SqlProgram, detect_sql_dump, may_start_sql_dump};
 use crate::cpio::CpioVariant;
-use crate::tar::{BLOCK_BYTES, RawHeader};
+use crate::tar::{BLOCK_BYTES, RawHeader, has_ustar_magic};
 
 /// The number of bytes that [`classify`] needs. It may get fewer only if the content is shorter.
 pub const HEAD_BYTES: usize = SQL_HEAD_BYTES;
@@ -17,7 +17,7 @@ pub const HEAD_BYTES: usize = SQL_HEAD_BYTES;
 /// The number of bytes in which layers are detected.
 const LAYER_HEAD_BYTES: usize = 4096;
 
-/// The length of the message of a program. Fewer bytes of other data may be text by chance.
+/// The range of lengths in which text may be a message from a program. Shorter data may be text by chance.
 const MESSAGE_BYTES: RangeInclusive<usize> = 6..=4096;
 
 /// Words that mark the first line of a text as an error message.
@@ -55,7 +55,7 @@ pub enum ContentKind {
     Unsupported,
     /// No bytes at all.
     Empty,
-    /// The first block has only zeros. The rest may or may not.
+    /// Content whose first block has only zeros. The rest has not been examined.
     Zeros,
     /// The error message of a program.
     ErrorMessage,
@@ -69,7 +69,7 @@ pub enum ContentKind {
     Unknown,
 }
 
-/// Classifies content. `head` has its first [`HEAD_BYTES`].
+/// Classifies content, given its first [`HEAD_BYTES`] in `head`.
 ///
 /// An archive may have millions of members. The expensive tests are therefore skipped for a member whose name promises
 /// nothing, and it is reported as [`ContentKind::Ordinary`].
@@ -84,10 +84,18 @@ pub fn classify(name: FileName<'_>, head: &[u8], position: Position) -> ContentK
     if head.iter().take(BLOCK_BYTES).all(|byte| *byte == 0) {
         return ContentKind::Zeros;
     }
-    let known = layer(name, head)
+
+    let header_search = if is_plain_member {
+        HeaderSearch::IntactWithMagic
+    } else if has_plain_name && position != Position::Named {
+        HeaderSearch::Intact
+    } else {
+        HeaderSearch::IntactOrDamaged
+    };
+    let known = detect_layer(name, head)
         .or_else(|| SingleFile::of_magic(head).map(ContentKind::File))
-        .or_else(|| container(head, has_plain_name && position != Position::Named, is_plain_member))
-        .or_else(|| sql(name, head, position));
+        .or_else(|| detect_archive(head, header_search))
+        .or_else(|| detect_sql(name, head, position));
     match known {
         Some(kind) => kind,
         None if is_plain_member => ContentKind::Ordinary,
@@ -101,7 +109,7 @@ pub fn classify(name: FileName<'_>, head: &[u8], position: Position) -> ContentK
     }
 }
 
-fn layer(name: FileName<'_>, head: &[u8]) -> Option<ContentKind> {
+fn detect_layer(name: FileName<'_>, head: &[u8]) -> Option<ContentKind> {
     let head = head.get(..LAYER_HEAD_BYTES).unwrap_or(head);
     let has_long_magic = match sniff(head)? {
         Format::Compress => false,
@@ -111,30 +119,47 @@ fn layer(name: FileName<'_>, head: &[u8]) -> Option<ContentKind> {
     Some(if has_long_magic || name.has_layer_suffix() { ContentKind::Layer } else { ContentKind::PossibleLayer })
 }
 
-/// Recognises tar and cpio. With `needs_intact_start`, a damaged first header is not accepted. With `needs_tar_magic`, the
-/// oldest tar format is not tried, because its checksum costs as much as hashing a small member.
-fn container(head: &[u8], needs_intact_start: bool, needs_tar_magic: bool) -> Option<ContentKind> {
-    let has_tar_magic = head.get(257..262) == Some(b"ustar");
+/// Says which first headers [`detect_archive`] accepts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum HeaderSearch {
+    /// The header may be damaged.
+    IntactOrDamaged,
+    /// The header must be intact.
+    Intact,
+    /// The header must be intact, and a tar header must have a magic. The oldest tar format can only be recognised by
+    /// its checksum, which costs as much as hashing a small member.
+    IntactWithMagic,
+}
+
+/// Recognises tar and cpio.
+fn detect_archive(head: &[u8], search: HeaderSearch) -> Option<ContentKind> {
+    /// The length of an odc header, which is the shortest cpio header that consists of digits.
+    const CPIO_HEADER_DIGITS: usize = 76;
+
+    let needs_intact_start = search != HeaderSearch::IntactOrDamaged;
+    let needs_tar_magic = search == HeaderSearch::IntactWithMagic;
+    let has_tar_magic = has_ustar_magic(head);
     let is_tar = (has_tar_magic || !needs_tar_magic) && RawHeader::first(head).is_some_and(RawHeader::is_valid);
     if is_tar {
         return Some(ContentKind::Tar);
     }
-    // The shortest header that is written as text has 76 digits.
-    let may_be_cpio =
-        !needs_intact_start || head.get(..76).is_some_and(|header| header.iter().all(u8::is_ascii_hexdigit));
+
+    let may_be_cpio = !needs_intact_start
+        || head.get(..CPIO_HEADER_DIGITS).is_some_and(|header| header.iter().all(u8::is_ascii_hexdigit));
     if may_be_cpio && CpioVariant::detect(head).is_some() && !RawHeader::is_header(head) {
         return Some(ContentKind::Cpio);
     }
-    // Text can mention the magic by chance, but a header has zeros.
+
+    // Text can contain the magic by chance, but only a header also contains zeros.
     let is_damaged_tar = !needs_intact_start && has_tar_magic && head.iter().take(BLOCK_BYTES).any(|byte| *byte == 0);
     is_damaged_tar.then_some(ContentKind::Tar)
 }
 
-fn sql(name: FileName<'_>, head: &[u8], position: Position) -> Option<ContentKind> {
+fn detect_sql(name: FileName<'_>, head: &[u8], position: Position) -> Option<ContentKind> {
     use Promise::{Dump, Sql, WrappedDump, WrappedPossibleDump};
 
-    // Documents quote dumps, and logs have the messages of the dump programs. So only a file that is called a dump may
-    // have other text before the dump, or instead of it.
+    // Documents quote dumps, and logs contain the messages of dump programs. Other text before or instead of the dump
+    // is therefore only accepted if the user or the file name says that the file is a dump.
     let is_called_dump =
         position == Position::Named || matches!(name.promise(), Dump | Sql | WrappedDump | WrappedPossibleDump);
     if !is_called_dump && !may_start_sql_dump(head) {
@@ -150,11 +175,14 @@ fn sql(name: FileName<'_>, head: &[u8], position: Position) -> Option<ContentKin
 /// Classifies content that veritar cannot check.
 fn other_content(name: FileName<'_>, head: &[u8]) -> ContentKind {
     let is_text = is_text(head);
-    let message = std::str::from_utf8(head).ok().filter(|_| is_text && MESSAGE_BYTES.contains(&head.len()));
-    let short_text = message.and_then(|text| short_text(name, text));
+    let short_text = match std::str::from_utf8(head) {
+        Ok(text) if is_text && MESSAGE_BYTES.contains(&head.len()) => classify_short_text(name, text),
+        _ => None,
+    };
     if short_text == Some(ContentKind::ErrorMessage) {
         return ContentKind::ErrorMessage;
     }
+
     match diagnose(head, &RawHeader::is_header).map(|cause| cause.code) {
         Some(code) if code == &code::SOURCE_NO_ARCHIVE => short_text.unwrap_or(ContentKind::Ordinary),
         Some(code) if code == &code::OPENPGP_NO_MESSAGE => ContentKind::Ordinary,
@@ -167,28 +195,32 @@ fn other_content(name: FileName<'_>, head: &[u8]) -> ContentKind {
 
 /// Whether `head` is text, in UTF-8 or an older encoding.
 fn is_text(head: &[u8]) -> bool {
-    /// In fewer random bytes, control characters could be missing by chance.
+    /// Text that is not UTF-8 must be this long. Shorter random data could lack control characters by chance.
     const MIN_BYTES_WITHOUT_UTF_8: usize = 256;
+    const BACKSPACE: u8 = 0x08;
+    const ESCAPE: u8 = 0x1B;
 
-    let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && !matches!(byte, 0x08 | 0x1B);
+    let is_binary =
+        |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && !matches!(*byte, BACKSPACE | ESCAPE);
     !head.iter().any(is_binary) && (head.len() >= MIN_BYTES_WITHOUT_UTF_8 || std::str::from_utf8(head).is_ok())
 }
 
-/// Whether `line` contains `ending`, in any case, with no letter after it. `ValueError:` has the ending `error`, and the
-/// statistic `errors: 0` has not.
+/// Whether a word in `line` ends with `ending`, ignoring case. For the ending `error`, `ValueError:` matches and
+/// `errors: 0` does not.
 fn has_word_ending(line: &str, ending: &str) -> bool {
     let line = line.to_ascii_lowercase();
     line.split(ending).skip(1).any(|rest| !rest.starts_with(char::is_alphabetic))
 }
 
-/// Recognises text that a program may have written instead of a backup. Source code and settings begin with a comment, a
-/// bracket or a statement.
-fn short_text(name: FileName<'_>, text: &str) -> Option<ContentKind> {
+/// Recognises text that a program may have written instead of a backup. Returns `None` for source code and
+/// configuration, which begin with a comment, a bracket or a statement.
+fn classify_short_text(name: FileName<'_>, text: &str) -> Option<ContentKind> {
     if name.is_named_by(text.as_bytes()) {
         return Some(ContentKind::ErrorMessage);
     }
     let line = text.trim_start().lines().next()?;
-    let starts_like_message = line.starts_with(char::is_alphanumeric) || line.starts_with('/') && line.contains(": ");
+    let starts_with_program_path = line.starts_with('/') && line.contains(": ");
+    let starts_like_message = line.starts_with(char::is_alphanumeric) || starts_with_program_path;
     let dialects = [SqlProgram::PgDump, SqlProgram::MysqlDump, SqlProgram::Sqlite];
     let is_statement = dialects.into_iter().any(|dialect| dialect.begins_statement(line.as_bytes()));
     if !starts_like_message || line.starts_with("/*") || is_statement {

@@ -1,4 +1,7 @@
-//! Says what some content is, and what that means where it was found.
+//! Classifies the content of a file or member, and decides how to treat it.
+//!
+//! The decision depends on the kind of the content, on what the name promises (`site.tar` promises an archive), and on
+//! the position, which says how veritar came across the file.
 //!
 //! ```text
 //! name ────────► FileName ──► Promise ─────┐
@@ -21,7 +24,7 @@ pub use name::{FileName, Promise};
 pub use sql_dump::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump, may_start_sql_dump};
 pub use treatment::{Position, Treatment, treatment};
 
-/// A file that is no archive, but a backup.
+/// A backup that is a single file instead of an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SingleFile {
     /// A bbolt database, such as a snapshot of etcd.
@@ -41,7 +44,7 @@ impl SingleFile {
         Self::of_magic(head).or_else(|| detect_sql_dump(head).map(|_| Self::SqlDump))
     }
 
-    /// Its name in messages, in the singular.
+    /// Returns the name that messages use, in the singular.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -53,11 +56,14 @@ impl SingleFile {
     }
 
     fn of_magic(head: &[u8]) -> Option<Self> {
-        match head {
-            _ if is_bbolt(head) => Some(Self::EtcdSnapshot),
-            _ if is_sqlite(head) => Some(Self::Sqlite),
-            _ if is_postgres_dump(head) => Some(Self::PostgresDump),
-            _ => None,
+        if is_bbolt(head) {
+            Some(Self::EtcdSnapshot)
+        } else if is_sqlite(head) {
+            Some(Self::Sqlite)
+        } else if is_postgres_dump(head) {
+            Some(Self::PostgresDump)
+        } else {
+            None
         }
     }
 }
@@ -67,7 +73,11 @@ pub fn is_sqlite(head: &[u8]) -> bool {
     head.starts_with(b"SQLite format 3\0")
 }
 
-/// Whether `head` starts a dump by `pg_dump --format custom`. The formats tar and directory have the same magic.
+/// Whether `head` starts a dump by `pg_dump --format custom`. The formats `tar` and `directory` have the same magic, so
+/// the format field is also checked.
 pub fn is_postgres_dump(head: &[u8]) -> bool {
-    head.starts_with(b"PGDMP\x01") && head.get(10) == Some(&1)
+    const FORMAT_OFFSET: usize = 10;
+    const CUSTOM_FORMAT: u8 = 1;
+
+    head.starts_with(b"PGDMP\x01") && head.get(FORMAT_OFFSET) == Some(&CUSTOM_FORMAT)
 }

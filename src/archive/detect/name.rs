@@ -1,4 +1,4 @@
-//! Derives from the name of a file what its content should be.
+//! Infers the expected content of a file from its name. This expectation is called the name's *promise*.
 //!
 //! Intact content identifies itself. The name matters when a command has failed and left something else behind, such as
 //! an empty file or an error message.
@@ -47,7 +47,7 @@ const DOCUMENT_SUFFIXES: &[&str] = &[
     "yml", "yaml", "sh", "md", "txt",
 ];
 
-/// The last part of a path, and what it promises.
+/// The last component of a path, together with the content that it promises.
 #[derive(Debug, Clone, Copy)]
 pub struct FileName<'a> {
     name: &'a [u8],
@@ -59,18 +59,20 @@ impl<'a> FileName<'a> {
     pub fn new(path: &'a [u8]) -> Self {
         let name = last_name(path);
         let stem = without_layer_suffixes(name);
-        let promise = match (promise_of_plain_name(stem), stem.len() < without_rotation(name).len()) {
-            (promise, false) | (promise @ Promise::Archive, true) => promise,
-            (Promise::Dump, true) => Promise::WrappedDump,
-            (Promise::Sql | Promise::Database, true) => Promise::WrappedPossibleDump,
+        let is_wrapped = stem.len() < without_rotation(name).len();
+        let promise = match promise_of_plain_name(stem) {
+            promise if !is_wrapped => promise,
+            Promise::Archive => Promise::Archive,
+            Promise::Dump => Promise::WrappedDump,
+            Promise::Sql | Promise::Database => Promise::WrappedPossibleDump,
             // The suffix `.enc` does not prove encryption, because tables of character encodings also use it.
-            (_, true) if name.ends_with(b".enc") => Promise::Hint,
-            (_, true) => Promise::Wrapped,
+            _ if name.ends_with(b".enc") => Promise::Hint,
+            _ => Promise::Wrapped,
         };
         Self { name, promise }
     }
 
-    /// The name for the content that is left when all layers have been removed.
+    /// Returns the name with the promise for the content that is left after decompression and decryption.
     #[must_use]
     pub fn inside_layers(self) -> Self {
         if self.promise != Promise::Wrapped {
@@ -108,7 +110,8 @@ impl<'a> FileName<'a> {
         self.promise == Promise::Nothing && split_suffix(self.name).is_some() && !mentions_backup(self.name)
     }
 
-    /// Whether `text` is a path that ends with this name. Uploads with `curl` store that if the `@` is missing.
+    /// Whether `text` is a path that ends with this name. `curl` uploads the path instead of the file if the user
+    /// forgets the `@` before it.
     pub(super) fn is_named_by(self, text: &[u8]) -> bool {
         !self.name.is_empty() && last_name(text.trim_ascii()) == self.name
     }
@@ -170,8 +173,8 @@ fn mentions_backup(name: &[u8]) -> bool {
     contains(name, "backup") || contains(name, "dump")
 }
 
-/// Whether a stem has a date such as `2026-12-01` or `20261201`. Database migrations begin with a date and go on with a
-/// description, so they do not count.
+/// Whether a stem contains a date such as `2026-12-01` or `20261201`. Names that begin with a digit and contain
+/// lower-case letters are excluded, because database migrations are named like that.
 fn is_dated(stem: &[u8]) -> bool {
     let is_migration = stem.first().is_some_and(u8::is_ascii_digit) && stem.iter().any(u8::is_ascii_lowercase);
     let starts_date = |rest: &[u8]| match rest {

@@ -1,6 +1,10 @@
-//! Recognises database dumps as SQL by their first lines.
+//! Recognises SQL dumps, and the program that wrote them, by their first lines.
+//!
+//! A dump may be preceded by error messages, because backup scripts often redirect both outputs into the same file.
 
-/// The program that wrote a dump as SQL.
+use std::ops::ControlFlow;
+
+/// The program that wrote an SQL dump.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SqlProgram {
     /// `pg_dump` of PostgreSQL.
@@ -36,7 +40,7 @@ impl SqlProgram {
         }
     }
 
-    /// The program that starts its messages with its name, as in `pg_dump: error: …`.
+    /// Returns the program that wrote a message such as `pg_dump: error: …`, which begins with the program's name.
     pub fn of_message(line: &[u8]) -> Option<Self> {
         let programs = [Self::PgDump, Self::PgDumpAll, Self::MysqlDump, Self::MariadbDump, Self::MysqlPump];
         let writes = |program: &Self| {
@@ -45,7 +49,7 @@ impl SqlProgram {
         programs.into_iter().find(writes)
     }
 
-    /// The program that starts a dump with this line, which is not a message.
+    /// Returns the program whose dumps begin with this line.
     fn of_first_line(line: &[u8]) -> Option<Self> {
         const FIRST_LINES: &[(&[u8], SqlProgram)] = &[
             // Some servers write the next statements on the same line.
@@ -69,8 +73,8 @@ fn is_mysql_setting(line: &[u8]) -> bool {
     matches!(line, [b'/', b'*', b'!', b'0'..=b'9', _, _, _, _, b' ', b'S', b'E', b'T', b' ', ..])
 }
 
-/// Whether the line starts a statement that is common at the start of dumps. Words that also start shell scripts or sentences must be in
-/// upper case.
+/// Whether the line starts a statement that is common at the start of dumps. Keywords that could also start a shell
+/// script or a sentence must be in upper case.
 fn is_statement(line: &[u8]) -> bool {
     let any_case: [&[u8]; 5] =
         [b"CREATE TABLE ", b"CREATE DATABASE ", b"DROP TABLE ", b"DROP DATABASE ", b"INSERT INTO "];
@@ -79,31 +83,38 @@ fn is_statement(line: &[u8]) -> bool {
     any_case.iter().any(starts) || upper_case.iter().any(|start| line.starts_with(start))
 }
 
-/// Whether the line may be a message of any program: text that begins no script or document.
+/// Whether the line may be a message from some program. It must be text, and must not look like the start of a script,
+/// markup or JSON.
 fn is_message(line: &[u8]) -> bool {
     let is_text = std::str::from_utf8(line)
         .is_ok_and(|text| !text.contains(|c: char| c.is_control() && !matches!(c, '\t' | '\u{1b}')));
     is_text && !matches!(line, [b'#', b'!', ..] | [b'<' | b'{' | b'`', ..])
 }
 
-/// How a dump as SQL starts.
+/// Describes the beginning of an SQL dump.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SqlStart<'a> {
-    /// The program that wrote it.
+    /// The program that wrote the dump.
     pub program: SqlProgram,
-    /// The first message of the program or another one, if error output is in the file, too.
+    /// The first message before the dump, if error output was written into the same file.
     pub message: Option<&'a [u8]>,
-    /// Offset of the dump after such messages; `None` if there are only messages.
+    /// The offset of the dump after such messages, or `None` if the file has only messages.
     pub offset: Option<usize>,
 }
 
-/// Bytes in which a dump must start.
+/// A dump must start within this many bytes.
 pub const SQL_HEAD_BYTES: usize = 16 << 10;
 
-/// Whether the first line may start a dump: a quick look, for files that nobody calls a dump. Text before a dump is not accepted, except for
-/// messages of the program that wrote it.
+const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
+
+/// The beginnings of the line with which MariaDB enables its sandbox mode, before the usual first line of a dump.
+const SANDBOX_PREFIXES: [&[u8]; 2] = [b"/*M!999999\\-", b"/*!999999\\-"];
+
+/// Whether the first line may start a dump. This is a quick test for files whose name does not suggest a dump. It
+/// accepts no text before the dump, except for messages from a dump program.
 pub fn may_start_sql_dump(head: &[u8]) -> bool {
-    let head = head.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(head).trim_ascii_start();
+    let head = head.strip_prefix(BYTE_ORDER_MARK).unwrap_or(head).trim_ascii_start();
+    // Most files can be rejected by their first byte.
     if !matches!(head, [b'-' | b'/' | b'P' | b'B' | b'p' | b'm' | b'C' | b'D' | b'I' | b'S' | b'U' | b'A', ..]) {
         return false;
     }
@@ -116,61 +127,109 @@ pub fn may_start_sql_dump(head: &[u8]) -> bool {
         || is_statement(line)
 }
 
-/// Recognises a dump as SQL by its first [`SQL_HEAD_BYTES`].
+/// Recognises an SQL dump by its first [`SQL_HEAD_BYTES`].
 pub fn detect_sql_dump(head: &[u8]) -> Option<SqlStart<'_>> {
-    /// The first line of a dump by MariaDB, for clients that do not know the sandbox mode.
-    const SANDBOX: [&[u8]; 2] = [b"/*M!999999\\-", b"/*!999999\\-"];
     let head = head.get(..SQL_HEAD_BYTES).unwrap_or(head);
-    let head_start = if head.starts_with(b"\xEF\xBB\xBF") { 3 } else { 0 };
-    let (mut message, mut has_sandbox, mut has_comments) = (None, false, false);
-    // The first line that is neither a comment nor a known statement, and its offset.
-    let mut other_line: Option<(usize, &[u8])> = None;
-    let mut next = head_start;
-    for line in head.get(head_start..).unwrap_or_default().split_inclusive(|byte| *byte == b'\n') {
-        let start = next;
-        next = next.saturating_add(line.len());
+    let text_offset = if head.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
+
+    let mut preamble = Preamble::default();
+    let mut next_offset = text_offset;
+    for line in head.get(text_offset..).unwrap_or_default().split_inclusive(|byte| *byte == b'\n') {
+        let offset = next_offset;
+        next_offset = next_offset.saturating_add(line.len());
         let line = line.trim_ascii();
-        // The first name in a tar can be that of a statement.
+
+        // A tar begins with the name of a member, which can look like a statement, but NULs follow that name.
         if line.contains(&0) {
             break;
         }
         if let Some(program) = SqlProgram::of_first_line(line) {
-            let program = if has_sandbox { SqlProgram::MariadbDump } else { program };
-            if let Some((other_start, text)) = other_line.filter(|_| message.is_none()) {
-                // People write statements before a dump, such as one that creates a user.
-                return Some(match program.begins_statement(text) {
-                    true => SqlStart { program, message: None, offset: Some(other_start) },
-                    false => SqlStart { program, message: Some(text), offset: Some(start) },
-                });
-            }
-            let message = message.map(|(_, message)| message);
-            return Some(SqlStart { program, message, offset: Some(start) });
+            return Some(preamble.start_at_first_line(program, offset));
         }
-        let is_setting = is_mysql_setting(line);
-        if message.is_none() && other_line.is_none() && (is_setting || is_statement(line)) {
-            let program = match (is_setting && !has_comments, has_sandbox) {
-                (true, true) => SqlProgram::MariadbDump,
-                (true, false) => SqlProgram::MysqlDump,
-                _ => SqlProgram::Unknown,
-            };
-            return Some(SqlStart { program, message: None, offset: Some(start) });
+        if let Some(start) = preamble.start_at_statement(line, offset) {
+            return Some(start);
         }
-        if SANDBOX.iter().any(|start| line.starts_with(start)) {
-            has_sandbox = true;
-        } else if let Some(program) = SqlProgram::of_message(line) {
-            message.get_or_insert((program, line));
-        } else if line.starts_with(b"--") || line.starts_with(b"# ") {
-            has_comments |= line != b"--";
-        } else if message.is_none() && !line.is_empty() {
-            if !is_message(line) || line == b"BEGIN TRANSACTION;" {
-                break;
-            }
-            other_line.get_or_insert((start, line));
+        if preamble.add_line(line, offset).is_break() {
+            break;
         }
     }
-    let only_messages = message.map(|(program, message)| SqlStart { program, message: Some(message), offset: None });
-    let only_sandbox = SqlStart { program: SqlProgram::MariadbDump, message: None, offset: Some(head_start) };
-    only_messages.or_else(|| has_sandbox.then_some(only_sandbox))
+    preamble.start_without_dump(text_offset)
+}
+
+/// A summary of the lines before the start of a dump.
+#[derive(Default)]
+struct Preamble<'a> {
+    /// The first message from a dump program, and that program.
+    program_message: Option<(SqlProgram, &'a [u8])>,
+    /// The offset and text of the first line that is not a comment, a known statement or such a message.
+    other_line: Option<(usize, &'a [u8])>,
+    has_sandbox: bool,
+    has_comments: bool,
+}
+
+impl<'a> Preamble<'a> {
+    /// Describes a dump that has the usual first line of `program` at `offset`.
+    fn start_at_first_line(&self, program: SqlProgram, offset: usize) -> SqlStart<'a> {
+        let program = if self.has_sandbox { SqlProgram::MariadbDump } else { program };
+        match (self.program_message, self.other_line) {
+            (Some((_, message)), _) => SqlStart { program, message: Some(message), offset: Some(offset) },
+            // People add statements before a dump, such as one that creates a user.
+            (None, Some((line_offset, line))) if program.begins_statement(line) => {
+                SqlStart { program, message: None, offset: Some(line_offset) }
+            }
+            (None, Some((_, line))) => SqlStart { program, message: Some(line), offset: Some(offset) },
+            (None, None) => SqlStart { program, message: None, offset: Some(offset) },
+        }
+    }
+
+    /// Describes a dump that begins directly with a statement, if `line` is one and no message precedes it.
+    fn start_at_statement(&self, line: &[u8], offset: usize) -> Option<SqlStart<'a>> {
+        if self.program_message.is_some() || self.other_line.is_some() {
+            return None;
+        }
+        let is_setting = is_mysql_setting(line);
+        if !is_setting && !is_statement(line) {
+            return None;
+        }
+
+        // Other programs write the same settings as mysqldump, but put comments of their own before them.
+        let program = if !is_setting || self.has_comments {
+            SqlProgram::Unknown
+        } else if self.has_sandbox {
+            SqlProgram::MariadbDump
+        } else {
+            SqlProgram::MysqlDump
+        };
+        Some(SqlStart { program, message: None, offset: Some(offset) })
+    }
+
+    /// Records a line that does not start a dump. Breaks if the line shows that no dump can follow.
+    fn add_line(&mut self, line: &'a [u8], offset: usize) -> ControlFlow<()> {
+        if SANDBOX_PREFIXES.iter().any(|prefix| line.starts_with(prefix)) {
+            self.has_sandbox = true;
+        } else if let Some(program) = SqlProgram::of_message(line) {
+            self.program_message.get_or_insert((program, line));
+        } else if line.starts_with(b"--") || line.starts_with(b"# ") {
+            self.has_comments |= line != b"--";
+        } else if self.program_message.is_none() && !line.is_empty() {
+            if !is_message(line) || line == b"BEGIN TRANSACTION;" {
+                return ControlFlow::Break(());
+            }
+            self.other_line.get_or_insert((offset, line));
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Describes a file in which no dump starts, if its lines still show that a dump program wrote it.
+    fn start_without_dump(&self, text_offset: usize) -> Option<SqlStart<'a>> {
+        if let Some((program, message)) = self.program_message {
+            return Some(SqlStart { program, message: Some(message), offset: None });
+        }
+        if self.has_sandbox {
+            return Some(SqlStart { program: SqlProgram::MariadbDump, message: None, offset: Some(text_offset) });
+        }
+        None
+    }
 }
 
 #[cfg(test)]

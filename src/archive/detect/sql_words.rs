@@ -1,8 +1,11 @@
-//! The words that begin statements. A program that restores a dump stops at any other, or skips what follows up to a semicolon.
+//! Lists the keywords that can begin a statement in each SQL dialect.
+//!
+//! If a statement begins with any other word, a restore either stops or skips everything up to the next semicolon.
 
 use super::SqlProgram;
 
-/// All of PostgreSQL 7 to 19. `END` and `RETURN` begin parts of functions that are not in quotes.
+/// The first keywords of all statements in PostgreSQL 7 to 19. `END` and `RETURN` occur in function bodies that are not
+/// quoted.
 const POSTGRES: &[&str] = &[
     "INSERT",
     "ALTER",
@@ -62,7 +65,7 @@ const POSTGRES: &[&str] = &[
     "WITH",
 ];
 
-/// All of SQLite 3.
+/// The first keywords of all statements in SQLite 3.
 const SQLITE: &[&str] = &[
     "INSERT",
     "CREATE",
@@ -89,7 +92,7 @@ const SQLITE: &[&str] = &[
     "WITH",
 ];
 
-/// All of MySQL 5 to 9 and MariaDB 5 to 12.
+/// The first keywords of all statements in MySQL 5 to 9 and MariaDB 5 to 12.
 const MYSQL: &[&str] = &[
     "INSERT",
     "SET",
@@ -163,7 +166,7 @@ const MYSQL: &[&str] = &[
     "XA",
 ];
 
-/// Commands of the client `mysql`.
+/// The commands of the `mysql` client.
 const MYSQL_CLIENT: &[&str] = &[
     "CHARSET",
     "CLEAR",
@@ -192,25 +195,31 @@ const MYSQL_CLIENT: &[&str] = &[
 ];
 
 impl SqlProgram {
-    /// Whether a statement or a command may begin with `text` in dumps by this program. Text in quotes may be missing in it.
+    /// Whether `text` can begin a statement or a client command in a dump by this program. The caller may have removed
+    /// quoted strings from `text`.
     pub fn begins_statement(self, text: &[u8]) -> bool {
-        // Most statements of many dumps.
+        // This is a fast path, because most statements in a dump are inserts.
         if text.starts_with(b"INSERT INTO ") {
             return true;
         }
+
         let lists: &[&[&str]] = match self {
             Self::PgDump | Self::PgDumpAll => &[POSTGRES],
             Self::Sqlite => &[SQLITE],
             Self::MysqlDump | Self::MariadbDump | Self::MysqlPump | Self::PhpMyAdmin => &[MYSQL, MYSQL_CLIENT],
             Self::Unknown => return true,
         };
+
         let text = text.trim_ascii_start();
         let word_bytes = text.iter().take_while(|byte| byte.is_ascii_alphabetic() || **byte == b'_').count();
         let (word, rest) = text.split_at_checked(word_bytes).unwrap_or((text, &[]));
         if word.is_empty() {
-            // A query in brackets, a command, or the byte order mark of a dump that was appended.
+            // Without a keyword, the text may be a query in parentheses, a client command that starts with a dot or a
+            // backslash, or the byte order mark of an appended dump.
             return matches!(rest, [] | [b'(' | b'.' | 0xEF, ..] | [b'\\', b'a'..=b'z' | b'A'..=b'Z' | b'.' | b'-', ..]);
         }
+
+        // These characters do not follow a keyword, but they occur in messages such as `set: command failed`.
         let is_word_end =
             !matches!(rest.first(), Some(b'0'..=b'9' | b':' | b',' | b'.' | b'=' | b')' | b']' | b'!' | b'?'));
         is_word_end && lists.iter().copied().flatten().any(|known| word.eq_ignore_ascii_case(known.as_bytes()))

@@ -1,4 +1,4 @@
-//! The table that says what each kind of content means in each position.
+//! The table that decides how to treat content, given its kind, the promise of its name, and its position.
 
 use super::content::ContentKind;
 use super::name::Promise;
@@ -35,15 +35,16 @@ pub fn treatment(kind: ContentKind, promise: Promise, position: Position) -> Tre
     use Promise::{Archive, Database, Document, Dump, Hint, Sql, Wrapped, WrappedDump, WrappedPossibleDump};
     use Treatment::{CannotCheck, Check, Fail, Skip, Warn};
 
+    // Each row gives the treatment for a named file, for a file that a search found, and for a member.
     let (named, found, member) = match (kind, promise) {
         (Kind::Layer | Kind::PossibleLayer | Kind::Tar | Kind::Cpio | Kind::File(_), _) => (Check, Check, Check),
 
         (Kind::Script, WrappedDump) => (Check, Check, Skip),
         (Kind::Script, _) => (Check, Skip, Skip),
 
-        // tar stores its own output, still empty, if that lies in the directory that it packs.
+        // If tar writes its output into the directory that it packs, it stores that output as an empty member.
         (Kind::Empty, Archive) => (Fail, Fail, Warn),
-        // These names are only given to backups, so nothing but a backup may be behind them.
+        // These names are only given to backups, so any other content is a failure.
         (
             Kind::Empty | Kind::Zeros | Kind::ErrorMessage | Kind::ShortText | Kind::Mangled,
             Archive | WrappedDump | WrappedPossibleDump,

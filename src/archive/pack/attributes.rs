@@ -1,7 +1,7 @@
 //! Reads the extended attributes and access control lists of an open file.
 //!
-//! The kernel stores access control lists as binary attributes. In tar they are text, which GNU tar, star and bsdtar read;
-//! users and groups are numeric.
+//! The kernel stores access control lists as binary attributes. They are converted to the text form that GNU tar, star
+//! and bsdtar read, with numeric users and groups.
 
 use std::ffi::{CStr, CString};
 use std::fs::File;
@@ -27,8 +27,10 @@ pub(super) struct AttributeReader {
 }
 
 impl AttributeReader {
-    /// The attributes of `file`, sorted by name. A file opened with `O_PATH` (`is_readable` is false) allows no attribute
-    /// calls on its descriptor, so it is accessed through `/proc/self/fd`.
+    /// Returns the attributes of `file`, sorted by name, and calls `skip` for those that cannot be stored.
+    ///
+    /// `is_readable` is false for a file that was opened with `O_PATH`. Such a descriptor allows no attribute calls, so
+    /// the file is accessed through `/proc/self/fd`.
     pub(super) fn read(&mut self, file: &File, is_readable: bool, skip: &mut dyn FnMut(SkipReason)) -> Vec<Attribute> {
         self.names.resize(MAX_XATTR_BYTES, 0);
         let fd_path = CString::new(format!("/proc/self/fd/{}", file.as_raw_fd())).unwrap_or_default();
@@ -44,6 +46,7 @@ impl AttributeReader {
                 return Vec::new();
             }
         };
+
         self.value.resize(MAX_XATTR_BYTES, 0);
         let mut attributes = Vec::new();
         for name in names.split_inclusive(|byte| *byte == 0).filter_map(|name| CStr::from_bytes_with_nul(name).ok()) {
@@ -53,7 +56,7 @@ impl AttributeReader {
             };
             let value = match read {
                 Ok(bytes) => self.value.get(..bytes).unwrap_or_default(),
-                // Removed since it was listed.
+                // The attribute has been removed since it was listed.
                 Err(Errno::NODATA) => continue,
                 Err(error) => {
                     skip(SkipReason::Attribute(name.to_bytes().to_vec(), error.to_string()));
@@ -65,12 +68,13 @@ impl AttributeReader {
                 Err(error) => skip(SkipReason::Attribute(name.to_bytes().to_vec(), error.to_owned())),
             }
         }
-        attributes.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+
+        attributes.sort_unstable_by(|left, right| left.name.cmp(&right.name));
         attributes
     }
 }
 
-/// Converts an attribute of the kernel to that of a pax header.
+/// Converts an attribute from the kernel's form to the form in a pax header.
 fn tar_attribute(name: &[u8], value: &[u8]) -> Result<Attribute, &'static str> {
     let acl = |key: &str| {
         let text = acl_text(value).ok_or(INVALID_ACL)?;
@@ -84,8 +88,10 @@ fn tar_attribute(name: &[u8], value: &[u8]) -> Result<Attribute, &'static str> {
     }
 }
 
-/// Converts an access control list to text. The binary format (`linux/posix_acl_xattr.h`) is a version, and entries of tag,
-/// permissions and ID, all little-endian.
+/// Converts an access control list to text.
+///
+/// The binary format (`linux/posix_acl_xattr.h`) consists of the version number 2, followed by entries of eight bytes.
+/// Each entry has a tag, the permissions and an ID. All numbers are little-endian.
 fn acl_text(value: &[u8]) -> Option<String> {
     let (version, entries) = value.split_first_chunk()?;
     let (entries, rest) = entries.as_chunks::<8>();

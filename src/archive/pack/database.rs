@@ -28,7 +28,8 @@ const WAL: &str = "-wal";
 /// The suffixes of the sidecar files, in ascending order. SQLite rebuilds `-shm`, so its content does not matter.
 pub(super) const SIDECARS: [&str; 3] = [JOURNAL, "-shm", WAL];
 
-/// This covers the change counter of a database, and the whole header of a write-ahead log.
+/// The number of bytes that are compared at the start of each file. They include the change counter of a database, and
+/// the whole header of a write-ahead log.
 const HEADER_BYTES: usize = 32;
 
 /// File times advance in steps of up to 10 ms, so they can only reveal a change to a file that is older than that.
@@ -40,9 +41,9 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(5);
 #[derive(Debug, Clone, Copy)]
 pub struct DatabaseLimits {
     /// A database and its sidecar files are copied into memory up to this total size, so that they can be read again.
-    /// Larger ones go straight into the archive, and have only one attempt.
+    /// Larger databases are written directly into the archive, so only one attempt is possible.
     pub memory_bytes: u64,
-    /// No new attempt starts after this time.
+    /// The time after which no new attempt is started.
     pub retry_time: Duration,
 }
 
@@ -131,7 +132,7 @@ impl<'a> DatabaseSnapshot<'a> {
             let Some(mut snapshot) = Self::open(parent, name).map_err(read_error)? else { return Ok(None) };
 
             let is_usable = if snapshot.bytes() > limits.memory_bytes {
-                // There is only one attempt, so it is worth waiting for a pause.
+                // A large database gets only one attempt, so it is worth waiting until its writer pauses.
                 snapshot.was_quiet || (is_last_attempt && snapshot.uses_log())
             } else if snapshot.was_quiet || snapshot.uses_log() {
                 snapshot.load(limits.memory_bytes).map_err(read_error)?
@@ -192,14 +193,14 @@ impl<'a> DatabaseSnapshot<'a> {
         self.database.content.is_some()
     }
 
-    /// Whether the files belong together, provided that the database was read before the logs.
+    /// Whether the copies form a consistent database, provided that the database was read before the logs.
     pub(super) fn is_consistent(&self) -> io::Result<bool> {
         let Some(now) = Self::open(self.parent, self.name)? else { return Ok(false) };
         let is_covered_by_log = self.uses_log() && self.database.is_same_file(&now.database);
         Ok(self.has_same_logs(&now) && (is_covered_by_log || self.has_same_database(&now)))
     }
 
-    /// Whether the files belong together, in whichever order they were read.
+    /// Whether the copies form a consistent database, regardless of the order in which they were read.
     pub fn is_unchanged(&self) -> io::Result<bool> {
         let Some(now) = Self::open(self.parent, self.name)? else { return Ok(false) };
         Ok(self.has_same_logs(&now) && self.has_same_database(&now))
@@ -224,9 +225,13 @@ impl<'a> DatabaseSnapshot<'a> {
 
     /// Whether the database is in WAL mode, and its log has a header.
     fn uses_log(&self) -> bool {
-        let is_wal_mode = self.database.header.get(18) == Some(&2);
+        /// The offset of the write version in the header of a database. Version 2 means WAL mode.
+        const WRITE_VERSION_OFFSET: usize = 18;
+
+        let is_wal_mode = self.database.header.get(WRITE_VERSION_OFFSET) == Some(&2);
         let header = self.log_header();
-        is_wal_mode && header.len() == HEADER_BYTES && matches!(header, [0x37, 0x7F, 0x06, 0x82 | 0x83, ..])
+        let has_wal_magic = matches!(header, [0x37, 0x7F, 0x06, 0x82 | 0x83, ..]);
+        is_wal_mode && header.len() == HEADER_BYTES && has_wal_magic
     }
 
     fn bytes(&self) -> u64 {

@@ -1,6 +1,6 @@
 //! Writes an SQLite database and its sidecar files into the archive as consecutive members.
 
-use std::ffi::CStr;
+use std::ffi::{CStr, CString};
 use std::fs::File;
 
 use rustix::fs::FileType;
@@ -9,11 +9,31 @@ use veritar_core::EntryKind;
 use super::database::{DatabaseFile, DatabaseLimits, DatabaseSnapshot, SIDECARS, is_sqlite_file};
 use super::{OpenDirectory, PackError, Packer};
 
+/// Removes the sidecar files of the database `name` from the entries that are still to be packed.
+///
+/// This includes a log that was listed but is not in the snapshot, because it would not match the packed database.
+fn remove_sidecars_from_listing(entries: &mut Vec<(CString, FileType)>, name: &CStr, snapshot: &DatabaseSnapshot<'_>) {
+    for suffix in SIDECARS {
+        let sidecar_name = [name.to_bytes(), suffix.as_bytes()].concat();
+        // The entries are sorted in descending order, so the comparison is reversed.
+        let position = entries.binary_search_by(|(entry_name, _)| sidecar_name.as_slice().cmp(entry_name.as_bytes()));
+        let Ok(index) = position else { continue };
+
+        let may_be_regular = matches!(entries.get(index), Some((_, FileType::RegularFile | FileType::Unknown)));
+        if snapshot.sidecar(suffix).is_some() || may_be_regular {
+            entries.remove(index);
+        }
+    }
+}
+
 impl Packer<'_, '_> {
     /// Returns the limits if this regular file is to be packed as a database.
     pub(super) fn database_limits(&self, file: &File) -> Result<Option<DatabaseLimits>, PackError> {
         // In descending order, the sidecar files have been packed before their database is found.
-        let Some(limits) = self.options.databases.filter(|_| !self.options.reverse_order) else { return Ok(None) };
+        if self.options.reverse_order {
+            return Ok(None);
+        }
+        let Some(limits) = self.options.databases else { return Ok(None) };
         let is_database = is_sqlite_file(file).map_err(|error| PackError::read(&self.path, "read", error))?;
         Ok(is_database.then_some(limits))
     }
@@ -42,17 +62,7 @@ impl Packer<'_, '_> {
             return Err(PackError::DatabaseInUse { path });
         }
 
-        // A log that was listed, but is not in the snapshot, must not be packed later: it would not match the database.
-        for suffix in SIDECARS {
-            let sidecar_name = [name.to_bytes(), suffix.as_bytes()].concat();
-            let position = parent.entries.binary_search_by(|(other, _)| sidecar_name.as_slice().cmp(other.as_bytes()));
-            let Ok(index) = position else { continue };
-            let is_regular =
-                |(_, file_type): &(_, FileType)| matches!(file_type, FileType::RegularFile | FileType::Unknown);
-            if snapshot.sidecar(suffix).is_some() || parent.entries.get(index).is_some_and(is_regular) {
-                parent.entries.remove(index);
-            }
-        }
+        remove_sidecars_from_listing(&mut parent.entries, name, &snapshot);
         Ok(true)
     }
 

@@ -1,4 +1,4 @@
-//! Why packing failed, and what is missing or inconsistent in an archive that was packed.
+//! The errors of packing, and the descriptions of files that were skipped or that changed while they were read.
 
 use std::path::PathBuf;
 use std::{fmt, io};
@@ -8,25 +8,26 @@ use veritar_core::{escaped, escaped_path};
 
 use crate::tar::write::HeaderError;
 
-/// A file that is not in the archive, or not with all its attributes.
+/// A file that is missing from the archive, or that is stored without some of its attributes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SkippedFile {
     /// Path in the archive.
     pub path: Vec<u8>,
-    /// Why.
+    /// The reason why the file or attribute was skipped.
     pub reason: SkipReason,
 }
 
 /// Why a file or an attribute is not in the archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SkipReason {
-    /// Tar has no sockets; the program that listens on it creates it again.
+    /// The file is a socket, which tar cannot store. The program that listens on it creates it again.
     Socket,
-    /// A mount point, with [`one_file_system`](super::PackOptions::one_file_system).
+    /// The file is a mount point, and [`one_file_system`](super::PackOptions::one_file_system) is set.
     OtherFileSystem,
-    /// Listed in [`exclude`](super::PackOptions::exclude).
+    /// The file matches [`exclude`](super::PackOptions::exclude) or
+    /// [`exclude_paths`](super::PackOptions::exclude_paths).
     Excluded,
-    /// One attribute is missing: its name, and the error. The file is in the archive.
+    /// The file is in the archive, but one attribute is missing. The fields are its name and the error.
     Attribute(Vec<u8>, String),
     /// All attributes are missing, because they could not be listed. The file is in the archive.
     Attributes(String),
@@ -49,27 +50,27 @@ impl fmt::Display for SkipReason {
 pub struct ChangedFile {
     /// Path in the archive.
     pub path: Vec<u8>,
-    /// What changed.
+    /// The kind of change.
     pub change: FileChange,
 }
 
-/// What changed about a file while it was read. Displayed as a verb phrase, to follow the path.
+/// A change to a file while it was read. It is displayed as a verb phrase that follows the path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileChange {
-    /// It disappeared between listing and opening, or kept changing its type. It is not in the archive.
+    /// The file disappeared between listing and opening, or kept changing its type. It is not in the archive.
     Gone,
-    /// It was deleted after it was opened. It is in the archive.
+    /// The file was deleted after it was opened. It is in the archive.
     Removed,
-    /// Its size changed. The archive has as many bytes as it had at first.
+    /// The size of the file changed. The archive stores as many bytes as the file had when it was opened.
     Size {
-        /// Size at first.
+        /// The size when the file was opened.
         before: u64,
-        /// Size after reading.
+        /// The size after the file was read.
         after: u64,
     },
-    /// Its content or metadata changed, so the archive may have a mixture.
+    /// The content or metadata changed, so the archive may have a mixture of the old and the new file.
     Modified,
-    /// A directory whose entries changed.
+    /// Entries were added to the directory or removed from it.
     Entries,
 }
 
@@ -97,7 +98,7 @@ pub enum PackError {
     /// The root directory cannot be opened.
     #[error("failed to open directory {}: {error}; check the path", escaped_path(.path))]
     Root {
-        /// Its path.
+        /// The path of the directory.
         path: PathBuf,
         /// The system's error.
         #[source]
@@ -117,7 +118,7 @@ pub enum PackError {
         #[source]
         error: io::Error,
     },
-    /// A file became shorter than the size in its header, which is written already.
+    /// A file became shorter than the size in its header, which has already been written.
     #[error(
         "{} shrank from {expected} to {actual} bytes while it was read; stop the program that writes it, or pack a snapshot",
         escaped(.path)
@@ -145,7 +146,7 @@ pub enum PackError {
     Header {
         /// Path in the archive.
         path: Vec<u8>,
-        /// Why.
+        /// The reason why no header can be written.
         #[source]
         error: HeaderError,
     },

@@ -1,6 +1,6 @@
 //! Estimates the size of an archive from the file sizes, to check the free space before packing.
 
-use std::fs::File;
+use std::fs::{DirEntry, File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -10,25 +10,39 @@ use veritar_core::{Limits, escaped_path};
 
 use super::{PackOptions, sparse};
 
-/// Size of a tar header; content is padded to a multiple of it.
+/// The size of a tar header. Content is padded to a multiple of this size.
 const BLOCK_BYTES: u64 = 512;
 /// Unit of [`Metadata::blocks`](std::os::unix::fs::MetadataExt::blocks).
 const STAT_BLOCK_BYTES: u64 = 512;
-/// The member's header, and a pax header with its payload, which every file needs for its nanoseconds.
+/// The blocks before the content of a member. They are its header, and the pax header and payload that store the
+/// nanoseconds of its time.
 const HEADER_BLOCKS: u64 = 3;
-/// From this size on, holes are searched for: the logs of a swarm are 64 MB of which most are zeros. In smaller files, a search would cost more
-/// than it tells.
-const LOG_BYTES: u64 = 32 << 20;
+/// Files of at least this size are searched for holes. For example, the logs of a swarm take 64 MB and consist mostly
+/// of zeros. For smaller files, the search is not worth its cost.
+const MIN_HOLE_SEARCH_BYTES: u64 = 32 << 20;
 /// The end-of-archive marker, padded to a record.
 const RECORD_BLOCKS: u64 = 20;
 
-/// The size of a file without its holes; `None` if it is stored with them.
+/// Returns the size of a file without its holes, or `None` if it would not be stored as a sparse file.
 fn without_holes(path: &Path, size: u64) -> Option<u64> {
-    let regions = sparse::regions(&File::open(path).ok()?, size, Limits::default().sparse_regions).ok()??;
+    let file = File::open(path).ok()?;
+    let Ok(Some(regions)) = sparse::regions(&file, size, Limits::default().sparse_regions) else { return None };
     Some(regions.iter().map(|region| region.bytes).sum())
 }
 
-/// Estimates the size of the archive of `root`: rather too high than too low, and without holes.
+/// Estimates the bytes that the content of a regular file takes in the archive.
+fn stored_bytes(entry: &DirEntry, metadata: &Metadata) -> u64 {
+    let mut stored = metadata.len();
+    if stored >= MIN_HOLE_SEARCH_BYTES
+        && let Some(data_bytes) = without_holes(&entry.path(), stored)
+    {
+        stored = data_bytes;
+    }
+    let allocated = metadata.blocks().saturating_mul(STAT_BLOCK_BYTES).max(STAT_BLOCK_BYTES);
+    stored.min(allocated).next_multiple_of(BLOCK_BYTES)
+}
+
+/// Estimates the size of the archive of `root`. The estimate excludes holes, and errs on the high side.
 ///
 /// # Errors
 /// A directory could not be read, or [`stop`](PackOptions::stop) was set.
@@ -37,6 +51,7 @@ pub fn estimate_size(root: &Path, options: &PackOptions<'_>) -> io::Result<u64> 
         let path = escaped_path(path).to_string();
         move |error: io::Error| io::Error::new(error.kind(), format!("{path}: {error}"))
     };
+
     let device = std::fs::metadata(root).map_err(with_path(root))?.dev();
     let mut bytes = (HEADER_BLOCKS + RECORD_BLOCKS) * BLOCK_BYTES;
     let mut directories = vec![root.to_path_buf()];
@@ -59,15 +74,12 @@ pub fn estimate_size(root: &Path, options: &PackOptions<'_>) -> io::Result<u64> 
             if options.exclude.contains(&(metadata.dev(), metadata.ino())) {
                 continue;
             }
+
             bytes = bytes.saturating_add(HEADER_BLOCKS * BLOCK_BYTES);
             if metadata.is_dir() && (!options.one_file_system || metadata.dev() == device) {
                 directories.push(entry.path());
             } else if metadata.is_file() {
-                let allocated = metadata.blocks().saturating_mul(STAT_BLOCK_BYTES).max(STAT_BLOCK_BYTES);
-                let stored =
-                    if metadata.len() < LOG_BYTES { None } else { without_holes(&entry.path(), metadata.len()) };
-                let stored = stored.unwrap_or(metadata.len()).min(allocated);
-                bytes = bytes.saturating_add(stored.next_multiple_of(BLOCK_BYTES));
+                bytes = bytes.saturating_add(stored_bytes(&entry, &metadata));
             }
         }
     }

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::FileExt as _;
 
-/// Size of the buffer. Larger writes fall out of the CPU cache before the next stage reads them.
+/// The size of the buffer. With larger writes, the data would leave the CPU cache before the next stage reads it.
 pub(super) const BUFFER_BYTES: usize = 256 << 10;
 
 pub(super) struct Output<'o> {
@@ -13,7 +13,7 @@ pub(super) struct Output<'o> {
     filled: usize,
 }
 
-/// An error of [`Output::copy_from`]: the caller knows the file's path.
+/// An error of [`Output::copy_from`]. The caller adds the path of the file to a read error.
 pub(super) enum CopyError {
     Read(io::Error),
     Write(io::Error),
@@ -24,9 +24,10 @@ impl<'o> Output<'o> {
         Self { out, buffer: vec![0; BUFFER_BYTES], filled: 0 }
     }
 
-    /// Copies up to `max_bytes` of `file` from `offset`. Returns the number of bytes copied; 0 at the end of the file.
+    /// Copies up to `max_bytes` of `file` from `offset`. Returns the number of bytes copied, which is 0 at the end of
+    /// the file.
     pub(super) fn copy_from(&mut self, file: &File, offset: u64, max_bytes: u64) -> Result<u64, CopyError> {
-        let free = self.free().map_err(CopyError::Write)?;
+        let free = self.free_space().map_err(CopyError::Write)?;
         let length = usize::try_from(max_bytes).map_or(free.len(), |max_bytes| max_bytes.min(free.len()));
         loop {
             match file.read_at(&mut free[..length], offset) {
@@ -40,8 +41,8 @@ impl<'o> Output<'o> {
         }
     }
 
-    /// Free space in the buffer, at least one byte.
-    fn free(&mut self) -> io::Result<&mut [u8]> {
+    /// Returns the free part of the buffer, and flushes the buffer first if it is full.
+    fn free_space(&mut self) -> io::Result<&mut [u8]> {
         if self.filled == self.buffer.len() {
             self.flush_buffer()?;
         }
@@ -57,7 +58,7 @@ impl<'o> Output<'o> {
 
 impl Write for Output<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let free = self.free()?;
+        let free = self.free_space()?;
         let length = bytes.len().min(free.len());
         free[..length].copy_from_slice(&bytes[..length]);
         self.filled += length;

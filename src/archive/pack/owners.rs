@@ -2,7 +2,8 @@
 
 use std::collections::HashMap;
 
-/// Names by ID. Other name services, such as LDAP, are not asked; the archive always has the numeric IDs.
+/// Maps user and group IDs to names. Other name services, such as LDAP, are not queried, because the archive always has
+/// the numeric IDs.
 #[derive(Debug, Default)]
 pub(super) struct OwnerNames {
     users: HashMap<u32, Vec<u8>>,
@@ -10,40 +11,43 @@ pub(super) struct OwnerNames {
 }
 
 impl OwnerNames {
-    /// The names of this system; none if its files cannot be read, as in some containers.
+    /// Reads the names of this system. The result is empty if the files cannot be read, as in some containers.
     pub(super) fn read() -> Self {
         let read = |path: &str| parse(&std::fs::read(path).unwrap_or_default());
         Self { users: read("/etc/passwd"), groups: read("/etc/group") }
     }
 
-    /// Empty if unknown.
+    /// Returns the name of a user, or an empty name if the ID is unknown.
     pub(super) fn user(&self, id: u32) -> &[u8] {
         self.users.get(&id).map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// Empty if unknown.
+    /// Returns the name of a group, or an empty name if the ID is unknown.
     pub(super) fn group(&self, id: u32) -> &[u8] {
         self.groups.get(&id).map(Vec::as_slice).unwrap_or_default()
     }
 }
 
-/// Parses lines of the form `name:password:id:…`. The first name of an ID counts. Names that do not fit the ustar header
-/// are ignored.
+/// Parses lines of the form `name:password:id:…`. If an ID has several names, the first is used. Names that do not fit
+/// the ustar header are ignored.
 fn parse(text: &[u8]) -> HashMap<u32, Vec<u8>> {
     let mut names = HashMap::new();
     for line in text.split(|byte| *byte == b'\n') {
         let mut fields = line.split(|byte| *byte == b':');
-        let (name, id) = (fields.next(), fields.nth(1));
-        let id = id.and_then(|id| std::str::from_utf8(id).ok()?.parse().ok());
-        if let (Some(name @ [_, ..]), Some(id)) = (name, id)
-            && name.len() < 32
-            && name.is_ascii()
-            && !name.contains(&0)
-        {
+        let (Some(name), Some(_password), Some(id)) = (fields.next(), fields.next(), fields.next()) else { continue };
+        let Some(id) = std::str::from_utf8(id).ok().and_then(|id| id.parse().ok()) else { continue };
+        if fits_ustar_field(name) {
             names.entry(id).or_insert_with(|| name.to_vec());
         }
     }
     names
+}
+
+fn fits_ustar_field(name: &[u8]) -> bool {
+    /// The size of the field, including the terminating NUL.
+    const FIELD_BYTES: usize = 32;
+
+    !name.is_empty() && name.len() < FIELD_BYTES && name.is_ascii() && !name.contains(&0)
 }
 
 #[cfg(test)]

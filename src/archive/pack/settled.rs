@@ -1,14 +1,16 @@
 //! Reads small files that another program writes at the same time, such as the links and manifests of a registry.
 //!
-//! Such a program creates or empties a file, and fills it a moment later. So a file that changed just now is read only when it has
-//! stayed the same for a moment, and again if it changed while it was read.
+//! Such a program creates or empties a file, and fills it a moment later. A recently changed file is therefore only
+//! read once it has *settled*, which means that it has stayed the same for a moment. It is read again if it changes
+//! during the read.
 
 use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::time::{Duration, Instant, SystemTime};
 
-/// Larger files are not held in memory. A registry writes them under another name, and renames them when they are complete.
+/// Larger files are not held in memory. A registry writes them under another name, and renames them when they are
+/// complete.
 const MAX_BYTES: u64 = 4 << 20;
 
 /// How long a file must have stayed the same.
@@ -38,7 +40,8 @@ pub(super) fn age(metadata: &Metadata) -> Option<Duration> {
     SystemTime::UNIX_EPOCH.elapsed().ok()?.checked_sub(changed)
 }
 
-/// The content of a small file, and its metadata at that time. `None` if the file is too large or keeps changing.
+/// Reads a small file once it has settled, and returns its content and its metadata at that time. Returns `None` if the
+/// file is too large or keeps changing.
 pub(super) fn read_settled(file: &File) -> io::Result<Option<(Vec<u8>, Metadata)>> {
     let begin = Instant::now();
     while begin.elapsed() < MAX_WAIT && file.metadata()?.len() <= MAX_BYTES {

@@ -1,8 +1,8 @@
 //! Finds the holes of a file.
 //!
-//! Comparing a file's size with its allocated blocks is not enough: a preallocated log has all its blocks, and none was ever
-//! written. So the file system is asked (`SEEK_HOLE`). Linux reports a preallocated range as data while its pages are
-//! cached, so zeros at the end of a file are searched for as well.
+//! Comparing a file's size with its allocated blocks is not enough, because a preallocated log has all its blocks even
+//! if they were never written. The holes are therefore requested from the file system with `SEEK_HOLE`. Linux reports a
+//! preallocated range as data while its pages are cached, so the end of the file is also searched for zeros.
 
 use std::fs::File;
 use std::io;
@@ -13,7 +13,8 @@ use rustix::io::Errno;
 
 use crate::tar::Region;
 
-/// Smallest saving that is worth a sparse member: it costs a pax header and a block, and every reader reports it.
+/// The smallest saving that justifies a sparse member. Such a member costs a pax header and a block for the map, and
+/// verifying the archive reports it.
 const MIN_SAVED_BYTES: u64 = 64 << 10;
 
 /// Holes start and end at multiples of this.
@@ -22,21 +23,25 @@ const PAGE_BYTES: u64 = 4 << 10;
 /// Bytes read at once when searching for zeros from the end.
 const SEARCH_BYTES: usize = 64 << 10;
 
-/// The data regions of a file of `size` bytes, fewer than `max_regions`. `None` if it should be stored without holes.
+/// Returns the data regions of a file of `size` bytes, or `None` if it should be stored as an ordinary file. There are
+/// always fewer than `max_regions`.
 pub(super) fn regions(file: &File, size: u64, max_regions: u64) -> io::Result<Option<Vec<Region>>> {
     if size < 2 * MIN_SAVED_BYTES {
         return Ok(None);
     }
+
     let mut regions = data_regions(file, size)?;
     if let Some(last) = regions.last_mut() {
         last.bytes = without_trailing_zeros(file, *last)?;
     }
     regions.retain(|region| region.bytes > 0);
+
     let stored: u64 = regions.iter().map(|region| region.bytes).sum();
     if size - stored < MIN_SAVED_BYTES {
         return Ok(None);
     }
-    // Too many regions: store the smallest holes as data.
+
+    // If there are too many regions, the smallest holes are stored as data.
     let mut max_gap = PAGE_BYTES;
     while regions.len() as u64 >= max_regions {
         regions = merged(&regions, max_gap);
@@ -45,17 +50,18 @@ pub(super) fn regions(file: &File, size: u64, max_regions: u64) -> io::Result<Op
     Ok(Some(regions))
 }
 
-/// What the file system reports as data; the whole file if it does not support the question.
+/// Returns the regions that the file system reports as data, or the whole file if it does not support `SEEK_HOLE`.
 fn data_regions(file: &File, size: u64) -> Result<Vec<Region>, Errno> {
     let whole_file = vec![Region { offset: 0, bytes: size }];
-    // Most files have no hole; for them, one call is enough.
+    // Most files have no hole, and need only this one call.
     match seek(file, SeekFrom::Hole(0)) {
         Ok(hole) if hole >= size => return Ok(whole_file),
         Ok(_) => {}
-        // NXIO: the file has been truncated to 0 bytes meanwhile.
+        // `NXIO` means that the file has been truncated to 0 bytes in the meantime.
         Err(Errno::INVAL | Errno::OPNOTSUPP | Errno::NOSYS | Errno::NXIO) => return Ok(whole_file),
         Err(error) => return Err(error),
     }
+
     let mut regions = Vec::new();
     let mut offset = 0;
     while offset < size {
@@ -76,7 +82,8 @@ fn data_regions(file: &File, size: u64) -> Result<Vec<Region>, Errno> {
     Ok(regions)
 }
 
-/// Length of a region without the zero pages at its end. The first read is small, as most files do not end in zeros.
+/// Returns the length of a region without the zero pages at its end. The region is read backwards. The first read is
+/// small, because most files do not end in zeros.
 fn without_trailing_zeros(file: &File, region: Region) -> io::Result<u64> {
     let mut buffer = vec![0; 512];
     let mut bytes = region.bytes;
@@ -88,7 +95,7 @@ fn without_trailing_zeros(file: &File, region: Region) -> io::Result<u64> {
         if read < part.len() {
             break;
         }
-        // `fold` is vectorised, `all` is not.
+        // The compiler vectorises `fold`, but would not vectorise `all`.
         if part.iter().fold(0, |bits, byte| bits | byte) != 0 {
             let data = part.iter().rposition(|byte| *byte != 0).map_or(0, |last| last as u64 + 1);
             bytes = bytes - length + data;

@@ -1,7 +1,7 @@
-//! Anomalies: everything in a tar that is damaged, ambiguous or unusual.
+//! Describes everything in a tar that is damaged, ambiguous or unusual.
 //!
-//! Each kind maps to one finding code. Whether it fails the archive depends on the severity, which rule sets can
-//! change.
+//! Each kind of anomaly maps to one finding code. Whether it fails the archive depends on the severity, which rule sets
+//! can change. "Readers" are other programs that read tar, such as GNU tar, bsdtar and Python's `tarfile`.
 
 use std::fmt;
 
@@ -20,7 +20,7 @@ use super::sparse::SparseMapError;
 pub struct Anomaly {
     /// Bytes from the start of the tar.
     pub offset: u64,
-    /// What is wrong.
+    /// The kind of the anomaly, with its details.
     pub kind: AnomalyKind,
 }
 
@@ -30,19 +30,19 @@ pub struct Anomaly {
 pub enum AnomalyKind {
     /// The input ends inside a frame.
     Truncated {
-        /// The frame: a header, a payload, padding.
+        /// A description of the frame, such as "a member header".
         inside: &'static str,
-        /// Its length.
+        /// The length that the frame should have.
         expected: u64,
-        /// Bytes of it that are there.
+        /// The number of its bytes that are present.
         actual: u64,
         /// Whether a volume of a multi-volume archive could end there.
         may_continue: bool,
     },
-    /// A volume of a multi-volume archive ends, and another one follows. This is the number of bytes that the current member
-    /// still needs.
+    /// A volume of a multi-volume archive ends, and another one follows. The value is the number of bytes of the
+    /// current member that are in later volumes.
     NextVolume(u64),
-    /// A block that should be a header, with a wrong checksum. Sync is lost.
+    /// A block that should be a header has a wrong checksum, so the position of the next header is unknown.
     InvalidHeader {
         /// Value of the checksum field, if it is a number.
         stored: Option<i64>,
@@ -53,24 +53,24 @@ pub enum AnomalyKind {
     SignedChecksum,
     /// Bytes after damage were not parsed.
     Lost {
-        /// How many.
+        /// The number of bytes.
         bytes: u64,
     },
     /// A header was found after damage.
     Resynced {
-        /// Bytes between both.
+        /// The distance from the damage to the header.
         bytes: u64,
     },
     /// No header follows this member, so bytes of it may be missing.
     SuspectMember,
-    /// The next header lies inside the payload of the member. Only found by a salvaging parser.
+    /// The next header lies inside the payload of the member. Only a salvaging parser detects this.
     ShortMember {
         /// The size in its header.
         size: u64,
-        /// Bytes of it before the next header.
+        /// The number of payload bytes before the next header.
         present: u64,
     },
-    /// A global pax header says that the members were salvaged from a damaged archive, with this text.
+    /// A global pax header says that the members were salvaged from a damaged archive. The value is its comment.
     Salvaged(Vec<u8>),
     /// The end-of-archive marker is missing.
     EndMarkerMissing,
@@ -82,20 +82,20 @@ pub enum AnomalyKind {
     SecondArchive,
     /// Other data after the end-of-archive marker.
     TrailingData {
-        /// Bytes from the first that is not zero.
+        /// The length of the data, counted from its first byte that is not zero.
         bytes: u64,
     },
-    /// More zeros after the end-of-archive marker than fill a record.
+    /// More zeros follow the end-of-archive marker than are needed to fill a record.
     ZerosAtEnd {
-        /// Their number.
+        /// The number of zeros.
         bytes: u64,
     },
-    /// The zeros after the end-of-archive marker fill a record, but one of more than 1 MiB.
+    /// The zeros after the end-of-archive marker fill a record, but the record is larger than 1 MiB.
     LongPadding {
-        /// Their number.
+        /// The number of zeros.
         bytes: u64,
     },
-    /// The input does not end at a block.
+    /// The input does not end at a block boundary.
     PartialBlock {
         /// Bytes in the last block.
         bytes: u64,
@@ -110,25 +110,26 @@ pub enum AnomalyKind {
     PaxDuplicate(Vec<u8>),
     /// A pax record without a value, which deletes an earlier one.
     PaxEmptyValue(Vec<u8>),
-    /// A keyword and its value in a global pax header that make no sense for all members.
+    /// A global pax header sets a keyword that makes no sense for all members. The fields are the keyword and its
+    /// value.
     PaxGlobalValue(&'static str, Vec<u8>),
     /// The pax header and the member header give different sizes.
     PaxSize {
-        /// In the pax header.
+        /// The size in the pax header.
         pax: u64,
-        /// In the member header.
+        /// The size in the member header.
         header: u64,
     },
     /// `SCHILY.realsize` of a file that is not sparse differs from its size. bsdtar uses it.
     StarRealSize {
-        /// In the pax header.
+        /// The value of `SCHILY.realsize`.
         pax: u64,
         /// Stored bytes.
         stored: u64,
     },
-    /// Other readers list other members.
+    /// Other readers list different members.
     ParserDifferential(Box<Differential>),
-    /// Other readers give a member another path or link target.
+    /// Other readers give a member a different path or link target.
     AmbiguousName {
         /// `path` or `link target`.
         field: &'static str,
@@ -151,18 +152,18 @@ pub enum AnomalyKind {
     NegativeNumber(&'static str),
     /// A numeric field without digits.
     BlankNumber(&'static str),
-    /// A member that is too large for the size field of its header, and its size if it is known.
+    /// A member is too large for the size field of its header.
     SizeOverflow {
-        /// Bytes of payload.
+        /// The actual size of the payload, if it is known.
         size: Option<u64>,
     },
     /// An unknown typeflag.
     UnknownTypeflag(u8),
-    /// A typeflag that one vendor defined, its meaning, and the bytes of payload.
+    /// A vendor-specific typeflag. The fields are the typeflag, its meaning, and the size of the payload.
     VendorTypeflag(u8, &'static str, u64),
-    /// The rest of a file from a multi-volume archive, with the bytes in earlier volumes.
+    /// The rest of a file that began in an earlier volume. The value is the number of bytes in earlier volumes.
     ContinuedMember(Option<u64>),
-    /// A volume label, and its bytes of payload, which should be 0.
+    /// A volume label. The fields are the label and the size of its payload, which should be 0.
     VolumeLabel(Vec<u8>, u64),
     /// The directory listing of an incremental backup.
     Incremental(Dumpdir),
@@ -176,22 +177,22 @@ pub enum AnomalyKind {
         kind: EntryKind,
         /// Whether Python reads it as a file.
         is_file_for_python: bool,
-        /// Whether it has payload. Readers that extract a directory do not skip it.
+        /// Whether the member has a payload. Readers that treat it as a directory do not skip the payload.
         has_payload: bool,
     },
     /// A name that contains a NUL.
     NulInName(Vec<u8>),
     /// An empty name.
     EmptyName,
-    /// A prefix field under a magic that defines none, and the path with it.
+    /// The prefix field is set in a format that has no such field. The value is the path including the prefix.
     UnexpectedPrefix(Vec<u8>),
-    /// A prefix field under a ustar version other than `00`, and the path without it.
+    /// The prefix field is set, but the ustar version is not `00`. The value is the path without the prefix.
     PrefixWithOddVersion(Vec<u8>),
-    /// A prefix longer than star's field, and the path with all of it.
+    /// The prefix is longer than star's field. The value is the path with the complete prefix.
     LongStarPrefix(Vec<u8>),
-    /// A path that Linux cannot restore, and its bytes.
+    /// A path is too long for Linux to restore. The value is its length.
     LongPath(u64),
-    /// A component of a path that Linux cannot restore, and its bytes.
+    /// A component of a path is too long for Linux to restore. The value is its length.
     LongName(u64),
     /// A symbolic link without a target.
     EmptyLink,
@@ -215,9 +216,9 @@ pub enum AnomalyKind {
     SparseMap(SparseMapError),
     /// A limit was exceeded.
     Limit {
-        /// Its name.
+        /// The name of the limit.
         name: &'static str,
-        /// Its value.
+        /// The value of the limit.
         limit: u64,
         /// The value that would be needed.
         wanted: u64,
@@ -278,25 +279,25 @@ impl AnomalyKind {
         }
     }
 
-    /// The severity: that of the code, with exceptions.
+    /// The severity. It is the default of the code, except where the details make the anomaly more or less serious.
     #[must_use]
     pub fn severity(&self) -> Severity {
         match self {
-            // Those readers fail, and the cause has a finding of its own.
+            // The other readers fail instead of listing different members, and the cause has a finding of its own.
             Self::ParserDifferential(differential) if !differential.is_consistent() => Severity::Info,
             Self::Incremental(list) if list.malformed > 0 || !list.is_complete() => Severity::Error,
             Self::Incremental(list) if list.unchanged == 0 => Severity::Info,
             Self::TrailingSlash { is_file_for_python: true, .. } | Self::TrailingSlash { has_payload: true, .. } => {
                 Severity::Error
             }
-            // Most readers extract these as files.
+            // Most readers extract members with vendor typeflags as files. `A` is only an access control list.
             Self::VendorTypeflag(b'A', .., bytes) if *bytes > 0 => Severity::Warning,
             Self::VendorTypeflag(flag, ..) if *flag != b'A' => Severity::Error,
             // bsdtar looks for the next header in the payload.
             Self::VolumeLabel(_, bytes) if *bytes > 0 => Severity::Error,
-            // The members are the same for all readers, but the content of this one is not.
+            // All readers list the same members, but they restore this one differently.
             Self::StarRealSize { .. } | Self::UnexpectedPrefix(_) => Severity::Error,
-            // Readers disagree on the member itself; other keywords only lose a detail.
+            // These keywords make readers disagree on the member itself. Other keywords only lose a detail.
             Self::PaxEmptyValue(keyword)
                 if matches!(keyword.as_slice(), b"path" | b"linkpath" | b"size" | b"SCHILY.realsize")
                     || keyword.starts_with(b"GNU.sparse.") =>
@@ -310,11 +311,11 @@ impl AnomalyKind {
     }
 }
 
-/// Where the rest of a volume is, and how to check it.
+/// The advice for an archive that continues in another volume.
 const NEXT_VOLUME: &str = "the rest is in the next volume: check all volumes with `veritar list FIRST NEXT…` or \
                            `tar --list --multi-volume --file=FIRST --file=NEXT`";
 
-/// How to archive large files.
+/// The advice for a member that is too large for its header.
 const LARGER_FORMAT: &str = "write the archive in the pax format, as `tar --format=posix` does";
 
 impl fmt::Display for AnomalyKind {
@@ -418,7 +419,10 @@ impl fmt::Display for AnomalyKind {
             }
             Self::ContinuedMember(offset) => {
                 f.write_str("member continues from another volume of a multi-volume archive")?;
-                offset.map_or(Ok(()), |offset| write!(f, "; size of the part in earlier volumes: {offset} bytes"))
+match offset {
+Some(offset) => write!(f, "; size of the part in earlier volumes: {offset} bytes"),
+None => Ok(()),
+}
             }
             Self::VolumeLabel(label, bytes) => {
                 write!(f, "volume label \"{}\"", escaped(label))?;

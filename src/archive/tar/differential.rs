@@ -1,8 +1,9 @@
-//! Parser differentials: members that other tar readers list and this one does not, or the reverse.
+//! Detects parser differentials, which are members that other tar readers list and this parser does not, or the
+//! reverse.
 //!
-//! Where readers disagree on the size of a payload, they look for the next header at different offsets.
-//! [`AlternateChain`] follows the headers that the others find, until both sides meet again or the other one ends. A
-//! chain without any header is not reported, unless readers are known to go that way.
+//! If readers disagree on the size of a payload, they look for the next header at different offsets. [`AlternateChain`]
+//! follows the headers that the other readers find, until they arrive at the same header as this parser or stop. If
+//! they find no header at all, the difference is only reported if real programs are known to behave like that.
 
 use std::fmt;
 use std::ops::ControlFlow;
@@ -15,13 +16,13 @@ use super::header::{BLOCK_BYTES, RawHeader};
 /// How other readers see a part of the archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Differential {
-    /// Which readers, as a clause after "readers that".
+    /// Describes the other readers, as a clause that follows "readers that".
     pub readers: &'static str,
-    /// Members that only they list.
+    /// The members that only the other readers list.
     pub extra: MemberNames,
     /// Members that only this parser lists.
     pub missing: MemberNames,
-    /// How it ends.
+    /// The point at which the disagreement ends.
     pub end: DifferentialEnd,
 }
 
@@ -44,7 +45,8 @@ pub struct MemberNames {
 }
 
 impl Differential {
-    /// Whether the other readers get through: they find a header of their own, or the end.
+    /// Whether the other readers can read this part of the archive, because they find a member or end without an
+    /// invalid header.
     #[must_use]
     pub fn is_consistent(&self) -> bool {
         self.extra.count > 0 || !matches!(self.end, DifferentialEnd::InvalidHeader(_))
@@ -91,13 +93,13 @@ impl fmt::Display for Differential {
     }
 }
 
-/// Another payload size that some readers take for a member.
+/// A different payload size that some readers assume for a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct AlternateSize {
     pub(super) bytes: u64,
-    /// Which readers, as a clause after "readers that".
+    /// Describes those readers, as a clause that follows "readers that".
     pub(super) readers: &'static str,
-    /// Whether such readers are known to exist, so that the difference counts even if they find no header.
+    /// Whether such readers are known to exist. If so, the difference is reported even if they find no header.
     pub(super) is_known: bool,
 }
 
@@ -118,27 +120,33 @@ impl AlternateChain {
         Self { start, next_header, size, extra: MemberNames::default(), missing: MemberNames::default() }
     }
 
-    /// Adds a member that the other readers take for payload.
+    /// Adds a member that the other readers treat as payload.
     pub(super) fn add_missing(&mut self, name: &[u8]) {
         self.missing.push(name);
     }
 
-    /// Reads the next header of the other readers from `block`, which this parser takes for payload. Breaks at the end
+    /// Reads the next header of the other readers from `block`, which this parser treats as payload. Breaks at the end
     /// of the chain, with the difference to report, if any.
     pub(super) fn follow(&mut self, block: Option<RawHeader<'_>>) -> ControlFlow<Option<Differential>> {
         let offset = self.next_header;
         let Some(header) = block else { return ControlFlow::Break(self.end_without_header(offset)) };
         if header.is_zero() {
-            // They stop here and this parser does not, which is a difference in itself.
+            // The other readers stop here and this parser does not, which is a difference in itself.
             return ControlFlow::Break(Some(self.end(DifferentialEnd::Stopped(offset))));
         }
-        let size = header.size().ok().and_then(|size| size.unsigned()).filter(|_| header.is_valid());
-        // To most readers, links, devices, directories and FIFOs have no payload.
-        let payload = if matches!(header.typeflag(), b'1'..=b'6') { size.map(|_| 0) } else { size };
-        if size.is_some() && ExtensionKind::of(header.typeflag()).is_none() {
+
+        let size = header.size().ok().and_then(|size| size.unsigned());
+        let size = match size {
+            Some(size) if header.is_valid() => size,
+            _ => return ControlFlow::Break(self.end_without_header(offset)),
+        };
+        if ExtensionKind::of(header.typeflag()).is_none() {
             self.extra.push(header.name());
         }
-        match payload.and_then(|bytes| next_header(offset.saturating_add(to_u64(BLOCK_BYTES)), bytes)) {
+
+        // Most readers assume that links, devices, directories and FIFOs have no payload.
+        let payload_bytes = if matches!(header.typeflag(), b'1'..=b'6') { 0 } else { size };
+        match next_header(offset.saturating_add(to_u64(BLOCK_BYTES)), payload_bytes) {
             Some(next) => {
                 self.next_header = next;
                 ControlFlow::Continue(())
@@ -161,7 +169,7 @@ impl AlternateChain {
 
     /// Ends the chain at `offset`, where the other readers find no header.
     pub(super) fn end_without_header(&mut self, offset: u64) -> Option<Differential> {
-        let is_reported = self.extra.count > 0 || self.size.is_known && self.missing.count > 0;
+        let is_reported = self.extra.count > 0 || (self.size.is_known && self.missing.count > 0);
         is_reported.then(|| self.end(DifferentialEnd::InvalidHeader(offset)))
     }
 

@@ -1,8 +1,8 @@
-//! The payload of a `D` member: how GNU tar lists a directory in an incremental backup.
+//! Parses the payload of a member with the typeflag `D`, in which GNU tar lists a directory of an incremental backup.
 //!
 //! Each entry is a letter, a name and a NUL; one more NUL ends the list. See "Dumpdir" in the GNU tar manual.
 
-/// Counts the entries of such a list, which may arrive in pieces.
+/// Counts the entries of a directory listing, which may arrive in pieces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Dumpdir {
     /// Files in this archive (`Y`).

@@ -7,12 +7,12 @@ use super::dumpdir::Dumpdir;
 use super::pax::{PaxRecords, parse_decimal, parse_time};
 use super::sparse::PaxSparseMap;
 
-/// Which extension header it is.
+/// The kind of an extension header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ExtensionKind {
     /// `x`, or `X` of Solaris: pax extended header for the next member.
     Local,
-    /// `g`: pax global extended header, for all members from here.
+    /// `g`: pax global extended header, for all following members.
     Global,
     /// `L`: GNU long name.
     LongName,
@@ -37,9 +37,9 @@ impl ExtensionKind {
 /// The values that apply to the next member.
 #[derive(Debug, Default)]
 pub(super) struct Extensions {
-    /// From `x`, `L` and `K`.
+    /// The values from `x`, `L` and `K` headers, which apply to one member.
     pub(super) local: Overrides,
-    /// From `g`.
+    /// The values from `g` headers, which apply to all following members.
     pub(super) global: Overrides,
 }
 
@@ -54,21 +54,21 @@ pub(super) struct Overrides {
     pub(super) size: Option<u64>,
     /// Size of a GNU sparse file with its holes.
     pub(super) real_size: Option<u64>,
-    /// The same from star, which also writes it for files that are not sparse.
+    /// The value of `SCHILY.realsize`. star also writes it for files that are not sparse.
     pub(super) star_real_size: Option<u64>,
     pub(super) is_sparse: bool,
     pub(super) has_solaris_holes: bool,
-    /// Whether this is one volume of a multi-volume archive. Only in global headers.
+    /// Whether this is one volume of a multi-volume archive. Only global headers set this.
     pub(super) is_volume: bool,
     pub(super) sparse_map: PaxSparseMap,
-    /// How `tar --format=posix --listed-incremental` lists a directory.
+    /// The directory listing that `tar --format=posix --listed-incremental` writes.
     pub(super) dumpdir: Option<Dumpdir>,
     pub(super) attributes: Vec<Attribute>,
     pub(super) uid: Option<u64>,
     pub(super) gid: Option<u64>,
     /// Seconds and nanoseconds.
     pub(super) mtime: Option<(i64, u32)>,
-    /// Headers of each kind before this member.
+    /// This and the next two fields count the extension headers of each kind before this member.
     pax_headers: u32,
     long_names: u32,
     long_links: u32,
@@ -95,7 +95,7 @@ impl TextOverride {
         self.is_set.then_some(&self.bytes)
     }
 
-    /// Another value, from a second extension header, that some readers use instead.
+    /// Returns the conflicting value from a second extension header, which some readers use instead.
     pub(super) fn alternative(&self) -> Option<&[u8]> {
         self.alternative.as_deref().filter(|other| self.value() != Some(other))
     }
@@ -129,7 +129,7 @@ impl TextOverride {
     }
 }
 
-/// Whether `tar --multi-volume --label` wrote this label: it appends the number of the volume.
+/// Whether the label ends in a volume number, as `tar --multi-volume --label` writes it.
 pub(super) fn is_volume_label(label: &[u8]) -> bool {
     const WORD: &[u8] = b" Volume ";
     let digits = label.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
@@ -137,8 +137,11 @@ pub(super) fn is_volume_label(label: &[u8]) -> bool {
     digits > 0 && rest.ends_with(WORD)
 }
 
-/// Begins the comment in the global header of a tar whose members were salvaged. All programs ignore comments.
+/// The prefix of the global pax comment that marks an archive as salvaged. Other programs ignore comments.
 pub(super) const SALVAGED_COMMENT: &str = "salvaged by veritar: ";
+
+/// Duplicate keywords are not searched for beyond this many records, because the search takes quadratic time.
+const MAX_COMPARED_KEYWORDS: usize = 256;
 
 const PAX_AND_GNU: &str = "a pax header and a GNU long name or link";
 
@@ -148,18 +151,29 @@ impl Overrides {
         if (self.pax_headers, self.long_names, self.long_links) == (0, 0, 0) {
             return;
         }
+
         for text in [&mut self.path, &mut self.link, &mut self.uname, &mut self.gname] {
-            (text.is_set, text.is_from_pax, text.alternative) = (false, false, None);
+            text.is_set = false;
+            text.is_from_pax = false;
+            text.alternative = None;
         }
-        (self.size, self.real_size, self.star_real_size, self.uid, self.gid, self.mtime) =
-            (None, None, None, None, None, None);
+        self.size = None;
+        self.real_size = None;
+        self.star_real_size = None;
+        self.uid = None;
+        self.gid = None;
+        self.mtime = None;
         if self.is_sparse {
             self.sparse_map.clear();
             self.is_sparse = false;
         }
-        (self.has_solaris_holes, self.dumpdir) = (false, None);
+        self.has_solaris_holes = false;
+        self.dumpdir = None;
         self.attributes.clear();
-        (self.pax_headers, self.long_names, self.long_links) = (0, 0, 0);
+
+        self.pax_headers = 0;
+        self.long_names = 0;
+        self.long_links = 0;
     }
 
     /// Reads the payload of an extension header. Anomalies are reported with their offset in the payload.
@@ -201,11 +215,9 @@ impl Overrides {
                 Ok(record) => record,
                 Err(error) => return report(offset, AnomalyKind::PaxRecord(error)),
             };
-            // Sparse format 0.0 repeats these two by design. Past 256 keywords, comparing each with each costs too
-            // much.
-            let may_repeat =
-                matches!(record.keyword, b"GNU.sparse.offset" | b"GNU.sparse.numbytes") || keywords.len() > 256;
-            if !may_repeat && keywords.contains(&record.keyword) {
+            // Sparse format 0.0 repeats these two keywords by design.
+            let may_repeat = matches!(record.keyword, b"GNU.sparse.offset" | b"GNU.sparse.numbytes");
+            if !may_repeat && keywords.len() <= MAX_COMPARED_KEYWORDS && keywords.contains(&record.keyword) {
                 report(offset, AnomalyKind::PaxDuplicate(record.keyword.to_vec()));
             }
             keywords.push(record.keyword);
@@ -213,35 +225,29 @@ impl Overrides {
         }
     }
 
+    /// Applies one pax record.
     fn set(&mut self, keyword: &[u8], value: &[u8], is_global: bool, report: &mut dyn FnMut(AnomalyKind)) {
         if value.is_empty() {
             report(AnomalyKind::PaxEmptyValue(keyword.to_vec()));
         }
-        // Readers disagree whether these may apply to all members.
-        let local_only: Option<&'static str> = match keyword {
-            b"path" => Some("path"),
-            b"linkpath" => Some("linkpath"),
-            b"size" => Some("size"),
-            b"GNU.sparse.name" => Some("GNU.sparse.name"),
-            _ if keyword.starts_with(b"GNU.sparse.") => Some("a GNU.sparse record"),
-            _ => None,
-        };
-        if is_global && keyword == b"GNU.volume.offset" {
-            self.is_volume = true;
-            return report(AnomalyKind::ContinuedMember(parse_decimal(value)));
+        if is_global {
+            if keyword == b"GNU.volume.offset" {
+                self.is_volume = true;
+                return report(AnomalyKind::ContinuedMember(parse_decimal(value)));
+            }
+            if keyword == b"comment"
+                && let Some(text) = value.strip_prefix(SALVAGED_COMMENT.as_bytes())
+            {
+                return report(AnomalyKind::Salvaged(clipped(text)));
+            }
+            if keyword == b"GNU.volume.label" {
+                self.is_volume |= is_volume_label(value);
+            }
+            if let Some(name) = local_only_keyword(keyword) {
+                return report(AnomalyKind::PaxGlobalValue(name, clipped(value)));
+            }
         }
-        if is_global
-            && keyword == b"comment"
-            && let Some(text) = value.strip_prefix(SALVAGED_COMMENT.as_bytes())
-        {
-            return report(AnomalyKind::Salvaged(clipped(text)));
-        }
-        if is_global && keyword == b"GNU.volume.label" {
-            self.is_volume |= is_volume_label(value);
-        }
-        if let (true, Some(name)) = (is_global, local_only) {
-            return report(AnomalyKind::PaxGlobalValue(name, clipped(value)));
-        }
+
         let mut set_number = |name: &'static str, slot: &mut Option<u64>| {
             *slot = parse_decimal(value);
             if slot.is_none() && !value.is_empty() {
@@ -288,19 +294,37 @@ impl Overrides {
     }
 }
 
-/// The name of an extended attribute or access control list, from the keywords of star, libarchive and Red Hat.
-fn attribute_name(keyword: &[u8]) -> Option<&[u8]> {
-    let prefixes = [&b"SCHILY.xattr."[..], b"LIBARCHIVE.xattr."];
-    let is_own_keyword = || is_attribute_keyword(keyword).then_some(keyword);
-    prefixes.iter().find_map(|prefix| keyword.strip_prefix(*prefix)).or_else(is_own_keyword)
+/// If `keyword` only makes sense for a single member, returns its name for a message. Readers disagree on whether such
+/// keywords apply in a global header.
+fn local_only_keyword(keyword: &[u8]) -> Option<&'static str> {
+    match keyword {
+        b"path" => Some("path"),
+        b"linkpath" => Some("linkpath"),
+        b"size" => Some("size"),
+        b"GNU.sparse.name" => Some("GNU.sparse.name"),
+        _ if keyword.starts_with(b"GNU.sparse.") => Some("a GNU.sparse record"),
+        _ => None,
+    }
 }
 
-/// Whether a pax keyword stands for one attribute: access control lists, and the SELinux label of Red Hat.
+/// Returns the name of the extended attribute or access control list that a pax keyword of star, libarchive or Red Hat
+/// sets.
+fn attribute_name(keyword: &[u8]) -> Option<&[u8]> {
+    for prefix in [&b"SCHILY.xattr."[..], b"LIBARCHIVE.xattr."] {
+        if let Some(name) = keyword.strip_prefix(prefix) {
+            return Some(name);
+        }
+    }
+    is_attribute_keyword(keyword).then_some(keyword)
+}
+
+/// Whether a pax keyword is itself the name of an attribute. This applies to access control lists and to Red Hat's
+/// SELinux label.
 pub(super) fn is_attribute_keyword(keyword: &[u8]) -> bool {
     matches!(keyword, b"SCHILY.acl.access" | b"SCHILY.acl.default" | b"SCHILY.acl.ace" | b"RHT.security.selinux")
 }
 
-/// A path or link target up to its first NUL. pax requires UTF-8.
+/// Returns a path or link target up to its first NUL, and reports it if it is not UTF-8 as pax requires.
 fn name_value<'a>(keyword: &'static str, value: &'a [u8], report: &mut dyn FnMut(AnomalyKind)) -> &'a [u8] {
     let value = cut_at_nul(value, &mut |_, kind| report(kind));
     if std::str::from_utf8(value).is_err() {

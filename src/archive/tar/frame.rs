@@ -1,4 +1,5 @@
-//! What the parser returns: one [`Step`] per call, with the [`Frame`] at the start of the input.
+//! The results of the parser. Each call returns one [`Step`], which usually holds the [`Frame`] at the start of the
+//! input.
 
 use super::extension::ExtensionKind;
 use super::member::Member;
@@ -12,7 +13,7 @@ pub enum Step<'a> {
     Frame {
         /// Bytes to drop from the start of the input before the next call.
         consumed: usize,
-        /// What they are.
+        /// The frame that these bytes form.
         frame: Frame<'a>,
     },
     /// The input is over.
@@ -24,7 +25,7 @@ pub enum Step<'a> {
 pub enum Frame<'a> {
     /// A member header. The payload follows, in frames of its own.
     Member(Member<'a>),
-    /// An extension header with its payload. The next member has its values already applied.
+    /// An extension header with its payload. The parser applies its values to the next member.
     Extension(ExtensionKind),
     /// A part of a sparse map.
     SparseMap,
@@ -46,17 +47,17 @@ pub enum Frame<'a> {
 /// The end-of-archive marker: two zero blocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum EndMarker {
-    /// Both blocks are there.
+    /// Both blocks are present.
     Complete,
-    /// Only one is.
+    /// Only one block is present.
     Short,
-    /// There is none.
+    /// The archive has no marker.
     #[default]
     Missing,
 }
 
 impl EndMarker {
-    /// The word for it in reports.
+    /// Returns the word that reports use.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -67,7 +68,7 @@ impl EndMarker {
     }
 }
 
-/// How many bytes of the input went to which kind of frame. They add up to its length.
+/// The number of bytes in each kind of frame. The byte counts add up to the length of the input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ByteCounts {
     /// Number of members, in all archives of the input.

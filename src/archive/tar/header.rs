@@ -1,7 +1,9 @@
 //! A header block: 512 bytes with the fields that POSIX `ustar`, old GNU tar and star define.
 //!
-//! [`RawHeader`] borrows the block. Text fields end at their first NUL; numeric fields return a [`NumberError`] if they
-//! hold no number. What the fields mean together is the business of `member.rs`.
+//! [`RawHeader`] borrows the block. Text fields end at their first NUL, and numeric fields return a [`NumberError`] if
+//! they hold no number. `member.rs` combines the fields into a member.
+//!
+//! Each accessor reads its field with `field::<OFFSET, LENGTH>()`.
 
 use veritar_core::to_u64;
 
@@ -9,6 +11,10 @@ use super::number::{Number, NumberError, parse};
 
 /// Size of a block. Every header, payload and end-of-archive marker starts at a multiple of it.
 pub const BLOCK_BYTES: usize = 512;
+
+/// The start of the magic field in all dialects except V7, and its offset in a header.
+const MAGIC: &[u8] = b"ustar";
+const MAGIC_OFFSET: usize = 257;
 
 /// The header format that the magic field announces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -30,11 +36,11 @@ pub struct RawHeader<'a>(&'a [u8; BLOCK_BYTES]);
 /// How the checksum field compares with the block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Checksum {
-    /// It is the sum of the unsigned bytes, as it should be.
+    /// The field is the sum of the unsigned bytes, as it should be.
     Unsigned,
-    /// It is the sum of the signed bytes: old HP-UX and Sun.
+    /// The field is the sum of the signed bytes, as old HP-UX and Sun systems wrote it.
     Signed,
-    /// It is neither.
+    /// The field matches neither sum.
     Mismatch {
         /// Value of the field, if it is a number.
         stored: Option<i64>,
@@ -44,7 +50,7 @@ pub enum Checksum {
 }
 
 impl<'a> RawHeader<'a> {
-    /// The first block of `input`, unless that is shorter.
+    /// Returns the first block of `input`, or `None` if `input` is shorter than a block.
     #[must_use]
     pub fn first(input: &'a [u8]) -> Option<Self> {
         input.first_chunk().map(Self)
@@ -70,19 +76,26 @@ impl<'a> RawHeader<'a> {
         // The checksum field itself counts as eight spaces.
         let computed = sum(self.0).saturating_sub(sum(field)).saturating_add(SPACES);
         let stored = parse(field).ok().filter(|number| !number.is_blank).map(|number| number.value);
-        // As a signed byte, each byte above 127 counts 256 less.
-        let high = |bytes: &[u8]| i64::try_from(bytes.iter().filter(|byte| **byte > 127).count()).unwrap_or_default();
-        let signed = || computed.saturating_sub(high(self.0).saturating_sub(high(field)).saturating_mul(256));
         if stored == Some(computed) {
             Checksum::Unsigned
-        } else if stored.is_some() && stored == Some(signed()) {
+        } else if stored.is_some() && stored == Some(self.signed_sum(computed)) {
             Checksum::Signed
         } else {
             Checksum::Mismatch { stored, computed }
         }
     }
 
-    /// An invalid byte in the checksum field. bsdtar refuses such a header even if the checksum is right.
+    /// Converts the sum of the unsigned bytes to the sum of the signed bytes, in which each byte above 127 counts 256
+    /// less.
+    fn signed_sum(self, unsigned_sum: i64) -> i64 {
+        let count_high =
+            |bytes: &[u8]| i64::try_from(bytes.iter().filter(|byte| **byte > 127).count()).unwrap_or_default();
+        let high_bytes = count_high(self.0).saturating_sub(count_high(self.field::<148, 8>()));
+        unsigned_sum.saturating_sub(high_bytes.saturating_mul(256))
+    }
+
+    /// Returns the first invalid byte in the checksum field. bsdtar refuses such a header even if the checksum is
+    /// right.
     #[must_use]
     pub fn invalid_checksum_byte(self) -> Option<u8> {
         self.field::<148, 8>().iter().copied().find(|byte| !matches!(byte, b'0'..=b'7' | b' ' | 0))
@@ -103,7 +116,7 @@ impl<'a> RawHeader<'a> {
     /// The header format.
     #[must_use]
     pub fn dialect(self) -> Dialect {
-        // Magic and version at once: eight bytes are compared as one number.
+        // The magic and the version are compared together, because eight bytes fit into one machine word.
         if self.field::<257, 8>() == b"ustar  \0" {
             return Dialect::Gnu;
         }
@@ -126,7 +139,7 @@ impl<'a> RawHeader<'a> {
         text(self.field::<0, 100>())
     }
 
-    /// The prefix field of ustar or star; other dialects keep other fields there.
+    /// The prefix field of ustar or star. Other dialects keep different fields at this offset.
     #[must_use]
     pub fn prefix(self) -> &'a [u8] {
         if self.dialect() == Dialect::Star { text(self.field::<345, 131>()) } else { self.ustar_prefix() }
@@ -151,18 +164,21 @@ impl<'a> RawHeader<'a> {
         let is_octal = field
             .split_last()
             .is_some_and(|(last, digits)| *last == 0 && digits.iter().all(|byte| matches!(byte, b'0'..=b'7')));
-        is_octal || field.first().is_some_and(|marker| marker & 0x80 != 0) && parse(field).is_ok()
+        is_octal || (field.first().is_some_and(|marker| marker & 0x80 != 0) && parse(field).is_ok())
     }
 
-    /// Whether a GNU header has a sparse map, and the size of a sparse file. Like bsdtar, this checks only their first bytes.
+    /// Returns whether a GNU header has a sparse map, and whether it has the size of a sparse file. Like bsdtar, this
+    /// checks only the first byte of each field.
     pub(super) fn has_gnu_sparse_fields(self) -> (bool, bool) {
         let [map] = *self.field::<386, 1>();
         let [size] = *self.field::<483, 1>();
         (map != 0, size != 0)
     }
 
-    /// Whether GNU tar uses a sparse map in the pax header before this one. It does not if it detects the star format, which it
-    /// does by the times at the end of the header, without checking star's magic.
+    /// Whether GNU tar treats this header as pax, and therefore uses a sparse map in the preceding pax header.
+    ///
+    /// GNU tar ignores the map if it detects the star format. It detects star by the two times at the end of the
+    /// header, and not by star's magic.
     pub(super) fn is_pax_for_gnu_tar(self) -> bool {
         let is_time = |field: &[u8; 12]| matches!(field, [b'0'..=b'7', .., b' ']);
         let has_times = is_time(self.field::<476, 12>()) && is_time(self.field::<488, 12>());
@@ -199,7 +215,7 @@ impl<'a> RawHeader<'a> {
         parse(self.field::<124, 12>())
     }
 
-    /// Whether the size is binary, which has room for any size.
+    /// Whether the size is in base-256, which has room for any size.
     pub(super) fn has_binary_size(self) -> bool {
         let [first, ..] = *self.field::<124, 12>();
         first >= 0x80
@@ -251,12 +267,12 @@ impl<'a> RawHeader<'a> {
         self.dialect() == Dialect::Star
     }
 
-    /// Old GNU and star sparse members: size of the file with its holes.
+    /// The size of a sparse file including its holes, in an old GNU or star header.
     pub fn real_size(self) -> Result<Number, NumberError> {
         if self.is_star() { parse(self.field::<452, 12>()) } else { parse(self.field::<483, 12>()) }
     }
 
-    /// Old GNU and star multi-volume members: bytes of the file that earlier volumes hold.
+    /// The number of bytes of a continued file that are in earlier volumes, in an old GNU or star header.
     pub fn volume_offset(self) -> Result<Number, NumberError> {
         if self.is_star() { parse(self.field::<464, 12>()) } else { parse(self.field::<369, 12>()) }
     }
@@ -266,33 +282,42 @@ impl<'a> RawHeader<'a> {
     }
 }
 
-/// The index of the next valid header in `input`, which starts at `offset` of the tar. A header with a magic may start
-/// at any byte, one without only at a block.
+/// Whether `input` has `ustar` at the offset of a header's magic. This is much cheaper than verifying the checksum.
+#[inline]
+pub(crate) fn has_ustar_magic(input: &[u8]) -> bool {
+    input.get(MAGIC_OFFSET..).is_some_and(|rest| rest.starts_with(MAGIC))
+}
+
+/// Returns the index of the next valid header in `input`, which starts at `offset` of the tar. A header with a magic
+/// may start at any byte. A header without a magic is only accepted at a block boundary.
 ///
-/// Goes through the input once and stops at the first header: a memory-mapped file is passed here as a whole, after
-/// each piece of damage.
+/// The search proceeds block by block and stops at the first header. It must not scan further, because after each piece
+/// of damage it receives the whole rest of a memory-mapped file.
 pub(super) fn find_header(input: &[u8], offset: u64) -> Option<usize> {
-    const MAGIC: &[u8] = b"ustar";
-    const MAGIC_AT: usize = 257;
     let is_header = |index: usize| RawHeader::is_header(input.get(index..).unwrap_or_default());
     let finder = memchr::memmem::Finder::new(MAGIC);
-    let to_block = offset.wrapping_neg().checked_rem(to_u64(BLOCK_BYTES)).unwrap_or(0);
-    let (mut start, mut next_block) = (0, usize::try_from(to_block).ok()?);
+    let bytes_to_boundary = offset.wrapping_neg().checked_rem(to_u64(BLOCK_BYTES)).unwrap_or(0);
+
+    let mut start = 0;
+    let mut next_block = usize::try_from(bytes_to_boundary).ok()?;
     while start < input.len() {
-        // Where headers that start between the two blocks have their magic.
-        let magics_end = next_block.saturating_add(MAGIC_AT).saturating_add(MAGIC.len()).min(input.len());
-        let magics = input.get(start.saturating_add(MAGIC_AT)..magics_end).unwrap_or_default();
-        let mut candidates = finder.find_iter(magics).map(|index| start.saturating_add(index));
-        let between = candidates.find(|index| *index < next_block && is_header(*index));
-        if let Some(index) = between.or_else(|| is_header(next_block).then_some(next_block)) {
+        // A header that starts between `start` and `next_block` has its magic in this window.
+        let window_end = next_block.saturating_add(MAGIC_OFFSET).saturating_add(MAGIC.len()).min(input.len());
+        let window = input.get(start.saturating_add(MAGIC_OFFSET)..window_end).unwrap_or_default();
+        let mut candidates = finder.find_iter(window).map(|index| start.saturating_add(index));
+        if let Some(index) = candidates.find(|index| *index < next_block && is_header(*index)) {
             return Some(index);
         }
-        (start, next_block) = (next_block, next_block.saturating_add(BLOCK_BYTES));
+        if is_header(next_block) {
+            return Some(next_block);
+        }
+        start = next_block;
+        next_block = next_block.saturating_add(BLOCK_BYTES);
     }
     None
 }
 
-/// The sum of all bytes, in chunks of 64: compilers vectorise that length.
+/// Sums all bytes. It works in chunks of 64 bytes, because the compiler vectorises that length.
 fn sum<const BYTES: usize>(bytes: &[u8; BYTES]) -> i64 {
     let sum_of = |bytes: &[u8]| bytes.iter().fold(0, |sum: u32, byte| sum.wrapping_add(u32::from(*byte)));
     const { assert!(BYTES <= BLOCK_BYTES, "the sum of a longer slice might overflow") };

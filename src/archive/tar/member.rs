@@ -1,7 +1,7 @@
 //! Combines a member header with the extension headers before it.
 //!
-//! First [`PayloadLayout`]: what the member is and how many bytes follow, which the parser needs to find the next
-//! header. Then [`Entry`]: everything else, with the values that take effect.
+//! This happens in two steps. [`payload_layout`] determines the type of the member and the size of its payload, which
+//! the parser needs to find the next header. [`build_entry`] then fills in all other values of the [`Entry`].
 
 use std::ops::Deref;
 
@@ -15,13 +15,13 @@ use super::misplaced::{self, MisplacedField};
 use super::number::{Number, NumberError};
 use super::sparse::SparseMapError;
 
-/// A file, directory, link or the like in the archive, with the values that take effect: those of extension headers
-/// before those of the member header. Borrowed from the parser until its next step.
+/// A member of the archive, such as a file, directory or link. Values from extension headers take precedence over those
+/// in the member header. The member borrows from the parser until its next step.
 #[derive(Debug, Clone)]
 pub struct Member<'a> {
     /// The header block, with the values as written there.
     pub header: RawHeader<'a>,
-    /// Everything else. Its fields can be read as those of the member, too.
+    /// The values that take effect. They can also be read directly from the member, through `Deref`.
     pub entry: Entry<'a>,
 }
 
@@ -33,18 +33,24 @@ impl<'a> Deref for Member<'a> {
     }
 }
 
-/// Type and sizes of a member.
+/// The largest size that fits into the eleven octal digits of the size field.
+pub(super) const MAX_OCTAL_SIZE: u64 = 0o77_777_777_777;
+
+/// The largest size that still fits into 63 bits after padding.
+pub(super) const MAX_SIZE: u64 = i64::MAX.cast_unsigned().saturating_sub(512);
+
+/// The type and sizes of a member.
 pub(super) struct PayloadLayout {
     pub(super) kind: EntryKind,
     pub(super) size: u64,
     pub(super) stored_size: u64,
     /// Size of a sparse file with its holes, if given.
     pub(super) real_size: Option<u64>,
-    /// The payload that other readers expect instead.
+    /// The payload size that other readers assume instead, if they disagree.
     pub(super) alternate: Option<AlternateSize>,
 }
 
-/// Determines type and sizes. An error means that the end of the payload is unknown.
+/// Determines the type and sizes of a member. An error means that the end of the payload is unknown.
 pub(super) fn payload_layout(
     header: RawHeader<'_>,
     path: &[u8],
@@ -64,32 +70,25 @@ pub(super) fn payload_layout(
             0
         }
     };
+
     let size = overrides.size.unwrap_or(header_size);
     let mut alternate = None;
     // Above 8 GiB the octal field is too small, so its value does not matter.
-    if size != header_size && size <= 0o77_777_777_777 {
+    if size != header_size && size <= MAX_OCTAL_SIZE {
         report(AnomalyKind::PaxSize { pax: size, header: header_size });
         let readers = "take the size in the member header";
         alternate = Some(AlternateSize { bytes: header_size, readers, is_known: false });
     }
-    if size > i64::MAX.cast_unsigned().saturating_sub(512) {
+    if size > MAX_SIZE {
         return Err(AnomalyKind::InvalidNumber("size", NumberError::Overflow));
     }
+
     let kind = member_kind(header, path, size, overrides, report);
-    let real_size = match (kind, header.typeflag()) {
-        (EntryKind::Sparse, b'S') => match header.real_size() {
-            _ if overrides.star_real_size.is_some() => overrides.star_real_size,
-            Ok(number) => number.unsigned(),
-            Err(error) => {
-                report(AnomalyKind::InvalidNumber("sparse size", error));
-                None
-            }
-        },
-        (EntryKind::Sparse, _) => overrides.real_size,
-        _ => None,
-    };
+    let real_size = if kind == EntryKind::Sparse { sparse_file_size(header, overrides, report) } else { None };
+
     let stored_size = match kind {
-        // Go, GNU tar, bsdtar and Python agree that directories and links have no payload. GNU tar differs on the rest.
+        // Go, GNU tar, bsdtar and Python agree that directories and links have no payload. GNU tar disagrees about
+        // devices and FIFOs.
         EntryKind::Directory if header.typeflag() == b'5' => {
             if size > 0 {
                 report(AnomalyKind::DirectoryWithSize(size));
@@ -108,7 +107,8 @@ pub(super) fn payload_layout(
         }
         _ => size,
     };
-    // The v7 format has no typeflag for directories, and all readers support this form.
+
+    // The V7 format has no typeflag for directories, and marks them with a trailing slash. All readers support that.
     let has_slash = header.name().ends_with(b"/");
     let is_v7_directory = header.dialect() == Dialect::V7 && header.typeflag() == 0 && size == 0 && has_slash;
     if path.ends_with(b"/") && has_file_typeflag(header) && !is_v7_directory {
@@ -123,6 +123,7 @@ pub(super) fn payload_layout(
         alternate = Some(AlternateSize { bytes: 0, readers, is_known: true });
         report(AnomalyKind::MisplacedField(MisplacedField::SlashInNameField));
     }
+
     if let (EntryKind::File | EntryKind::Contiguous, Some(pax)) = (kind, overrides.star_real_size)
         && pax != stored_size
     {
@@ -137,6 +138,23 @@ pub(super) fn payload_layout(
     Ok(PayloadLayout { kind, size: real_size.unwrap_or(stored_size), stored_size, real_size, alternate })
 }
 
+/// Returns the size of a sparse file including its holes.
+fn sparse_file_size(header: RawHeader<'_>, overrides: &Overrides, report: &mut dyn FnMut(AnomalyKind)) -> Option<u64> {
+    if header.typeflag() != b'S' {
+        return overrides.real_size;
+    }
+    if overrides.star_real_size.is_some() {
+        return overrides.star_real_size;
+    }
+    match header.real_size() {
+        Ok(number) => number.unsigned(),
+        Err(error) => {
+            report(AnomalyKind::InvalidNumber("sparse size", error));
+            None
+        }
+    }
+}
+
 fn member_kind(
     header: RawHeader<'_>,
     path: &[u8],
@@ -145,7 +163,7 @@ fn member_kind(
     report: &mut dyn FnMut(AnomalyKind),
 ) -> EntryKind {
     match header.typeflag() {
-        // GNU tar and Python fill the holes of a contiguous file, too.
+        // GNU tar and Python also restore the holes of a contiguous file.
         b'0' | 0 | b'7' if overrides.is_sparse => EntryKind::Sparse,
         b'0' | 0 if path.ends_with(b"/") => EntryKind::Directory,
         b'0' | 0 => EntryKind::File,
@@ -177,7 +195,7 @@ fn member_kind(
     }
 }
 
-/// Whether the typeflag is that of a file, or unknown to some readers, which then take the member for a file.
+/// Whether some readers treat the typeflag as a regular file. They do so for every typeflag that they do not know.
 fn has_file_typeflag(header: RawHeader<'_>) -> bool {
     !matches!(header.typeflag(), b'1'..=b'6' | b'D' | b'M' | b'V')
 }
@@ -200,7 +218,7 @@ pub(super) fn join_prefix(
     joined: &mut Vec<u8>,
     report: &mut dyn FnMut(AnomalyKind),
 ) -> bool {
-    // What readers see that always join both fields.
+    // This is the path for readers that always join both fields.
     let ustar_path = || [header.ustar_prefix(), header.name()].join(&b'/');
     let prefix = match header.dialect() {
         Dialect::Star if header.exceeds_star_prefix() => {
@@ -230,7 +248,7 @@ pub(super) fn join_prefix(
     true
 }
 
-/// Describes a member. `archive` and `salvaged` are left to the parser.
+/// Builds the description of a member. The parser sets the fields `archive` and `salvaged` afterwards.
 pub(super) fn build_entry<'a>(
     header: RawHeader<'a>,
     path: &'a [u8],
@@ -251,12 +269,14 @@ pub(super) fn build_entry<'a>(
     let mode = number("mode", header.mode());
     let (uid, gid) = (number("uid", header.uid()), number("gid", header.gid()));
     let mtime = number("mtime", header.mtime());
+
     // Negative IDs exist: some systems write `nobody` as -2.
     let id = |value: i64, local: Option<u64>, global: Option<u64>| local.or(global).unwrap_or(value.cast_unsigned());
     let has_names = header.dialect() != Dialect::V7;
     let text = |local: &'a TextOverride, global: &'a TextOverride, field: fn(RawHeader<'a>) -> &'a [u8]| {
         local.value().or(global.value()).unwrap_or_else(|| if has_names { field(header) } else { &[] })
     };
+
     for (field, text) in [("path", &local.path), ("link target", &local.link)] {
         if let (Some(chosen), Some(other)) = (text.value(), text.alternative()) {
             report(AnomalyKind::AmbiguousName { field, chosen: chosen.to_vec(), other: other.to_vec() });
@@ -264,21 +284,11 @@ pub(super) fn build_entry<'a>(
     }
     let (seconds, nanoseconds) = local.mtime.or(global.mtime).unwrap_or((mtime, 0));
     check_path(path, limits, report);
-    // Python parses these fields of every member, and ignores the rest of the archive after an invalid one.
-    let device = if header.is_device_blank() { None } else { Some(header.device()) };
+
+    // Python parses the device fields of every member, and ignores the rest of the archive after an invalid one.
     let is_device = matches!(layout.kind, EntryKind::Character | EntryKind::Block);
-    let device = device.map(|device| match device {
-        Ok((major, minor)) => {
-            if is_device && [major, minor].iter().any(|number| i32::try_from(number.value).is_err()) {
-                report(AnomalyKind::InvalidNumber("device", NumberError::DeviceOverflow));
-            }
-            (major.value.cast_unsigned(), minor.value.cast_unsigned())
-        }
-        Err(error) => {
-            report(AnomalyKind::InvalidNumber("device", error));
-            (0, 0)
-        }
-    });
+    let device = if header.is_device_blank() { (0, 0) } else { device_numbers(header, is_device, report) };
+
     let is_link = matches!(layout.kind, EntryKind::Hardlink | EntryKind::Symlink);
     let link = if is_link { local.link.value().unwrap_or_else(|| header.link()) } else { &[] };
     if layout.kind == EntryKind::Symlink && link.is_empty() {
@@ -296,7 +306,7 @@ pub(super) fn build_entry<'a>(
         uname: text(&local.uname, &global.uname, RawHeader::uname),
         gname: text(&local.gname, &global.gname, RawHeader::gname),
         mtime: Timestamp { seconds, nanoseconds },
-        device: is_device.then(|| device.unwrap_or_default()),
+        device: is_device.then_some(device),
         attributes: &local.attributes,
         offset,
         archive: 0,
@@ -304,7 +314,23 @@ pub(super) fn build_entry<'a>(
     }
 }
 
-/// NAME_MAX of Linux and of nearly all its file systems.
+/// Parses the major and minor device number. Invalid numbers are reported, and read as 0.
+fn device_numbers(header: RawHeader<'_>, is_device: bool, report: &mut dyn FnMut(AnomalyKind)) -> (u64, u64) {
+    match header.device() {
+        Ok((major, minor)) => {
+            if is_device && [major, minor].iter().any(|number| i32::try_from(number.value).is_err()) {
+                report(AnomalyKind::InvalidNumber("device", NumberError::DeviceOverflow));
+            }
+            (major.value.cast_unsigned(), minor.value.cast_unsigned())
+        }
+        Err(error) => {
+            report(AnomalyKind::InvalidNumber("device", error));
+            (0, 0)
+        }
+    }
+}
+
+/// The value of `NAME_MAX` on Linux and nearly all its file systems.
 const MAX_NAME_BYTES: u64 = 255;
 
 fn check_path(path: &[u8], limits: &Limits, report: &mut dyn FnMut(AnomalyKind)) {
@@ -327,7 +353,7 @@ pub(crate) fn check_path_length(path: &[u8], limits: &Limits, report: &mut dyn F
             report(AnomalyKind::LongName(longest));
         }
     }
-    // A path has no more components than bytes, so short ones need no count.
+    // A path cannot have more components than bytes, so the components of a short path need not be counted.
     if bytes > limits.path_depth {
         let depth = to_u64(path.split(|byte| *byte == b'/').filter(|part| !part.is_empty()).count());
         if depth > limits.path_depth {

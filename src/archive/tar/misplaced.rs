@@ -1,5 +1,6 @@
-//! Detects header fields that only some readers use, so that readers restore different content. For example, GNU tar, bsdtar
-//! and Python use different fields to decide whether a file is sparse, and how long it is.
+//! Detects header fields that some readers use and others ignore, so that they restore different content.
+//!
+//! For example, GNU tar, bsdtar and Python use different fields to decide whether a file is sparse, and how long it is.
 
 use std::fmt;
 
@@ -12,21 +13,21 @@ use super::header::{Dialect, RawHeader};
 /// A field that some readers use and others ignore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MisplacedField {
-    /// A sparse map of GNU tar in a header without its typeflag.
+    /// A GNU header has a sparse map, but not the typeflag of a sparse file.
     GnuSparseMap,
-    /// The size of a sparse file in a GNU header without its typeflag.
+    /// A GNU header has the size of a sparse file, but not the typeflag of one.
     GnuRealSize,
-    /// The size of a sparse file, in the header of a hard link.
+    /// The header of a hard link has the size of a sparse file.
     SizeOfLink,
-    /// The target of a link, in the header of an empty file or in an extension before it.
+    /// An empty file has a link target, in its header or in an extension header.
     TargetOfFile,
     /// A slash at the end of the name field, although a long name replaces that field.
     SlashInNameField,
-    /// The size of a directory, in a pax header.
+    /// A pax header gives a directory a size.
     SizeOfDirectory,
     /// The typeflag of a sparse file in a header without the magic of GNU tar.
     SparseTypeflag,
-    /// The pax records of a sparse file before a header in another format than ustar.
+    /// The pax records of a sparse file precede a header that is not in ustar format.
     PaxSparseFormat,
     /// The pax records of a sparse file before a typeflag other than `0`.
     PaxSparseTypeflag,
@@ -36,7 +37,7 @@ pub enum MisplacedField {
     LoneAccessList,
     /// A GNU long name or link that continues in the padding.
     NameInPadding,
-    /// A name or size for a volume label.
+    /// An extension header gives a volume label a name, a link target or a size.
     LabelWithExtension,
     /// A volume label that is not at the start.
     LateVolumeLabel,
@@ -104,6 +105,7 @@ pub(super) fn check(
             report(MisplacedField::GnuRealSize);
         }
     }
+
     let has_target = || !header.link().is_empty() || overrides.link.value().is_some_and(|link| !link.is_empty());
     if matches!(header.typeflag(), b'0' | 0 | b'7') && size == 0 && has_target() {
         report(MisplacedField::TargetOfFile);
@@ -114,6 +116,7 @@ pub(super) fn check(
     if kind == EntryKind::Hardlink && overrides.star_real_size.is_some_and(|bytes| bytes > 0) {
         report(MisplacedField::SizeOfLink);
     }
+
     if overrides.is_sparse && kind == EntryKind::Sparse {
         if !header.is_pax_for_gnu_tar() {
             report(MisplacedField::PaxSparseFormat);
@@ -121,6 +124,7 @@ pub(super) fn check(
             report(MisplacedField::PaxSparseTypeflag);
         }
     }
+
     if header.typeflag() == b'V'
         && (overrides.path.value().is_some() || overrides.link.value().is_some() || overrides.size.is_some())
     {

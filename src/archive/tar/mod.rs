@@ -37,7 +37,7 @@
 //!    └──────────────────────────────────────────────────────────────────────────────────────────────────────┘
 //! ```
 //!
-//! Damage and ambiguity do not stop the parser: they are reported as [`Anomaly`]. Every byte is accounted for in
+//! Damage and ambiguity do not stop the parser. It reports each case as an [`Anomaly`], and accounts for every byte in
 //! [`ByteCounts`]. The format is described in POSIX.1-2017 `pax`, the GNU tar manual, and `tar(5)` of libarchive.
 #![deny(clippy::as_conversions, clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::panic)]
 
@@ -61,6 +61,7 @@ pub use differential::{Differential, DifferentialEnd, MemberNames};
 pub use dumpdir::Dumpdir;
 pub use extension::ExtensionKind;
 pub use frame::{ByteCounts, EndMarker, Frame, Step};
+pub(crate) use header::has_ustar_magic;
 pub use header::{BLOCK_BYTES, Checksum, Dialect, RawHeader};
 pub use member::Member;
 pub(crate) use member::check_path_length;

@@ -1,4 +1,5 @@
-//! Numeric header fields: octal text, or base-256 if the first byte has its top bit set (GNU, star).
+//! Parses numeric header fields. A field is octal text, or a base-256 number if its first byte has the top bit set,
+//! which is an extension of GNU tar and star.
 
 use thiserror::Error;
 
@@ -28,7 +29,7 @@ pub enum NumberError {
     /// A byte after the terminator.
     #[error("byte 0x{0:02x} follows the number")]
     TrailingByte(u8),
-    /// Text after a leading NUL: GNU tar and Go read it, bsdtar and Python read 0.
+    /// Text follows a leading NUL. GNU tar and Go parse the text, while bsdtar and Python read 0.
     #[error("text follows a leading NUL; some readers read it, others read 0")]
     LeadingNul,
     /// A value of more than 63 bits.
@@ -44,23 +45,29 @@ pub enum NumberError {
 
 /// Parses a numeric field.
 pub(super) fn parse(field: &[u8]) -> Result<Number, NumberError> {
-    parse_common(field).map_or_else(|| parse_any(field), Ok)
+    match parse_common(field) {
+        Some(number) => Ok(number),
+        None => parse_any(field),
+    }
 }
 
-/// Fast path: 8 or 12 octal digits, the last one or two of them terminators. Each header has six such fields, so eight
-/// digits are checked and converted at a time.
+/// The fast path, for a field of 8 or 12 bytes that consists of octal digits and one or two terminators. Each header
+/// has six such fields, so eight bytes are checked and converted at a time.
 fn parse_common(field: &[u8]) -> Option<Number> {
     const ZERO_DIGITS: u64 = 0x3030_3030_3030_3030;
     /// Bits that no octal digit has after `^ ZERO_DIGITS`.
     const NOT_OCTAL: u64 = 0xF8F8_F8F8_F8F8_F8F8;
     /// Bits that neither NUL nor space has.
     const NOT_TERMINATOR: u64 = 0xDF;
+
     let (front, back) = field.split_last_chunk::<8>()?;
     let back = u64::from_be_bytes(*back);
+    // The result is 0 if the low `terminator_bits` of `back` are terminators, and all other bytes are octal digits.
     let mismatch = |terminator_bits: u32, not_terminator: u64| {
         let digits = u64::MAX << terminator_bits;
         ((back ^ ZERO_DIGITS) & NOT_OCTAL & digits) | (back & not_terminator & !digits)
     };
+    // Try seven digits and one terminator, then six digits and two terminators. Each digit gives three bits.
     let (value, bits) = if mismatch(8, NOT_TERMINATOR) == 0 {
         (octal_value(back >> 8), 21)
     } else if mismatch(16, NOT_TERMINATOR << 8 | NOT_TERMINATOR) == 0 {
@@ -68,11 +75,13 @@ fn parse_common(field: &[u8]) -> Option<Number> {
     } else {
         return None;
     };
+
+    // A field of 12 bytes has four more digits in front.
     let value = match front.first_chunk::<4>() {
         None if front.is_empty() => value,
         Some(four) if front.len() == 4 => {
             let four = u64::from(u32::from_be_bytes(*four));
-            if (four ^ ZERO_DIGITS >> 32) & NOT_OCTAL >> 32 != 0 {
+            if (four ^ (ZERO_DIGITS >> 32)) & (NOT_OCTAL >> 32) != 0 {
                 return None;
             }
             octal_value(four) << bits | value
@@ -82,7 +91,8 @@ fn parse_common(field: &[u8]) -> Option<Number> {
     Some(Number { value: value.cast_signed(), is_blank: false })
 }
 
-/// The value of up to eight ASCII octal digits, one per byte: combines pairs of digits, then fours, then all.
+/// Converts up to eight ASCII octal digits, one in each byte. It combines them into pairs, then into groups of four,
+/// and then into one number.
 fn octal_value(digits: u64) -> u64 {
     let digits = digits & 0x0707_0707_0707_0707;
     let pairs = (digits | digits >> 5) & 0x003F_003F_003F_003F;
@@ -90,7 +100,7 @@ fn octal_value(digits: u64) -> u64 {
     (fours | fours >> 20) & 0x00FF_FFFF
 }
 
-/// Slow path: every encoding, byte by byte.
+/// The slow path, which handles every encoding byte by byte.
 #[cold]
 fn parse_any(field: &[u8]) -> Result<Number, NumberError> {
     match field.first() {
@@ -115,22 +125,27 @@ fn parse_octal(field: &[u8]) -> Result<Number, NumberError> {
             other => return Err(NumberError::NotOctal(*other)),
         }
     }
+
     let rest = text.get(digits..).unwrap_or_default();
-    // Bytes after a NUL are leftover memory of the writer; after a space they would be a second number.
+    // Bytes after a NUL are leftovers from the writer's memory, and are ignored. Bytes after a space would be a second
+    // number.
     if let Some(other) = rest.iter().take_while(|byte| **byte != 0).find(|byte| **byte != b' ') {
         return Err(NumberError::TrailingByte(*other));
     }
-    let next = rest.iter().find(|byte| !matches!(**byte, 0 | b' '));
-    // GNU tar skips only one NUL, and refuses anything but a digit after it.
-    let second = rest.get(1).filter(|byte| !matches!(**byte, 0 | b' '));
-    if digits == 0 && (second.is_some() || next.is_some_and(|byte| matches!(byte, b'0'..=b'7'))) {
+
+    // Readers disagree on a field that starts with a NUL but is not blank. GNU tar skips only one NUL, and rejects
+    // anything but a digit after it.
+    let first_text_byte = rest.iter().find(|byte| !matches!(**byte, 0 | b' '));
+    let has_text_after_nul = rest.get(1).is_some_and(|byte| !matches!(*byte, 0 | b' '));
+    if digits == 0 && (has_text_after_nul || matches!(first_text_byte, Some(b'0'..=b'7'))) {
         return Err(NumberError::LeadingNul);
     }
     Ok(Number { value, is_blank: digits == 0 })
 }
 
 fn parse_base256(field: &[u8], marker: u8) -> Result<Number, NumberError> {
-    // star would also use the low six bits of a positive marker, for values that no field needs. Python stops there.
+    // star also uses the low six bits of a positive marker, but only for values that no field needs. Python rejects
+    // such markers.
     let mut value: i64 = match marker {
         0x80 => 0,
         0xFF => -1,
@@ -192,13 +207,15 @@ mod tests {
                     field[first] = byte;
                     check(&field);
                 }
-                for (second, byte, other) in (0..first)
-                    .flat_map(|second| others.map(|byte| (second, byte)))
-                    .flat_map(|(second, byte)| others.map(|other| (second, byte, other)))
-                {
-                    let mut field = field.to_vec();
-                    (field[first], field[second]) = (byte, other);
-                    check(&field);
+                for second in 0..first {
+                    for byte in others {
+                        for other in others {
+                            let mut field = field.to_vec();
+                            field[first] = byte;
+                            field[second] = other;
+                            check(&field);
+                        }
+                    }
                 }
             }
         }

@@ -12,10 +12,11 @@ use super::header::{BLOCK_BYTES, Checksum, RawHeader};
 use super::member::{Member, PayloadLayout, build_entry, join_prefix, payload_layout};
 use super::misplaced::MisplacedField;
 use super::number::NumberError;
-use super::sparse::{Extent, SparseMap, SparseMapError, TextMapParser, block_entries, header_entries};
+use super::sparse::{Extent, SparseMap, TextMapParser};
 
 mod end;
 mod salvage;
+mod sparse_map;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum State {
@@ -34,14 +35,16 @@ enum State {
         bytes: usize,
     },
     AwaitingSecondZeroBlock,
-    /// After the end-of-archive marker, which ended at an offset. Trailing data started at another one, if any.
+    /// The end-of-archive marker has been read. The bytes after its first block start at `since`, and `trailing_data`
+    /// is the offset of the first of them that is not zero.
     AwaitingEndOfInput {
         since: u64,
         trailing_data: Option<u64>,
     },
     /// After the end of an archive that may be followed by filler. See [`Parser::with_open_end`].
     SkippingFiller,
-    /// Sync was lost at an offset, by damage or at a limit. Only damage is searched for the next header.
+    /// The position of the next header has been unknown since an offset, because of damage or a limit. The parser only
+    /// searches for the next header after damage.
     AwaitingResync {
         since: u64,
         is_damage: bool,
@@ -70,33 +73,39 @@ pub struct Parser {
     anomalies: Vec<Anomaly>,
     end_marker: EndMarker,
     is_damaged: bool,
-    /// Whether to search for headers after damage, and whether one was found.
+    /// Whether to search for headers after damage.
     can_salvage: bool,
+    /// Whether such a search has found a header.
     has_salvaged: bool,
+    /// Whether each call of [`Self::step`] receives the whole rest of the input, so that the parser can look ahead.
     has_whole_input: bool,
     has_open_end: bool,
     /// The name in the first member header, if the parser has the whole input.
     first_name: Vec<u8>,
-    /// For the next member: extension headers, their values, and a buffer to join prefix and name.
+    /// The extension headers that have been read for the next member.
     pending: Option<PendingExtensions>,
     extensions: Extensions,
+    /// A reused buffer for the path that consists of the prefix and name fields.
     joined_path: Vec<u8>,
-    /// Whether a member header of a multi-volume archive was read: a label with a number, or the rest of a file.
+    /// Whether a header has shown that this is a volume of a multi-volume archive. Such a header is a numbered label,
+    /// or the continuation of a file.
     has_volume_header: bool,
     /// Whether [`AnomalyKind::AccessTimes`] was reported.
     has_access_times: bool,
     /// Offset and path of an access control list of Solaris, which should belong to the next member.
     access_list: Option<(u64, Vec<u8>)>,
-    /// The current member: bytes of payload, and its sparse map.
+    /// The payload size of the current member. The following fields also describe that member.
     payload_bytes: u64,
     is_member_damaged: bool,
     is_sparse: bool,
     sparse_map: SparseMap,
     text_map: TextMapParser,
     real_size: Option<u64>,
-    /// Where the next header is by the octal size of the current member, which is wrong if the member is too large for it.
+    /// The offset of the next header according to the octal size field of the current member. It is wrong if the member
+    /// is too large for that field.
     next_by_octal_size: Option<u64>,
-    /// Whether the current member is known to end in place: it has no payload, or zeros after it.
+    /// Whether the current member is known to end where its header says, because it has no payload or its padding is
+    /// zero.
     is_previous_intact: bool,
     /// The headers that other readers find, while they disagree with this parser.
     alternate: Option<AlternateChain>,
@@ -116,8 +125,8 @@ impl Parser {
         self
     }
 
-    /// Accepts an archive that ends after any member, or with one zero block and arbitrary filler, as duplicity writes it.
-    /// Truncation then goes unnoticed, so a layer around the archive must detect it.
+    /// Accepts an archive that ends after any member, or with one zero block and arbitrary filler, as duplicity writes
+    /// it. Truncation then goes unnoticed, so a layer around the archive must detect it.
     #[must_use]
     pub fn with_open_end(mut self) -> Self {
         self.has_open_end = true;
@@ -130,13 +139,13 @@ impl Parser {
         self.offset
     }
 
-    /// What the bytes so far were.
+    /// Returns how many bytes of each kind have been parsed so far.
     #[must_use]
     pub fn byte_counts(&self) -> ByteCounts {
         self.byte_counts
     }
 
-    /// The first archive's end-of-archive marker; final after [`Step::End`].
+    /// Returns the end-of-archive marker of the first archive. The result is final after [`Step::End`].
     #[must_use]
     pub fn end_marker(&self) -> EndMarker {
         self.end_marker
@@ -155,13 +164,15 @@ impl Parser {
         matches!(self.state, AwaitingSparseBlock | AwaitingTextMap { .. } | AwaitingPayload { .. })
     }
 
-    /// Whether the content of the current member is right so far: not truncated, and without an invalid sparse map.
+    /// Whether the content of the current member is intact so far, which means that it is not truncated and has no
+    /// invalid sparse map.
     #[must_use]
     pub fn is_member_complete(&self) -> bool {
         !self.is_member_damaged
     }
 
-    /// Whether the member before the next header ends in place, so that nothing was inserted or removed in it.
+    /// Whether the previous member ended where its header says, which suggests that no bytes were inserted into it or
+    /// removed from it.
     #[must_use]
     pub fn is_previous_intact(&self) -> bool {
         self.is_previous_intact || self.byte_counts.members == 0
@@ -184,8 +195,8 @@ impl Parser {
         self.anomalies.drain(..)
     }
 
-    /// Parses the next frame. `input` starts at [`Self::offset`] and may be of any length; `at_end` tells that nothing
-    /// follows it.
+    /// Parses the next frame. `input` starts at [`Self::offset`] and may be of any length. `at_end` means that no more
+    /// input follows.
     pub fn step<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
         match self.state {
             State::AwaitingHeader => self.read_header(input, at_end),
@@ -245,28 +256,18 @@ impl Parser {
         }
         let Some(header) = RawHeader::first(input) else {
             if at_end && input.is_empty() {
-                self.rejoin_alternate();
-                self.alternate = None;
-                self.end_extensions();
-                if self.is_volume() {
-                    self.report(self.offset, AnomalyKind::NextVolume(0));
-                    self.is_damaged = true;
-                } else if self.has_open_end {
-                    self.end_marker = EndMarker::Complete;
-                } else {
-                    self.report(self.offset, AnomalyKind::EndMarkerMissing);
-                }
-                self.state = State::Ended;
-                return Step::End;
+                return self.end_without_marker();
             }
             return self.incomplete(input, at_end, "a member header", BLOCK_BYTES);
         };
+
         self.rejoin_alternate();
         if header.is_zero() && !(self.has_whole_input && salvage::is_zeroed_header(input)) {
             self.end_extensions();
             self.state = if self.has_open_end { State::SkippingFiller } else { State::AwaitingSecondZeroBlock };
             return self.read_zero_block();
         }
+
         match header.checksum() {
             Checksum::Unsigned => {}
             Checksum::Signed => self.report(self.offset, AnomalyKind::SignedChecksum),
@@ -288,6 +289,23 @@ impl Parser {
         }
     }
 
+    /// Ends an archive whose input stops exactly where a header should be.
+    fn end_without_marker(&mut self) -> Step<'static> {
+        self.rejoin_alternate();
+        self.alternate = None;
+        self.end_extensions();
+        if self.is_volume() {
+            self.report(self.offset, AnomalyKind::NextVolume(0));
+            self.is_damaged = true;
+        } else if self.has_open_end {
+            self.end_marker = EndMarker::Complete;
+        } else {
+            self.report(self.offset, AnomalyKind::EndMarkerMissing);
+        }
+        self.state = State::Ended;
+        Step::End
+    }
+
     fn read_extension<'p>(
         &'p mut self,
         input: &'p [u8],
@@ -306,6 +324,7 @@ impl Parser {
                 return self.lose_sync(input, at_end);
             }
         };
+
         let mut pending = self.pending.unwrap_or(PendingExtensions { offset: self.offset, headers: 0, bytes: 0 });
         pending.headers = pending.headers.saturating_add(1);
         pending.bytes = pending.bytes.saturating_add(size);
@@ -317,6 +336,7 @@ impl Parser {
                 return self.stop_at_limit(input, name, limit, wanted);
             }
         }
+
         let payload_bytes = to_usize(size);
         let padded_bytes = payload_bytes.checked_next_multiple_of(BLOCK_BYTES).unwrap_or(usize::MAX);
         let frame_bytes = padded_bytes.saturating_add(BLOCK_BYTES);
@@ -333,6 +353,7 @@ impl Parser {
                 self.report(self.offset, AnomalyKind::MisplacedField(MisplacedField::NameInPadding));
             }
         }
+
         let Self { extensions, anomalies, .. } = self;
         let overrides = if kind == ExtensionKind::Global { &mut extensions.global } else { &mut extensions.local };
         overrides.read(kind, payload, &mut |offset, kind| {
@@ -362,6 +383,7 @@ impl Parser {
         if let Some(list) = self.extensions.local.dumpdir.take() {
             self.report(first_header, AnomalyKind::Incremental(list));
         }
+
         let mut anomalies: Vec<AnomalyKind> = Vec::new();
         let name = header.name();
         let is_joined = join_prefix(header, name, &mut self.joined_path, &mut |kind| anomalies.push(kind));
@@ -378,6 +400,7 @@ impl Parser {
                 return self.lose_sync(input, at_end);
             }
         };
+
         self.consume(BLOCK_BYTES, |counts| &mut counts.header_bytes);
         self.byte_counts.members = self.byte_counts.members.saturating_add(1);
         self.begin_payload(header, &layout);
@@ -385,6 +408,7 @@ impl Parser {
         if self.has_whole_input {
             self.end_at_early_header(input);
         }
+
         let path = if is_joined { &self.joined_path } else { name };
         let path = self.extensions.local.path.value().unwrap_or(path);
         if let Some((offset, owner)) = self.access_list.take()
@@ -405,13 +429,16 @@ impl Parser {
             b'V' => self.has_volume_header = is_volume_label(name),
             _ => {}
         }
+
         if let Some(chain) = &mut self.alternate {
             chain.add_missing(path);
-        } else if let Some(size) = layout.alternate {
-            self.alternate = next_header(self.offset, size.bytes)
-                .filter(|other| next_header(self.offset, layout.stored_size) != Some(*other))
-                .map(|other| AlternateChain::new(offset, other, size));
+        } else if let Some(size) = layout.alternate
+            && let Some(their_next) = next_header(self.offset, size.bytes)
+            && next_header(self.offset, layout.stored_size) != Some(their_next)
+        {
+            self.alternate = Some(AlternateChain::new(offset, their_next, size));
         }
+
         let report = &mut |kind| anomalies.push(kind);
         let entry = Entry {
             archive: self.byte_counts.further_archives,
@@ -431,91 +458,13 @@ impl Parser {
         self.is_member_damaged = false;
         self.is_sparse = layout.kind == EntryKind::Sparse;
         let is_octal = self.extensions.local.size.is_none() && !header.has_binary_size();
-        self.next_by_octal_size = next_header(self.offset, layout.stored_size).filter(|_| is_octal);
+        self.next_by_octal_size = if is_octal { next_header(self.offset, layout.stored_size) } else { None };
         self.is_previous_intact = self.payload_bytes == 0;
-        if !self.is_sparse {
-            self.state = match self.payload_bytes {
-                0 => State::AwaitingHeader,
-                remaining => State::AwaitingPayload { remaining },
-            };
-            return;
+        if self.is_sparse {
+            return self.begin_sparse_map(header, layout);
         }
-        self.real_size = layout.real_size;
-        self.sparse_map.clear(self.limits.sparse_regions);
-        let pax_map = &self.extensions.local.sparse_map;
-        if header.typeflag() == b'S' {
-            let (entries, is_extended) = header_entries(header);
-            self.sparse_map.read_entries(entries);
-            if is_extended {
-                self.sparse_map.expect_block();
-                self.state = State::AwaitingSparseBlock;
-                return;
-            }
-        } else {
-            pax_map.copy_to(&mut self.sparse_map);
-            if pax_map.is_in_payload() {
-                self.text_map = TextMapParser::default();
-                self.state = State::AwaitingTextMap { remaining: self.payload_bytes };
-                return;
-            }
-        }
-        self.finish_sparse_map(self.payload_bytes);
-    }
-
-    fn read_sparse_block<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
-        let Some(block) = RawHeader::first(input) else {
-            return self.incomplete(input, at_end, "a sparse map", BLOCK_BYTES);
-        };
-        let (entries, is_extended) = block_entries(block.block());
-        self.sparse_map.read_entries(entries);
-        self.consume(BLOCK_BYTES, |counts| &mut counts.header_bytes);
-        if is_extended {
-            self.sparse_map.expect_block();
-        } else {
-            self.finish_sparse_map(self.payload_bytes);
-        }
-        Step::Frame { consumed: BLOCK_BYTES, frame: Frame::SparseMap }
-    }
-
-    fn read_text_map<'p>(&'p mut self, input: &'p [u8], at_end: bool, remaining: u64) -> Step<'p> {
-        let bytes = usize::try_from(remaining).unwrap_or(BLOCK_BYTES).min(BLOCK_BYTES);
-        let Some(block) = input.get(..bytes) else {
-            return self.incomplete(input, at_end, "a sparse map", bytes);
-        };
-        let remaining = remaining.saturating_sub(to_u64(bytes));
-        let map_end = self.text_map.read(block, &mut self.sparse_map);
-        if let Some(end) = map_end
-            && block.get(end..).unwrap_or_default().iter().any(|byte| *byte != 0)
-        {
-            self.report(self.offset.saturating_add(to_u64(end)), AnomalyKind::NonZeroPadding);
-        }
-        self.consume(bytes, |counts| &mut counts.header_bytes);
-        if map_end.is_none() && remaining > 0 {
-            self.state = State::AwaitingTextMap { remaining };
-        } else {
-            if map_end.is_none() {
-                self.sparse_map.set_error(SparseMapError::Truncated);
-            }
-            self.finish_sparse_map(remaining);
-        }
-        Step::Frame { consumed: bytes, frame: Frame::SparseMap }
-    }
-
-    /// Checks the sparse map, and begins with the file's `stored` bytes.
-    fn finish_sparse_map(&mut self, stored: u64) {
-        let (limit, wanted) = (self.limits.sparse_regions, self.sparse_map.count());
-        if wanted > limit {
-            self.report(self.offset, AnomalyKind::Limit { name: "sparse-regions", limit, wanted });
-            self.sparse_map.replace_by_one_region(stored);
-            self.is_member_damaged = true;
-        } else if let Err(error) = self.sparse_map.finish(stored, self.real_size) {
-            self.report(self.offset, AnomalyKind::SparseMap(error));
-            self.is_member_damaged = true;
-        } else if let Some(error) = self.sparse_map.ends_early() {
-            self.report(self.offset, AnomalyKind::SparseMap(error));
-        }
-        self.state = match stored {
-            0 if self.sparse_map.is_finished() => self.after_payload(),
+        self.state = match self.payload_bytes {
+            0 => State::AwaitingHeader,
             remaining => State::AwaitingPayload { remaining },
         };
     }
@@ -534,7 +483,7 @@ impl Parser {
                 None => {}
             }
         }
-        // Stop where other readers look for a header, to see what they find.
+        // The frame ends where other readers look for a header, so that the parser can examine what they find there.
         while let Some(chain) = &mut self.alternate {
             if chain.next_header != self.offset {
                 if chain.next_header > self.offset {
@@ -579,7 +528,8 @@ impl Parser {
 
     // Other readers
 
-    /// Called where this parser looks for a header: the other readers may do so too, or may have passed this offset.
+    /// Ends the chain of the other readers if it has reached or fallen behind the offset at which this parser looks for
+    /// a header.
     fn rejoin_alternate(&mut self) {
         let offset = self.offset;
         let differential = match &mut self.alternate {

@@ -1,13 +1,14 @@
-//! Records of a pax extended header: `LENGTH KEYWORD=VALUE\n`, where the length counts the whole record.
+//! Parses the records of a pax extended header. A record has the form `LENGTH KEYWORD=VALUE\n`, where the length counts
+//! the whole record.
 
 use thiserror::Error;
 
 /// One record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct PaxRecord<'a> {
-    /// Never empty.
+    /// The keyword, which is never empty.
     pub(super) keyword: &'a [u8],
-    /// Any bytes, newlines and NULs included. An empty value deletes an earlier one.
+    /// The value, which may contain newlines and NULs. An empty value deletes an earlier one.
     pub(super) value: &'a [u8],
 }
 
@@ -34,8 +35,8 @@ pub enum PaxError {
     NulInKeyword,
 }
 
-/// Iterates over the records of one extended header, each with its offset in the payload. A malformed record is the
-/// last: where the next one starts is unknown.
+/// Iterates over the records of one extended header, each with its offset in the payload. The iteration ends after a
+/// malformed record, because the start of the next one is unknown.
 #[derive(Debug, Clone)]
 pub(super) struct PaxRecords<'a> {
     payload: &'a [u8],
@@ -72,6 +73,7 @@ fn parse_record(rest: &[u8]) -> Result<(PaxRecord<'_>, usize), PaxError> {
     if length > rest.len() {
         return Err(PaxError::TooLong);
     }
+
     let body = rest.get(digits.saturating_add(1)..length).ok_or(PaxError::Length)?;
     let Some((b'\n', pair)) = body.split_last() else { return Err(PaxError::NoNewline) };
     let equals = pair.iter().position(|byte| *byte == b'=').ok_or(PaxError::NoEquals)?;
@@ -88,19 +90,27 @@ fn parse_record(rest: &[u8]) -> Result<(PaxRecord<'_>, usize), PaxError> {
 /// Parses a size or an ID: decimal digits only.
 pub(super) fn parse_decimal(value: &[u8]) -> Option<u64> {
     let is_digits = !value.is_empty() && value.iter().all(u8::is_ascii_digit);
-    std::str::from_utf8(value).ok().filter(|_| is_digits)?.parse().ok()
+    if !is_digits {
+        return None;
+    }
+    std::str::from_utf8(value).ok()?.parse().ok()
 }
 
 /// Parses a time: decimal seconds with an optional sign and fraction. Returns seconds and nanoseconds.
 pub(super) fn parse_time(value: &[u8]) -> Option<(i64, u32)> {
     let text = std::str::from_utf8(value).ok()?;
-    let (is_negative, text) = text.strip_prefix('-').map_or((false, text), |rest| (true, rest));
+    let (is_negative, text) = match text.strip_prefix('-') {
+        Some(rest) => (true, rest),
+        None => (false, text),
+    };
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let seconds = i64::try_from(parse_decimal(whole.as_bytes())?).ok()?;
+
     let mut nanoseconds: u32 = 0;
     if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
+    // The fraction is padded or truncated to nine digits.
     for byte in fraction.bytes().chain(std::iter::repeat(b'0')).take(9) {
         nanoseconds = nanoseconds.checked_mul(10)?.checked_add(u32::from(byte.wrapping_sub(b'0')))?;
     }

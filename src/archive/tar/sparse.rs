@@ -1,4 +1,4 @@
-//! Sparse maps: which regions of a file are stored, and where its holes are.
+//! Parses sparse maps, which say which regions of a file are stored and where its holes are.
 //!
 //! There are five ways to write a map. All of them fill a [`SparseMap`], which then splits the file into [`Extent`]s:
 //!
@@ -25,7 +25,7 @@ pub enum SparseMapError {
     /// An offset without a length, or the reverse.
     #[error("an offset or a length is missing")]
     HalfRegion,
-    /// More entries after the one that ends the map.
+    /// More entries follow the entry that ends the map.
     #[error("entries follow its last one")]
     AfterEnd,
     /// A region starts before the previous one ends.
@@ -56,7 +56,7 @@ pub enum SparseMapError {
         /// Size of the file.
         size: u64,
     },
-    /// The number of regions is not the announced one.
+    /// The number of regions differs from `GNU.sparse.numblocks`.
     #[error("the number of regions is not the announced one")]
     Count,
     /// The member is a link, a directory or the like. Readers give it different names.
@@ -79,8 +79,9 @@ pub(super) struct SparseMap {
     /// The first error.
     error: Option<SparseMapError>,
     file_size: u64,
-    /// Index of the current region, and offset in the file.
+    /// The index of the current region.
     current: usize,
+    /// The current offset in the file.
     position: u64,
 }
 
@@ -95,8 +96,13 @@ impl SparseMap {
     /// Starts a new map. The buffer is kept.
     pub(super) fn clear(&mut self, max_regions: u64) {
         self.regions.clear();
-        (self.count, self.max_regions, self.has_ended, self.error) = (0, max_regions, false, None);
-        (self.current, self.position, self.file_size) = (0, 0, 0);
+        self.count = 0;
+        self.max_regions = max_regions;
+        self.has_ended = false;
+        self.error = None;
+        self.current = 0;
+        self.position = 0;
+        self.file_size = 0;
     }
 
     /// Number of regions read.
@@ -140,8 +146,8 @@ impl SparseMap {
         }
     }
 
-    /// Notes that another block of entries follows. If the map has already ended, GNU tar takes that block for payload;
-    /// bsdtar, Python and Go take it for more of the map.
+    /// Notes that another block of entries follows. That is ambiguous if the map has already ended. GNU tar then treats
+    /// the block as payload, while bsdtar, Python and Go treat it as part of the map.
     pub(super) fn expect_block(&mut self) {
         if self.has_ended {
             self.set_error(SparseMapError::AfterEnd);
@@ -151,12 +157,16 @@ impl SparseMap {
     /// Checks the complete map against the stored bytes and the size of the file. An invalid map is replaced by one
     /// without holes.
     pub(super) fn finish(&mut self, stored: u64, file_size: Option<u64>) -> Result<(), SparseMapError> {
-        let checked = self.check(stored, file_size);
-        match checked {
-            Ok(file_size) => self.file_size = file_size,
-            Err(_) => self.replace_by_one_region(stored),
+        match self.check(stored, file_size) {
+            Ok(file_size) => {
+                self.file_size = file_size;
+                Ok(())
+            }
+            Err(error) => {
+                self.replace_by_one_region(stored);
+                Err(error)
+            }
         }
-        checked.map(|_| ())
     }
 
     /// Treats the stored bytes as the whole file.
@@ -166,7 +176,7 @@ impl SparseMap {
         self.file_size = stored;
     }
 
-    /// The error of a valid map whose last region ends before the file does.
+    /// Returns an error if the last region of an otherwise valid map ends before the file does.
     pub(super) fn ends_early(&self) -> Option<SparseMapError> {
         let end = self.regions.last().map_or(0, |region| region.offset.saturating_add(region.bytes));
         (end < self.file_size).then_some(SparseMapError::Short { end, size: self.file_size })
@@ -194,7 +204,8 @@ impl SparseMap {
         Ok(file_size)
     }
 
-    /// The next part of the file. A hole counts as passed; data is passed by [`Self::advance`].
+    /// Returns the next part of the file. A hole is consumed by this call, but data must be consumed with
+    /// [`Self::advance`].
     pub(super) fn next_extent(&mut self) -> Option<Extent> {
         while self.regions.get(self.current).is_some_and(|region| region.bytes == 0) {
             self.current = self.current.saturating_add(1);
@@ -209,13 +220,13 @@ impl SparseMap {
         region.map(|region| Extent::Data(region.offset.saturating_add(region.bytes).saturating_sub(self.position)))
     }
 
-    /// Whether the whole file was passed.
+    /// Whether the whole file has been consumed.
     pub(super) fn is_finished(&self) -> bool {
         let has_data = self.regions.iter().skip(self.current).any(|region| region.bytes > 0);
         !has_data && self.position >= self.file_size
     }
 
-    /// Passes over `bytes` of the current data.
+    /// Consumes `bytes` of the current data region.
     pub(super) fn advance(&mut self, bytes: u64) {
         self.position = self.position.saturating_add(bytes);
         let region = self.regions.get(self.current);
@@ -232,15 +243,18 @@ fn is_blank(field: &[u8]) -> bool {
 /// Parses a map of format 1.0: the number of regions, then the offset and length of each, as decimal lines.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct TextMapParser {
-    /// The number being read, and whether it has any digit.
+    /// The value of the digits that have been read on the current line.
     number: u64,
     has_digits: bool,
+    /// The number of regions, from the first line.
     count: Option<u64>,
+    /// The offset of a region whose length has not been read yet.
     offset: Option<u64>,
 }
 
 impl TextMapParser {
-    /// Reads the next bytes of the payload. At the end of the map, valid or not, returns how many of them belong to it.
+    /// Reads the next bytes of the payload. If the map ends in them or turns out to be invalid, returns how many of
+    /// these bytes belong to the map.
     pub(super) fn read(&mut self, bytes: &[u8], map: &mut SparseMap) -> Option<usize> {
         let mut used: usize = 0;
         for byte in bytes {
@@ -252,7 +266,8 @@ impl TextMapParser {
                         map.set_error(SparseMapError::Number);
                         return Some(used);
                     };
-                    (self.number, self.has_digits) = (number, true);
+                    self.number = number;
+                    self.has_digits = true;
                 }
                 b'\n' if self.has_digits => {
                     let number = std::mem::take(&mut self.number);
@@ -288,7 +303,7 @@ pub(super) struct PaxSparseMap {
     count: u64,
     /// Whether the map came in one `GNU.sparse.map` record (0.1), not in pairs (0.0).
     is_list: bool,
-    /// `GNU.sparse.offset` without its `GNU.sparse.numbytes` yet.
+    /// The value of a `GNU.sparse.offset` record whose `GNU.sparse.numbytes` has not been read yet.
     offset: Option<u64>,
     error: Option<SparseMapError>,
 }
@@ -316,7 +331,7 @@ impl PaxSparseMap {
         match keyword {
             b"major" => self.major = number,
             b"minor" => self.minor = number,
-            // GNU tar makes room for the regions here, and ignores those before.
+            // GNU tar allocates the map at this record, and ignores any regions before it.
             b"numblocks" if self.count > 0 => self.set_error(SparseMapError::Count),
             b"numblocks" => self.announced = number,
             b"offset" => {
@@ -330,7 +345,7 @@ impl PaxSparseMap {
                 (Some(offset), Some(bytes)) => self.push(Region { offset, bytes }),
                 _ => self.set_error(SparseMapError::HalfRegion),
             },
-            // A second map: some readers use the last one only, others all.
+            // If there is a second map, some readers use only the last one, and others use both.
             b"map" if self.count > 0 => self.set_error(SparseMapError::Version),
             b"map" => {
                 self.read_list(value);
@@ -370,7 +385,7 @@ impl PaxSparseMap {
     /// Adds the regions and the error to `map`.
     pub(super) fn copy_to(&self, map: &mut SparseMap) {
         let is_known = matches!((self.major, self.minor), (None, None) | (Some(0), Some(0 | 1)) | (Some(1), Some(0)));
-        if !is_known || self.is_in_payload() && self.count > 0 {
+        if !is_known || (self.is_in_payload() && self.count > 0) {
             map.set_error(SparseMapError::Version);
         }
         if self.is_in_payload() {
@@ -395,15 +410,16 @@ impl PaxSparseMap {
 /// The map entries in an old GNU or star member header, and whether a block with more of them follows.
 pub(super) fn header_entries(header: RawHeader<'_>) -> (&[u8], bool) {
     let block = header.block();
-    match header.is_star() {
-        true => (block.get(356..452).unwrap_or_default(), block.get(355).is_some_and(|flag| *flag != 0)),
-        false => (block.get(386..482).unwrap_or_default(), block.get(482).is_some_and(|flag| *flag != 0)),
-    }
+    let (entries, extension_flag) = if header.is_star() { (356..452, 355) } else { (386..482, 482) };
+    (block.get(entries).unwrap_or_default(), block.get(extension_flag).is_some_and(|flag| *flag != 0))
 }
 
 /// The entries in a further block of the map, and whether another one follows. Old GNU and star agree here.
 pub(super) fn block_entries(block: &[u8; BLOCK_BYTES]) -> (&[u8], bool) {
-    (block.get(..504).unwrap_or_default(), block.get(504).is_some_and(|flag| *flag != 0))
+    /// The block has 21 entries of 24 bytes, followed by the flag.
+    const ENTRIES_BYTES: usize = 504;
+
+    (block.get(..ENTRIES_BYTES).unwrap_or_default(), block.get(ENTRIES_BYTES).is_some_and(|flag| *flag != 0))
 }
 
 #[cfg(test)]

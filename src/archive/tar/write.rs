@@ -5,15 +5,17 @@
 //! [pax header] member header [sparse map]                      ──►      zeros   ──► … ──►  zeros up to a record
 //! ```
 //!
-//! Everything that fits is written as ustar, the rest in a pax header, and files with holes in GNU sparse format 1.0:
-//! all readers agree on these. Fields that would be ambiguous are a [`HeaderError`]; nothing is shortened.
+//! Values that fit are written as ustar, and all others in a pax header. Files with holes use the GNU sparse format
+//! 1.0. All readers agree on these formats. Values are never shortened, and a value that would be ambiguous causes a
+//! [`HeaderError`].
 
 use tar::{EntryType, Header};
 use thiserror::Error;
-use veritar_core::{Attribute, Entry, EntryKind, Limits, Region, Timestamp, escaped_short, to_u64};
+use veritar_core::{Attribute, Entry, EntryKind, Limits, Region, Timestamp, escaped_short, to_u64, to_usize};
 
 use super::extension::is_attribute_keyword;
 use super::header::BLOCK_BYTES;
+use super::member::MAX_SIZE;
 
 #[doc(inline)]
 pub use veritar_core::{HeaderFields, ToHeaderFields};
@@ -42,25 +44,25 @@ pub enum HeaderError {
     /// The path of something other than a directory ends in a slash.
     #[error("its name ends in a slash, but it is not a directory")]
     TrailingSlash,
-    /// A link without a target, or a target without a link.
+    /// A link has no target, or a member that is not a link has one.
     #[error("links need a link target, and only links have one")]
     LinkTarget,
     /// A text field with a NUL, where many readers cut it.
     #[error("its {0} contains a NUL")]
     NulByte(&'static str),
-    /// A text that is not UTF-8, as pax requires, and too long for its ustar field.
+    /// A text is too long for its ustar field, and cannot go into a pax header because it is not UTF-8.
     #[error("its {0} is not UTF-8 and too long for a ustar header")]
     NotUtf8(&'static str),
     /// A number that readers reject.
     #[error("its {0} is out of range")]
     Number(&'static str),
-    /// Content or a sparse map for something that has none.
+    /// The member has content or a sparse map, although its kind cannot have any.
     #[error("it has content or a sparse map, which its kind cannot have")]
     UnexpectedContent,
     /// A kind that cannot be written.
     #[error("members of kind \"{}\" cannot be written", .0.as_str())]
     Kind(EntryKind),
-    /// A device without numbers, or numbers without a device.
+    /// A device has no device numbers, or a member that is not a device has them.
     #[error("devices need device numbers, and only devices have them")]
     DeviceNumbers,
     /// Regions that overlap, are out of order, or exceed the file.
@@ -69,12 +71,14 @@ pub enum HeaderError {
     /// An attribute that pax cannot express: its name is empty, repeated or contains `=` or NUL, or its value is empty.
     #[error("attribute {} cannot be written to a pax header", escaped_short(.0))]
     Attribute(Vec<u8>),
-    /// A default limit of the parser: its name, its value, and the value needed.
+    /// The member exceeds a default limit of the parser. The fields are the limit's name, its value, and the value that
+    /// would be needed.
     #[error("{2} exceeds the {0} limit of {1}")]
     Limit(&'static str, u64, u64),
 }
 
-/// The number of zeros that end an archive of `archive_bytes`: the end-of-archive marker, and up to a whole record.
+/// Returns the number of zeros that end an archive of `archive_bytes`. They form the end-of-archive marker, and fill
+/// the last record.
 #[must_use]
 pub fn end_marker_bytes(archive_bytes: u64) -> u64 {
     let end = archive_bytes.saturating_add(to_u64(2_usize.saturating_mul(BLOCK_BYTES)));
@@ -84,8 +88,8 @@ pub fn end_marker_bytes(archive_bytes: u64) -> u64 {
 /// The number of zeros between a payload of `payload_bytes` and the next block.
 #[must_use]
 pub fn padding_bytes(payload_bytes: u64) -> usize {
-    let excess = payload_bytes.checked_rem(to_u64(BLOCK_BYTES)).and_then(|excess| usize::try_from(excess).ok());
-    excess.filter(|excess| *excess > 0).map_or(0, |excess| BLOCK_BYTES.saturating_sub(excess))
+    let excess = payload_bytes.checked_rem(to_u64(BLOCK_BYTES)).unwrap_or(0);
+    if excess == 0 { 0 } else { BLOCK_BYTES.saturating_sub(to_usize(excess)) }
 }
 
 /// Appends all headers of a member to `out`, and returns the number of payload bytes that the caller has to write next,
@@ -100,18 +104,23 @@ pub fn write_header(member: &impl ToHeaderFields, out: &mut Vec<u8>) -> Result<u
     write_sparse_header(&fields.to_entry(), fields.regions, out)
 }
 
-/// Does the same for an [`EntryKind::Sparse`] file, whose payload is its `regions`, one after the other. Other members have none.
+/// Like [`write_header`], but takes the `regions` of an [`EntryKind::Sparse`] file as a separate argument. They must be
+/// empty for other members.
 ///
 /// # Errors
 /// The member cannot be written; `out` is unchanged.
 pub fn write_sparse_header(entry: &Entry<'_>, regions: &[Region], out: &mut Vec<u8>) -> Result<u64, HeaderError> {
-    /// Leaves room for padding in 63 bits.
-    const MAX_SIZE: u64 = i64::MAX.cast_unsigned().saturating_sub(512);
     let typeflag = check(entry, regions)?;
-    let map = (entry.kind == EntryKind::Sparse).then(|| SparseMapText::new(entry.size, regions)).transpose()?;
-    let payload_bytes = map.as_ref().map_or(entry.size, |map| map.stored);
-    let size = map.as_ref().map_or(Some(payload_bytes), |map| payload_bytes.checked_add(to_u64(map.text.len())));
-    let size = size.filter(|size| *size <= MAX_SIZE).ok_or(HeaderError::Number("size"))?;
+    let map = if entry.kind == EntryKind::Sparse { Some(SparseMapText::new(entry.size, regions)?) } else { None };
+    // The size field counts the sparse map, although the caller only writes the regions.
+    let (payload_bytes, map_bytes) = match &map {
+        Some(map) => (map.stored, to_u64(map.text.len())),
+        None => (entry.size, 0),
+    };
+    let size = payload_bytes.saturating_add(map_bytes);
+    if size > MAX_SIZE {
+        return Err(HeaderError::Number("size"));
+    }
 
     let mut records = Vec::new();
     if map.is_some() {
@@ -119,7 +128,7 @@ pub fn write_sparse_header(entry: &Entry<'_>, regions: &[Region], out: &mut Vec<
         push_record(&mut records, b"GNU.sparse.minor", b"0");
         push_record(&mut records, b"GNU.sparse.realsize", entry.size.to_string().as_bytes());
     }
-    let placeholder = map.is_some().then(|| in_folder(entry.path, b"GNUSparseFile.0"));
+    let placeholder = map.is_some().then(|| in_subdirectory(entry.path, b"GNUSparseFile.0"));
     let (prefix, name) = path_fields(entry.path, placeholder.as_deref(), &mut records)?;
     let link = text_field(entry.link, NAME_BYTES, ("linkpath", "link target"), &mut records)?;
 
@@ -153,7 +162,7 @@ pub fn write_sparse_header(entry: &Entry<'_>, regions: &[Region], out: &mut Vec<
     Ok(payload_bytes)
 }
 
-/// Appends a global header that says that the members were salvaged, so that the archive does not pass for a whole one.
+/// Appends a global header that marks the members as salvaged. Without it, the new archive would look intact.
 #[doc(hidden)]
 pub fn write_salvage_mark(text: &str, out: &mut Vec<u8>) {
     let mut records = Vec::new();
@@ -174,6 +183,7 @@ fn check(entry: &Entry<'_>, regions: &[Region]) -> Result<EntryType, HeaderError
         EntryKind::Contiguous => EntryType::Continuous,
         EntryKind::Other => return Err(HeaderError::Kind(entry.kind)),
     };
+
     if entry.path.is_empty() {
         return Err(HeaderError::EmptyName);
     }
@@ -182,21 +192,28 @@ fn check(entry: &Entry<'_>, regions: &[Region]) -> Result<EntryType, HeaderError
     if let Some((field, _)) = texts.iter().find(|(_, text)| text.contains(&0)) {
         return Err(HeaderError::NulByte(field));
     }
+
     if entry.path.ends_with(b"/") && entry.kind != EntryKind::Directory {
         return Err(HeaderError::TrailingSlash);
     }
-    if matches!(entry.kind, EntryKind::Hardlink | EntryKind::Symlink) == entry.link.is_empty() {
+    let is_link = matches!(entry.kind, EntryKind::Hardlink | EntryKind::Symlink);
+    let has_target = !entry.link.is_empty();
+    if is_link != has_target {
         return Err(HeaderError::LinkTarget);
     }
-    if matches!(entry.kind, EntryKind::Character | EntryKind::Block) != entry.device.is_some() {
+    let is_device = matches!(entry.kind, EntryKind::Character | EntryKind::Block);
+    if is_device != entry.device.is_some() {
         return Err(HeaderError::DeviceNumbers);
     }
-    if entry.size > 0 && !entry.kind.is_file() || !regions.is_empty() && entry.kind != EntryKind::Sparse {
+    let has_unexpected_size = entry.size > 0 && !entry.kind.is_file();
+    let has_unexpected_regions = !regions.is_empty() && entry.kind != EntryKind::Sparse;
+    if has_unexpected_size || has_unexpected_regions {
         return Err(HeaderError::UnexpectedContent);
     }
     if entry.mode > 0o7777 {
         return Err(HeaderError::Number("mode"));
     }
+
     let limits = Limits::default();
     let depth = to_u64(entry.path.split(|byte| *byte == b'/').filter(|part| !part.is_empty()).count());
     for (name, limit, wanted) in [
@@ -232,6 +249,7 @@ impl SparseMapText {
         if end > size {
             return Err(HeaderError::Regions);
         }
+
         // Without a region at its end, GNU tar restores the file without its last hole.
         let last = (end < size || regions.is_empty()).then_some(Region { offset: size, bytes: 0 });
         let count = regions.len().saturating_add(usize::from(last.is_some()));
@@ -248,12 +266,13 @@ fn pad_to_block(bytes: &mut Vec<u8>) {
     bytes.resize(bytes.len().checked_next_multiple_of(BLOCK_BYTES).unwrap_or(bytes.len()), 0);
 }
 
-/// Inserts `folder` before the last component of `path`: the name that readers without pax give to the file.
-fn in_folder(path: &[u8], folder: &[u8]) -> Vec<u8> {
+/// Inserts `subdirectory` before the last component of `path`. Readers without pax support extract the member under the
+/// resulting name.
+fn in_subdirectory(path: &[u8], subdirectory: &[u8]) -> Vec<u8> {
     let path = path.strip_suffix(b"/").unwrap_or(path);
     let split = path.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash.saturating_add(1));
     let (parents, name) = path.split_at_checked(split).unwrap_or((&[], path));
-    [parents, folder, b"/", name].concat()
+    [parents, subdirectory, b"/", name].concat()
 }
 
 fn push_attributes(attributes: &[Attribute], records: &mut Vec<u8>) -> Result<(), HeaderError> {
@@ -280,7 +299,7 @@ fn write_pax_header(entry: &Entry<'_>, records: &[u8], out: &mut Vec<u8>) -> Res
     if wanted > limit {
         return Err(HeaderError::Limit("extension-bytes", limit, wanted));
     }
-    let mut header = new_header(EntryType::XHeader, &in_folder(entry.path, b"PaxHeaders"), 0o644);
+    let mut header = new_header(EntryType::XHeader, &in_subdirectory(entry.path, b"PaxHeaders"), 0o644);
     // Readers without pax extract this header as a file, with the time of the member.
     header.set_mtime(time_field(entry.mtime).unwrap_or(0));
     push_extension(header, records, out);
@@ -289,6 +308,7 @@ fn write_pax_header(entry: &Entry<'_>, records: &[u8], out: &mut Vec<u8>) -> Res
 
 /// Appends `LENGTH KEYWORD=VALUE\n`, where the length counts its own digits.
 fn push_record(records: &mut Vec<u8>, keyword: &[u8], value: &[u8]) {
+    // The three extra bytes are the space, the equals sign and the newline.
     let rest = keyword.len().saturating_add(value.len()).saturating_add(3);
     let digits = |number: usize| usize::try_from(number.checked_ilog10().unwrap_or(0)).unwrap_or(0).saturating_add(1);
     let length = rest.saturating_add(digits(rest));
@@ -313,7 +333,9 @@ fn new_header(typeflag: EntryType, name: &[u8], mode: u32) -> Header {
 
 /// Copies as much of `text` as fits into `field`.
 fn fill(field: &mut [u8], text: &[u8]) {
-    field.iter_mut().zip(text).for_each(|(to, from)| *to = *from);
+    for (target, byte) in field.iter_mut().zip(text) {
+        *target = *byte;
+    }
 }
 
 fn push_header(mut header: Header, out: &mut Vec<u8>) {
@@ -346,7 +368,10 @@ fn number_field(value: u64, max: u64, keyword: &str, records: &mut Vec<u8>) -> O
 
 /// Device numbers have no pax record, so they must fit their fields.
 fn device_field(number: u64) -> Result<u32, HeaderError> {
-    u32::try_from(number).ok().filter(|_| number <= MAX_SHORT_NUMBER).ok_or(HeaderError::Number("device number"))
+    match u32::try_from(number) {
+        Ok(field) if number <= MAX_SHORT_NUMBER => Ok(field),
+        _ => Err(HeaderError::Number("device number")),
+    }
 }
 
 /// The whole seconds of a time, if they fit their field.
@@ -376,7 +401,7 @@ fn push_time(time: Timestamp, records: &mut Vec<u8>) -> Result<(), HeaderError> 
 }
 
 /// Returns the part of a text that fits its field, and appends a pax record if the text is too long or not ASCII.
-/// `name` is what an error calls the field.
+/// `keyword` is the pax keyword of the field, and `name` is its name in error messages.
 fn text_field<'t>(
     text: &'t [u8],
     field_bytes: usize,
@@ -398,7 +423,7 @@ fn path_fields<'p>(
 ) -> Result<(&'p [u8], &'p [u8]), HeaderError> {
     let split = split_prefix(path);
     let needs_record = needs_record(path, split.is_some(), "name")?;
-    // pax requires UTF-8, so other names of sparse files stay in the fields.
+    // pax requires UTF-8, so a sparse file with any other name keeps that name in the ustar fields.
     if let Some(placeholder) = placeholder
         && std::str::from_utf8(path).is_ok()
     {
@@ -413,11 +438,15 @@ fn path_fields<'p>(
 
 /// Whether a text needs a pax record. Anything but ASCII does, because ustar fields have no defined charset.
 fn needs_record(text: &[u8], fits: bool, name: &'static str) -> Result<bool, HeaderError> {
-    match (text.is_ascii(), std::str::from_utf8(text).is_ok()) {
-        (true, _) => Ok(!fits),
-        (false, true) => Ok(true),
-        (false, false) if fits => Ok(false),
-        (false, false) => Err(HeaderError::NotUtf8(name)),
+    if text.is_ascii() {
+        Ok(!fits)
+    } else if std::str::from_utf8(text).is_ok() {
+        Ok(true)
+    } else if fits {
+        // pax requires UTF-8, so the field is the only place for other bytes.
+        Ok(false)
+    } else {
+        Err(HeaderError::NotUtf8(name))
     }
 }
 

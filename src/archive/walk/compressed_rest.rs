@@ -1,4 +1,6 @@
-//! Compressed data after an archive. An initramfs begins with a plain cpio archive of microcode, and the rest of it is compressed.
+//! Decompresses data that follows an uncompressed archive in the same stream.
+//!
+//! For example, an initramfs begins with an uncompressed cpio archive of microcode, and the rest of it is compressed.
 
 use std::io;
 
@@ -6,7 +8,7 @@ use veritar_core::{Depth, KnownSecrets, Limits};
 use veritar_envelope::{Format, Layer, LayerReport, OpenedLayer, TrustPolicy, open_layer, sniff};
 use veritar_io::{Chunk, MemorySource, Source};
 
-/// Bytes that show a format of compression.
+/// The number of bytes that are needed to detect a compression format.
 const HEAD_BYTES: usize = 64;
 
 /// The compression format that the rest of `layer` begins with.
@@ -18,13 +20,14 @@ pub(super) fn format_of(layer: &mut dyn Source) -> io::Result<Option<Format>> {
 /// Replaces `layer` with a layer that decompresses its rest.
 pub(super) fn open(layer: &mut Box<dyn Layer>, format: Format, depth: Depth, limits: &Limits) -> io::Result<()> {
     let start = layer.position();
+    // The empty source is a placeholder, so that the old layer can be moved into the decoder.
     let empty: Box<dyn Source> = Box::new(MemorySource::new(Vec::new()));
     let content = decompress(format, std::mem::replace(layer, Box::new(empty)), depth, limits)?;
     *layer = Box::new(CompressedRest { content, start });
     Ok(())
 }
 
-/// Opens a layer that needs no secret.
+/// Opens a compression layer, which needs no secrets.
 pub(super) fn decompress(
     format: Format,
     input: Box<dyn Layer>,
@@ -37,7 +40,7 @@ pub(super) fn decompress(
     }
 }
 
-/// A layer whose offsets go on from those before it.
+/// A decompressing layer whose offsets continue from `start`, the offset at which the compressed data begins.
 struct CompressedRest {
     content: Box<dyn Layer>,
     start: u64,

@@ -1,4 +1,4 @@
-//! The loop over a cpio stream, which gives a sink the same events as that over a tar.
+//! The loop that reads a cpio archive. It gives a sink the same events as the loop for tar.
 
 use std::io;
 
@@ -9,29 +9,32 @@ use veritar_io::CHUNK_BYTES;
 use super::compressed_rest;
 use super::sink::{MemberAction, Segment, Sink};
 use super::tar_walk::{WalkOptions, WalkSummary};
-use crate::cpio::{Frame, HardLinks, Header, LinkedName, Parser, Role, Step, find_header};
+use crate::cpio::{CpioFrame, CpioHeader, CpioParser, CpioStep, HardLinks, LinkRole, LinkedName, find_header};
 
-/// The kind of the empty segment where compressed data follows an archive. Later offsets count as if it were decompressed in place.
+/// The kind of the empty segment that marks where compressed data follows an archive. Later offsets are counted as if
+/// that data were decompressed in place.
 pub const COMPRESSED_SEGMENT: &str = "compressed";
 
-/// Walks the cpio archives in `layer`. If compressed ones follow, as in an initramfs, their layer takes its place.
+/// Walks the cpio archives in `layer`. If compressed archives follow, as in an initramfs, `layer` is replaced by a
+/// layer that decompresses them.
 ///
 /// # Errors
 /// The source could not be read.
 pub fn walk_cpio(layer: &mut Box<dyn Layer>, options: WalkOptions<'_>, sink: &mut dyn Sink) -> io::Result<WalkSummary> {
-    let mut walk = Walk {
-        parser: Parser::new(options.limits, options.salvage),
+    let mut walk = CpioWalk {
+        parser: CpioParser::new(options.limits, options.salvage),
         links: HardLinks::new(options.limits.hard_link_bytes),
         options,
         sink,
         action: MemberAction::Skip,
-        is_open: false,
+        is_member_open: false,
         is_over_limit: false,
     };
-    // An initramfs may begin with zeros. To salvage, they are taken for damage.
+    // An initramfs may begin with zeros. When salvaging, such zeros are treated as damage instead.
     if !options.salvage && layer.peek(1)?.first() == Some(&0) {
         walk.parser.resume();
     }
+
     let mut needed = 1;
     while walk.action != MemberAction::Stop {
         let input = layer.peek(needed)?;
@@ -40,20 +43,21 @@ pub fn walk_cpio(layer: &mut Box<dyn Layer>, options: WalkOptions<'_>, sink: &mu
         walk.report_anomalies();
         needed = 1;
         match step {
-            Step::Need(bytes) => needed = bytes,
-            Step::Frame(bytes, frame) => {
+            CpioStep::Need(bytes) => needed = bytes,
+            CpioStep::Frame(bytes, frame) => {
                 let kind = walk.frame(&frame);
                 walk.sink.segment(&Segment { offset, bytes: to_u64(bytes), kind });
                 layer.skip(to_u64(bytes))?;
             }
-            Step::Payload(bytes) => walk.payload(&mut **layer, bytes)?,
-            Step::OtherData => walk.open_compressed_part(layer)?,
-            Step::End => {
+            CpioStep::Payload(bytes) => walk.payload(&mut **layer, bytes)?,
+            CpioStep::OtherData => walk.open_compressed_part(layer)?,
+            CpioStep::End => {
                 walk.end_archive();
                 break;
             }
         }
     }
+
     Ok(WalkSummary {
         counts: walk.parser.byte_counts(),
         end_marker: walk.parser.end_marker(),
@@ -63,37 +67,38 @@ pub fn walk_cpio(layer: &mut Box<dyn Layer>, options: WalkOptions<'_>, sink: &mu
     })
 }
 
-struct Walk<'a> {
-    parser: Parser,
+struct CpioWalk<'a> {
+    parser: CpioParser,
     links: HardLinks,
     options: WalkOptions<'a>,
     sink: &'a mut dyn Sink,
     action: MemberAction,
     /// Whether the sink still has to see the end of the current member.
-    is_open: bool,
+    is_member_open: bool,
     /// Whether there were too many hard links to remember.
     is_over_limit: bool,
 }
 
-impl Walk<'_> {
-    /// Passes on what a frame holds, and returns the kind of its segment.
-    fn frame(&mut self, frame: &Frame<'_>) -> &'static str {
+impl CpioWalk<'_> {
+    /// Passes the content of a frame to the sink, and returns the kind of its segment.
+    fn frame(&mut self, frame: &CpioFrame<'_>) -> &'static str {
         match frame {
-            Frame::Member(header) => self.begin_member(header),
-            Frame::Padding => "padding",
-            Frame::EndMarker => {
+            CpioFrame::Member(header) => self.begin_member(header),
+            CpioFrame::Padding => "padding",
+            CpioFrame::EndMarker => {
                 self.end_archive();
                 "end marker"
             }
-            Frame::Trailer => "trailer",
-            Frame::Lost => "lost",
+            CpioFrame::Trailer => "trailer",
+            CpioFrame::Lost => "lost",
         }
     }
 
     /// Continues with the decoded data if what follows an archive is compressed. Otherwise it is trailing data.
     fn open_compressed_part(&mut self, layer: &mut Box<dyn Layer>) -> io::Result<()> {
         let Some(format) = compressed_rest::format_of(&mut **layer)? else { return Ok(()) };
-        let (WalkOptions { limits, depth, .. }, offset) = (self.options, self.parser.offset());
+        let WalkOptions { limits, depth, .. } = self.options;
+        let offset = self.parser.offset();
         if u64::from(depth.0) >= limits.layers {
             let message = format!("a further {format} part is not read; raise --limit layers=N");
             self.sink.finding(&Finding::new(&code::LIMIT_REACHED, Location::at(depth, offset), message));
@@ -106,12 +111,16 @@ impl Walk<'_> {
         Ok(())
     }
 
-    fn begin_member(&mut self, header: &Header<'_>) -> &'static str {
-        // Only now: findings about the member with the content may follow it up to the next header.
+    /// Passes a member to the sink unless it is held back as a hard link, and returns the kind of its segment.
+    fn begin_member(&mut self, header: &CpioHeader<'_>) -> &'static str {
+        // The links to the previous member are only passed on now, because findings about that member can arrive until
+        // the next header.
         let ready = self.links.take_ready();
         self.pass_names(ready, false);
+
         let role = self.links.add(header);
-        if role == Role::OverLimit && !std::mem::replace(&mut self.is_over_limit, true) {
+        if role == LinkRole::OverLimit && !self.is_over_limit {
+            self.is_over_limit = true;
             let limit = self.options.limits.hard_link_bytes;
             let message = format!(
                 "hard links need more than {limit} bytes of memory, and further ones are listed as files; use --limit hard-link-bytes=N"
@@ -119,27 +128,34 @@ impl Walk<'_> {
             let location = Location::at(self.options.depth, header.entry.offset);
             self.sink.finding(&Finding::new(&code::LIMIT_REACHED, location, message));
         }
-        if role == Role::Link || self.action == MemberAction::Stop {
+
+        if role == LinkRole::Link || self.action == MemberAction::Stop {
             return "link header";
         }
-        (self.action, self.is_open) = (self.sink.entry(&header.entry), true);
+        self.action = self.sink.entry(&header.entry);
+        self.is_member_open = true;
         "member header"
     }
 
     fn end_archive(&mut self) {
-        let (ready, without_content) = (self.links.take_ready(), self.links.finish());
+        let ready = self.links.take_ready();
+        let without_content = self.links.finish();
         self.pass_names(ready, false);
-        self.pass_names(without_content, !self.parser.is_complete() || self.is_over_limit);
+
+        let may_be_lost = !self.parser.is_complete() || self.is_over_limit;
+        self.pass_names(without_content, may_be_lost);
     }
 
-    /// Passes on names that were held back.
+    /// Passes names that were held back to the sink. `may_be_lost` means that their content may have been in a member
+    /// that was not found.
     fn pass_names(&mut self, names: Vec<LinkedName>, may_be_lost: bool) {
         for name in names {
             if self.action == MemberAction::Stop {
                 return;
             }
             let entry = name.entry();
-            (self.action, self.is_open) = (self.sink.entry(&entry), true);
+            self.action = self.sink.entry(&entry);
+            self.is_member_open = true;
             if may_be_lost && !self.is_over_limit {
                 let path = escaped_short(entry.path);
                 let message = format!("the content of {path} is stored with another name, which was not found");
@@ -154,7 +170,7 @@ impl Walk<'_> {
         let offset = self.parser.offset();
         let before_header = self.bytes_before_header(source, bytes);
         let mut missing = before_header.unwrap_or(bytes);
-        let is_read = self.is_open && self.action == MemberAction::Read;
+        let is_read = self.is_member_open && self.action == MemberAction::Read;
         if is_read || self.parser.needs_payload() {
             while missing > 0
                 && let Some(chunk) = source.take(to_usize(missing).min(4 * CHUNK_BYTES))?
@@ -169,6 +185,7 @@ impl Walk<'_> {
         } else {
             self.parser.skip_payload(source.skip(missing)?);
         }
+
         if bytes > 0 {
             self.sink.segment(&Segment { offset, bytes: self.parser.offset().saturating_sub(offset), kind: "payload" });
         }
@@ -178,24 +195,33 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Headers have no checksum, so a damaged size can reach past the end of the input. To salvage, this is the distance to the next header.
+    /// When salvaging, returns the distance to the next header if a payload of `bytes` would reach past the end of the
+    /// input. Headers have no checksum, so the size field may be damaged.
     fn bytes_before_header(&self, source: &dyn Layer, bytes: u64) -> Option<u64> {
-        let all = self.options.salvage.then(|| source.shared_bytes())??;
-        let rest = all.get(to_usize(source.position())..).filter(|rest| to_u64(rest.len()) < bytes)?;
+        if !self.options.salvage {
+            return None;
+        }
+        let input = source.shared_bytes()?;
+        let rest = input.get(to_usize(source.position())..)?;
+        if to_u64(rest.len()) >= bytes {
+            return None;
+        }
         find_header(rest, self.parser.variant()).map(to_u64)
     }
 
     fn end_member(&mut self, is_complete: bool) {
-        let is_open = std::mem::take(&mut self.is_open) && self.action != MemberAction::Stop;
-        if is_open && self.sink.end(is_complete).is_break() {
+        let was_open = std::mem::take(&mut self.is_member_open);
+        if was_open && self.action != MemberAction::Stop && self.sink.end(is_complete).is_break() {
             self.action = MemberAction::Stop;
         }
     }
 
     fn report_anomalies(&mut self) {
         for anomaly in self.parser.drain_anomalies() {
-            let location = Location::at(self.options.depth, anomaly.offset);
-            let location = anomaly.path.iter().fold(location, |location, path| location.of_entry(path));
+            let mut location = Location::at(self.options.depth, anomaly.offset);
+            if let Some(path) = &anomaly.path {
+                location = location.of_entry(path);
+            }
             self.sink.finding(&Finding::new(anomaly.code, location, anomaly.message).with_severity(anomaly.severity));
         }
     }

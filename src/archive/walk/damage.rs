@@ -1,4 +1,4 @@
-//! Explains damage where the walk meets it: why sync was lost, and what the trailing data is.
+//! Examines the bytes around damage in a tar, to explain why a header is missing or what the trailing data is.
 
 use std::io;
 
@@ -12,7 +12,7 @@ use crate::tar::{AnomalyKind, Frame, Parser, RawHeader};
 /// A frame that no intact archive has.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DamagedFrame {
-    /// Bytes that are no header, where one should be.
+    /// Bytes that are not a header, at an offset where a header should be.
     LostSync,
     /// Data after the end-of-archive marker.
     Trailer { bytes: usize },
@@ -28,17 +28,29 @@ impl DamagedFrame {
     }
 }
 
-/// What the bytes around damage reveal about its cause.
+/// The result of examining the data after the end-of-archive marker.
+#[derive(Default, PartialEq, Eq)]
+enum TrailingData {
+    /// Only zeros have been seen so far.
+    #[default]
+    NotSeen,
+    /// The data is log text, and this is its first line in quotes.
+    LogText(String),
+    Other,
+}
+
+/// The clues to the cause of damage that the walk has collected.
 #[derive(Default)]
 pub(super) struct DamageContext {
+    /// The diagnosis of the most recent invalid header.
     lost: MissingHeader,
     lost_sync_count: u32,
-    /// Set once the trailing data was examined: its first line if it is log text.
-    trailer: Option<Option<String>>,
+    trailer: TrailingData,
     index: PixzIndex,
 }
 
-/// Places of lost sync that are examined: each costs a window, and further findings of a code are only counted.
+/// The maximum number of invalid headers that are examined. Each costs a search through [`DIAGNOSIS_BYTES`], and
+/// further findings with the same code are only counted anyway.
 const MAX_EXAMINED: u32 = 100;
 
 /// Bytes of trailing data that are examined.
@@ -57,51 +69,63 @@ impl DamageContext {
                 let window = window.get(..DIAGNOSIS_BYTES).unwrap_or(window);
                 self.lost = diagnose_missing_header(window, parser.is_previous_intact(), &RawHeader::is_header);
             }
-            DamagedFrame::Trailer { bytes } => {
-                let trailer = source.peek(bytes)?;
-                let trailer = trailer.get(..bytes).unwrap_or(trailer);
-                let zeros = if self.trailer.is_none() { leading_zeros(trailer) } else { 0 };
-                let data = trailer.get(zeros..).unwrap_or_default();
-                self.index.update(data);
-                if self.trailer.is_none() && !data.is_empty() {
-                    let window = source.peek(zeros + TRAILER_BYTES)?;
-                    let text = window.get(zeros..).unwrap_or_default();
-                    self.trailer = Some(quoted_log_line(text.get(..TRAILER_BYTES).unwrap_or(text)));
-                }
-            }
-            _ => {}
+            DamagedFrame::LostSync => {}
+            DamagedFrame::Trailer { bytes } => self.examine_trailer(bytes, source)?,
         }
         Ok(())
     }
 
-    /// What to add to the message of an anomaly in a tar at `depth`.
+    fn examine_trailer(&mut self, bytes: usize, source: &mut dyn Source) -> io::Result<()> {
+        let trailer = source.peek(bytes)?;
+        let trailer = trailer.get(..bytes).unwrap_or(trailer);
+        let is_before_data = self.trailer == TrailingData::NotSeen;
+        let zeros = if is_before_data { leading_zeros(trailer) } else { 0 };
+        let data = trailer.get(zeros..).unwrap_or_default();
+        self.index.update(data);
+
+        if is_before_data && !data.is_empty() {
+            let window = source.peek(zeros + TRAILER_BYTES)?;
+            let text = window.get(zeros..).unwrap_or_default();
+            self.trailer = match quoted_log_line(text.get(..TRAILER_BYTES).unwrap_or(text)) {
+                Some(line) => TrailingData::LogText(line),
+                None => TrailingData::Other,
+            };
+        }
+        Ok(())
+    }
+
+    /// Returns the text to append to the message of an anomaly in a tar at `depth`. It may be empty.
     pub(super) fn details(&self, kind: &AnomalyKind, depth: Depth) -> String {
         match (kind, self.lost.misaligned_header, &self.trailer) {
             (AnomalyKind::InvalidHeader { .. }, Some(bytes), _) => {
                 let cause = match depth {
                     Depth(0) => "bytes were inserted before it, such as error output (`2>&1`), or removed",
-                    // Most decoders go on after changed bytes, and write more or fewer than there were.
+                    // Most decoders continue after corrupted input, and then produce more or fewer bytes than the
+                    // original had.
                     _ => "the layer around the tar is damaged, or bytes were inserted before it or removed",
                 };
                 format!("; the next member header follows {bytes} bytes later, off a block boundary: {cause}")
             }
-            (AnomalyKind::TrailingData { .. }, _, Some(Some(line))) => {
+            (AnomalyKind::TrailingData { .. }, _, TrailingData::LogText(line)) => {
                 format!("; it is log text, starting with {line}")
             }
             _ => String::new(),
         }
     }
 
-    /// The finding in place of an anomaly that turned out to be harmless.
+    /// Returns the finding that replaces an anomaly if it has turned out to be harmless.
     pub(super) fn harmless(&self, kind: &AnomalyKind, location: &Location) -> Option<Finding> {
         let AnomalyKind::TrailingData { bytes } = kind else { return None };
         let message = format!("pixz index of {bytes} bytes after the end-of-archive marker");
         self.index.is_complete().then(|| Finding::new(&code::TAR_INDEX, location.clone(), message))
     }
 
-    /// The cause of an anomaly as a finding of its own, where the bytes reveal it.
+    /// Returns a separate finding for the cause of an anomaly, if the bytes have revealed it.
     pub(super) fn cause(&self, kind: &AnomalyKind, location: &Location) -> Option<Finding> {
-        let cause = self.lost.cause.as_ref().filter(|_| matches!(kind, AnomalyKind::InvalidHeader { .. }))?;
+        if !matches!(kind, AnomalyKind::InvalidHeader { .. }) {
+            return None;
+        }
+        let cause = self.lost.cause.as_ref()?;
         Some(Finding::new(cause.code, location.clone(), cause.message.clone()))
     }
 }

@@ -1,4 +1,4 @@
-//! Reads a single file that is no archive, such as a snapshot of etcd, like an archive with one member.
+//! Presents a backup that is a single file, such as an etcd snapshot, as an archive with one member.
 
 use std::io;
 
@@ -14,15 +14,27 @@ use crate::tar::{ByteCounts, EndMarker};
 /// The SHA-256 at the end of a snapshot of etcd.
 const DIGEST_BYTES: u64 = 32;
 
-/// Bytes read beyond the size that a snapshot states. The file of a running etcd is longer by up to 16 MiB.
+/// The maximum number of bytes that are read beyond the size that a snapshot states. The file of a running etcd exceeds
+/// that size by up to 16 MiB.
 const MAX_EXCESS_BYTES: u64 = 64 << 20;
 
-/// SQL dumps up to this size are read ahead to know it. The size of a larger one is known only at its end.
+/// SQL dumps up to this size are read ahead to determine their size. The size of a larger dump is only known at its
+/// end.
 const MAX_SIZED_DUMP_BYTES: usize = 256 << 10;
 
+/// The size of a single file, as far as it is known before the file is read.
+struct ExpectedSize {
+    /// The size of the member, which may be [`UNKNOWN_SIZE`].
+    size: u64,
+    /// Content beyond this many bytes is skipped.
+    max_bytes: Option<u64>,
+}
+
 impl SingleFile {
-    /// The path of the member: for etcd, the name in its manual. An archive with a `dump.sql` has other files, which the rules for a
-    /// single dump do not judge.
+    /// Returns the path that the member gets. For etcd, it is the name that the etcd manual uses.
+    ///
+    /// An SQL dump is not called `dump.sql`, because real archives use that name. They contain other files as well, and
+    /// the rules for a single dump must not apply to them.
     fn path(self) -> &'static [u8] {
         match self {
             Self::EtcdSnapshot => b"snapshot.db",
@@ -32,22 +44,20 @@ impl SingleFile {
         }
     }
 
-    /// The size of the content, and the number of bytes that are read at most.
-    fn size(self, source: &mut dyn Source) -> io::Result<(u64, u64)> {
-        match self {
-            // The size of a stream is known only at its end, but the digest must be computed without the last bytes.
-            Self::EtcdSnapshot => {
-                let size = stated_size(source.peek(64)?);
-                Ok((size, size.saturating_add(MAX_EXCESS_BYTES)))
-            }
+    fn expected_size(self, source: &mut dyn Source) -> io::Result<ExpectedSize> {
+        let size = match self {
+            // The digest at the end of a snapshot covers everything before it, so the size must be known in advance. A
+            // stream does not tell its size, so it is taken from the header.
+            Self::EtcdSnapshot => etcd_snapshot_size(source.peek(64)?),
             Self::SqlDump => {
-                let known = source.peek(MAX_SIZED_DUMP_BYTES + 1)?.len();
-                let size = if known > MAX_SIZED_DUMP_BYTES { UNKNOWN_SIZE } else { known as u64 };
-                Ok((size, u64::MAX))
+                let available = source.peek(MAX_SIZED_DUMP_BYTES + 1)?.len();
+                if available > MAX_SIZED_DUMP_BYTES { UNKNOWN_SIZE } else { available as u64 }
             }
-            Self::PostgresDump => Ok((UNKNOWN_SIZE, u64::MAX)),
-            Self::Sqlite => Ok((sqlite_size(source.peek(100)?).unwrap_or(UNKNOWN_SIZE), u64::MAX)),
-        }
+            Self::PostgresDump => UNKNOWN_SIZE,
+            Self::Sqlite => sqlite_size(source.peek(100)?).unwrap_or(UNKNOWN_SIZE),
+        };
+        let max_bytes = (self == Self::EtcdSnapshot).then_some(size.saturating_add(MAX_EXCESS_BYTES));
+        Ok(ExpectedSize { size, max_bytes })
     }
 }
 
@@ -57,12 +67,13 @@ impl SingleFile {
 /// The source could not be read.
 pub fn walk_file(source: &mut dyn Source, file: SingleFile, sink: &mut dyn Sink) -> io::Result<WalkSummary> {
     let start = source.position();
-    let (size, max_bytes) = file.size(source)?;
+    let ExpectedSize { size, max_bytes } = file.expected_size(source)?;
     let entry = Entry { size, stored_size: size, mode: 0o600, ..Entry::new(file.path(), EntryKind::File) };
+
     let mut action = sink.entry(&entry);
     while action != MemberAction::Stop {
-        let is_skipped = action == MemberAction::Skip || source.position().saturating_sub(start) >= max_bytes;
-        if is_skipped {
+        let read_bytes = source.position().saturating_sub(start);
+        if action == MemberAction::Skip || max_bytes.is_some_and(|max_bytes| read_bytes >= max_bytes) {
             source.skip(u64::MAX)?;
             break;
         }
@@ -71,6 +82,7 @@ pub fn walk_file(source: &mut dyn Source, file: SingleFile, sink: &mut dyn Sink)
             action = MemberAction::Stop;
         }
     }
+
     let payload_bytes = source.position().saturating_sub(start);
     sink.segment(&Segment { offset: 0, bytes: payload_bytes, kind: "payload" });
     let is_stopped = action == MemberAction::Stop || sink.end(true).is_break();
@@ -83,20 +95,36 @@ pub fn walk_file(source: &mut dyn Source, file: SingleFile, sink: &mut dyn Sink)
     })
 }
 
-/// The size of a snapshot by its first meta page: the pages up to the high-water mark, and the digest. etcd writes no others.
-fn stated_size(head: &[u8]) -> u64 {
-    let (page_bytes, pages) = (le_u32(head, 24), le_u64(head, 56));
+/// Computes the size of an etcd snapshot from its first bbolt meta page. A snapshot consists of the pages up to the
+/// high-water mark, followed by the digest.
+fn etcd_snapshot_size(head: &[u8]) -> u64 {
+    const PAGE_SIZE_OFFSET: usize = 24;
+    const HIGH_WATER_MARK_OFFSET: usize = 56;
+
+    let page_bytes = le_u32(head, PAGE_SIZE_OFFSET);
+    let pages = le_u64(head, HIGH_WATER_MARK_OFFSET);
     pages.saturating_mul(page_bytes.into()).saturating_add(DIGEST_BYTES)
 }
 
-/// The size of an SQLite database by its header. `None` if SQLite before 3.7 wrote last, which did not update the number of pages.
+/// Computes the size of an SQLite database from its header. Returns `None` if the last writer was older than SQLite
+/// 3.7, because those versions did not update the page count.
 fn sqlite_size(head: &[u8]) -> Option<u64> {
+    const PAGE_SIZE_OFFSET: usize = 16;
+    const CHANGE_COUNTER_OFFSET: usize = 24;
+    const PAGE_COUNT_OFFSET: usize = 28;
+    const VERSION_VALID_FOR_OFFSET: usize = 92;
+
     let number = |offset: usize| bytes_at(head, offset).map(u32::from_be_bytes);
-    let is_counted = number(24)? == number(92)?;
-    // 1 stands for 65536, which does not fit.
-    let page_bytes = match number(16)? >> 16 {
+    let is_page_count_valid = number(CHANGE_COUNTER_OFFSET)? == number(VERSION_VALID_FOR_OFFSET)?;
+    if !is_page_count_valid {
+        return None;
+    }
+
+    let page_bytes = match u16::from_be_bytes(bytes_at(head, PAGE_SIZE_OFFSET)?) {
+        // 1 stands for 65,536, which does not fit into the field.
         1 => 1 << 16,
         bytes => u64::from(bytes),
     };
-    Some(u64::from(number(28)?).saturating_mul(page_bytes)).filter(|size| is_counted && *size > 0)
+    let size = u64::from(number(PAGE_COUNT_OFFSET)?).saturating_mul(page_bytes);
+    (size > 0).then_some(size)
 }

@@ -1,6 +1,8 @@
-//! Walks the members of a tar or cpio stream and passes them to a [`Sink`], in one loop for each that every command shares.
+//! Reads the members of a tar or cpio stream and passes them to a [`Sink`]. There is one loop for each format, and all
+//! commands share it.
 //!
-//! All sinks see the same events in the same order, however the input is cut into chunks and however many threads work.
+//! A sink sees the same events in the same order, regardless of how the input is split into chunks and of the number of
+//! threads.
 
 mod compressed_rest;
 mod cpio_walk;

@@ -13,12 +13,12 @@ const OFFSET_BYTES: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// In the magic, after this many bytes.
+    /// This many bytes of the magic have been read.
     Magic(usize),
     Path {
         is_empty: bool,
     },
-    /// In an offset, after `read` bytes. The last offset follows an empty path.
+    /// `read` bytes of an offset have been read. The last offset follows an empty path.
     Offset {
         read: usize,
         is_last: bool,

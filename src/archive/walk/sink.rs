@@ -5,57 +5,59 @@ use std::ops::ControlFlow;
 use veritar_core::{Entry, Finding};
 use veritar_io::{Chunk, zeros};
 
-/// What the walk does with a member's content.
+/// Tells the walk what to do with a member's content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MemberAction {
     /// Ends the walk before this content.
     Stop,
-    /// Skips the content: no copy and, in a mapped file, no disk access.
+    /// Skips the content. Nothing is copied, and a mapped file is not read from disk.
     Skip,
     /// Passes the content to [`Sink::data`].
     Read,
 }
 
-/// Receives the members of an archive in their order: for each one `entry`, then `data` and `hole` any number of times, then
-/// `end`. `ControlFlow::Break` ends the walk at once, and the rest of the archive is not read.
+/// Receives the members of an archive in order.
+///
+/// For each member, the walk calls `entry`, then `data` and `hole` any number of times, and then `end`. If a method
+/// returns `ControlFlow::Break`, the walk ends at once and the rest of the archive is not read.
 pub trait Sink {
-    /// Receives the type in the header of a tar member, just before its entry.
+    /// Receives the typeflag of a tar member, just before [`Self::entry`].
     fn tar_type(&mut self, _tar_type: u8) {}
 
-    /// A member begins.
+    /// Receives the metadata of the next member, and decides what happens to its content.
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction;
 
-    /// The next piece of the member's content, after `entry` returned [`MemberAction::Read`]. Chunk offsets count from the
-    /// start of the tar stream.
+    /// Receives the next piece of the member's content, after `entry` returned [`MemberAction::Read`]. Chunk offsets
+    /// count from the start of the tar stream.
     fn data(&mut self, _chunk: &Chunk) -> ControlFlow<()> {
         ControlFlow::Continue(())
     }
 
-    /// A hole of a sparse member: `bytes` zeros that the archive does not store. By default they are passed to `data`, with
-    /// offset 0.
+    /// Receives a hole of a sparse member, which consists of `bytes` zeros that the archive does not store. By default,
+    /// the zeros are passed to `data` with offset 0.
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
         zeros(bytes).try_for_each(|bytes| self.data(&Chunk { offset: 0, bytes }))
     }
 
-    /// Called in place of [`Self::hole`] for a hole that is too large to hash or write. Returns whether the sink accepts that;
-    /// otherwise the limit counts as reached.
+    /// Called in place of [`Self::hole`] for a hole that is too large to hash or write. Returns whether the sink can do
+    /// without the hole. If it cannot, the walk reports that the `hole-bytes` limit was reached.
     fn skip_hole(&mut self) -> bool {
         false
     }
 
-    /// The member ends. `is_complete` is false where content is missing.
+    /// Called at the end of the member. `is_complete` is false if content is missing.
     fn end(&mut self, _is_complete: bool) -> ControlFlow<()> {
         ControlFlow::Continue(())
     }
 
-    /// A finding about the archive; between `entry` and `end` it is about that member.
+    /// Receives a finding about the archive. A finding between `entry` and `end` is about the current member.
     fn finding(&mut self, _finding: &Finding) {}
 
-    /// A raw segment of the archive, in the order of its bytes.
+    /// Receives each raw segment of the archive, in the order of their offsets.
     fn segment(&mut self, _segment: &Segment) {}
 }
 
-/// Skips all members, for those who only want the findings.
+/// A sink that skips all members, for callers that need no content.
 pub struct NoContent;
 
 impl Sink for NoContent {
@@ -71,6 +73,6 @@ pub struct Segment {
     pub offset: u64,
     /// Length in bytes; 0 for a hole, which is not stored.
     pub bytes: u64,
-    /// Its kind, in the terms of the format.
+    /// The kind of the segment, such as `member header` or `padding`.
     pub kind: &'static str,
 }

@@ -1,5 +1,7 @@
-//! The loop over a tar stream: reads bytes from the source, asks the parser what they are, and calls the sink. It is the hot
-//! path of the whole program: payload goes from source to sink without a copy, and skipped payload is never read.
+//! The loop that reads a tar. It takes bytes from the source, asks the parser what they are, and calls the sink.
+//!
+//! This is the hot path of the whole program. Payload goes from the source to the sink without a copy, and skipped
+//! payload is never read.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -15,17 +17,19 @@ use crate::tar::{
     Step,
 };
 
-/// Bytes of payload passed on at a time. In a mapped file a call costs more than the bytes.
+/// The maximum payload that is passed to the sink in one call. The pieces are large because, for a mapped file, the
+/// calls cost more than the bytes.
 const DATA_BYTES: usize = 4 * CHUNK_BYTES;
 
-/// Bytes after a payload that are fetched into the cache: padding and a header. Between small members of a mapped file, waiting
-/// for memory takes longer than everything else.
+/// The number of bytes after a payload that are prefetched into the CPU cache, to cover the padding and the next
+/// header. With small members in a mapped file, waiting for memory takes longer than everything else.
 const NEXT_HEADER_BYTES: usize = 1024;
 
-/// Bytes stepped over before the source is told how far the reader is.
+/// The number of bytes that the walk parses before it advances the source.
 const BATCH_BYTES: usize = DATA_BYTES;
 
-/// Members up to this size leave hardly a page of the archive untouched, even where all payload is skipped.
+/// If members are at most this large on average, the walk touches nearly every page of the archive even if it skips all
+/// payload. It is then worth prefetching the pages.
 const SMALL_MEMBER_BYTES: u64 = 16 << 10;
 
 /// The result of a walk over a tar stream.
@@ -39,16 +43,16 @@ pub struct WalkSummary {
     pub is_complete: bool,
     /// Whether the sink ended the walk early.
     pub is_stopped: bool,
-    /// `Tar`, or `File` for a single file that is read like an archive with one member.
+    /// `Tar`, `Cpio`, or `File` for a single file that is read like an archive with one member.
     pub format: Format,
 }
 
-/// How to walk a tar stream.
+/// The options of a walk.
 #[derive(Debug, Clone, Copy)]
 pub struct WalkOptions<'a> {
     /// Bounds on what the archive may demand.
     pub limits: &'a Limits,
-    /// The depth of the tar inside its wrappers, for the location of findings.
+    /// The number of layers around the archive. It is used in the locations of findings.
     pub depth: Depth,
     /// Whether to search for members after damage, at any byte.
     pub salvage: bool,
@@ -63,7 +67,8 @@ pub fn walk_tar(source: &mut dyn Source, options: WalkOptions<'_>, sink: &mut dy
     walk_with(if options.salvage { parser.salvaging() } else { parser }, source, options, sink)
 }
 
-/// The same for a damaged tar in memory. Looking ahead in it finds more members.
+/// Like [`walk_tar`], but for a damaged tar that is completely in memory. The parser can then look ahead, and finds
+/// more members.
 ///
 /// # Errors
 /// The source could not be read.
@@ -75,7 +80,7 @@ pub fn walk_salvaged_tar(
     walk_with(Parser::new(options.limits).salvaging_whole_input(), source, options, sink)
 }
 
-/// The same for a tar without a regular end. See [`Parser::with_open_end`].
+/// Like [`walk_tar`], but for a tar without a regular end. See [`Parser::with_open_end`].
 ///
 /// # Errors
 /// The source could not be read.
@@ -104,6 +109,7 @@ fn walk_with(
         dumpdir: None,
         damage: DamageContext::default(),
     };
+
     let mut needed = BLOCK_BYTES;
     loop {
         let input = source.peek(needed)?;
@@ -111,10 +117,12 @@ fn walk_with(
         let members = parser.byte_counts().members;
         let (consumed, next) = walk.step_through(input, is_end, &mut parser, options.limits, sink);
         source.skip(consumed as u64)?;
+
         let new_members = parser.byte_counts().members - members;
         if consumed >= BATCH_BYTES && new_members.saturating_mul(SMALL_MEMBER_BYTES) >= consumed as u64 {
             source.prefetch_pages();
         }
+
         needed = BLOCK_BYTES;
         match next {
             Next::Peek(bytes) => needed = bytes,
@@ -137,7 +145,7 @@ fn walk_with(
     }
 }
 
-/// What the walk needs from the source next.
+/// The next thing that the walk needs from the source.
 enum Next {
     /// At least this many contiguous bytes.
     Peek(usize),
@@ -149,7 +157,7 @@ enum Next {
     End,
 }
 
-/// State between frames.
+/// The state of the walk between frames.
 struct Walk {
     depth: Depth,
     /// Path of the current member.
@@ -162,14 +170,16 @@ struct Walk {
     hole_bytes: u64,
     /// Whether a hole of the current member was dropped because of the limit.
     is_hole_dropped: bool,
-    /// The directory listing of an incremental backup, while it is read.
+    /// The offset of the current member and its directory listing, while a `D` member of an incremental backup is read.
     dumpdir: Option<(u64, Dumpdir)>,
     damage: DamageContext,
 }
 
 impl Walk {
-    /// Steps through `input` until the source is needed, and returns the number of bytes consumed. Small members lie close
-    /// together: one call to the source for each of their parts would cost as much as reading them.
+    /// Parses `input` until the source is needed again. Returns the number of bytes consumed, and what is needed next.
+    ///
+    /// Many small members fit into one `input`. Calling the source for each of their frames would cost as much as
+    /// parsing them.
     fn step_through(
         &mut self,
         input: &[u8],
@@ -195,9 +205,9 @@ impl Walk {
                 Step::Frame { frame: Frame::Payload(bytes), .. } => {
                     self.report_anomalies(parser, sink);
                     let is_skipped = self.action == MemberAction::Skip && self.dumpdir.is_none();
-                    let Some(buffered) = usize::try_from(bytes).ok().filter(|bytes| is_skipped && *bytes <= rest.len())
-                    else {
-                        return (consumed, Next::Payload(bytes));
+                    let buffered = match usize::try_from(bytes) {
+                        Ok(length) if is_skipped && length <= rest.len() => length,
+                        _ => return (consumed, Next::Payload(bytes)),
                     };
                     parser.advance(bytes);
                     sink.segment(&Segment { offset, bytes, kind: "payload" });
@@ -249,7 +259,8 @@ impl Walk {
         self.apply(flow);
     }
 
-    /// Passes a hole on, up to the limit: zeros cost nothing to store and much to hash.
+    /// Passes a hole to the sink, unless that would exceed the limit. Holes are limited because they cost nothing to
+    /// store, but take long to hash.
     fn hole(&mut self, bytes: u64, offset: u64, limits: &Limits, sink: &mut dyn Sink) {
         if self.action != MemberAction::Read || self.is_hole_dropped {
             return;
@@ -326,11 +337,13 @@ impl Walk {
         if let Some(note) = self.damage.harmless(&anomaly.kind, &location) {
             return sink.finding(&note);
         }
+
         let mut message = anomaly.kind.to_string();
         if matches!(anomaly.kind, AnomalyKind::InvalidHeader { .. }) && !self.path.is_empty() {
             message = format!("{message}; the previous member is {}", escaped(&self.path));
         }
         message += &self.damage.details(&anomaly.kind, self.depth);
+
         if matches!(anomaly.kind, AnomalyKind::TrailingData { .. }) && !self.has_members {
             let message = format!(
                 "the data starts with {} zeros, which read as an empty archive; they have probably replaced its start",
@@ -338,7 +351,8 @@ impl Walk {
             );
             sink.finding(&Finding::new(&code::MANGLED_ZEROS, Location::at(self.depth, 0), message));
         }
-        // The cause comes first: it explains the anomaly.
+
+        // The cause is reported first, because it explains the anomaly.
         if let Some(cause) = self.damage.cause(&anomaly.kind, &location) {
             sink.finding(&cause);
         }
@@ -346,7 +360,8 @@ impl Walk {
     }
 }
 
-/// What follows the payload of the header that `input` may start with: padding and the next header.
+/// Returns the bytes after the payload of the header at the start of `input`, which are the padding and the next
+/// header. The header is not validated, because the result is only used for prefetching.
 fn after_payload(input: &[u8]) -> &[u8] {
     let size = RawHeader::first(input).and_then(|header| header.size().ok()?.unsigned());
     let payload = size.and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(usize::MAX);

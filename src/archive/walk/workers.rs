@@ -1,4 +1,4 @@
-//! A pool of threads for work beside the walk, with a bound on the memory that queued work holds.
+//! A pool of threads that work in parallel to the walk, with a bound on the memory that queued jobs hold.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,20 +8,20 @@ use std::thread::JoinHandle;
 /// Bytes that queued jobs may hold for each worker: enough for the job it runs and the next one.
 const QUEUED_BYTES: usize = 4 << 20;
 
-/// A pool of workers that sleep while idle. A pool that spins while idle takes a tenth of the processor from the threads
-/// that decrypt and decompress.
+/// A pool of workers that sleep while idle. A pool that spins while idle takes a tenth of the processor from the
+/// threads that decrypt and decompress.
 #[derive(Clone)]
 pub struct WorkerPool {
     threads: Arc<Threads>,
     budget: MemoryBudget,
 }
 
-type Job = Box<dyn FnOnce() + Send>;
+type QueuedJob = Box<dyn FnOnce() + Send>;
 
 /// The threads, joined when the last handle to the pool is dropped.
 struct Threads {
     queue: Arc<JobQueue>,
-    /// Started when there are more jobs than idle threads: a small archive needs none.
+    /// A thread is only started when there are more jobs than idle threads, so a small archive needs none.
     handles: Mutex<Vec<JoinHandle<()>>>,
     max: usize,
 }
@@ -34,18 +34,23 @@ struct JobQueue {
 
 #[derive(Default)]
 struct QueueState {
-    jobs: VecDeque<Job>,
+    jobs: VecDeque<QueuedJob>,
     idle_threads: usize,
     is_closed: bool,
 }
 
 impl WorkerPool {
-    /// A pool of up to `threads` workers; `None` for one thread or fewer, when the caller does the work itself.
+    /// Creates a pool of up to `threads` workers. Returns `None` for one thread or fewer, in which case the caller does
+    /// the work itself.
     #[must_use]
     pub fn new(threads: usize) -> Option<Self> {
-        let pool = || Threads { queue: Arc::default(), handles: Mutex::default(), max: threads };
-        let budget = || MemoryBudget::new(threads.saturating_mul(QUEUED_BYTES));
-        (threads > 1).then(|| Self { threads: Arc::new(pool()), budget: budget() })
+        if threads <= 1 {
+            return None;
+        }
+        Some(Self {
+            threads: Arc::new(Threads { queue: Arc::default(), handles: Mutex::default(), max: threads }),
+            budget: MemoryBudget::new(threads.saturating_mul(QUEUED_BYTES)),
+        })
     }
 
     /// The bound on the memory of queued jobs.
@@ -63,7 +68,7 @@ impl WorkerPool {
         drop(queue);
         self.threads.queue.changed.notify_one();
         if is_thread_missing && !self.threads.start(&self.budget) {
-            // Without any thread, the caller does the work.
+            // No thread could be started, so the caller does the work.
             while let Some(job) = self.threads.queue.lock().jobs.pop_front() {
                 run(job, &self.budget);
             }
@@ -72,21 +77,24 @@ impl WorkerPool {
 }
 
 impl Threads {
-    /// Starts another thread, if there may be more. False if none is running: the system may allow fewer than asked for.
+    /// Starts another thread unless the maximum has been reached. Returns whether any thread is running, because the
+    /// system may refuse to create threads.
     fn start(&self, budget: &MemoryBudget) -> bool {
         let mut handles = self.handles.lock().unwrap_or_else(PoisonError::into_inner);
         if handles.len() < self.max {
             let (queue, budget) = (Arc::clone(&self.queue), budget.clone());
             let name = format!("hash-{}", handles.len());
-            handles.extend(std::thread::Builder::new().name(name).spawn(move || queue.run_jobs(&budget)));
+            if let Ok(handle) = std::thread::Builder::new().name(name).spawn(move || queue.run_jobs(&budget)) {
+                handles.push(handle);
+            }
         }
         !handles.is_empty()
     }
 }
 
-fn run(job: Job, budget: &MemoryBudget) {
+fn run(job: QueuedJob, budget: &MemoryBudget) {
     if catch_unwind(AssertUnwindSafe(job)).is_err() {
-        // The job never returned its memory: without this the walk would wait for it for ever.
+        // The job has not refunded its memory, so the walk would otherwise wait for that memory forever.
         budget.lift();
     }
 }
@@ -121,7 +129,7 @@ impl Drop for Threads {
         self.queue.changed.notify_all();
         let current = std::thread::current().id();
         for handle in self.handles.get_mut().unwrap_or_else(PoisonError::into_inner).drain(..) {
-            // A job may hold the last handle to the pool: a worker cannot join itself.
+            // A job may hold the last handle to the pool. This code then runs on a worker, which cannot join itself.
             if handle.thread().id() != current {
                 let _ = handle.join();
             }
@@ -129,20 +137,22 @@ impl Drop for Threads {
     }
 }
 
-/// A bound on bytes in memory, shared by those who queue them and those who free them.
+/// A bound on the bytes in memory, shared by the thread that queues data and the workers that free it.
 #[derive(Clone)]
-pub struct MemoryBudget(Arc<Budget>);
+pub struct MemoryBudget(Arc<SharedBudget>);
 
-struct Budget {
-    used: Mutex<Used>,
+struct SharedBudget {
+    used: Mutex<MemoryUsage>,
     freed: Condvar,
     limit: usize,
 }
 
 #[derive(Default)]
-struct Used {
+struct MemoryUsage {
     bytes: usize,
+    /// Whether a thread is waiting in [`MemoryBudget::spend`].
     is_awaited: bool,
+    /// Whether the limit no longer applies, because a job has panicked.
     is_lifted: bool,
 }
 
@@ -150,11 +160,13 @@ impl MemoryBudget {
     /// A budget of `bytes`.
     #[must_use]
     pub fn new(bytes: usize) -> Self {
-        Self(Arc::new(Budget { used: Mutex::default(), freed: Condvar::new(), limit: bytes }))
+        Self(Arc::new(SharedBudget { used: Mutex::default(), freed: Condvar::new(), limit: bytes }))
     }
 
-    /// Takes `bytes`. If they do not fit, waits until half of the budget is free or all of it: waking up for each piece
-    /// costs more than the piece.
+    /// Takes `bytes` from the budget.
+    ///
+    /// If they do not fit, this waits until they fit into half of the budget, or until nothing is in use. Waking up for
+    /// each refund would cost more than the work that it allows.
     pub fn spend(&self, bytes: usize) {
         let mut used = self.0.lock();
         if used.exceeds(bytes, self.0.limit) {
@@ -166,7 +178,7 @@ impl MemoryBudget {
         used.bytes = used.bytes.saturating_add(bytes);
     }
 
-    /// Returns `bytes`.
+    /// Gives `bytes` back to the budget.
     pub fn refund(&self, bytes: usize) {
         let mut used = self.0.lock();
         used.bytes = used.bytes.saturating_sub(bytes);
@@ -184,14 +196,16 @@ impl MemoryBudget {
     }
 }
 
-impl Used {
+impl MemoryUsage {
+    /// Whether `more` bytes would exceed `limit`. If nothing is in use, any size is allowed, so that a large request
+    /// cannot wait forever.
     fn exceeds(&self, more: usize, limit: usize) -> bool {
         !self.is_lifted && self.bytes > 0 && self.bytes.saturating_add(more) > limit
     }
 }
 
-impl Budget {
-    fn lock(&self) -> MutexGuard<'_, Used> {
+impl SharedBudget {
+    fn lock(&self) -> MutexGuard<'_, MemoryUsage> {
         self.used.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,4 +1,4 @@
-//! The algorithms of checksum files.
+//! The hash algorithms that checksum files use, with their names and digest lengths.
 
 /// An algorithm that checksum files use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,7 +24,7 @@ impl ChecksumAlgorithm {
     pub const ALL: [Self; 7] =
         [Self::Crc32c, Self::Md5, Self::Sha1, Self::Sha224, Self::Sha256, Self::Sha384, Self::Sha512];
 
-    /// Its name in messages.
+    /// Returns the name that messages use.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Crc32c => "CRC-32C",
@@ -37,7 +37,7 @@ impl ChecksumAlgorithm {
         }
     }
 
-    /// Length of a digest.
+    /// Returns the length of a digest in bytes.
     pub fn digest_bytes(self) -> usize {
         match self {
             Self::Crc32c => 4,
@@ -55,6 +55,7 @@ impl ChecksumAlgorithm {
         let plain: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
         let plain = plain.to_ascii_lowercase();
         let plain = plain.strip_suffix("digest").unwrap_or(&plain);
+        // `sha2256`, which was `SHA2-256`, becomes `256`. `sha256` and `sha224` keep their prefix.
         let plain = plain.strip_prefix("sha2").filter(|bits| bits.len() == 3).unwrap_or(plain);
         match plain {
             "crc32c" => Some(Self::Crc32c),
@@ -68,8 +69,9 @@ impl ChecksumAlgorithm {
         }
     }
 
-    /// The algorithm of a line without a name: the length of the digest tells it.
+    /// Infers the algorithm from the length of a digest, for lines that do not name it. CRC-32C is never inferred.
     pub(crate) fn from_length(digest: &[u8]) -> Option<Self> {
-        Self::ALL.into_iter().skip(1).find(|algorithm| algorithm.digest_bytes() == digest.len())
+        let mut candidates = Self::ALL.into_iter().filter(|algorithm| *algorithm != Self::Crc32c);
+        candidates.find(|algorithm| algorithm.digest_bytes() == digest.len())
     }
 }

@@ -1,10 +1,18 @@
-//! The lines of checksum files, as programs on all systems write them.
+//! Parses the lines of checksum files, in the notations of Unix and Windows programs.
 //!
 //! ```text
-//! DIGEST  name       DIGEST *name       \DIGEST  name with \\ and \n       DIGEST       sha256sum, md5sum, shasum, dpkg, BagIt
-//! SHA256 (name) = DIGEST                SHA256(name)= DIGEST                            sha256sum --tag, BSD, openssl dgst
-//! SHA256    DIGEST    C:\name           "SHA256","DIGEST","C:\name"                     Get-FileHash, and with Export-Csv
-//! Algorithm : SHA256  ⏎  Hash : DIGEST  ⏎  Path : C:\name                               Get-FileHash | Format-List
+//! DIGEST  name                          sha256sum, md5sum, shasum, dpkg, BagIt
+//! DIGEST *name                          the same programs in binary mode
+//! \DIGEST  name with \\ and \n          the same programs, for a name that needs escapes
+//! DIGEST                                a file that contains only a digest
+//! SHA256 (name) = DIGEST                sha256sum --tag, BSD
+//! SHA256(name)= DIGEST                  openssl dgst
+//! SHA256    DIGEST    C:\name           Get-FileHash
+//! "SHA256","DIGEST","C:\name"           Get-FileHash | Export-Csv
+//!
+//! Algorithm : SHA256                    Get-FileHash | Format-List
+//! Hash      : DIGEST
+//! Path      : C:\name
 //! ```
 
 use std::borrow::Cow;
@@ -12,35 +20,36 @@ use std::borrow::Cow;
 use crate::checksum::ChecksumAlgorithm;
 use crate::text::{bytes_from_hex, composed};
 
-/// What a line says.
+/// The result of parsing one line.
 #[derive(Debug, PartialEq, Eq)]
 pub enum ChecksumLine {
-    /// Nothing, a comment, a heading, or a part of an entry that continues on the next line.
+    /// The line lists no file. It is empty, a comment, a heading, or part of an entry that continues on the next line.
     Blank,
     /// A file with its digest.
     File(ListedFile),
-    /// The line has another format.
+    /// The line is not in any known notation.
     Invalid,
 }
 
-/// A file in a list.
+/// A file that a checksum file lists.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct ListedFile {
-    /// Its name as written; empty if the line has only a digest.
+    /// The name as written. It is empty if the line has only a digest.
     pub name: Vec<u8>,
-    /// Its digest; `None` if the algorithm is not supported.
+    /// The algorithm and the digest, or `None` if the algorithm is not supported.
     pub digest: Option<(ChecksumAlgorithm, Vec<u8>)>,
 }
 
 /// Reads a checksum file line by line.
 #[derive(Debug, Default)]
 pub struct ChecksumLines {
-    /// What `Format-List` has written about a file so far.
+    /// The lines of the current `Format-List` entry that have been read so far.
     properties: Properties,
-    /// Whether the lines are the signature of a signed text.
+    /// Whether the current line is inside the signature block of an OpenPGP clear-signed file.
     is_signature: bool,
 }
 
+/// The values of a `Format-List` entry, which describes one file on several lines.
 #[derive(Debug, Default)]
 struct Properties {
     digits: Vec<u8>,
@@ -48,7 +57,7 @@ struct Properties {
     path: Option<Vec<u8>>,
 }
 
-/// The headings of tables by PowerShell and spreadsheets.
+/// The column headings that PowerShell and spreadsheets write.
 const HEADINGS: [&[u8]; 11] = [
     b"algorithm",
     b"hash",
@@ -64,7 +73,7 @@ const HEADINGS: [&[u8]; 11] = [
 ];
 
 impl ChecksumLines {
-    /// Reads a line without its line feed. It may complete what earlier lines said.
+    /// Parses a line, given without its line feed. An empty line completes a `Format-List` entry and returns its file.
     pub fn line(&mut self, line: &[u8]) -> ChecksumLine {
         let line = line.strip_suffix(b"\r").unwrap_or(line);
         if line.starts_with(b"-----") {
@@ -74,45 +83,49 @@ impl ChecksumLines {
         if self.is_signature {
             return ChecksumLine::Blank;
         }
+
         if let Some(result) = self.property(line) {
             return result;
         }
+
         if line.starts_with(b"#") || is_heading(line) {
             return ChecksumLine::Blank;
         }
-        let file = simple(line).or_else(|| table_row(line)).or_else(|| separated_values(line));
+        let file = parse_unix_line(line).or_else(|| parse_table_row(line)).or_else(|| parse_csv_row(line));
         file.map_or(ChecksumLine::Invalid, ChecksumLine::File)
     }
 
-    /// The last entry, if no line after it has completed it.
+    /// Completes the current `Format-List` entry, if there is one. Call this after the last line.
     pub fn finish(&mut self) -> ChecksumLine {
         let Properties { digits, algorithm, path } = std::mem::take(&mut self.properties);
         if digits.is_empty() {
             return ChecksumLine::Blank;
         }
         let algorithm = if algorithm.is_empty() { None } else { Some(&*algorithm) };
-        let digest = digest(algorithm, &digits);
-        digest.map_or(ChecksumLine::Invalid, |digest| {
-            ChecksumLine::File(ListedFile { name: path.unwrap_or_default().trim_ascii_end().to_vec(), digest })
-        })
+        let Some(digest) = parse_digest(algorithm, &digits) else { return ChecksumLine::Invalid };
+        let name = path.unwrap_or_default().trim_ascii_end().to_vec();
+        ChecksumLine::File(ListedFile { name, digest: digest.supported() })
     }
 
-    /// `Algorithm : SHA256`, `Hash : DIGEST` or `Path : C:\name`, whose end may be on further lines. An empty line comes after the last.
+    /// Parses a line of a `Format-List` entry: `Algorithm : SHA256`, `Hash : DIGEST` or `Path : C:\name`. A long path
+    /// continues on indented lines, and an empty line ends the entry. Returns `None` for any other line.
     fn property(&mut self, line: &[u8]) -> Option<ChecksumLine> {
         if line.trim_ascii().is_empty() {
             return Some(self.finish());
         }
-        if let Some(path) = self.properties.path.as_mut().filter(|_| line.starts_with(b"  ")) {
+        if let Some(path) = &mut self.properties.path
+            && line.starts_with(b"  ")
+        {
             path.extend_from_slice(line.trim_ascii_start());
             return Some(ChecksumLine::Blank);
         }
-        let colon = line.iter().position(|byte| *byte == b':')?;
-        let (key, value) = line.split_at_checked(colon)?;
-        let value = value.get(1..).unwrap_or_default().trim_ascii_start();
+
+        let (key, value) = split_at_colon(line)?;
+        let value = value.trim_ascii_start();
         match key.trim_ascii_end() {
             b"Algorithm" => self.properties.algorithm = value.trim_ascii_end().to_vec(),
-            // In the header of a signed text, the value is an algorithm.
-            b"Hash" if !is_digits(value.trim_ascii_end()) => {}
+            // The header of an OpenPGP clear-signed file also has a `Hash` line, but its value is an algorithm.
+            b"Hash" if !is_digest(value.trim_ascii_end()) => {}
             b"Hash" => self.properties.digits = value.trim_ascii_end().to_vec(),
             b"Path" => self.properties.path = Some(value.to_vec()),
             _ => return None,
@@ -121,8 +134,10 @@ impl ChecksumLines {
     }
 }
 
-/// The name as Unix writes it, if a person or a program on Windows or macOS wrote it: with slashes, composed accents, and no blank or empty
-/// columns at its end. File names on Unix can contain backslashes, so the name as written comes first.
+/// Converts a name that was written on Windows or macOS to its spelling on Unix. Backslashes become slashes, accents
+/// are composed, and trailing spaces and empty columns are removed.
+///
+/// File names on Unix can contain backslashes, so callers should try the name as written first.
 pub fn unix_name(name: &[u8]) -> Cow<'_, [u8]> {
     let end = name.iter().rposition(|byte| !b" \t,;".contains(byte)).map_or(0, |last| last.saturating_add(1));
     let name = composed(name.get(..end).unwrap_or_default());
@@ -132,7 +147,7 @@ pub fn unix_name(name: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(name.iter().map(|byte| if *byte == b'\\' { b'/' } else { *byte }).collect())
 }
 
-/// Whether a line has only headings, or the rule below them.
+/// Whether a line consists of column headings, or of the dashes that underline them.
 fn is_heading(line: &[u8]) -> bool {
     let mut words = line.split(|byte| !byte.is_ascii_alphanumeric()).filter(|word| !word.is_empty()).peekable();
     match words.peek() {
@@ -141,103 +156,163 @@ fn is_heading(line: &[u8]) -> bool {
     }
 }
 
-/// A line by `sha256sum` and its relatives.
-fn simple(line: &[u8]) -> Option<ListedFile> {
+/// Parses a line in one of the notations of `sha256sum` and similar programs.
+fn parse_unix_line(line: &[u8]) -> Option<ListedFile> {
     let line = line.trim_ascii_start();
     // A backslash at the start says that the name is escaped.
-    let (line, is_escaped) = line.strip_prefix(b"\\").map_or((line, false), |rest| (rest, true));
-    let (name, digest) = plain(line).or_else(|| tagged(line))?;
-    Some(ListedFile { name: if is_escaped { unescape(name) } else { name.to_vec() }, digest })
+    let (line, is_escaped) = match line.strip_prefix(b"\\") {
+        Some(rest) => (rest, true),
+        None => (line, false),
+    };
+    let (name, digest) = parse_untagged(line).or_else(|| parse_tagged(line))?;
+    let name = if is_escaped { unescape(name) } else { name.to_vec() };
+    Some(ListedFile { name, digest: digest.supported() })
 }
 
-/// `None` if the algorithm is not supported.
-type Digest = Option<(ChecksumAlgorithm, Vec<u8>)>;
+/// A well-formed digest in a checksum file.
+enum ListedDigest {
+    Supported(ChecksumAlgorithm, Vec<u8>),
+    /// The line names an algorithm that veritar does not implement.
+    Unsupported,
+}
 
-/// The digest in hexadecimal `digits`. Without the name of an algorithm, their number tells it.
-fn digest(algorithm: Option<&[u8]>, digits: &[u8]) -> Option<Digest> {
-    let digest = bytes_from_hex(digits).filter(|digest| !digest.is_empty())?;
-    let Some(name) = algorithm else { return Some(Some((ChecksumAlgorithm::from_length(&digest)?, digest))) };
-    match ChecksumAlgorithm::from_name(std::str::from_utf8(name).ok()?) {
-        Some(algorithm) if algorithm.digest_bytes() == digest.len() => Some(Some((algorithm, digest))),
-        Some(_) => None,
-        None => Some(None),
+impl ListedDigest {
+    fn supported(self) -> Option<(ChecksumAlgorithm, Vec<u8>)> {
+        match self {
+            Self::Supported(algorithm, digest) => Some((algorithm, digest)),
+            Self::Unsupported => None,
+        }
     }
 }
 
-fn is_digits(word: &[u8]) -> bool {
-    digest(None, word).is_some()
+/// Parses the hexadecimal `digits` of a digest. If no algorithm is named, it is inferred from their number. Returns
+/// `None` if the digits are malformed or do not have the length that the algorithm requires.
+fn parse_digest(algorithm_name: Option<&[u8]>, digits: &[u8]) -> Option<ListedDigest> {
+    let digest = bytes_from_hex(digits).filter(|digest| !digest.is_empty())?;
+    let Some(name) = algorithm_name else {
+        let algorithm = ChecksumAlgorithm::from_length(&digest)?;
+        return Some(ListedDigest::Supported(algorithm, digest));
+    };
+    match ChecksumAlgorithm::from_name(std::str::from_utf8(name).ok()?) {
+        Some(algorithm) if algorithm.digest_bytes() == digest.len() => Some(ListedDigest::Supported(algorithm, digest)),
+        Some(_) => None,
+        None => Some(ListedDigest::Unsupported),
+    }
 }
 
-/// `0123…  name`, with a blank, a tab or an asterisk before the name, or only a digest. `sha256:` may stand before it, and quotes around the
-/// name.
-fn plain(line: &[u8]) -> Option<(&[u8], Digest)> {
-    let colon = line.iter().position(|byte| *byte == b':').filter(|end| line.get(..*end).is_some_and(is_algorithm));
-    let algorithm = colon.and_then(|end| line.get(..end));
-    let line = colon.and_then(|end| line.get(end.checked_add(1)?..)).unwrap_or(line);
+fn is_digest(word: &[u8]) -> bool {
+    parse_digest(None, word).is_some()
+}
+
+/// Parses `DIGEST  name`, or a digest alone. A space, a tab or an asterisk may precede the name, and the name may be
+/// quoted. The digest may have a prefix such as `sha256:`.
+fn parse_untagged(line: &[u8]) -> Option<(&[u8], ListedDigest)> {
+    let (algorithm, line) = match split_at_colon(line) {
+        Some((prefix, rest)) if is_algorithm(prefix) => (Some(prefix), rest),
+        _ => (None, line),
+    };
+
     let end = line.iter().position(|byte| !byte.is_ascii_hexdigit()).unwrap_or(line.len());
     let (digits, rest) = line.split_at_checked(end)?;
-    let digest = digest(algorithm, digits)?;
-    let unquoted = |name| <[u8]>::strip_prefix(name, b"\"")?.strip_suffix(b"\"");
+    let digest = parse_digest(algorithm, digits)?;
+
     match rest {
         [] => Some((&[], digest)),
-        [b' ' | b'\t', b' ' | b'*', name @ ..] | [b' ' | b'\t', name @ ..] => {
-            Some((unquoted(name).unwrap_or(name), digest))
-        }
+        [b' ' | b'\t', b' ' | b'*', name @ ..] | [b' ' | b'\t', name @ ..] => Some((without_quotes(name), digest)),
         _ => None,
     }
 }
 
-/// `SHA256 (name) = 0123…` or `SHA256(name)= 0123…`.
-fn tagged(line: &[u8]) -> Option<(&[u8], Digest)> {
+/// Returns the text before and after the first colon.
+fn split_at_colon(line: &[u8]) -> Option<(&[u8], &[u8])> {
+    let colon = line.iter().position(|byte| *byte == b':')?;
+    Some((&line[..colon], &line[colon + 1..]))
+}
+
+fn without_quotes(name: &[u8]) -> &[u8] {
+    match name {
+        [b'"', inner @ .., b'"'] => inner,
+        _ => name,
+    }
+}
+
+/// Parses `SHA256 (name) = DIGEST` or `SHA256(name)= DIGEST`.
+fn parse_tagged(line: &[u8]) -> Option<(&[u8], ListedDigest)> {
     let open = line.iter().position(|byte| *byte == b'(')?;
     let close = line.iter().rposition(|byte| *byte == b')')?;
     let name = line.get(open.checked_add(1)?..close)?;
     let digits = line.get(close.checked_add(1)?..)?.trim_ascii_start().strip_prefix(b"=")?.trim_ascii();
-    Some((name, digest(Some(line.get(..open)?.trim_ascii_end()), digits)?))
+    let algorithm = line.get(..open)?.trim_ascii_end();
+    Some((name, parse_digest(Some(algorithm), digits)?))
 }
 
-/// `SHA256   0123…   C:\name`, where a narrow window leaves the name out, or `name  0123…`.
-fn table_row(line: &[u8]) -> Option<ListedFile> {
-    let word = |text: &[u8]| text.iter().position(u8::is_ascii_whitespace).unwrap_or(text.len());
-    let (first, rest) = line.split_at_checked(word(line))?;
+/// Parses `SHA256   DIGEST   C:\name` or `name  DIGEST`. PowerShell omits the name if its window is narrow.
+fn parse_table_row(line: &[u8]) -> Option<ListedFile> {
+    let word_length = |text: &[u8]| text.iter().position(u8::is_ascii_whitespace).unwrap_or(text.len());
+    let (first_word, rest) = line.split_at_checked(word_length(line))?;
     let rest = rest.trim_ascii();
-    let (digits, name) = rest.split_at_checked(word(rest)).filter(|(digits, _)| is_digits(digits))?;
-    if name.is_empty() && !is_algorithm(first) {
-        let name = first.strip_suffix(b":").unwrap_or(first);
-        return Some(ListedFile { name: name.to_vec(), digest: digest(None, digits)? });
+    let (digits, name) = rest.split_at_checked(word_length(rest))?;
+    if !is_digest(digits) {
+        return None;
     }
-    Some(ListedFile { name: name.trim_ascii().to_vec(), digest: digest(Some(first), digits)? })
+
+    let starts_with_name = name.is_empty() && !is_algorithm(first_word);
+    if starts_with_name {
+        let name = first_word.strip_suffix(b":").unwrap_or(first_word);
+        return Some(ListedFile { name: name.to_vec(), digest: parse_digest(None, digits)?.supported() });
+    }
+    Some(ListedFile { name: name.trim_ascii().to_vec(), digest: parse_digest(Some(first_word), digits)?.supported() })
 }
 
 fn is_algorithm(word: &[u8]) -> bool {
-    let name = std::str::from_utf8(word).ok().filter(|name| name.contains(|letter: char| letter.is_ascii_alphabetic()));
-    name.and_then(ChecksumAlgorithm::from_name).is_some()
+    let Ok(name) = std::str::from_utf8(word) else { return false };
+    // `from_name` also accepts a bare `256`, which could be a size here.
+    let has_letter = word.iter().any(u8::is_ascii_alphabetic);
+    has_letter && ChecksumAlgorithm::from_name(name).is_some()
 }
 
-/// `"SHA256","0123…","C:\name"`, also with semicolons or tabs, with other columns and in another order.
-fn separated_values(line: &[u8]) -> Option<ListedFile> {
-    let fields = fields(line);
+/// Parses `"SHA256","DIGEST","C:\name"`. The separator may also be a semicolon or a tab, the columns may be in any
+/// order, and there may be more of them.
+fn parse_csv_row(line: &[u8]) -> Option<ListedFile> {
+    let fields = split_fields(line);
     if let [field] = &fields[..] {
         // A spreadsheet may quote the whole line of another program.
-        return simple(field).filter(|_| line.starts_with(b"\""));
+        return if line.starts_with(b"\"") { parse_unix_line(field) } else { None };
     }
-    let at = fields.iter().position(|field| is_digits(field))?;
-    let others = fields.iter().enumerate().filter(|(index, field)| *index != at && !field.is_empty());
-    let others: Vec<&[u8]> = others.map(|(_, field)| &**field).collect();
-    let algorithm = others.iter().copied().find(|field| is_algorithm(field));
-    // A size or a date may stand beside the name.
-    let names = || others.iter().copied().filter(|field| !is_algorithm(field));
-    let is_path = |field: &&[u8]| field.iter().any(|byte| b"/\\".contains(byte));
-    let is_name = |field: &&[u8]| field.iter().any(u8::is_ascii_alphabetic);
-    let name = names().find(is_path).or_else(|| names().find(is_name)).or_else(|| names().next());
-    let name = name.map(|name| name.strip_prefix(b"*").unwrap_or(name)).unwrap_or_default();
-    Some(ListedFile { name: name.to_vec(), digest: digest(algorithm, fields.get(at)?)? })
+
+    let digest_column = fields.iter().position(|field| is_digest(field))?;
+    let mut algorithm = None;
+    let mut name_candidates = Vec::new();
+    for (column, field) in fields.iter().enumerate() {
+        if column == digest_column || field.is_empty() {
+            continue;
+        }
+        if is_algorithm(field) {
+            algorithm.get_or_insert(field.as_slice());
+        } else {
+            name_candidates.push(field.as_slice());
+        }
+    }
+
+    let name = likeliest_name(&name_candidates).unwrap_or_default();
+    let name = name.strip_prefix(b"*").unwrap_or(name);
+    let digest = parse_digest(algorithm, fields.get(digest_column)?)?;
+    Some(ListedFile { name: name.to_vec(), digest: digest.supported() })
 }
 
-/// The fields of a line. The first separator outside quotes counts.
-fn fields(line: &[u8]) -> Vec<Vec<u8>> {
-    let (mut fields, mut field) = (Vec::new(), Vec::new());
-    let (mut separator, mut is_quoted) = (None, false);
+/// Picks the file name among fields that may also hold a size or a date.
+fn likeliest_name<'a>(fields: &[&'a [u8]]) -> Option<&'a [u8]> {
+    let with_slash = fields.iter().find(|field| field.contains(&b'/') || field.contains(&b'\\'));
+    let with_letter = fields.iter().find(|field| field.iter().any(u8::is_ascii_alphabetic));
+    with_slash.or(with_letter).or(fields.first()).copied()
+}
+
+/// Splits a line into fields. The first comma, semicolon or tab outside quotes determines the separator.
+fn split_fields(line: &[u8]) -> Vec<Vec<u8>> {
+    let mut fields = Vec::new();
+    let mut field = Vec::new();
+    let mut separator = None;
+    let mut is_quoted = false;
     for byte in line {
         match byte {
             b'"' => is_quoted = !is_quoted,
@@ -252,16 +327,17 @@ fn fields(line: &[u8]) -> Vec<Vec<u8>> {
     fields
 }
 
+/// Decodes the escapes that `sha256sum` writes. Any other backslash is kept.
 fn unescape(name: &[u8]) -> Vec<u8> {
     let mut plain = Vec::with_capacity(name.len());
     let mut bytes = name.iter();
     while let Some(byte) = bytes.next() {
-        let escaped = bytes.as_slice().first().filter(|_| *byte == b'\\').and_then(|next| match next {
-            b'n' => Some(b'\n'),
-            b'r' => Some(b'\r'),
-            b'\\' => Some(b'\\'),
+        let escaped = match (*byte, bytes.as_slice().first()) {
+            (b'\\', Some(b'n')) => Some(b'\n'),
+            (b'\\', Some(b'r')) => Some(b'\r'),
+            (b'\\', Some(b'\\')) => Some(b'\\'),
             _ => None,
-        });
+        };
         if escaped.is_some() {
             bytes.next();
         }
@@ -276,7 +352,7 @@ mod tests {
 
     const DIGEST: &str = "0123456789ABCDEF0123456789abcdef0123456789ABCDEF0123456789abcdef";
 
-    /// The names and algorithms in a list, and the number of its invalid lines.
+    /// Returns the algorithm and name of each file in a checksum file, and the number of invalid lines.
     fn read(text: &str) -> (Vec<String>, usize) {
         let (mut lines, mut files, mut invalid) = (ChecksumLines::default(), Vec::new(), 0);
         let read: Vec<ChecksumLine> = text.split('\n').map(|line| lines.line(line.as_bytes())).collect();

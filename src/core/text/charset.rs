@@ -1,30 +1,31 @@
-//! Names in the character sets from before UTF-8.
+//! Decodes file names in legacy character sets, and guesses which character set an archive uses.
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, ISO_2022_JP, X_USER_DEFINED};
 
 use super::code_pages::CODE_PAGES;
 
-/// Bytes of names after which more hardly change a guess.
+/// After this many bytes of names, more input hardly changes the guess.
 const MAX_SAMPLE_BYTES: usize = 256 << 10;
 
-/// A character set of names.
+/// A character set in which file names are encoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Charset {
     table: Table,
-    /// Whether it was guessed from the names.
+    /// Whether the character set was guessed from the names, and not chosen by the user.
     pub is_guessed: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Table {
+    /// An encoding of the WHATWG Encoding Standard.
     Standard(&'static Encoding),
-    /// A name, and the characters from 0x80 on.
+    /// A DOS code page, with its name and the characters for the bytes from 0x80 on.
     CodePage(&'static str, &'static str),
 }
 
 impl Charset {
-    /// The character set with this name: a label of the Encoding Standard, or a code page such as `cp437`.
+    /// Looks up a character set by a label of the Encoding Standard, or by the name of a code page such as `cp437`.
     pub fn named(name: &str) -> Option<Self> {
         let name = name.to_ascii_lowercase().replacen("ibm", "cp", 1);
         let label = match name.as_str() {
@@ -38,15 +39,14 @@ impl Charset {
             "macroman" => "macintosh",
             other => other,
         };
-        // In UTF-16, names would have NULs.
-        let has_names =
-            |it: &&'static Encoding| it.is_ascii_compatible() && *it != X_USER_DEFINED || *it == ISO_2022_JP;
-        let standard = Encoding::for_label(label.as_bytes()).filter(has_names).map(Table::Standard);
+
+        let standard =
+            Encoding::for_label(label.as_bytes()).filter(|encoding| can_encode_names(encoding)).map(Table::Standard);
         let page = CODE_PAGES.iter().find(|(page, _)| *page == name).map(|(page, high)| Table::CodePage(page, high));
         Some(Self { table: standard.or(page)?, is_guessed: false })
     }
 
-    /// Its name, which [`Self::named`] takes.
+    /// Returns a name that [`Self::named`] accepts.
     pub fn name(self) -> &'static str {
         match self.table {
             Table::Standard(encoding) => encoding.name(),
@@ -54,9 +54,10 @@ impl Charset {
         }
     }
 
-    /// The name as text. `None` if it is invalid in this character set, or UTF-8 already: pax headers are, whatever the system used.
+    /// Decodes a name. Returns `None` if it is invalid in this character set, or if it is already UTF-8. Names in pax
+    /// headers are UTF-8 regardless of the character set of the system.
     pub fn decode(self, name: &[u8]) -> Option<String> {
-        // ISO-2022-JP has only bytes of ASCII.
+        // ISO-2022-JP uses only ASCII bytes, so it is also valid UTF-8. Its escape character tells them apart.
         let has_escapes = self.table == Table::Standard(ISO_2022_JP) && name.contains(&0x1B);
         if str::from_utf8(name).is_ok() && !has_escapes {
             return None;
@@ -76,7 +77,13 @@ impl Charset {
     }
 }
 
-/// Guesses the character set of the names that are not UTF-8. One name says little, so all count together.
+/// Whether file names can be in this encoding. UTF-16, for example, would put NULs into them.
+fn can_encode_names(encoding: &'static Encoding) -> bool {
+    (encoding.is_ascii_compatible() && encoding != X_USER_DEFINED) || encoding == ISO_2022_JP
+}
+
+/// Guesses the character set of the names that are not UTF-8. A single name is too short for that, so the guess is
+/// based on all of them.
 pub struct CharsetGuesser {
     detector: EncodingDetector,
     bytes: usize,
@@ -89,7 +96,7 @@ impl Default for CharsetGuesser {
 }
 
 impl CharsetGuesser {
-    /// Adds a path.
+    /// Adds the components of `path` that are not UTF-8 to the sample.
     pub fn add(&mut self, path: &[u8]) {
         if self.has_enough() || str::from_utf8(path).is_ok() {
             return;
@@ -101,14 +108,17 @@ impl CharsetGuesser {
         }
     }
 
-    /// Whether further names are ignored.
+    /// Whether the sample is full, so that further paths are ignored.
     pub fn has_enough(&self) -> bool {
         self.bytes >= MAX_SAMPLE_BYTES
     }
 
-    /// The most likely character set; `None` if all names were UTF-8.
+    /// Returns the most likely character set, or `None` if all names were UTF-8.
     pub fn guess(&self) -> Option<Charset> {
-        let table = || Table::Standard(self.detector.guess(None, Utf8Detection::Deny));
-        (self.bytes > 0).then(|| Charset { table: table(), is_guessed: true })
+        if self.bytes == 0 {
+            return None;
+        }
+        let encoding = self.detector.guess(None, Utf8Detection::Deny);
+        Some(Charset { table: Table::Standard(encoding), is_guessed: true })
     }
 }

@@ -1,4 +1,5 @@
-//! Text as people save it: with a byte order mark, in UTF-16 as PowerShell and Windows write it, or with the line ends of old Macs.
+//! Decodes text files as editors and shells save them. A file may have a byte order mark, be in UTF-16 as PowerShell
+//! writes it, or end its lines with a carriage return as on classic Mac OS.
 
 use std::borrow::Cow;
 use std::io::{self, Read};
@@ -13,60 +14,63 @@ enum Encoding {
     },
 }
 
-/// Bytes that tell the encoding.
+/// The number of bytes that are needed to detect the encoding.
 const HEAD_BYTES: usize = 4;
 
 /// The encoding of a file that begins with `head`, and the length of its byte order mark.
-fn encoding(head: &[u8]) -> (Encoding, usize) {
+fn detect_encoding(head: &[u8]) -> (Encoding, usize) {
     match head {
         [0xEF, 0xBB, 0xBF, ..] => (Encoding::Bytes, 3),
         [0xFF, 0xFE, ..] => (Encoding::Utf16 { is_big_endian: false }, 2),
         [0xFE, 0xFF, ..] => (Encoding::Utf16 { is_big_endian: true }, 2),
+        // Without a byte order mark, UTF-16 is recognised by two ASCII characters.
         [1..=0x7F, 0, 1..=0x7F, 0, ..] => (Encoding::Utf16 { is_big_endian: false }, 0),
         [0, 1..=0x7F, 0, 1..=0x7F, ..] => (Encoding::Utf16 { is_big_endian: true }, 0),
         _ => (Encoding::Bytes, 0),
     }
 }
 
-/// The text of a file in UTF-8, without a byte order mark. Bytes that are neither UTF-8 nor UTF-16 stay as they are, so that binary keys
-/// can be read in the same way.
+/// Converts a file to UTF-8 without a byte order mark. A file that is neither UTF-8 nor UTF-16 is returned unchanged,
+/// so that binary keys can be read with the same function.
 pub fn decode_text(file: &[u8]) -> Cow<'_, [u8]> {
-    let (encoding, mark) = encoding(file);
-    let text = file.get(mark..).unwrap_or_default();
+    let (encoding, mark_bytes) = detect_encoding(file);
+    let text = file.get(mark_bytes..).unwrap_or_default();
     let Encoding::Utf16 { is_big_endian } = encoding else { return Cow::Borrowed(text) };
-    // Two bytes become up to three. A growing buffer would leave copies of secrets in memory.
+
+    // Two bytes of UTF-16 become at most three of UTF-8. The buffer must never be reallocated, because that would leave
+    // copies of secrets in memory.
     let mut decoded = Vec::with_capacity(text.len().saturating_mul(2));
-    let rest = decode_utf16(text, is_big_endian, &mut decoded);
-    if rest > 0 {
+    let incomplete_bytes = decode_utf16(text, is_big_endian, &mut decoded);
+    if incomplete_bytes > 0 {
         push(char::REPLACEMENT_CHARACTER, &mut decoded);
     }
     Cow::Owned(decoded)
 }
 
-/// The text of a file for a parser that needs valid UTF-8 and line feeds. The error is a lower-case fragment.
+/// Decodes a file for a parser that needs valid UTF-8 and line feeds.
 ///
 /// # Errors
-/// It has another encoding.
+/// The file is neither UTF-8 nor UTF-16. The error is a lower-case phrase for use in a message.
 pub fn decode_utf8(file: &[u8]) -> Result<String, String> {
     let text = decode_text(file);
-    let mark = if matches!(text, Cow::Borrowed(_)) { file.len().saturating_sub(text.len()) } else { 0 };
+    let mark_bytes = if matches!(text, Cow::Borrowed(_)) { file.len().saturating_sub(text.len()) } else { 0 };
     match std::str::from_utf8(&text) {
         Ok(text) if text.contains('\n') => Ok(text.to_owned()),
         Ok(text) => Ok(text.replace('\r', "\n")),
         Err(error) => {
             let before = text.get(..error.valid_up_to()).unwrap_or_default();
             let line = before.iter().filter(|byte| **byte == b'\n').count().saturating_add(1);
-            let at = mark.saturating_add(before.len());
+            let at = mark_bytes.saturating_add(before.len());
             Err(format!("not valid UTF-8 at byte {at}, in line {line}; save the file as UTF-8"))
         }
     }
 }
 
-/// Decodes like [`decode_text`] while a file is read.
+/// The streaming form of [`decode_text`].
 #[derive(Debug, Default)]
 pub struct TextDecoder {
     encoding: Option<Encoding>,
-    /// Bytes that are no whole character yet.
+    /// Bytes that are held back until they complete a character, or until the encoding is known.
     pending: Vec<u8>,
 }
 
@@ -94,28 +98,29 @@ impl TextDecoder {
 
     fn decode_pending(&mut self, out: &mut Vec<u8>) {
         let encoding = self.encoding.unwrap_or_else(|| {
-            let (encoding, mark) = encoding(&self.pending);
-            self.pending.drain(..mark);
+            let (encoding, mark_bytes) = detect_encoding(&self.pending);
+            self.pending.drain(..mark_bytes);
             encoding
         });
         self.encoding = Some(encoding);
-        let rest = match encoding {
+
+        let incomplete_bytes = match encoding {
             Encoding::Bytes => {
                 out.extend_from_slice(&self.pending);
                 0
             }
             Encoding::Utf16 { is_big_endian } => decode_utf16(&self.pending, is_big_endian, out),
         };
-        self.pending.drain(..self.pending.len().saturating_sub(rest));
+        self.pending.drain(..self.pending.len().saturating_sub(incomplete_bytes));
     }
 }
 
-/// Decodes what another reader reads.
+/// Wraps a reader, and decodes its bytes with a [`TextDecoder`].
 pub struct TextReader<R> {
     input: R,
     decoder: TextDecoder,
     text: Vec<u8>,
-    /// How much of the text was read.
+    /// The number of bytes of `text` that have already been returned.
     position: usize,
 }
 
@@ -145,19 +150,19 @@ impl<R: Read> Read for TextReader<R> {
     }
 }
 
-/// Appends the characters to `out`. Returns how many bytes at the end are the start of a character.
+/// Appends the decoded characters to `out`. Returns the number of bytes at the end that form an incomplete character.
 fn decode_utf16(bytes: &[u8], is_big_endian: bool, out: &mut Vec<u8>) -> usize {
     let unit = |pair: &[u8; 2]| if is_big_endian { u16::from_be_bytes(*pair) } else { u16::from_le_bytes(*pair) };
-    let (pairs, odd) = bytes.as_chunks::<2>();
-    let (whole, half) = match pairs.split_last() {
-        // The first half of a character.
+    let (pairs, odd_byte) = bytes.as_chunks::<2>();
+    let (complete_pairs, surrogate_bytes) = match pairs.split_last() {
+        // A high surrogate is only the first half of a character.
         Some((last, before)) if (0xD800..0xDC00).contains(&unit(last)) => (before, 2),
         _ => (pairs, 0),
     };
-    for character in char::decode_utf16(whole.iter().map(unit)) {
+    for character in char::decode_utf16(complete_pairs.iter().map(unit)) {
         push(character.unwrap_or(char::REPLACEMENT_CHARACTER), out);
     }
-    odd.len().saturating_add(half)
+    odd_byte.len().saturating_add(surrogate_bytes)
 }
 
 fn push(character: char, out: &mut Vec<u8>) {

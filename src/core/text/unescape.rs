@@ -1,15 +1,15 @@
 //! Reads the escapes that [`escaped`](super::escaped) writes.
 
-/// The name that was printed as `text`. `None` if a backslash in it starts no escape.
+/// Restores the name that was printed as `text`. Returns `None` if `text` contains an invalid escape.
 pub fn unescaped(mut text: &[u8]) -> Option<Vec<u8>> {
     let mut name = Vec::with_capacity(text.len());
-    while !text.is_empty() {
-        text = if text.starts_with(b"\\") {
-            read_escape(text, &mut name)?
+    while let Some((byte, rest)) = text.split_first() {
+        if *byte == b'\\' {
+            text = read_escape(text, &mut name)?;
         } else {
-            name.extend(text.split_off_first());
-            text
-        };
+            name.push(*byte);
+            text = rest;
+        }
     }
     Some(name)
 }
@@ -17,6 +17,7 @@ pub fn unescaped(mut text: &[u8]) -> Option<Vec<u8>> {
 /// If `text` starts with an escape, appends its bytes to `name`, and returns the text after it.
 pub fn read_escape<'a>(text: &'a [u8], name: &mut Vec<u8>) -> Option<&'a [u8]> {
     let number = |digits: &[u8]| {
+        // `from_str_radix` would accept a plus sign.
         let digits = str::from_utf8(digits).ok().filter(|digits| !digits.starts_with('+'))?;
         u32::from_str_radix(digits, 16).ok()
     };
@@ -28,7 +29,8 @@ pub fn read_escape<'a>(text: &'a [u8], name: &mut Vec<u8>) -> Option<&'a [u8]> {
         [b'x', high, low, rest @ ..] => (u8::try_from(number(&[*high, *low])?).ok()?, rest),
         [b'u', b'{', rest @ ..] => {
             let (digits, rest) = rest.split_at(rest.iter().position(|byte| *byte == b'}')?);
-            name.extend_from_slice(char::from_u32(number(digits)?)?.encode_utf8(&mut [0; 4]).as_bytes());
+            let character = char::from_u32(number(digits)?)?;
+            name.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
             return rest.get(1..);
         }
         _ => return None,

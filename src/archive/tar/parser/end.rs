@@ -1,22 +1,23 @@
-//! States after the last member and after damage: the end-of-archive marker, trailing data, truncation, lost sync.
+//! The states of the parser after the last member and after damage. They handle the end-of-archive marker, trailing
+//! data, truncation, and the search for the next header.
+//!
+//! Some programs write a *wrapped size* for a large member, which is its size modulo 4 GiB. The next header then lies a
+//! multiple of 4 GiB later than expected. The parser recognises this case to explain the damage.
 
-use veritar_core::{to_u64, to_usize};
+use veritar_core::{MAX_RECORD_BYTES, to_u64, to_usize};
 
-use super::{AlternateChain, AnomalyKind, BLOCK_BYTES, EndMarker, Extensions, Frame, Parser, RawHeader, State, Step};
+use super::{AnomalyKind, BLOCK_BYTES, EndMarker, Extensions, Frame, Parser, RawHeader, State, Step};
 use crate::tar::header::find_header;
-use veritar_core::MAX_RECORD_BYTES;
+use crate::tar::member::MAX_OCTAL_SIZE;
 
-/// By default, GNU tar writes records of 20 blocks. A volume ends after a record, and so does an archive whose writer was killed:
-/// without a label, they look the same.
+/// By default, GNU tar writes records of 20 blocks. A volume ends at a record boundary, and so does an archive whose
+/// writer was killed. Without a volume label, the two look the same.
 const RECORD_BYTES: u64 = 20 * 512;
 
-/// Programs that write sizes without their upper bits lose a multiple of this.
+/// A wrapped size is too small by a multiple of this.
 const WRAPPED_BYTES: u64 = 1 << 32;
 
-/// The greatest number of 11 octal digits.
-const MAX_OCTAL_SIZE: u64 = 0o77_777_777_777;
-
-/// The most blocks that a record has by POSIX.
+/// The maximum number of blocks in a record according to POSIX.
 const MAX_RECORD_BLOCKS: u64 = 128;
 
 /// Some programs write larger records to tapes and disks, always a power of two.
@@ -72,7 +73,8 @@ impl Parser {
         Step::End
     }
 
-    /// Reads whole blocks, because another archive can only start at one.
+    /// Reads the bytes after the end-of-archive marker. It reads whole blocks, because another archive can only start
+    /// at a block boundary.
     pub(super) fn read_trailer<'p>(
         &'p mut self,
         input: &'p [u8],
@@ -92,6 +94,7 @@ impl Parser {
             {
                 let offset = self.offset.saturating_add(to_u64(consumed));
                 if header.is_some_and(RawHeader::is_valid) {
+                    // The bytes before the header are returned as a frame of their own first.
                     if consumed > 0 {
                         break;
                     }
@@ -104,6 +107,7 @@ impl Parser {
             }
             consumed = consumed.saturating_add(block.len());
         }
+
         self.state = State::AwaitingEndOfInput { since, trailing_data };
         if consumed > 0 {
             self.consume(consumed, |counts| &mut counts.trailer_bytes);
@@ -112,8 +116,14 @@ impl Parser {
         if !at_end {
             return Step::Need(BLOCK_BYTES);
         }
+        self.end_trailer(since, trailing_data)
+    }
+
+    /// Reports anything unusual after the end-of-archive marker, once the input has ended.
+    fn end_trailer(&mut self, since: u64, trailing_data: Option<u64>) -> Step<'static> {
         self.report_wrapped_size();
         self.report_trailing_data(trailing_data);
+
         let zeros = self.offset.saturating_sub(since);
         if trailing_data.is_none() && self.byte_counts.members > 0 {
             if !fills_record(self.offset, zeros) {
@@ -122,13 +132,16 @@ impl Parser {
                 self.report(since, AnomalyKind::LongPadding { bytes: zeros });
             }
         }
+
         let partial = self.offset.checked_rem(to_u64(BLOCK_BYTES)).unwrap_or(0);
         if partial > 0 && trailing_data.is_none() && self.end_marker == EndMarker::Complete {
             self.report(self.offset.saturating_sub(partial), AnomalyKind::PartialBlock { bytes: partial });
         }
-        let offset = self.offset;
-        let chain = self.alternate.as_mut().filter(|chain| chain.next_header <= offset);
-        let differential = chain.and_then(AlternateChain::stop);
+
+        let differential = match &mut self.alternate {
+            Some(chain) if chain.next_header <= self.offset => chain.stop(),
+            _ => None,
+        };
         self.end_alternate(differential);
         self.state = State::Ended;
         Step::End
@@ -148,8 +161,11 @@ impl Parser {
         self.step(input, at_end)
     }
 
+    /// Handles a header that cannot be used, so that the position of the next one is unknown.
     pub(super) fn lose_sync<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
-        (self.is_damaged, self.alternate, self.pending) = (true, None, None);
+        self.is_damaged = true;
+        self.alternate = None;
+        self.pending = None;
         let since = self.offset;
         self.state = State::AwaitingResync { since, is_damage: true };
         // A valid header whose fields make no sense must not be found again.
@@ -167,11 +183,13 @@ impl Parser {
         wanted: u64,
     ) -> Step<'p> {
         self.report(self.offset, AnomalyKind::Limit { name, limit, wanted });
-        (self.is_damaged, self.alternate) = (true, None);
+        self.is_damaged = true;
+        self.alternate = None;
         self.state = State::AwaitingResync { since: self.offset, is_damage: false };
         self.skip_lost(input.len())
     }
 
+    /// Skips the input after damage or a limit. When salvaging, the parser stops skipping at the next valid header.
     pub(super) fn resync<'p>(&'p mut self, input: &'p [u8], at_end: bool, since: u64, is_damage: bool) -> Step<'p> {
         let bytes = self.offset.saturating_sub(since);
         if input.is_empty() {
@@ -179,7 +197,7 @@ impl Parser {
                 return Step::Need(1);
             }
             if is_damage && bytes > 0 {
-                // Only the end of the archive follows a member that comes last.
+                // If the last member has a wrapped size, no header follows it, only the end of the archive.
                 if self.bytes_past_wrapped_size().is_some_and(|bytes| (1..=RECORD_BYTES).contains(&bytes)) {
                     self.report_wrapped_size();
                 }
@@ -208,7 +226,7 @@ impl Parser {
         }
     }
 
-    /// Skips the input up to where a header follows if the size of the last member was too large for its field.
+    /// Skips input, but stops at each offset where the next header would be if the previous member has a wrapped size.
     fn skip_to_wrapped_header<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
         let Some(past) = self.bytes_past_wrapped_size() else { return self.skip_lost(input.len()) };
         if past > 0 {
@@ -224,25 +242,26 @@ impl Parser {
         self.skip_lost(input.len().min(BLOCK_BYTES))
     }
 
-    /// Bytes after the last offset at which the next header may be because the size of a member lost its upper bits. `None` where no
-    /// member can have that size.
+    /// Returns the distance from the most recent offset at which the next header would be if the previous member has a
+    /// wrapped size. Returns `None` if that member cannot have one.
     fn bytes_past_wrapped_size(&self) -> Option<u64> {
         let excess = self.offset.checked_sub(self.next_by_octal_size?)?;
         excess.checked_rem(WRAPPED_BYTES)
     }
 
-    /// Reports the last member if its size lost its upper bits: then it ends before this offset.
+    /// Reports a wrapped size if the previous member would then end within a record before the current offset.
     fn report_wrapped_size(&mut self) {
         let Some(next) = self.next_by_octal_size.filter(|next| *next < self.offset) else { return };
-        let lost = self.offset.saturating_sub(next).checked_div(WRAPPED_BYTES).unwrap_or(0);
-        if lost > 0 && self.bytes_past_wrapped_size().is_some_and(|bytes| bytes <= RECORD_BYTES) {
-            let size = self.payload_bytes.saturating_add(lost.saturating_mul(WRAPPED_BYTES));
+        let wraps = self.offset.saturating_sub(next).checked_div(WRAPPED_BYTES).unwrap_or(0);
+        if wraps > 0 && self.bytes_past_wrapped_size().is_some_and(|bytes| bytes <= RECORD_BYTES) {
+            let size = self.payload_bytes.saturating_add(wraps.saturating_mul(WRAPPED_BYTES));
             self.report(next, AnomalyKind::SizeOverflow { size: Some(size) });
             self.next_by_octal_size = None;
         }
     }
 
-    /// Reports the last member if its size field has the greatest number: some programs write it for every larger size.
+    /// Reports the previous member if its size field holds the maximum value, which some programs write for every
+    /// larger size.
     pub(super) fn report_full_size_field(&mut self) {
         if self.payload_bytes == MAX_OCTAL_SIZE && self.next_by_octal_size.take().is_some() {
             self.report(self.offset, AnomalyKind::SizeOverflow { size: None });
@@ -254,7 +273,8 @@ impl Parser {
         Step::Frame { consumed: bytes, frame: Frame::Lost }
     }
 
-    /// The answer to an input that is shorter than `needed`, which has to be in one piece.
+    /// Handles input that is shorter than the `needed` bytes of a frame. It asks for more input, or reports truncation
+    /// at the end.
     pub(super) fn incomplete(
         &mut self,
         input: &[u8],
@@ -277,15 +297,15 @@ impl Parser {
     pub(super) fn truncate(&mut self, inside: &'static str, expected: u64, actual: u64) {
         let is_payload = matches!(self.state, State::AwaitingPayload { .. });
         let may_continue = is_payload && self.offset.is_multiple_of(RECORD_BYTES);
-        self.report(
-            self.offset,
-            if may_continue && self.is_volume() {
-                AnomalyKind::NextVolume(expected.saturating_sub(actual))
-            } else {
-                AnomalyKind::Truncated { inside, expected, actual, may_continue }
-            },
-        );
-        (self.is_damaged, self.is_member_damaged) = (true, true);
+        let kind = if may_continue && self.is_volume() {
+            AnomalyKind::NextVolume(expected.saturating_sub(actual))
+        } else {
+            AnomalyKind::Truncated { inside, expected, actual, may_continue }
+        };
+        self.report(self.offset, kind);
+
+        self.is_damaged = true;
+        self.is_member_damaged = true;
         self.alternate = None;
         self.state = State::Ended;
     }

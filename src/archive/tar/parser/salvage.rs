@@ -1,57 +1,75 @@
-//! What only a look at the whole rest of a damaged tar shows: zeros that are no end, and members that are shorter than their header says.
+//! Salvages a damaged tar by looking ahead in the whole rest of the input.
+//!
+//! This detects two kinds of damage that a streaming parser cannot see: zeros that have replaced a header and look like
+//! the end of the archive, and members that are shorter than their header says.
 
 use veritar_core::{to_u64, to_usize};
 
 use super::{AnomalyKind, BLOCK_BYTES, Parser, RawHeader, State};
-use crate::tar::header::find_header;
+use crate::tar::header::{find_header, has_ustar_magic};
 
 impl Parser {
-    /// The same as [`Self::salvaging`], if [`Self::step`] always gets all the rest of the input.
+    /// Like [`Self::salvaging`], but also looks ahead. [`Self::step`] must always receive the whole rest of the input.
     pub(crate) fn salvaging_whole_input(self) -> Self {
         Self { has_whole_input: true, ..self.salvaging() }
     }
 
-    /// Ends the member whose header starts `input` early if the next header lies inside it, because bytes are lost.
+    /// Shortens the current member if the next header lies inside its payload, which means that bytes are lost. `input`
+    /// starts at the member's header.
     pub(super) fn end_at_early_header(&mut self, input: &[u8]) {
         if self.byte_counts.members == 1 {
             self.first_name = RawHeader::first(input).map(RawHeader::name).unwrap_or_default().to_vec();
         }
+
         let State::AwaitingPayload { remaining } = self.state else { return };
         let payload = input.get(BLOCK_BYTES..).unwrap_or_default();
         let size = to_usize(remaining);
-        let next = early_header(payload, size).or_else(|| restart(payload, size, &self.first_name));
-        let Some(next) = next.filter(|_| !self.is_sparse) else { return };
-        let (present, padding) = (remaining.min(to_u64(next)), to_u64(next).saturating_sub(remaining));
+        let next = find_early_header(payload, size).or_else(|| find_restart(payload, size, &self.first_name));
+        let Some(next) = next else { return };
+        if self.is_sparse {
+            return;
+        }
+
+        let present = remaining.min(to_u64(next));
+        let padding = to_u64(next).saturating_sub(remaining);
         self.report(self.offset.saturating_add(to_u64(next)), AnomalyKind::ShortMember { size: remaining, present });
         self.state = State::AwaitingPayload { remaining: present };
-        // The padding is computed from it.
+        // The parser derives the padding from this field, so it is set to a value that yields `padding`.
         self.payload_bytes = to_u64(BLOCK_BYTES).saturating_sub(padding);
-        (self.is_damaged, self.is_member_damaged, self.has_salvaged, self.alternate) = (true, true, true, None);
+        self.is_damaged = true;
+        self.is_member_damaged = true;
+        self.has_salvaged = true;
+        self.alternate = None;
     }
 }
 
-/// Whether the zeros at the start of `input` have replaced a header: members follow, but not as those of a second archive do.
+/// Whether the zeros at the start of `input` have replaced a header. That is assumed if more members follow, unless the
+/// first of them comes directly after whole zero blocks, as in a second archive.
 pub(super) fn is_zeroed_header(input: &[u8]) -> bool {
-    let Some(data) = input.iter().position(|byte| *byte != 0) else { return false };
-    let rest = input.get(data..).unwrap_or_default();
-    !(data.is_multiple_of(BLOCK_BYTES) && RawHeader::is_header(rest)) && find_header(rest, 0).is_some()
+    let Some(zeros) = input.iter().position(|byte| *byte != 0) else { return false };
+    let rest = input.get(zeros..).unwrap_or_default();
+    let is_second_archive = zeros.is_multiple_of(BLOCK_BYTES) && RawHeader::is_header(rest);
+    !is_second_archive && find_header(rest, 0).is_some()
 }
 
-/// Where the next header is, if it comes before the end of a payload of `size`.
-fn early_header(payload: &[u8], size: usize) -> Option<usize> {
+/// Returns the index of the next member's header, if it comes before the end of a payload of `size`. `payload` extends
+/// to the end of the input.
+fn find_early_header(payload: &[u8], size: usize) -> Option<usize> {
     let expected = size.checked_next_multiple_of(BLOCK_BYTES)?;
     let is_in_place = payload.get(expected..).is_some_and(|rest| {
-        RawHeader::is_header(rest) || rest.len().is_multiple_of(BLOCK_BYTES) && rest.iter().all(|byte| *byte == 0)
+        RawHeader::is_header(rest) || (rest.len().is_multiple_of(BLOCK_BYTES) && rest.iter().all(|byte| *byte == 0))
     });
-    // The headers of a tar in the tar are content.
+    // A payload that starts with a header is an inner tar, whose headers are only content.
     if is_in_place || RawHeader::is_header(payload) {
         return None;
     }
+
     let searched = payload.get(..expected.saturating_add(BLOCK_BYTES - 1)).unwrap_or(payload);
     let mut from = 0;
     loop {
         let first = next_header(searched, from)?;
-        // The members of the archive itself go on past the place where the next one was expected.
+        // Follow the chain of headers from `first`. They belong to the outer archive if the chain continues past the
+        // expected header, or reaches the end of the input.
         let mut last = first;
         loop {
             let header = RawHeader::first(payload.get(last..)?)?;
@@ -60,7 +78,7 @@ fn early_header(payload: &[u8], size: usize) -> Option<usize> {
             let next = last.saturating_add(BLOCK_BYTES).saturating_add(bytes);
             let rest = payload.get(next..).unwrap_or_default();
             let is_header = RawHeader::is_header(rest);
-            if is_header && next >= expected || rest.iter().all(|byte| *byte == 0) {
+            if (is_header && next >= expected) || rest.iter().all(|byte| *byte == 0) {
                 return Some(first);
             }
             if !is_header {
@@ -72,20 +90,24 @@ fn early_header(payload: &[u8], size: usize) -> Option<usize> {
     }
 }
 
-/// Where a second run of a backup begins in a payload of `size`, after the first run was killed there. The end of the
-/// payload can then meet a header of the second run by chance, so that the member looks complete. But the members of
-/// the second run lead up to that header without an end-of-archive marker.
+/// Returns the index at which a second run of a backup begins, if the first run was killed inside this payload of
+/// `size`.
 ///
-/// A part of a tar that `split` has cut can look the same. It consists of whole blocks, so in a payload of such a size,
-/// the second run must start with the `first_name` again.
-fn restart(payload: &[u8], size: usize, first_name: &[u8]) -> Option<usize> {
+/// The stated end of the payload can then coincide with a header of the second run, so that the member looks complete.
+/// The second run is recognised by a chain of members that leads exactly to that header, without an end-of-archive
+/// marker.
+///
+/// A member that is the first part of a tar cut by `split` can look the same. Such a part consists of whole blocks. If
+/// the payload does too, the second run must therefore start with `first_name`, like the first run.
+fn find_restart(payload: &[u8], size: usize, first_name: &[u8]) -> Option<usize> {
     let expected = size.checked_next_multiple_of(BLOCK_BYTES)?;
     let is_restart = |block: &[u8]| {
         let has_fitting_name = |header: RawHeader<'_>| size != expected || header.name() == first_name;
-        let has_magic = block.get(257..262) == Some(b"ustar");
-        has_magic && RawHeader::first(block).is_some_and(|header| has_fitting_name(header) && header.is_valid())
+        has_ustar_magic(block)
+            && RawHeader::first(block).is_some_and(|header| has_fitting_name(header) && header.is_valid())
     };
-    let start = payload.get(..expected)?.chunks(BLOCK_BYTES).position(is_restart)?.checked_mul(BLOCK_BYTES)?;
+    let start_block = payload.get(..expected)?.chunks(BLOCK_BYTES).position(is_restart)?;
+    let start = start_block.checked_mul(BLOCK_BYTES)?;
 
     let mut next = start;
     while next < expected {

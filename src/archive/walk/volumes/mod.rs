@@ -1,7 +1,9 @@
-//! Joins several files into one stream: the volumes of `tar --multi-volume`, or the parts of any file that `split` has cut.
+//! Joins several files into one stream. The files are the volumes of `tar --multi-volume`, or the parts that `split`
+//! has made of any file.
 //!
-//! The headers of later volumes are left out, so the walk reads an ordinary tar. The stream ends before a volume that does not continue it,
-//! because a member would otherwise get the content of another. To salvage, it continues instead, and the log records what is lost.
+//! The headers of later volumes are left out, so the walk reads an ordinary tar. If a volume does not continue the
+//! previous one, the stream ends there, because a member would otherwise get the content of another. When salvaging,
+//! the stream continues instead, and the [`VolumeLog`] records what is lost.
 
 mod file;
 mod names;
@@ -23,22 +25,30 @@ use position::TarPosition;
 
 pub use file::Volume;
 
-/// Files that stay open after their end, because their last chunks may still wait in a queue. There may be thousands in all.
+/// The number of files that stay open after they have been read, because their last chunks may still wait in a queue.
+/// The others are closed, because an archive may have thousands of volumes.
 const KEPT_OPEN: usize = 64;
 
 /// Zeros stand in for missing volumes up to this many times the size of the volumes before them.
 const MAX_MISSING_RATIO: u64 = 8;
 
-/// What became known while volumes were joined. Clones share it.
+/// The offsets and findings that are recorded while volumes are joined. Clones share the same log.
 #[derive(Debug, Clone, Default)]
 pub struct VolumeLog(Arc<Mutex<Log>>);
 
+/// The position of a volume in the joined stream.
+#[derive(Debug, Clone, Copy, Default)]
+struct VolumeStart {
+    offset: u64,
+    /// The length of the volume's headers, if they are left out of the stream.
+    skipped_bytes: u64,
+}
+
 #[derive(Debug, Default)]
 struct Log {
-    /// For each volume so far: its offset in the stream, and the bytes of its headers that are left out.
-    starts: Vec<(u64, u64)>,
+    starts: Vec<VolumeStart>,
     findings: Vec<Finding>,
-    /// What may explain damage, if there is any.
+    /// A possible explanation for damage. It is only reported if the archive turns out to be damaged.
     hint: Option<Finding>,
     is_decompressed: bool,
     /// The places in the stream where a volume is missing.
@@ -50,16 +60,16 @@ impl VolumeLog {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The index of the volume that has this byte of the stream, and the offset in it.
+    /// Maps an offset in the stream to the index of a volume and the offset in that volume.
     #[must_use]
     pub fn locate(&self, offset: u64) -> (usize, u64) {
         let starts = &self.lock().starts;
-        let index = starts.partition_point(|(start, _)| *start <= offset).saturating_sub(1);
-        let (start, left_out) = starts.get(index).copied().unwrap_or_default();
-        (index, offset.saturating_sub(start).saturating_add(left_out))
+        let index = starts.partition_point(|start| start.offset <= offset).saturating_sub(1);
+        let start = starts.get(index).copied().unwrap_or_default();
+        (index, offset.saturating_sub(start.offset).saturating_add(start.skipped_bytes))
     }
 
-    /// Whether each volume is compressed on its own, so that offsets count in its content.
+    /// Whether each volume is compressed separately. Offsets then refer to the decompressed content.
     #[must_use]
     pub fn is_decompressed(&self) -> bool {
         self.lock().is_decompressed
@@ -75,11 +85,15 @@ impl VolumeLog {
     #[must_use]
     pub fn findings(&self, is_damaged: bool) -> Vec<Finding> {
         let log = self.lock();
-        log.findings.iter().chain(log.hint.iter().filter(|_| is_damaged)).cloned().collect()
+        let mut findings = log.findings.clone();
+        if is_damaged {
+            findings.extend(log.hint.clone());
+        }
+        findings
     }
 }
 
-/// The content of all `volumes`. With `salvage`, it continues after a volume that is missing.
+/// Returns a source that reads all `volumes` in order. With `salvage`, it continues after a missing volume.
 #[must_use]
 pub fn join_volumes(volumes: Vec<Volume>, limits: &Limits, salvage: bool) -> (Box<dyn Source>, VolumeLog) {
     let log = VolumeLog::default();
@@ -104,12 +118,12 @@ struct Joiner {
     waiting: VecDeque<Volume>,
     /// The second volume, if it was opened before its turn.
     second: Option<OpenVolume>,
-    /// The last one is being read.
+    /// The volumes that are still open. The last of them is being read.
     opened: VecDeque<OpenVolume>,
     offset: u64,
-    /// `None` unless the stream is a tar without layers.
+    /// The position in the tar. It is `None` if the stream is not a tar, or is compressed or encrypted as a whole.
     tar: Option<TarPosition>,
-    /// Whether any volume had a header, so that these are no parts by `split`.
+    /// Whether any volume had a volume header, which rules out parts from `split`.
     has_headers: bool,
     is_ended: bool,
     salvage: bool,
@@ -128,8 +142,12 @@ impl ChunkStream for Joiner {
                 self.pending_zeros = self.pending_zeros.saturating_sub(to_u64(zeros.len()));
                 return Ok(Some(zeros));
             }
-            if let Some(bytes) = self.opened.back_mut().map(OpenVolume::take).transpose()?.flatten() {
-                self.tar.iter_mut().for_each(|tar| tar.advance(&bytes));
+            if let Some(volume) = self.opened.back_mut()
+                && let Some(bytes) = volume.take()?
+            {
+                if let Some(tar) = &mut self.tar {
+                    tar.advance(&bytes);
+                }
                 self.offset = self.offset.saturating_add(to_u64(bytes.len()));
                 self.read_bytes = self.read_bytes.saturating_add(to_u64(bytes.len()));
                 return Ok(Some(bytes));
@@ -145,22 +163,33 @@ impl ChunkStream for Joiner {
 }
 
 impl Joiner {
+    /// Opens the next volume, and decompresses it if the volumes are compressed separately.
     fn open_next(&mut self) -> io::Result<Option<OpenVolume>> {
-        let mut next = self
-            .second
-            .take()
-            .map_or_else(|| self.waiting.pop_front().map(OpenVolume::open).transpose(), |it| Ok(Some(it)))?;
-        // Only the second file shows whether the first is a part of a compressed file, or a whole one.
-        if self.log.lock().starts.is_empty() && next.as_ref().is_some_and(|first| first.layer.is_some()) {
-            self.second = self.waiting.pop_front().map(OpenVolume::open).transpose()?;
-            let is_compressed =
-                self.second.as_mut().map(|second| second.is_compressed_tar(&self.limits)).transpose()?;
-            self.log.lock().is_decompressed = is_compressed == Some(true);
+        let next = match self.second.take() {
+            Some(second) => Some(second),
+            None => self.open_waiting()?,
+        };
+        let Some(next) = next else { return Ok(None) };
+
+        // Only the second file shows whether the first is a complete compressed file, or just a part of one.
+        let is_first = self.log.lock().starts.is_empty();
+        if is_first && next.layer.is_some() {
+            self.second = self.open_waiting()?;
+            let is_compressed_separately = match &mut self.second {
+                Some(second) => second.is_compressed_tar(&self.limits)?,
+                None => false,
+            };
+            self.log.lock().is_decompressed = is_compressed_separately;
         }
+
         if self.log.is_decompressed() {
-            next = next.map(|volume| volume.decompressed(&self.limits)).transpose()?;
+            return Ok(Some(next.decompressed(&self.limits)?));
         }
-        Ok(next)
+        Ok(Some(next))
+    }
+
+    fn open_waiting(&mut self) -> io::Result<Option<OpenVolume>> {
+        self.waiting.pop_front().map(OpenVolume::open).transpose()
     }
 
     fn close_all_but(&mut self, kept: usize) -> io::Result<()> {
@@ -171,49 +200,75 @@ impl Joiner {
         Ok(())
     }
 
-    /// Goes on with the next volume; false if there is none that fits.
+    /// Moves on to the next volume. Returns false if there is none, or if it does not continue the stream.
     fn begin_next(&mut self) -> io::Result<bool> {
         let previous = self.opened.back().map(|volume| (volume.name.clone(), volume.layer));
-        // Decoders take much memory, and their chunks are copies.
+        // Compressed volumes are closed at once, because a decoder takes much memory and its chunks do not refer to the
+        // file.
         self.close_all_but(if self.log.is_decompressed() { 0 } else { KEPT_OPEN })?;
+
         let Some(mut next) = self.open_next()? else {
-            let unfinished = self.tar.as_ref().filter(|tar| self.has_headers && !tar.is_at_end() && !tar.is_lost());
-            if let Some((tar, (name, _))) = unfinished.zip(previous) {
-                self.report(
-                    &code::VOLUME_SEQUENCE,
-                    format!("the volume after {name} is missing: {name} is {}", tar.describe()),
-                );
+            if let Some((name, _)) = previous {
+                self.check_last_volume(&name);
             }
             return Ok(false);
         };
-        let mut left_out = 0;
-        if let Some((previous, layer)) = previous {
-            let mismatch = self.check(&mut next);
-            if let Some(mismatch) = mismatch.as_ref().filter(|_| self.salvage) {
+        let Some((previous_name, previous_layer)) = previous else {
+            if next.starts_tar {
+                self.tar = Some(TarPosition::new(&self.limits, next.header.clone().unwrap_or_default()));
+            }
+            self.start_reading(next, 0);
+            return Ok(true);
+        };
+
+        if let Some(mismatch) = self.find_mismatch(&mut next) {
+            if self.salvage {
                 let message = format!("{} {mismatch}; a volume is missing, or the order is wrong", next.name);
                 self.report(&code::VOLUME_SEQUENCE, message);
-                return self.resume_with(next).map(|()| true);
+                self.resume_with(next)?;
+                return Ok(true);
             }
-            if let Some(mismatch) = mismatch {
-                let message = format!("{} {mismatch}; {}", next.name, self.advice(&previous));
-                self.report(&code::VOLUME_SEQUENCE, message);
-                return Ok(false);
-            }
-            self.note_doubts(&previous, layer, &next);
-            if let Some(tar) = &mut self.tar {
-                left_out = next.skip_header()?;
-                let header = next.header.clone().unwrap_or_default();
-                tar.was_stale |= tar.is_stale(&header);
-                let number = header.number.or(tar.volume.number.map(|number| number.saturating_add(1)));
-                tar.volume = VolumeHeader { number, ..header };
-            }
-        } else if next.starts_tar {
-            self.tar = Some(TarPosition::new(&self.limits, next.header.clone().unwrap_or_default()));
+            let message = format!("{} {mismatch}; {}", next.name, self.advice(&previous_name));
+            self.report(&code::VOLUME_SEQUENCE, message);
+            return Ok(false);
         }
-        self.has_headers |= next.header.is_some();
-        self.log.lock().starts.push((self.offset, left_out));
-        self.opened.push_back(next);
+
+        self.note_doubts(&previous_name, previous_layer, &next);
+        self.continue_with(next)?;
         Ok(true)
+    }
+
+    /// Reports a missing volume if the tar does not end in the last volume that was given, which is called `name`.
+    fn check_last_volume(&self, name: &str) {
+        if let Some(tar) = &self.tar
+            && self.has_headers
+            && !tar.is_at_end()
+            && !tar.is_lost()
+        {
+            let message = format!("the volume after {name} is missing: {name} is {}", tar.describe());
+            self.report(&code::VOLUME_SEQUENCE, message);
+        }
+    }
+
+    /// Continues with a volume that follows the previous one, and leaves its header out of the stream.
+    fn continue_with(&mut self, mut next: OpenVolume) -> io::Result<()> {
+        let mut skipped_bytes = 0;
+        if let Some(tar) = &mut self.tar {
+            skipped_bytes = next.skip_header()?;
+            let header = next.header.clone().unwrap_or_default();
+            tar.was_stale |= tar.is_stale(&header);
+            let expected_number = tar.volume.number.map(|number| number.saturating_add(1));
+            tar.volume = VolumeHeader { number: header.number.or(expected_number), ..header };
+        }
+        self.start_reading(next, skipped_bytes);
+        Ok(())
+    }
+
+    /// Makes `volume` the current one. The first `skipped_bytes` of it have been left out of the stream.
+    fn start_reading(&mut self, volume: OpenVolume, skipped_bytes: u64) {
+        self.has_headers |= volume.header.is_some();
+        self.log.lock().starts.push(VolumeStart { offset: self.offset, skipped_bytes });
+        self.opened.push_back(volume);
     }
 
     /// Continues with a volume that does not follow the previous one. The member that was being read keeps its size,
@@ -229,26 +284,28 @@ impl Joiner {
 
         let start = self.offset;
         self.offset = start.saturating_add(self.pending_zeros);
-        let mut left_out = 0;
+        let mut skipped_bytes = 0;
         self.log.lock().losses.mark(start..self.offset, Condition::Damaged);
         if inside_member.is_some() {
-            zeros(self.pending_zeros).for_each(|zeros| tar.advance(&zeros));
-            left_out = next.skip_header()?;
+            for chunk in zeros(self.pending_zeros) {
+                tar.advance(&chunk);
+            }
+            skipped_bytes = next.skip_header()?;
             tar.volume = header;
         } else {
-            // The header of the volume stays in the stream, so the rest of a lost member is read as a member of its own.
+            // The header of the volume stays in the stream, so the rest of a lost member is read as a member of its
+            // own.
             self.log.lock().losses.add_gap(self.offset);
             tar = TarPosition::new(&self.limits, header);
         }
         self.tar = Some(tar);
-        self.has_headers |= next.header.is_some();
-        self.log.lock().starts.push((self.offset, left_out));
-        self.opened.push_back(next);
+        self.start_reading(next, skipped_bytes);
         Ok(())
     }
 
-    /// Why `next` cannot be the next volume.
-    fn check(&self, next: &mut OpenVolume) -> Option<String> {
+    /// Returns the reason why `next` cannot be the next volume, if there is one. If the header of `next` turns out to
+    /// be the content of a member, it is cleared.
+    fn find_mismatch(&self, next: &mut OpenVolume) -> Option<String> {
         let tar = self.tar.as_ref()?;
         if tar.is_at_end() && next.starts_tar && next.header.is_none() {
             return Some("begins an archive, but follows the end of one".to_owned());
@@ -258,7 +315,7 @@ impl Joiner {
             None if self.has_headers => tar.mismatch(&VolumeHeader::default()),
             None => None,
         };
-        // A tar may have a volume among its members, and `split` may have cut it just before that.
+        // A member of the tar may itself be a volume, and `split` may have cut the tar just before its content.
         if mismatch.is_some()
             && !self.has_headers
             && next.header.as_ref().is_some_and(|header| tar.may_be_payload(header))
@@ -269,10 +326,13 @@ impl Joiner {
         mismatch
     }
 
-    /// The next step after a volume that does not fit. It opens the remaining files to find one that does.
+    /// Returns advice for the user after a volume that does not fit. It opens the remaining files to find one that
+    /// does.
     fn advice(&mut self, previous: &str) -> String {
         while let Ok(Some(volume)) = self.open_next() {
-            if self.tar.as_ref().zip(volume.header).is_some_and(|(tar, header)| tar.mismatch(&header).is_none()) {
+            if let (Some(tar), Some(header)) = (&self.tar, &volume.header)
+                && tar.mismatch(header).is_none()
+            {
                 return format!("the order is wrong: name {} after {previous}", volume.name);
             }
         }
@@ -282,10 +342,12 @@ impl Joiner {
         format!("the volume after {previous} is missing, or was named before it")
     }
 
-    /// Reports what speaks against a volume that is read nevertheless.
+    /// Reports signs that `next` may be the wrong volume, although it is read. `previous` and `layer` are the name and
+    /// the format of the previous volume.
     fn note_doubts(&self, previous: &str, layer: Option<Format>, next: &OpenVolume) {
         let name = &next.name;
-        if let Some((tar, _)) = self.tar.as_ref().zip(next.header.as_ref()).filter(|(tar, header)| tar.is_stale(header))
+        if let (Some(tar), Some(header)) = (&self.tar, &next.header)
+            && tar.is_stale(header)
         {
             let message =
                 format!("GNU tar refuses {name}: its header does not fit the volume before, {}", tar.describe());
@@ -296,7 +358,9 @@ impl Joiner {
                 format!("by its name, {name} does not follow {previous}: a part is missing, or the order is wrong");
             self.report(&code::VOLUME_DOUBTFUL, message);
         }
-        if let Some(format) = layer.filter(|_| layer == next.layer) {
+        if let Some(format) = layer
+            && next.layer == Some(format)
+        {
             let message = format!(
                 "both {previous} and {name} begin as {format}, unlike parts by `split`; list each archive on its own, or decode each \
                  volume: `veritar list <(veritar cat FIRST) <(veritar cat NEXT)`"
@@ -307,7 +371,7 @@ impl Joiner {
 
     fn report(&self, code: &'static Code, message: String) {
         let findings = &mut self.log.lock().findings;
-        // One cause can repeat with each of thousands of files.
+        // Each code is reported only once, because one cause can repeat with each of thousands of files.
         if !findings.iter().any(|finding| finding.code == code) {
             findings.push(self.finding(code, message));
         }

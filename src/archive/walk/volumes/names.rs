@@ -1,37 +1,73 @@
-//! The counters in the names of parts by `split`: nothing else shows their order.
+//! Checks the counters in the names that `split` gives to its parts, such as `xaa` and `xab`. Nothing else shows the
+//! order of such parts.
 
-/// Whether two names differ only in a counter, and that of `next` is not the one after that of `previous`.
+/// The radix that stands for counters made of the letters `a` to `z`.
+const ALPHABETIC: u32 = 26;
+
+/// Whether two names differ only in a counter, and the counter of `next` does not follow that of `previous`.
 pub(super) fn skips_counter(previous: &str, next: &str) -> bool {
     // Shells number the pipes of `<(…)` downwards.
     if previous.starts_with("/dev/") || previous.starts_with("/proc/") {
         return false;
     }
-    let (one, two) = (previous.as_bytes(), next.as_bytes());
-    let same = |(one, two): &(&u8, &u8)| one == two;
-    let digits = |bytes: &mut dyn Iterator<Item = &u8>| bytes.take_while(|byte| byte.is_ascii_digit()).count();
-    // Digits that both have belong to the counter: 1 and 10.
-    let start = one.iter().zip(two).take_while(same).count();
-    let start = start - digits(&mut one.iter().take(start).rev());
-    let (one, two) = (one.get(start..).unwrap_or_default(), two.get(start..).unwrap_or_default());
-    let end = one.iter().rev().zip(two.iter().rev()).take_while(same).count();
-    let end = end - digits(&mut one.iter().skip(one.len() - end));
-    let (one, two) = (one.get(..one.len() - end).unwrap_or_default(), two.get(..two.len() - end).unwrap_or_default());
-    // When `split` runs out of suffixes, it adds two places: yz, zaaa, or 89, 9000.
-    if two.len() == one.len() + 2 {
+
+    let (previous, next) = (previous.as_bytes(), next.as_bytes());
+    let prefix_length = length_before_counter(previous, next);
+    let (previous, next) = (&previous[prefix_length..], &next[prefix_length..]);
+    let suffix_length = length_after_counter(previous, next);
+    let previous_counter = &previous[..previous.len() - suffix_length];
+    let next_counter = &next[..next.len() - suffix_length];
+
+    // When `split` runs out of suffixes, it adds two places. For example, `zaaa` follows `yz`, and `9000` follows `89`.
+    if next_counter.len() == previous_counter.len() + 2 {
         return false;
     }
-    let number = |counter: &[u8], radix: u32| {
-        let digit = |byte: &u8| match radix {
-            26 => byte.is_ascii_lowercase().then(|| u32::from(byte - b'a')),
-            _ => char::from(*byte).to_digit(radix),
+
+    // Letters only form a counter if there are few of them. Longer runs of letters are words.
+    let may_have_letters =
+        prefix_length > 0 && previous_counter.len() == next_counter.len() && previous_counter.len() <= 2;
+    let radixes: &[u32] = if may_have_letters { &[10, 16, ALPHABETIC] } else { &[10] };
+
+    let mut is_counter = false;
+    for &radix in radixes {
+        if let (Some(previous), Some(next)) =
+            (parse_counter(previous_counter, radix), parse_counter(next_counter, radix))
+        {
+            if previous.checked_add(1) == Some(next) {
+                return false;
+            }
+            is_counter = true;
+        }
+    }
+    is_counter
+}
+
+/// Returns the length of the common prefix of two names, without the digits at its end. Those digits belong to the
+/// counter, as in `x1` and `x10`.
+fn length_before_counter(previous: &[u8], next: &[u8]) -> usize {
+    let common = previous.iter().zip(next).take_while(|(left, right)| left == right).count();
+    let digits = previous[..common].iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
+    common - digits
+}
+
+/// Returns the length of the common suffix of two names, without the digits at its start.
+fn length_after_counter(previous: &[u8], next: &[u8]) -> usize {
+    let common = previous.iter().rev().zip(next.iter().rev()).take_while(|(left, right)| left == right).count();
+    let digits = previous[previous.len() - common..].iter().take_while(|byte| byte.is_ascii_digit()).count();
+    common - digits
+}
+
+fn parse_counter(counter: &[u8], radix: u32) -> Option<u32> {
+    let mut number = 0_u32;
+    for &byte in counter {
+        let digit = match radix {
+            ALPHABETIC if byte.is_ascii_lowercase() => u32::from(byte - b'a'),
+            ALPHABETIC => return None,
+            _ => char::from(byte).to_digit(radix)?,
         };
-        counter.iter().try_fold(0_u32, |number, byte| number.checked_mul(radix)?.checked_add(digit(byte)?))
-    };
-    // Longer runs of letters are words.
-    let is_short = start > 0 && one.len() == two.len() && one.len() <= 2;
-    let radixes = if is_short { &[10, 16, 26][..] } else { &[10] };
-    let is_next = |radix: &u32| Some(number(one, *radix)?.checked_add(1) == Some(number(two, *radix)?));
-    radixes.iter().filter_map(is_next).max() == Some(false)
+        number = number.checked_mul(radix)?.checked_add(digit)?;
+    }
+    Some(number)
 }
 
 #[cfg(test)]

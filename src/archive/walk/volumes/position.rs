@@ -1,29 +1,32 @@
-//! Follows a tar while its volumes are joined, to know what the next volume must begin with.
+//! Parses a tar while its volumes are joined, to know what the next volume must begin with.
 
 use veritar_core::{EntryKind, Limits, escaped_short, normalized, to_u64, to_usize};
 
 use crate::tar::{BLOCK_BYTES, Continuation, EndMarker, Frame, Parser, Step, VolumeHeader};
 
-/// The name field of a header, at which GNU tar cuts the path of a continued member.
+/// The size of a header's name field. GNU tar truncates the path of a continued member to this length.
 const NAME_FIELD_BYTES: usize = 100;
 
-/// Where in a tar the bytes so far end.
+/// The position in a tar that the volumes so far have reached.
 pub(super) struct TarPosition {
     parser: Parser,
-    /// The start of a frame whose end has not come yet, and the length that the parser asked for.
+    /// The first bytes of a frame that is not complete yet.
     partial: Vec<u8>,
+    /// The length that the parser needs for that frame.
     needed: usize,
-    /// The current member, its payload in all, and the bytes of it that are still to come.
+    /// The path of the current member.
     path: Vec<u8>,
+    /// The payload size of the current member.
     stored_bytes: u64,
+    /// The part of that payload that has not been read yet.
     remaining: u64,
     /// Whether a sparse map counts as payload, as in the pax format.
     has_map_in_payload: bool,
-    /// Whether such a map is still being read. The headers of volumes do not count it.
+    /// Whether such a map is still being read. The sizes in volume headers do not include the map.
     is_in_map: bool,
-    /// Whether a volume had a [stale](Self::is_stale) header: those after it can be wrong in any way.
+    /// Whether a volume had a [stale](Self::is_stale) header. The headers after it can be wrong in any way.
     pub(super) was_stale: bool,
-    /// The true path of the first member, if it is the rest of one from a volume that was not given.
+    /// The full path of the first member, if it continues from a volume that was not given.
     first_path: Option<Vec<u8>>,
     /// The header of the current volume.
     pub(super) volume: VolumeHeader,
@@ -46,6 +49,7 @@ impl TarPosition {
         }
     }
 
+    /// Parses the next bytes of the tar.
     pub(super) fn advance(&mut self, mut input: &[u8]) {
         while !input.is_empty() {
             let mut frame = std::mem::take(&mut self.partial);
@@ -59,7 +63,7 @@ impl TarPosition {
         }
     }
 
-    /// Returns the bytes that are no whole frame.
+    /// Parses all complete frames in `input`, and returns the remaining bytes.
     fn parse<'a>(&mut self, mut input: &'a [u8]) -> &'a [u8] {
         while !input.is_empty() {
             let (consumed, payload) = match self.parser.step(input, false) {
@@ -70,8 +74,10 @@ impl TarPosition {
                 Step::End => return &[],
                 Step::Frame { consumed, frame: Frame::Member(member) } => {
                     let is_label = member.header.typeflag() == b'V';
-                    self.path = self.first_path.take_if(|_| !is_label).unwrap_or_else(|| member.path.to_vec());
-                    (self.stored_bytes, self.remaining) = (member.stored_size, member.stored_size);
+                    let continued_path = if is_label { None } else { self.first_path.take() };
+                    self.path = continued_path.unwrap_or_else(|| member.path.to_vec());
+                    self.stored_bytes = member.stored_size;
+                    self.remaining = member.stored_size;
                     self.has_map_in_payload = member.header.typeflag() != b'S';
                     self.is_in_map = self.has_map_in_payload && member.kind == EntryKind::Sparse;
                     (consumed, 0)
@@ -87,7 +93,7 @@ impl TarPosition {
             };
             self.remaining = self.remaining.saturating_sub(to_u64(payload));
             input = input.get(consumed..).unwrap_or_default();
-            // The walk reports them.
+            // The anomalies are discarded, because the walk finds and reports them itself.
             self.parser.drain_anomalies();
         }
         input
@@ -98,28 +104,33 @@ impl TarPosition {
         self.parser.end_marker() == EndMarker::Complete
     }
 
-    /// Whether damage hides the position.
+    /// Whether the position is unknown because of damage.
     pub(super) fn is_lost(&self) -> bool {
         !self.parser.is_complete()
     }
 
-    /// Whether this header can be the start of the content of a member. A volume would name that member.
+    /// Whether `header` may be the first bytes of the current member's content. A real volume header would name that
+    /// member as its continuation.
     pub(super) fn may_be_payload(&self, header: &VolumeHeader) -> bool {
         let is_named = header.continuation.as_ref().is_some_and(|rest| self.is_named_by(rest));
         self.remaining > 0 && self.remaining == self.stored_bytes && !is_named
     }
 
-    /// Why a volume with this header cannot come next, as the end of a sentence about it.
+    /// Returns the reason why a volume with this header cannot come next, as a phrase that follows the volume's name.
     pub(super) fn mismatch(&self, next: &VolumeHeader) -> Option<String> {
         if let (Some(label), Some(other)) = (&self.volume.label, &next.label)
             && label != other
         {
             return Some(format!("has the label \"{}\", not \"{}\"", escaped_short(other), escaped_short(label)));
         }
+
         let expected = self.volume.number.map(|number| number.saturating_add(1));
-        if let Some((expected, number)) = expected.zip(next.number).filter(|(expected, number)| expected != number) {
+        if let (Some(expected), Some(number)) = (expected, next.number)
+            && expected != number
+        {
             return Some(format!("is volume {number}, but volume {expected} must follow {}", self.describe()));
         }
+
         let fits = match &next.continuation {
             _ if self.is_lost() => true,
             Some(rest) if self.remaining > 0 => self.is_continued_by(rest) || self.is_stale(next),
@@ -127,39 +138,48 @@ impl TarPosition {
             Some(rest) => (rest.offset == 0 || next.is_before_header || !self.partial.is_empty()) && !self.is_at_end(),
             None => self.remaining == 0,
         };
-        let start = next.continuation.as_ref().map_or_else(
-            || "continues no member".to_owned(),
-            |rest| format!("has the last {} bytes of {}", rest.remaining, escaped_short(&rest.path)),
-        );
-        (!fits).then(|| format!("{start}, but follows {}", self.describe()))
-    }
+        if fits {
+            return None;
+        }
 
-    /// Whether the volume is the next by its number, but its header names an earlier place. GNU tar 1.34 can write such headers
-    /// after a volume that began between two members, and cannot read them itself.
-    pub(super) fn is_stale(&self, next: &VolumeHeader) -> bool {
-        let is_next = self.volume.number.unwrap_or(1).checked_add(1) == next.number;
-        let is_wrong = |rest: &Continuation| {
-            (rest.offset == 0 || self.was_stale || self.is_named_by(rest) && rest.remaining > self.remaining)
-                && self.remaining > 0
-                && !self.is_continued_by(rest)
+        let start = match &next.continuation {
+            Some(rest) => format!("has the last {} bytes of {}", rest.remaining, escaped_short(&rest.path)),
+            None => "continues no member".to_owned(),
         };
-        is_next && next.continuation.as_ref().is_some_and(is_wrong)
+        Some(format!("{start}, but follows {}", self.describe()))
     }
 
-    /// The bytes that are missing before a volume with this header, if it has a later part of the current member.
+    /// Whether the volume has the next number, but its header describes an earlier position in the archive.
+    ///
+    /// GNU tar 1.34 can write such a stale header after a volume that began between two members, and cannot read the
+    /// result itself.
+    pub(super) fn is_stale(&self, next: &VolumeHeader) -> bool {
+        let has_next_number = self.volume.number.unwrap_or(1).checked_add(1) == next.number;
+        let Some(rest) = &next.continuation else { return false };
+        if !has_next_number || self.remaining == 0 || self.is_continued_by(rest) {
+            return false;
+        }
+
+        let repeats_earlier_bytes = self.is_named_by(rest) && rest.remaining > self.remaining;
+        rest.offset == 0 || self.was_stale || repeats_earlier_bytes
+    }
+
+    /// Returns the number of bytes that are missing before a volume with this header, if it continues the current
+    /// member at a later offset.
     pub(super) fn bytes_missing_before(&self, next: &VolumeHeader) -> Option<u64> {
         let rest = next.continuation.as_ref().filter(|rest| self.is_named_by(rest))?;
         self.remaining.checked_sub(rest.remaining).filter(|missing| *missing > 0)
     }
 
-    /// The bytes up to the end of the current member and its padding. Volumes end at the end of a block.
+    /// Returns the number of bytes up to the end of the current member and its padding. This relies on volumes ending
+    /// at a block boundary.
     pub(super) fn bytes_to_member_end(&self) -> u64 {
         self.remaining.checked_next_multiple_of(to_u64(BLOCK_BYTES)).unwrap_or(u64::MAX)
     }
 
     fn is_continued_by(&self, rest: &Continuation) -> bool {
-        (rest.remaining == self.remaining || self.is_in_map && rest.remaining < self.remaining)
-            && self.is_named_by(rest)
+        let has_matching_size = rest.remaining == self.remaining || (self.is_in_map && rest.remaining < self.remaining);
+        has_matching_size && self.is_named_by(rest)
     }
 
     fn is_named_by(&self, rest: &Continuation) -> bool {
@@ -168,7 +188,7 @@ impl TarPosition {
         path == continued || is_cut
     }
 
-    /// The volume that ends here.
+    /// Describes the volume that ends at this position, for use in a message.
     pub(super) fn describe(&self) -> String {
         match self.remaining {
             0 if self.is_at_end() => "the last volume".to_owned(),
