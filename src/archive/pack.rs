@@ -388,6 +388,9 @@ impl Packer<'_, '_> {
 
             let metadata = file.metadata().map_err(|error| PackError::read(&self.path, "stat", error))?;
             let actual = FileType::from_raw_mode(metadata.mode());
+
+            // If the type has changed, the entry must be opened again with the right flags. That is not necessary if
+            // both the old and the new type are opened with `O_PATH`.
             let needs_content = matches!(actual, FileType::RegularFile | FileType::Directory);
             if actual == file_type || (flags == OPEN_PATH && !needs_content) {
                 return Ok(Some(OpenEntry { file, metadata, file_type: actual }));

@@ -3,13 +3,20 @@
 //! Other limits apply to one layer. If they were the only ones, a small file could hold a thousand inner archives, and
 //! each would get a fresh allowance. The budget instead compares all work with the bytes that were read of the file.
 //!
+//! The allowance grows as the file is read. Decoded bytes are counted in two places, and both are compared with it:
+//!
+//! - Each decoder has a [`Meter`], which stops that decoder if it alone exceeds the allowance.
+//! - The file has an [`Account`] with the total of its inner archives. Adding work to the total is called *charging*
+//!   it. Once the total exceeds the allowance, no further inner archive is opened.
+//!
 //! The result must not depend on the timing of threads, although decoders run ahead and inner archives are read in
 //! parallel. Two rules ensure this:
 //!
-//! - The input that counts for a member is derived from the member's offset, not from how far the file has been read.
-//! - The work for an inner archive is added up on its own, and is only charged when a later one is opened.
+//! - The allowance at a member is computed from the member's offset, not from how far the file has been read.
+//! - The work for an inner archive is added up separately, and is only charged when a later inner archive is opened.
 //!
-//! So the budget can be overdrawn by one inner archive on each level, which the limits of its own layers bound.
+//! Because work is charged late, one inner archive on each level of nesting can exceed the budget. The excess is
+//! bounded, because the limits for each layer still apply to that archive.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -19,16 +26,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crate::integer::to_u64;
 use crate::limits::Limits;
 
-/// One more inner archive may be opened for each this many bytes that were read from the file. A real inner archive
-/// takes more space than that for its name, time and content.
+/// Each time this many bytes are read from the file, one more inner archive may be opened. A real inner archive takes
+/// more space than that for its name, time and content.
 const INPUT_BYTES_PER_ARCHIVE: u64 = 4;
 
-/// In the total for all archives, the number of decoded zeros is divided by this. The discount is small because zeros
-/// are not much faster to decode than other output.
+/// In the [`Account`] of a file, this many decoded zeros count as one byte. The discount is small because zeros are not
+/// much faster to decode than other output.
 const TOTAL_ZEROS_DIVISOR: u64 = 2;
 
-/// In the cost of a single decoder, the number of decoded zeros is divided by this, so that an empty disk image of 32
-/// GiB can be read.
+/// In the [`Meter`] of a decoder, this many decoded zeros count as one byte, so that an empty disk image of 32 GiB can
+/// be read.
 const DECODER_ZEROS_DIVISOR: u64 = 16;
 
 /// The part of the budget that is reserved for each inner archive that is still being read in the background. If less
@@ -195,6 +202,11 @@ impl Budget {
 }
 
 impl Account {
+    fn charge(&self, bytes: u64) {
+        self.charged_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns how many bytes may be decoded once `file_bytes` of the file have been read.
     fn allowed_bytes(&self, file_bytes: u64) -> u64 {
         if self.ratio == 0 { u64::MAX } else { file_bytes.saturating_mul(self.ratio).saturating_add(self.free_bytes) }
     }
@@ -206,10 +218,16 @@ impl Account {
 }
 
 impl Origin {
-    /// Returns a lower bound for the bytes of the file that were read to produce `offset` bytes of output from the
-    /// first `decoder_count` decoders.
+    fn add_checkpoint(&self, decoder_index: usize, checkpoint: Checkpoint) {
+        if let Some(checkpoints) = lock(&self.decoders).get_mut(decoder_index) {
+            checkpoints.push(checkpoint);
+        }
+    }
+
+    /// Maps an offset in decoded data back to an offset in the file. The result is rounded down to a checkpoint.
     ///
-    /// That output has already been decoded, so the result does not depend on how far any decoder has run ahead.
+    /// `offset` refers to the data after the first `decoder_count` decoders of this archive. The data before it has
+    /// already been decoded, so the result does not depend on how far any decoder has run ahead.
     fn file_bytes(&self, offset: u64, decoder_count: usize) -> u64 {
         let mut input = offset;
         for checkpoints in lock(&self.decoders).iter().take(decoder_count).rev() {
@@ -238,22 +256,30 @@ impl Work {
     /// for if little of the budget is left.
     fn charge_earlier_members(&self, current: MemberPosition, account: &Account, allowed_bytes: u64) {
         let mut inner = lock(&self.inner);
-        let is_in_background = |work: &Self| lock(&work.wait).is_some();
+
+        // Work that is not in the background has ended with its member, so it can be charged without waiting.
         inner.retain(|(member, work)| {
-            let has_ended = *member != current && !is_in_background(work);
-            if has_ended {
-                account.charged_bytes.fetch_add(work.finish(), Ordering::Relaxed);
+            let is_running = *member == current || work.is_in_background();
+            if !is_running {
+                account.charge(work.finish());
             }
-            !has_ended
+            is_running
         });
 
+        // Wait for the oldest background work until the budget has a reserve for all work that is left.
         loop {
-            let left = allowed_bytes.saturating_sub(account.charged_bytes.load(Ordering::Relaxed));
+            let left_bytes = allowed_bytes.saturating_sub(account.charged_bytes.load(Ordering::Relaxed));
             let reserve = to_u64(inner.len()).saturating_mul(BACKGROUND_RESERVE_BYTES);
-            let must_wait = left < reserve || inner.len() > MAX_UNCHARGED;
-            let Some((_, oldest)) = inner.pop_front_if(|(member, _)| must_wait && *member != current) else { return };
-            account.charged_bytes.fetch_add(oldest.finish(), Ordering::Relaxed);
+            if left_bytes >= reserve && inner.len() <= MAX_UNCHARGED {
+                return;
+            }
+            let Some((_, oldest)) = inner.pop_front_if(|(member, _)| *member != current) else { return };
+            account.charge(oldest.finish());
         }
+    }
+
+    fn is_in_background(&self) -> bool {
+        lock(&self.wait).is_some()
     }
 
     /// Waits for the end of this work, and returns its bytes together with those of its uncharged inner archives.
@@ -294,25 +320,32 @@ impl Meter {
         let Some(Share { account, origin, .. }) = &self.budget.0 else { return Ok(()) };
         self.position.input = self.position.input.saturating_add(input);
         self.position.output = self.position.output.saturating_add(output);
-        let cost = |zeros_divisor| if is_zeros { output.div_ceil(zeros_divisor) } else { output };
-        self.cost = self.cost.saturating_add(cost(DECODER_ZEROS_DIVISOR));
-        self.budget.add_work(cost(TOTAL_ZEROS_DIVISOR));
+
+        let (decoder_cost, total_cost) = if is_zeros {
+            (output.div_ceil(DECODER_ZEROS_DIVISOR), output.div_ceil(TOTAL_ZEROS_DIVISOR))
+        } else {
+            (output, output)
+        };
+        self.cost = self.cost.saturating_add(decoder_cost);
+        self.budget.add_work(total_cost);
 
         let unrecorded_output = self.position.output.saturating_sub(self.recorded_output);
         if unrecorded_output > self.recorded_output / CHECKPOINT_FRACTION {
             self.recorded_output = self.position.output;
-            if let Some(checkpoints) = lock(&origin.decoders).get_mut(self.index) {
-                checkpoints.push(self.position);
-            }
+            origin.add_checkpoint(self.index, self.position);
         }
 
-        // The first decoder reads the file itself, so the ratio limit of its own layer is sufficient.
-        let is_first = self.index == 0 && origin.outer.is_none();
-        let is_free = is_first || self.cost <= account.free_bytes;
-        if is_free || self.cost <= account.allowed_bytes(origin.file_bytes(self.position.input, self.index)) {
-            return Ok(());
+        if self.is_within_allowance(account, origin) { Ok(()) } else { Err(account.too_many_bytes()) }
+    }
+
+    fn is_within_allowance(&self, account: &Account, origin: &Origin) -> bool {
+        // A decoder that reads the file itself is already bounded by the ratio limit of its layer.
+        let reads_file = self.index == 0 && origin.outer.is_none();
+        if reads_file || self.cost <= account.free_bytes {
+            return true;
         }
-        Err(account.too_many_bytes())
+        let file_bytes = origin.file_bytes(self.position.input, self.index);
+        self.cost <= account.allowed_bytes(file_bytes)
     }
 }
 

@@ -168,13 +168,14 @@ impl<'a> Entry<'a> {
 /// `./x`, `/x`, `x` and `x/` are the same; the root is empty. `..` is kept, because the extraction check reports it.
 #[must_use]
 pub fn normalized(path: &[u8]) -> Cow<'_, [u8]> {
-    if is_normalized(path) {
+    if is_certainly_normalized(path) {
         return Cow::Borrowed(path);
     }
 
     let is_ignored = |part: &&[u8]| part.is_empty() || *part == b".";
     let trimmed = path.strip_prefix(b"./").unwrap_or(path);
     let trimmed = trimmed.strip_suffix(b"/").unwrap_or(trimmed);
+    // Most other paths only need to be trimmed, which avoids a copy.
     if !trimmed.split(|byte| *byte == b'/').any(|part| is_ignored(&part)) {
         return Cow::Borrowed(trimmed);
     }
@@ -182,10 +183,10 @@ pub fn normalized(path: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(parts.join(&b'/'))
 }
 
-/// Whether a path is certainly normalised. Most are, and this finds out in one pass without branches.
+/// A fast test for the common case that a path is already normalised. Its loop has no branches.
 ///
-/// The result is false for some normalised paths, such as `a/.hidden`.
-fn is_normalized(path: &[u8]) -> bool {
+/// The test is conservative: it returns false for some normalised paths, such as `a/.hidden`.
+fn is_certainly_normalized(path: &[u8]) -> bool {
     let mut has_suspect_pair = 0_u8;
     for (byte, next) in path.iter().zip(path.iter().skip(1)) {
         // A slash that is followed by a slash or a dot may start an empty component or `.`.

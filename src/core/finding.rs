@@ -22,8 +22,8 @@ pub struct Finding {
     pub location: Location,
     /// The rule that was broken, as `set#rule`.
     pub rule: Option<String>,
-    /// The directory that the rule set checked as one backup, if the rule set accepts a backup in any directory. It is
-    /// empty for the top of the archive.
+    /// The directory that was checked as one backup. It is only set by rule sets that look for backups in any directory
+    /// of the archive. An empty path means the top of the archive.
     pub root: Option<Vec<u8>>,
     /// The rule's own explanation of why the finding matters. It replaces that of the code.
     pub why: Option<String>,

@@ -78,19 +78,21 @@ pub fn composed(name: &[u8]) -> Cow<'_, [u8]> {
 /// Quotes a word for bash. The result has only characters that print as themselves, so it can be copied from any
 /// output.
 pub fn shell_quoted(word: &str) -> String {
-    let is_safe = |character: char| character.is_ascii_alphanumeric() || "%+,-./:=@_".contains(character);
-    let is_literal = |character: char| character != '\'' && (is_plain(character) || character == '\\');
-    if !word.is_empty() && word.chars().all(is_safe) {
+    let needs_no_quotes = |character: char| character.is_ascii_alphanumeric() || "%+,-./:=@_".contains(character);
+    let fits_single_quotes = |character: char| character != '\'' && (is_plain(character) || character == '\\');
+
+    // Use the simplest form that works: no quotes, single quotes, or `$'…'` with escapes.
+    if !word.is_empty() && word.chars().all(needs_no_quotes) {
         return word.to_owned();
     }
-    if word.chars().all(is_literal) {
+    if word.chars().all(fits_single_quotes) {
         return format!("'{word}'");
     }
 
     let mut quoted = "$'".to_owned();
     for character in word.chars() {
         // Inside `$'…'`, a backslash starts an escape, and an exclamation mark can trigger history expansion.
-        if is_literal(character) && !matches!(character, '\\' | '!') {
+        if fits_single_quotes(character) && !matches!(character, '\\' | '!') {
             quoted.push(character);
         } else {
             for byte in character.encode_utf8(&mut [0; 4]).bytes() {
@@ -194,7 +196,8 @@ fn is_plain_ascii(bytes: &[u8]) -> bool {
     const BACKSLASHES: u64 = ONES * 0x5C;
     const HIGH_BITS: u64 = ONES * 0x80;
 
-    // Each of the three masks has a high bit set if, and only if, the word contains a byte of that kind.
+    // The three masks use the "haszero" and "hasless" tricks from Bit Twiddling Hacks. If any byte of the word is of
+    // the kind that a mask is named after, some byte of that mask has its high bit set.
     let is_plain_word = |chunk: &[u8; 8]| {
         let word = u64::from_le_bytes(*chunk);
         let below_space = word.wrapping_sub(SPACES) & !word;
@@ -287,8 +290,13 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
         "w" => 604_800,
         _ => return None,
     };
-    let number: f64 = number.parse().ok().filter(|number| *number <= f64::from(u32::MAX))?;
-    Duration::try_from_secs_f64(number * f64::from(unit_seconds)).ok().filter(|duration| !duration.is_zero())
+
+    let number: f64 = number.parse().ok()?;
+    if number > f64::from(u32::MAX) {
+        return None;
+    }
+    let duration = Duration::try_from_secs_f64(number * f64::from(unit_seconds)).ok()?;
+    (!duration.is_zero()).then_some(duration)
 }
 
 #[cfg(test)]

@@ -131,8 +131,10 @@ impl LinkedFile {
     /// Moves the waiting names to `ready`. If the file has no content, its first name becomes the target of the others.
     fn release(&mut self, ready: &mut Vec<LinkedName>) {
         for mut name in self.waiting.drain(..) {
-            name.target.clone_from(&self.target);
-            self.target.get_or_insert_with(|| name.path.as_slice().into());
+            match &self.target {
+                Some(target) => name.target = Some(Arc::clone(target)),
+                None => self.target = Some(name.path.as_slice().into()),
+            }
             ready.push(name);
         }
     }

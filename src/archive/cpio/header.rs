@@ -90,13 +90,13 @@ impl CpioVariant {
 
     /// Returns the length of the padding that follows a header or a payload of `bytes`.
     pub(super) fn padding(self, bytes: u64) -> usize {
-        // The variants align to 2, 1 and 4 bytes, and the mask is the alignment minus one.
-        let mask = match self {
-            Self::BinaryLittleEndian | Self::BinaryBigEndian => 1,
-            Self::Odc => 0,
-            Self::Newc | Self::Crc => 3,
+        let alignment = match self {
+            Self::BinaryLittleEndian | Self::BinaryBigEndian => 2,
+            Self::Odc => 1,
+            Self::Newc | Self::Crc => 4,
         };
-        to_usize(bytes.wrapping_neg() & mask)
+        // For a power of two, `-bytes & (alignment - 1)` is the distance to its next multiple.
+        to_usize(bytes.wrapping_neg() & u64::saturating_sub(alignment, 1))
     }
 }
 
@@ -324,7 +324,8 @@ pub(super) fn candidates(input: &[u8], variant: Option<CpioVariant>) -> impl Ite
     const TEXT_MAGIC_PREFIX: &[u8] = b"07070";
 
     let matches = memchr::memmem::find_iter(input, variant.map_or(TEXT_MAGIC_PREFIX, CpioVariant::magic));
-    // The search skips overlapping matches, but a magic can begin inside a match, as `070707` does after `07`.
+    // `find_iter` does not return overlapping matches. The text magics repeat `07`, so another one may begin two or
+    // four bytes into a match.
     let offsets = matches.flat_map(|offset| [offset, offset.saturating_add(2), offset.saturating_add(4)]);
     offsets.filter_map(move |offset| {
         let found = CpioVariant::of(input.get(offset..)?)?;

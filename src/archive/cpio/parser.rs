@@ -17,8 +17,8 @@ const MAX_RECORD_BYTES: u64 = 32 << 10;
 /// Up to this many zeros after an archive are always treated as padding. This is the default record size of `pax`.
 const MAX_SHORT_PADDING_BYTES: u64 = 10_240;
 
-/// A header has no checksum, so a longer name is treated as a damaged length field, unless the `path-bytes` limit is
-/// higher.
+/// A longer name is treated as a damaged length field, because no checksum protects that field. A higher `path-bytes`
+/// limit replaces this value.
 const MAX_PLAUSIBLE_NAME_BYTES: u64 = 1 << 20;
 
 /// The size of the smallest archive with a member.
@@ -209,8 +209,10 @@ impl CpioParser {
         self.state = State::AwaitingPayload { remaining: remaining.saturating_sub(bytes) };
     }
 
-    /// Ends the payload, and returns whether it is complete. For an incomplete payload, `has_more` distinguishes an
-    /// early header (true) from the end of the input (false).
+    /// Ends the payload, and returns whether it is complete.
+    ///
+    /// `has_more` only matters for an incomplete payload. It is true if the next header came too early, and false if
+    /// the input ended.
     pub(crate) fn end_payload(&mut self, has_more: bool) -> bool {
         let State::AwaitingPayload { remaining } = self.state else { return true };
         let (path, size) = (escaped_short(&self.path), self.size);
@@ -292,9 +294,13 @@ impl CpioParser {
         self.report(&code::CPIO_TRUNCATED, offset, message);
         self.is_damaged = true;
 
-        if !self.can_salvage || input.is_empty() {
+        if input.is_empty() {
             self.state = State::Ended;
-            return if input.is_empty() { CpioStep::End } else { self.consume(input.len(), CpioFrame::Lost) };
+            return CpioStep::End;
+        }
+        if !self.can_salvage {
+            self.state = State::Ended;
+            return self.consume(input.len(), CpioFrame::Lost);
         }
         // The header may only appear truncated because the length of its name is damaged, so more members may follow.
         self.state = State::AwaitingResync { since: offset };
@@ -317,7 +323,8 @@ impl CpioParser {
 
     fn lose_sync(&mut self, reason: &str) -> CpioStep<'static> {
         let since = self.offset();
-        // Without a checksum, only the next header shows that no bytes were added or removed.
+        // If the previous member has no checksum, only a valid header after it confirms its length. That confirmation
+        // is missing here.
         if self.can_salvage && !self.path.is_empty() && self.size > 0 && self.checksum.is_none() {
             let message = format!("no header follows {}, so its content may be wrong", escaped_short(&self.path));
             self.report_member(&code::CPIO_PARTIAL, message);

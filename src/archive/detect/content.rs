@@ -101,7 +101,8 @@ pub fn classify(name: FileName<'_>, head: &[u8], position: Position) -> ContentK
         None if is_plain_member => ContentKind::Ordinary,
         // Countless formats of documents and packages are zip files.
         None if position == Position::Found && head.starts_with(b"PK") && name.is_unrelated() => ContentKind::Ordinary,
-        // A search must stay quick, and for such a name only the magic number of another format matters.
+        // The name does not suggest a backup, so a search only looks at the first block, for the magic of an
+        // unsupported format. This keeps the search fast.
         None if position == Position::Found && has_plain_name => {
             other_content(name, head.get(..BLOCK_BYTES).unwrap_or(head))
         }
@@ -109,6 +110,7 @@ pub fn classify(name: FileName<'_>, head: &[u8], position: Position) -> ContentK
     }
 }
 
+/// Recognises compression and encryption. A short magic can occur by chance, so the name has to confirm it.
 fn detect_layer(name: FileName<'_>, head: &[u8]) -> Option<ContentKind> {
     let head = head.get(..LAYER_HEAD_BYTES).unwrap_or(head);
     let has_long_magic = match sniff(head)? {
@@ -183,6 +185,7 @@ fn other_content(name: FileName<'_>, head: &[u8]) -> ContentKind {
         return ContentKind::ErrorMessage;
     }
 
+    // The finding that `diagnose` would report for this content also says what kind of content it is.
     match diagnose(head, &RawHeader::is_header).map(|cause| cause.code) {
         Some(code) if code == &code::SOURCE_NO_ARCHIVE => short_text.unwrap_or(ContentKind::Ordinary),
         Some(code) if code == &code::OPENPGP_NO_MESSAGE => ContentKind::Ordinary,

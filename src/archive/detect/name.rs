@@ -59,6 +59,7 @@ impl<'a> FileName<'a> {
     pub fn new(path: &'a [u8]) -> Self {
         let name = last_name(path);
         let stem = without_layer_suffixes(name);
+        // A name is "wrapped" if it has a suffix of compression or encryption, such as `.gz`.
         let is_wrapped = stem.len() < without_rotation(name).len();
         let promise = match promise_of_plain_name(stem) {
             promise if !is_wrapped => promise,
@@ -178,6 +179,7 @@ fn mentions_backup(name: &[u8]) -> bool {
 fn is_dated(stem: &[u8]) -> bool {
     let is_migration = stem.first().is_some_and(u8::is_ascii_digit) && stem.iter().any(u8::is_ascii_lowercase);
     let starts_date = |rest: &[u8]| match rest {
+        // The two arms match `20YY-MM-` with any of three separators, and `20YYMMDD`.
         [b'2', b'0', _, _, b'-' | b'_' | b'.', b'0' | b'1', _, b'-' | b'_' | b'.', ..] => true,
         [b'2', b'0', digits @ ..] => digits.iter().take_while(|byte| byte.is_ascii_digit()).count() >= 6,
         _ => false,

@@ -114,7 +114,7 @@ const SANDBOX_PREFIXES: [&[u8]; 2] = [b"/*M!999999\\-", b"/*!999999\\-"];
 /// accepts no text before the dump, except for messages from a dump program.
 pub fn may_start_sql_dump(head: &[u8]) -> bool {
     let head = head.strip_prefix(BYTE_ORDER_MARK).unwrap_or(head).trim_ascii_start();
-    // Most files can be rejected by their first byte.
+    // Most files can be rejected by their first byte. These are the first bytes of the usual lines that match below.
     if !matches!(head, [b'-' | b'/' | b'P' | b'B' | b'p' | b'm' | b'C' | b'D' | b'I' | b'S' | b'U' | b'A', ..]) {
         return false;
     }
@@ -193,7 +193,8 @@ impl<'a> Preamble<'a> {
         }
 
         // Other programs write the same settings as mysqldump, but put comments of their own before them.
-        let program = if !is_setting || self.has_comments {
+        let is_from_mysql_tool = is_setting && !self.has_comments;
+        let program = if !is_from_mysql_tool {
             SqlProgram::Unknown
         } else if self.has_sandbox {
             SqlProgram::MariadbDump

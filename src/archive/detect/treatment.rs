@@ -1,4 +1,7 @@
-//! The table that decides how to treat content, given its kind, the promise of its name, and its position.
+//! The table that decides how to treat the content of a file or member.
+//!
+//! It has three inputs: what the content is ([`ContentKind`]), what its name leads a user to expect ([`Promise`]), and
+//! how veritar came across it ([`Position`]). For example, an empty file fails if it is called `site.tar`.
 
 use super::content::ContentKind;
 use super::name::Promise;

@@ -32,7 +32,8 @@ pub(super) const SIDECARS: [&str; 3] = [JOURNAL, "-shm", WAL];
 /// the whole header of a write-ahead log.
 const HEADER_BYTES: usize = 32;
 
-/// File times advance in steps of up to 10 ms, so they can only reveal a change to a file that is older than that.
+/// A database is *quiet* if it has not been written for this long. File times advance in steps of up to 10 ms, so a
+/// second write soon after the first may leave the time unchanged.
 const QUIET_TIME: Duration = Duration::from_millis(25);
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(5);
@@ -132,12 +133,14 @@ impl<'a> DatabaseSnapshot<'a> {
             let Some(mut snapshot) = Self::open(parent, name).map_err(read_error)? else { return Ok(None) };
 
             let is_usable = if snapshot.bytes() > limits.memory_bytes {
-                // A large database gets only one attempt, so it is worth waiting until its writer pauses.
+                // A large database can only be read once, so it is worth waiting until its writer pauses. When the time
+                // is up, a write-ahead log still gives the read a chance to be consistent.
                 snapshot.was_quiet || (is_last_attempt && snapshot.uses_log())
             } else if snapshot.was_quiet || snapshot.uses_log() {
-                snapshot.load(limits.memory_bytes).map_err(read_error)?
-                    && snapshot.is_consistent().map_err(read_error)?
+                let fits_in_memory = snapshot.load(limits.memory_bytes).map_err(read_error)?;
+                fits_in_memory && snapshot.is_consistent().map_err(read_error)?
             } else {
+                // The database has just been written, so its file time would not reveal another change.
                 false
             };
 

@@ -11,7 +11,8 @@ use super::{OpenDirectory, PackError, Packer};
 
 /// Removes the sidecar files of the database `name` from the entries that are still to be packed.
 ///
-/// This includes a log that was listed but is not in the snapshot, because it would not match the packed database.
+/// A log may be in the listing but not in the snapshot, if it was deleted in between. It is removed as well, because a
+/// new log with that name would not match the packed database.
 fn remove_sidecars_from_listing(entries: &mut Vec<(CString, FileType)>, name: &CStr, snapshot: &DatabaseSnapshot<'_>) {
     for suffix in SIDECARS {
         let sidecar_name = [name.to_bytes(), suffix.as_bytes()].concat();

@@ -14,8 +14,8 @@ use super::{PackOptions, sparse};
 const BLOCK_BYTES: u64 = 512;
 /// Unit of [`Metadata::blocks`](std::os::unix::fs::MetadataExt::blocks).
 const STAT_BLOCK_BYTES: u64 = 512;
-/// The blocks before the content of a member. They are its header, and the pax header and payload that store the
-/// nanoseconds of its time.
+/// The number of blocks before the content of a member: a pax header, its payload with the nanoseconds of the
+/// modification time, and the member header.
 const HEADER_BLOCKS: u64 = 3;
 /// Files of at least this size are searched for holes. For example, the logs of a swarm take 64 MB and consist mostly
 /// of zeros. For smaller files, the search is not worth its cost.

@@ -95,10 +95,11 @@ fn without_trailing_zeros(file: &File, region: Region) -> io::Result<u64> {
         if read < part.len() {
             break;
         }
-        // The compiler vectorises `fold`, but would not vectorise `all`.
-        if part.iter().fold(0, |bits, byte| bits | byte) != 0 {
-            let data = part.iter().rposition(|byte| *byte != 0).map_or(0, |last| last as u64 + 1);
-            bytes = bytes - length + data;
+        // The compiler vectorises `fold`, but would not vectorise `any`.
+        let has_data = part.iter().fold(0, |bits, byte| bits | byte) != 0;
+        if has_data {
+            let data_bytes = part.iter().rposition(|byte| *byte != 0).map_or(0, |last| last as u64 + 1);
+            bytes = bytes - length + data_bytes;
             break;
         }
         bytes -= length;

@@ -3,7 +3,7 @@
 //!
 //! If readers disagree on the size of a payload, they look for the next header at different offsets. [`AlternateChain`]
 //! follows the headers that the other readers find, until they arrive at the same header as this parser or stop. If
-//! they find no header at all, the difference is only reported if real programs are known to behave like that.
+//! they reach an invalid header before any member, the difference is only reported if such readers are known to exist.
 
 use std::fmt;
 use std::ops::ControlFlow;
@@ -45,8 +45,8 @@ pub struct MemberNames {
 }
 
 impl Differential {
-    /// Whether the other readers can read this part of the archive, because they find a member or end without an
-    /// invalid header.
+    /// Whether the other readers get a plausible result. This is false if they fail at an invalid header before they
+    /// have found any member of their own.
     #[must_use]
     pub fn is_consistent(&self) -> bool {
         self.extra.count > 0 || !matches!(self.end, DifferentialEnd::InvalidHeader(_))

@@ -146,6 +146,11 @@ const MAX_COMPARED_KEYWORDS: usize = 256;
 const PAX_AND_GNU: &str = "a pax header and a GNU long name or link";
 
 impl Overrides {
+    /// Whether the path, the link target or the size is overridden.
+    pub(super) fn has_name_or_size(&self) -> bool {
+        self.path.value().is_some() || self.link.value().is_some() || self.size.is_some()
+    }
+
     /// Prepares for the next member. Buffers are kept.
     pub(super) fn clear(&mut self) {
         if (self.pax_headers, self.long_names, self.long_links) == (0, 0, 0) {
@@ -271,11 +276,15 @@ impl Overrides {
                     report(AnomalyKind::PaxValue("mtime"));
                 }
             }
-            b"path" | b"GNU.sparse.name" => {
-                self.is_sparse |= keyword != b"path";
+            b"GNU.sparse.name" => {
+                self.is_sparse = true;
+                self.path.set_from_pax(name_value("path", value, report));
+            }
+            b"path" => {
                 let value = name_value("path", value, report);
-                // For sparse files, `path` is a placeholder and `GNU.sparse.name` the real name.
-                if keyword != b"path" || !self.is_sparse || self.path.value().is_none() {
+                // For a sparse file, `path` is only a placeholder, and must not replace the real name.
+                let has_sparse_name = self.is_sparse && self.path.value().is_some();
+                if !has_sparse_name {
                     self.path.set_from_pax(value);
                 }
             }

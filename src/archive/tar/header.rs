@@ -161,10 +161,11 @@ impl<'a> RawHeader<'a> {
             return false;
         }
         let field = self.field::<345, 12>();
-        let is_octal = field
-            .split_last()
-            .is_some_and(|(last, digits)| *last == 0 && digits.iter().all(|byte| matches!(byte, b'0'..=b'7')));
-        is_octal || (field.first().is_some_and(|marker| marker & 0x80 != 0) && parse(field).is_ok())
+        let [digits @ .., terminator] = field;
+        let is_octal = *terminator == 0 && digits.iter().all(|byte| matches!(byte, b'0'..=b'7'));
+        let [first_byte, ..] = *field;
+        let has_base256_marker = first_byte >= 0x80;
+        is_octal || (has_base256_marker && parse(field).is_ok())
     }
 
     /// Returns whether a GNU header has a sparse map, and whether it has the size of a sparse file. Like bsdtar, this
@@ -182,7 +183,9 @@ impl<'a> RawHeader<'a> {
     pub(super) fn is_pax_for_gnu_tar(self) -> bool {
         let is_time = |field: &[u8; 12]| matches!(field, [b'0'..=b'7', .., b' ']);
         let has_times = is_time(self.field::<476, 12>()) && is_time(self.field::<488, 12>());
-        matches!(self.dialect(), Dialect::Ustar | Dialect::Star) && !(has_times && self.field::<475, 1>() == &[0])
+        // In a star header, a NUL ends the prefix field just before the times.
+        let looks_like_star = has_times && self.field::<475, 1>() == &[0];
+        matches!(self.dialect(), Dialect::Ustar | Dialect::Star) && !looks_like_star
     }
 
     /// The link target field.
@@ -334,10 +337,10 @@ fn text<const BYTES: usize>(field: &[u8; BYTES]) -> &[u8] {
     let mut before: usize = 0;
     for word in words {
         let word = u64::from_le_bytes(*word);
-        // The lowest bit set is the high bit of the first zero byte.
+        // This is the "haszero" trick from Bit Twiddling Hacks. The lowest set bit lies in the first zero byte.
         let zeros = word.wrapping_sub(LOW_BITS) & !word & HIGH_BITS;
         if zeros != 0 {
-            let within = usize::try_from(zeros.trailing_zeros() >> 3).unwrap_or_default();
+            let within = usize::try_from(zeros.trailing_zeros() / u8::BITS).unwrap_or_default();
             return field.get(..before.saturating_add(within)).unwrap_or(field);
         }
         before = before.saturating_add(8);

@@ -57,21 +57,10 @@ pub(super) fn payload_layout(
     overrides: &Overrides,
     report: &mut dyn FnMut(AnomalyKind),
 ) -> Result<PayloadLayout, AnomalyKind> {
-    let header_size = match header.size() {
-        Ok(number) => {
-            if number.is_blank {
-                report(AnomalyKind::BlankNumber("size"));
-            }
-            number.unsigned().ok_or(AnomalyKind::NegativeNumber("size"))?
-        }
-        Err(error) if overrides.size.is_none() => return Err(AnomalyKind::InvalidNumber("size", error)),
-        Err(error) => {
-            report(AnomalyKind::InvalidNumber("size", error));
-            0
-        }
-    };
-
+    let header_size = size_in_header(header, overrides, report)?;
     let size = overrides.size.unwrap_or(header_size);
+
+    // Several checks below can find readers that assume another payload size. The last such size is kept.
     let mut alternate = None;
     // Above 8 GiB the octal field is too small, so its value does not matter.
     if size != header_size && size <= MAX_OCTAL_SIZE {
@@ -108,20 +97,8 @@ pub(super) fn payload_layout(
         _ => size,
     };
 
-    // The V7 format has no typeflag for directories, and marks them with a trailing slash. All readers support that.
-    let has_slash = header.name().ends_with(b"/");
-    let is_v7_directory = header.dialect() == Dialect::V7 && header.typeflag() == 0 && size == 0 && has_slash;
-    if path.ends_with(b"/") && has_file_typeflag(header) && !is_v7_directory {
-        // Some readers go by the typeflag, others by the name; bsdtar goes by the name for every kind of file.
-        let is_file_for_python = header.typeflag() != 0 || !has_slash;
-        report(AnomalyKind::TrailingSlash { kind, is_file_for_python, has_payload: size > 0 });
-        let readers = "take it for a directory without payload";
-        alternate = Some(AlternateSize { bytes: 0, readers, is_known: true });
-    } else if header.typeflag() == 0 && has_slash && !path.ends_with(b"/") {
-        // Python goes by the name field, where a longer path may have been cut after a slash (CVE-2025-13462).
-        let readers = "take it for a directory by the name in the member header";
-        alternate = Some(AlternateSize { bytes: 0, readers, is_known: true });
-        report(AnomalyKind::MisplacedField(MisplacedField::SlashInNameField));
+    if let Some(size_as_directory) = check_trailing_slash(header, path, kind, size, report) {
+        alternate = Some(size_as_directory);
     }
 
     if let (EntryKind::File | EntryKind::Contiguous, Some(pax)) = (kind, overrides.star_real_size)
@@ -136,6 +113,56 @@ pub(super) fn payload_layout(
         report(AnomalyKind::SparseMap(SparseMapError::NotAFile));
     }
     Ok(PayloadLayout { kind, size: real_size.unwrap_or(stored_size), stored_size, real_size, alternate })
+}
+
+/// Parses the size field. An invalid field is read as 0 if a pax header overrides it, and is an error otherwise.
+fn size_in_header(
+    header: RawHeader<'_>,
+    overrides: &Overrides,
+    report: &mut dyn FnMut(AnomalyKind),
+) -> Result<u64, AnomalyKind> {
+    match header.size() {
+        Ok(number) => {
+            if number.is_blank {
+                report(AnomalyKind::BlankNumber("size"));
+            }
+            number.unsigned().ok_or(AnomalyKind::NegativeNumber("size"))
+        }
+        Err(error) if overrides.size.is_none() => Err(AnomalyKind::InvalidNumber("size", error)),
+        Err(error) => {
+            report(AnomalyKind::InvalidNumber("size", error));
+            Ok(0)
+        }
+    }
+}
+
+/// Reports a file that some readers treat as a directory, because its name ends in a slash. Returns the payload size
+/// that those readers assume.
+fn check_trailing_slash(
+    header: RawHeader<'_>,
+    path: &[u8],
+    kind: EntryKind,
+    size: u64,
+    report: &mut dyn FnMut(AnomalyKind),
+) -> Option<AlternateSize> {
+    let path_has_slash = path.ends_with(b"/");
+    // Python uses the name field, where a longer path may have been truncated after a slash (CVE-2025-13462).
+    let is_directory_for_python = header.typeflag() == 0 && header.name().ends_with(b"/");
+    // The V7 format has no typeflag for directories, and marks them with a trailing slash. All readers support that.
+    let is_v7_directory = is_directory_for_python && header.dialect() == Dialect::V7 && size == 0;
+
+    let readers = if path_has_slash && has_file_typeflag(header) && !is_v7_directory {
+        // Some readers use the typeflag, others the name; bsdtar uses the name for every kind of file.
+        let is_file_for_python = !is_directory_for_python;
+        report(AnomalyKind::TrailingSlash { kind, is_file_for_python, has_payload: size > 0 });
+        "take it for a directory without payload"
+    } else if is_directory_for_python && !path_has_slash {
+        report(AnomalyKind::MisplacedField(MisplacedField::SlashInNameField));
+        "take it for a directory by the name in the member header"
+    } else {
+        return None;
+    };
+    Some(AlternateSize { bytes: 0, readers, is_known: true })
 }
 
 /// Returns the size of a sparse file including its holes.
@@ -259,29 +286,27 @@ pub(super) fn build_entry<'a>(
     report: &mut dyn FnMut(AnomalyKind),
 ) -> Entry<'a> {
     let Extensions { local, global } = extensions;
-    let mut number = |field: &'static str, value: Result<Number, NumberError>| match value {
-        Ok(number) => number.value,
-        Err(error) => {
-            report(AnomalyKind::InvalidNumber(field, error));
-            0
-        }
-    };
-    let mode = number("mode", header.mode());
-    let (uid, gid) = (number("uid", header.uid()), number("gid", header.gid()));
-    let mtime = number("mtime", header.mtime());
-
+    let mode = number_or_zero("mode", header.mode(), report);
     // Negative IDs exist: some systems write `nobody` as -2.
-    let id = |value: i64, local: Option<u64>, global: Option<u64>| local.or(global).unwrap_or(value.cast_unsigned());
+    let uid = number_or_zero("uid", header.uid(), report).cast_unsigned();
+    let gid = number_or_zero("gid", header.gid(), report).cast_unsigned();
+    let mtime = number_or_zero("mtime", header.mtime(), report);
+
+    // A V7 header has no fields for the names of the owner and the group.
     let has_names = header.dialect() != Dialect::V7;
-    let text = |local: &'a TextOverride, global: &'a TextOverride, field: fn(RawHeader<'a>) -> &'a [u8]| {
-        local.value().or(global.value()).unwrap_or_else(|| if has_names { field(header) } else { &[] })
+    let uname = match local.uname.value().or(global.uname.value()) {
+        Some(name) => name,
+        None if has_names => header.uname(),
+        None => &[],
+    };
+    let gname = match local.gname.value().or(global.gname.value()) {
+        Some(name) => name,
+        None if has_names => header.gname(),
+        None => &[],
     };
 
-    for (field, text) in [("path", &local.path), ("link target", &local.link)] {
-        if let (Some(chosen), Some(other)) = (text.value(), text.alternative()) {
-            report(AnomalyKind::AmbiguousName { field, chosen: chosen.to_vec(), other: other.to_vec() });
-        }
-    }
+    check_ambiguous_name("path", &local.path, report);
+    check_ambiguous_name("link target", &local.link, report);
     let (seconds, nanoseconds) = local.mtime.or(global.mtime).unwrap_or((mtime, 0));
     check_path(path, limits, report);
 
@@ -301,16 +326,40 @@ pub(super) fn build_entry<'a>(
         size: layout.size,
         stored_size: layout.stored_size,
         mode: u32::try_from(mode & 0o7777).unwrap_or(0),
-        uid: id(uid, local.uid, global.uid),
-        gid: id(gid, local.gid, global.gid),
-        uname: text(&local.uname, &global.uname, RawHeader::uname),
-        gname: text(&local.gname, &global.gname, RawHeader::gname),
+        uid: local.uid.or(global.uid).unwrap_or(uid),
+        gid: local.gid.or(global.gid).unwrap_or(gid),
+        uname,
+        gname,
         mtime: Timestamp { seconds, nanoseconds },
         device: is_device.then_some(device),
         attributes: &local.attributes,
         offset,
         archive: 0,
         salvaged: false,
+    }
+}
+
+/// Returns the value of a numeric field. An invalid number is reported, and read as 0.
+#[inline]
+fn number_or_zero(
+    field: &'static str,
+    parsed: Result<Number, NumberError>,
+    report: &mut dyn FnMut(AnomalyKind),
+) -> i64 {
+    match parsed {
+        Ok(number) => number.value,
+        Err(error) => {
+            report(AnomalyKind::InvalidNumber(field, error));
+            0
+        }
+    }
+}
+
+/// Reports a path or link target for which two extension headers give different values.
+#[inline]
+fn check_ambiguous_name(field: &'static str, text: &TextOverride, report: &mut dyn FnMut(AnomalyKind)) {
+    if let (Some(chosen), Some(other)) = (text.value(), text.alternative()) {
+        report(AnomalyKind::AmbiguousName { field, chosen: chosen.to_vec(), other: other.to_vec() });
     }
 }
 

@@ -9,6 +9,7 @@ use veritar_core::EntryKind;
 use super::anomaly::AnomalyKind;
 use super::extension::Overrides;
 use super::header::{Dialect, RawHeader};
+use super::number::Number;
 
 /// A field that some readers use and others ignore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,28 +90,16 @@ pub(super) fn check(
     report: &mut dyn FnMut(AnomalyKind),
 ) {
     let mut report = |field| report(AnomalyKind::MisplacedField(field));
-    let is_gnu = header.dialect() == Dialect::Gnu;
-    if header.typeflag() == b'S' {
-        if !is_gnu {
-            report(MisplacedField::SparseTypeflag);
-        }
-    } else if is_gnu {
-        let (has_map, has_size) = header.has_gnu_sparse_fields();
-        let real_size = || header.real_size().ok().and_then(|number| number.unsigned());
-        if has_size && kind == EntryKind::Hardlink {
-            report(MisplacedField::SizeOfLink);
-        } else if has_map {
-            report(MisplacedField::GnuSparseMap);
-        } else if has_size && real_size() != Some(size) {
-            report(MisplacedField::GnuRealSize);
-        }
+    if let Some(field) = misplaced_sparse_field(header, kind, size) {
+        report(field);
     }
 
-    let has_target = || !header.link().is_empty() || overrides.link.value().is_some_and(|link| !link.is_empty());
-    if matches!(header.typeflag(), b'0' | 0 | b'7') && size == 0 && has_target() {
+    let is_empty_file = matches!(header.typeflag(), b'0' | 0 | b'7') && size == 0;
+    if is_empty_file && has_link_target(header, overrides) {
         report(MisplacedField::TargetOfFile);
     }
-    if header.typeflag() == b'5' && overrides.size.is_some_and(|bytes| bytes > 0) {
+    let is_directory = header.typeflag() == b'5';
+    if is_directory && overrides.size.is_some_and(|bytes| bytes > 0) {
         report(MisplacedField::SizeOfDirectory);
     }
     if kind == EntryKind::Hardlink && overrides.star_real_size.is_some_and(|bytes| bytes > 0) {
@@ -125,12 +114,38 @@ pub(super) fn check(
         }
     }
 
-    if header.typeflag() == b'V'
-        && (overrides.path.value().is_some() || overrides.link.value().is_some() || overrides.size.is_some())
-    {
+    let is_volume_label = header.typeflag() == b'V';
+    if is_volume_label && overrides.has_name_or_size() {
         report(MisplacedField::LabelWithExtension);
     }
     if overrides.has_solaris_holes {
         report(MisplacedField::SolarisHoles);
     }
+}
+
+/// Checks the fields with which the old GNU format describes a sparse file. They are only valid in a header that has
+/// both the GNU magic and the typeflag `S`.
+fn misplaced_sparse_field(header: RawHeader<'_>, kind: EntryKind, stored_size: u64) -> Option<MisplacedField> {
+    let is_gnu = header.dialect() == Dialect::Gnu;
+    if header.typeflag() == b'S' {
+        return if is_gnu { None } else { Some(MisplacedField::SparseTypeflag) };
+    }
+    if !is_gnu {
+        return None;
+    }
+
+    let (has_sparse_map, has_real_size) = header.has_gnu_sparse_fields();
+    if has_real_size && kind == EntryKind::Hardlink {
+        Some(MisplacedField::SizeOfLink)
+    } else if has_sparse_map {
+        Some(MisplacedField::GnuSparseMap)
+    } else if has_real_size && header.real_size().ok().and_then(Number::unsigned) != Some(stored_size) {
+        Some(MisplacedField::GnuRealSize)
+    } else {
+        None
+    }
+}
+
+fn has_link_target(header: RawHeader<'_>, overrides: &Overrides) -> bool {
+    !header.link().is_empty() || overrides.link.value().is_some_and(|link| !link.is_empty())
 }

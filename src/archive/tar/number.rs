@@ -62,15 +62,17 @@ fn parse_common(field: &[u8]) -> Option<Number> {
 
     let (front, back) = field.split_last_chunk::<8>()?;
     let back = u64::from_be_bytes(*back);
-    // The result is 0 if the low `terminator_bits` of `back` are terminators, and all other bytes are octal digits.
-    let mismatch = |terminator_bits: u32, not_terminator: u64| {
-        let digits = u64::MAX << terminator_bits;
-        ((back ^ ZERO_DIGITS) & NOT_OCTAL & digits) | (back & not_terminator & !digits)
+    // Whether the low `terminator_bits` of `back` are terminators, and all other bytes are octal digits.
+    let has_layout = |terminator_bits: u32, not_terminator: u64| {
+        let digit_mask = u64::MAX << terminator_bits;
+        let invalid_digits = (back ^ ZERO_DIGITS) & NOT_OCTAL & digit_mask;
+        let invalid_terminators = back & not_terminator & !digit_mask;
+        (invalid_digits | invalid_terminators) == 0
     };
     // Try seven digits and one terminator, then six digits and two terminators. Each digit gives three bits.
-    let (value, bits) = if mismatch(8, NOT_TERMINATOR) == 0 {
+    let (value, bits) = if has_layout(8, NOT_TERMINATOR) {
         (octal_value(back >> 8), 21)
-    } else if mismatch(16, NOT_TERMINATOR << 8 | NOT_TERMINATOR) == 0 {
+    } else if has_layout(16, NOT_TERMINATOR << 8 | NOT_TERMINATOR) {
         (octal_value(back >> 16), 18)
     } else {
         return None;
@@ -144,8 +146,8 @@ fn parse_octal(field: &[u8]) -> Result<Number, NumberError> {
 }
 
 fn parse_base256(field: &[u8], marker: u8) -> Result<Number, NumberError> {
-    // star also uses the low six bits of a positive marker, but only for values that no field needs. Python rejects
-    // such markers.
+    // The first byte only gives the sign. star can store further bits of the value in it, but no field needs such large
+    // values, and Python rejects them.
     let mut value: i64 = match marker {
         0x80 => 0,
         0xFF => -1,

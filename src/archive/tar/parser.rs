@@ -13,6 +13,7 @@ use super::member::{Member, PayloadLayout, build_entry, join_prefix, payload_lay
 use super::misplaced::MisplacedField;
 use super::number::NumberError;
 use super::sparse::{Extent, SparseMap, TextMapParser};
+use super::write::padding_bytes;
 
 mod end;
 mod salvage;
@@ -41,10 +42,10 @@ enum State {
         since: u64,
         trailing_data: Option<u64>,
     },
-    /// After the end of an archive that may be followed by filler. See [`Parser::with_open_end`].
+    /// The archive has ended, and arbitrary bytes may follow. See [`Parser::with_open_end`].
     SkippingFiller,
-    /// The position of the next header has been unknown since an offset, because of damage or a limit. The parser only
-    /// searches for the next header after damage.
+    /// The parser lost track of the headers at the offset `since`. The cause was damage, or else a limit. After a
+    /// limit, the parser does not search for another header.
     AwaitingResync {
         since: u64,
         is_damage: bool,
@@ -262,7 +263,7 @@ impl Parser {
         };
 
         self.rejoin_alternate();
-        if header.is_zero() && !(self.has_whole_input && salvage::is_zeroed_header(input)) {
+        if self.is_end_marker(header, input) {
             self.end_extensions();
             self.state = if self.has_open_end { State::SkippingFiller } else { State::AwaitingSecondZeroBlock };
             return self.read_zero_block();
@@ -287,6 +288,16 @@ impl Parser {
             Some(kind) => self.read_extension(input, at_end, header, kind),
             None => self.read_member(input, at_end, header),
         }
+    }
+
+    /// Whether `header`, the first block of `input`, begins the end-of-archive marker.
+    #[inline]
+    fn is_end_marker(&self, header: RawHeader<'_>, input: &[u8]) -> bool {
+        if !header.is_zero() {
+            return false;
+        }
+        let is_damage = self.has_whole_input && salvage::is_zeroed_header(input);
+        !is_damage
     }
 
     /// Ends an archive whose input stops exactly where a header should be.
@@ -316,8 +327,7 @@ impl Parser {
         if let Err((field, error)) = header.check_numbers() {
             self.report(self.offset, AnomalyKind::InvalidNumber(field, error));
         }
-        let size = header.size().map_err(|error| AnomalyKind::InvalidNumber("size", error));
-        let size = match size.and_then(|size| size.unsigned().ok_or(AnomalyKind::NegativeNumber("size"))) {
+        let size = match extension_size(header) {
             Ok(size) => size,
             Err(anomaly) => {
                 self.report(self.offset, anomaly);
@@ -346,13 +356,7 @@ impl Parser {
         let body = frame.get(BLOCK_BYTES..).unwrap_or_default();
         let (payload, padding) = body.split_at_checked(payload_bytes).unwrap_or_default();
         let payload_offset = self.offset.saturating_add(to_u64(BLOCK_BYTES));
-        if padding.iter().any(|byte| *byte != 0) {
-            self.report(payload_offset.saturating_add(size), AnomalyKind::NonZeroPadding);
-            let is_text = matches!(kind, ExtensionKind::LongName | ExtensionKind::LongLink);
-            if is_text && padding.first() != Some(&0) && !payload.contains(&0) {
-                self.report(self.offset, AnomalyKind::MisplacedField(MisplacedField::NameInPadding));
-            }
-        }
+        self.check_extension_padding(kind, payload, padding);
 
         let Self { extensions, anomalies, .. } = self;
         let overrides = if kind == ExtensionKind::Global { &mut extensions.global } else { &mut extensions.local };
@@ -365,6 +369,21 @@ impl Parser {
         }
         self.consume(frame_bytes, |counts| &mut counts.header_bytes);
         Step::Frame { consumed: frame_bytes, frame: Frame::Extension(kind) }
+    }
+
+    /// Reports padding that is not zero after the payload of the extension header at the current offset.
+    fn check_extension_padding(&mut self, kind: ExtensionKind, payload: &[u8], padding: &[u8]) {
+        if padding.iter().all(|byte| *byte == 0) {
+            return;
+        }
+        let padding_offset = self.offset.saturating_add(to_u64(BLOCK_BYTES)).saturating_add(to_u64(payload.len()));
+        self.report(padding_offset, AnomalyKind::NonZeroPadding);
+
+        // Some readers read a name up to its first NUL, even if that lies in the padding.
+        let is_name = matches!(kind, ExtensionKind::LongName | ExtensionKind::LongLink);
+        if is_name && padding.first() != Some(&0) && !payload.contains(&0) {
+            self.report(self.offset, AnomalyKind::MisplacedField(MisplacedField::NameInPadding));
+        }
     }
 
     /// Reports extension headers that no member follows.
@@ -409,8 +428,11 @@ impl Parser {
             self.end_at_early_header(input);
         }
 
+        // The path borrows from the parser, so it has to be looked up again after the calls above.
         let path = if is_joined { &self.joined_path } else { name };
         let path = self.extensions.local.path.value().unwrap_or(path);
+
+        // A Solaris access control list (typeflag `A`) must be followed by a member with the same path.
         if let Some((offset, owner)) = self.access_list.take()
             && owner != path
         {
@@ -420,6 +442,8 @@ impl Parser {
             self.has_access_times = true;
             anomalies.push(AnomalyKind::AccessTimes);
         }
+
+        // `M` continues a file from an earlier volume, and `V` is a volume label.
         match header.typeflag() {
             b'A' => self.access_list = Some((offset, path.to_vec())),
             b'M' => self.has_volume_header = true,
@@ -430,6 +454,7 @@ impl Parser {
             _ => {}
         }
 
+        // If other readers already follow different headers, they miss this member. Otherwise, they may diverge here.
         if let Some(chain) = &mut self.alternate {
             chain.add_missing(path);
         } else if let Some(size) = layout.alternate
@@ -483,12 +508,14 @@ impl Parser {
                 None => {}
             }
         }
+
         // The frame ends where other readers look for a header, so that the parser can examine what they find there.
         while let Some(chain) = &mut self.alternate {
-            if chain.next_header != self.offset {
-                if chain.next_header > self.offset {
-                    bytes = bytes.min(chain.next_header.saturating_sub(self.offset));
-                }
+            if chain.next_header > self.offset {
+                bytes = bytes.min(chain.next_header.saturating_sub(self.offset));
+                break;
+            }
+            if chain.next_header < self.offset {
                 break;
             }
             let block = RawHeader::first(input);
@@ -503,11 +530,9 @@ impl Parser {
     }
 
     fn after_payload(&self) -> State {
-        let block = to_u64(BLOCK_BYTES);
-        let excess = self.payload_bytes.checked_rem(block).unwrap_or(0);
-        match usize::try_from(block.saturating_sub(excess)) {
-            Ok(bytes) if excess != 0 => State::AwaitingPadding { bytes },
-            _ => State::AwaitingHeader,
+        match padding_bytes(self.payload_bytes) {
+            0 => State::AwaitingHeader,
+            bytes => State::AwaitingPadding { bytes },
         }
     }
 
@@ -528,8 +553,8 @@ impl Parser {
 
     // Other readers
 
-    /// Ends the chain of the other readers if it has reached or fallen behind the offset at which this parser looks for
-    /// a header.
+    /// Stops following the other readers, unless their next header is still ahead. This is called wherever this parser
+    /// expects a header. If they expect one at the same offset, all readers agree again.
     fn rejoin_alternate(&mut self) {
         let offset = self.offset;
         let differential = match &mut self.alternate {
@@ -545,4 +570,10 @@ impl Parser {
             self.report(chain.start, AnomalyKind::ParserDifferential(Box::new(differential)));
         }
     }
+}
+
+/// Returns the size of the payload of an extension header.
+fn extension_size(header: RawHeader<'_>) -> Result<u64, AnomalyKind> {
+    let size = header.size().map_err(|error| AnomalyKind::InvalidNumber("size", error))?;
+    size.unsigned().ok_or(AnomalyKind::NegativeNumber("size"))
 }

@@ -55,9 +55,16 @@ impl<'a> Iterator for PaxRecords<'a> {
     fn next(&mut self) -> Option<Self::Item> {
         let offset = self.offset;
         let rest = self.payload.get(offset..).filter(|rest| !rest.is_empty())?;
-        let parsed = parse_record(rest);
-        self.offset = parsed.map_or(self.payload.len(), |(_, length)| offset.saturating_add(length));
-        Some((offset, parsed.map(|(record, _)| record)))
+        match parse_record(rest) {
+            Ok((record, length)) => {
+                self.offset = offset.saturating_add(length);
+                Some((offset, Ok(record)))
+            }
+            Err(error) => {
+                self.offset = self.payload.len();
+                Some((offset, Err(error)))
+            }
+        }
     }
 }
 

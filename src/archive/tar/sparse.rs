@@ -272,6 +272,7 @@ impl TextMapParser {
                 b'\n' if self.has_digits => {
                     let number = std::mem::take(&mut self.number);
                     self.has_digits = false;
+                    // The first line is the count. After it, offsets and lengths alternate.
                     match (self.count, self.offset.take()) {
                         (None, _) => self.count = Some(number),
                         (Some(_), None) => self.offset = Some(number),
@@ -394,6 +395,7 @@ impl PaxSparseMap {
         for region in &self.regions {
             map.push(*region);
         }
+        // Regions that were too many to keep still count towards the limit.
         map.count = map.count.max(self.count);
         if let Some(error) = self.error {
             map.set_error(error);

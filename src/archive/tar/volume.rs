@@ -45,6 +45,7 @@ impl VolumeHeader {
     #[must_use]
     pub fn parse(input: &[u8]) -> Option<Self> {
         let mut volume = Self::default();
+        // While the headers are parsed, `volume.bytes` is the offset of the next one.
         let first = volume.next_header(input)?;
         if first.typeflag() == b'g' {
             volume.read_global(input)?;
@@ -66,18 +67,18 @@ impl VolumeHeader {
 
     /// Reads the headers of a volume in the pax format. Returns `None` if they are malformed.
     fn read_global(&mut self, input: &[u8]) -> Option<()> {
-        let mut rest = Continuation::default();
+        let mut continuation = Continuation::default();
         for (_, record) in PaxRecords::new(self.read_extension(input)?) {
             let record = record.ok()?;
             match record.keyword {
                 b"GNU.volume.label" => self.set_label(record.value),
-                b"GNU.volume.filename" => rest.path = record.value.to_vec(),
-                b"GNU.volume.size" => rest.remaining = parse_decimal(record.value)?,
-                b"GNU.volume.offset" => rest.offset = parse_decimal(record.value)?,
+                b"GNU.volume.filename" => continuation.path = record.value.to_vec(),
+                b"GNU.volume.size" => continuation.remaining = parse_decimal(record.value)?,
+                b"GNU.volume.offset" => continuation.offset = parse_decimal(record.value)?,
                 _ => {}
             }
         }
-        if rest.path.is_empty() {
+        if continuation.path.is_empty() {
             return Some(());
         }
 
@@ -92,7 +93,7 @@ impl VolumeHeader {
         }
 
         self.bytes = self.bytes.checked_add(BLOCK_BYTES)?;
-        self.continuation = Some(rest);
+        self.continuation = Some(continuation);
         Some(())
     }
 

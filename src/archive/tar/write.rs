@@ -453,11 +453,13 @@ fn needs_record(text: &[u8], fits: bool, name: &'static str) -> Result<bool, Hea
 /// Splits a path at a slash so that both parts fit the prefix and name fields, if possible.
 fn split_prefix(path: &[u8]) -> Option<(&[u8], &[u8])> {
     const PREFIX_BYTES: usize = 155;
-    let Some(excess) = path.len().checked_sub(NAME_BYTES).filter(|excess| *excess > 0) else {
+    if path.len() <= NAME_BYTES {
         return Some((&[], path));
-    };
-    // The slash itself is in neither field, and neither field may be empty.
-    let start = excess.saturating_sub(1).max(1);
+    }
+
+    // The slash is stored in neither field, and neither field may be empty. A slash before `start` would leave too much
+    // for the name field, and a slash from `end` on too much for the prefix field.
+    let start = path.len().saturating_sub(NAME_BYTES).saturating_sub(1).max(1);
     let end = path.len().saturating_sub(1).min(PREFIX_BYTES.saturating_add(1));
     let slash = path.get(start..end)?.iter().position(|byte| *byte == b'/')?.saturating_add(start);
     Some((path.get(..slash)?, path.get(slash.saturating_add(1)..)?))

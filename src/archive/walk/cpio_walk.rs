@@ -113,8 +113,7 @@ impl CpioWalk<'_> {
 
     /// Passes a member to the sink unless it is held back as a hard link, and returns the kind of its segment.
     fn begin_member(&mut self, header: &CpioHeader<'_>) -> &'static str {
-        // The links to the previous member are only passed on now, because findings about that member can arrive until
-        // the next header.
+        // Hard links to the previous member have waited until now, so that they follow all findings about that member.
         let ready = self.links.take_ready();
         self.pass_names(ready, false);
 
@@ -166,6 +165,7 @@ impl CpioWalk<'_> {
         }
     }
 
+    /// Reads or skips a payload of `bytes`, and ends the member.
     fn payload(&mut self, source: &mut dyn Layer, bytes: u64) -> io::Result<()> {
         let offset = self.parser.offset();
         let before_header = self.bytes_before_header(source, bytes);
@@ -195,8 +195,8 @@ impl CpioWalk<'_> {
         Ok(())
     }
 
-    /// When salvaging, returns the distance to the next header if a payload of `bytes` would reach past the end of the
-    /// input. Headers have no checksum, so the size field may be damaged.
+    /// Detects a damaged size field when salvaging. If a payload of `bytes` would reach past the end of the input, this
+    /// returns the distance to the next header, where the payload probably ends.
     fn bytes_before_header(&self, source: &dyn Layer, bytes: u64) -> Option<u64> {
         if !self.options.salvage {
             return None;

@@ -60,6 +60,7 @@ impl DamageContext {
     /// Examines the bytes ahead of `source`, where `frame` begins.
     pub(super) fn examine(&mut self, frame: DamagedFrame, parser: &Parser, source: &mut dyn Source) -> io::Result<()> {
         match frame {
+            // Only the first lost frame after an invalid header comes with an anomaly. The others are not examined.
             DamagedFrame::LostSync if parser.has_anomalies() && self.lost_sync_count >= MAX_EXAMINED => {
                 self.lost = MissingHeader::default();
             }

@@ -53,7 +53,7 @@ fn has_cpio_header_before_tar(input: &[u8]) -> bool {
 
 /// Whether `head` has zeros, and then the first archive of an initramfs, plain or compressed.
 ///
-/// The zeros may also have replaced whole members or archives. The parser warns if there are enough of them for that.
+/// The zeros could also be damage. The parser warns if they are long enough to have replaced an archive.
 fn is_initramfs_after_zeros(head: &[u8]) -> bool {
     let zeros = leading_zeros(head);
     if zeros == 0 {
@@ -86,6 +86,7 @@ pub fn detect_non_tar(source: &mut dyn Source) -> io::Result<Option<(&'static Co
     let head = source.peek(DIAGNOSIS_BYTES)?;
     let head = head.get(..DIAGNOSIS_BYTES).unwrap_or(head);
     let cause = if is_zero { diagnose_zero_start(head) } else { diagnose(head, &RawHeader::is_header) };
+    // A block of zeros without a known cause is read as the start of an empty tar.
     if is_zero || cause.is_some() {
         return Ok(cause.map(|cause| (cause.code, cause.message)));
     }
@@ -115,6 +116,8 @@ pub fn no_members_finding(summary: &WalkSummary, depth: Depth, is_clean: bool) -
     }
     let location = Location::at(depth, 0);
     let bytes = summary.counts.total_bytes();
+
+    // An empty tar also consists of zeros, so only the size distinguishes it from a file that was overwritten.
     let has_only_zeros = is_clean && summary.counts.end_marker_bytes + summary.counts.trailer_bytes == bytes;
     let has_size_of_empty_tar = bytes <= MAX_EMPTY_ARCHIVE_BYTES && bytes.is_multiple_of(BLOCK_BYTES as u64);
     let is_all_zeros = has_only_zeros && summary.format == Format::Tar && !has_size_of_empty_tar;

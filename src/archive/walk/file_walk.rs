@@ -11,6 +11,11 @@ use super::tar_walk::WalkSummary;
 use crate::detect::SingleFile;
 use crate::tar::{ByteCounts, EndMarker};
 
+/// The part of a bbolt meta page that is needed to compute the size of the database.
+const BBOLT_HEAD_BYTES: usize = 64;
+
+const SQLITE_HEADER_BYTES: usize = 100;
+
 /// The SHA-256 at the end of a snapshot of etcd.
 const DIGEST_BYTES: u64 = 32;
 
@@ -33,8 +38,8 @@ struct ExpectedSize {
 impl SingleFile {
     /// Returns the path that the member gets. For etcd, it is the name that the etcd manual uses.
     ///
-    /// An SQL dump is not called `dump.sql`, because real archives use that name. They contain other files as well, and
-    /// the rules for a single dump must not apply to them.
+    /// The name `dump.sql` is avoided, because it also occurs in real archives. The rules for a single dump would then
+    /// match those archives as well.
     fn path(self) -> &'static [u8] {
         match self {
             Self::EtcdSnapshot => b"snapshot.db",
@@ -48,13 +53,13 @@ impl SingleFile {
         let size = match self {
             // The digest at the end of a snapshot covers everything before it, so the size must be known in advance. A
             // stream does not tell its size, so it is taken from the header.
-            Self::EtcdSnapshot => etcd_snapshot_size(source.peek(64)?),
+            Self::EtcdSnapshot => etcd_snapshot_size(source.peek(BBOLT_HEAD_BYTES)?),
             Self::SqlDump => {
                 let available = source.peek(MAX_SIZED_DUMP_BYTES + 1)?.len();
                 if available > MAX_SIZED_DUMP_BYTES { UNKNOWN_SIZE } else { available as u64 }
             }
             Self::PostgresDump => UNKNOWN_SIZE,
-            Self::Sqlite => sqlite_size(source.peek(100)?).unwrap_or(UNKNOWN_SIZE),
+            Self::Sqlite => sqlite_size(source.peek(SQLITE_HEADER_BYTES)?).unwrap_or(UNKNOWN_SIZE),
         };
         let max_bytes = (self == Self::EtcdSnapshot).then_some(size.saturating_add(MAX_EXCESS_BYTES));
         Ok(ExpectedSize { size, max_bytes })

@@ -114,12 +114,14 @@ fn walk_with(
     loop {
         let input = source.peek(needed)?;
         let is_end = input.len() < needed;
-        let members = parser.byte_counts().members;
+        let members_before = parser.byte_counts().members;
         let (consumed, next) = walk.step_through(input, is_end, &mut parser, options.limits, sink);
         source.skip(consumed as u64)?;
 
-        let new_members = parser.byte_counts().members - members;
-        if consumed >= BATCH_BYTES && new_members.saturating_mul(SMALL_MEMBER_BYTES) >= consumed as u64 {
+        // After a full batch of small members, more of them are likely to follow.
+        let new_members = parser.byte_counts().members - members_before;
+        let are_members_small = new_members.saturating_mul(SMALL_MEMBER_BYTES) >= consumed as u64;
+        if consumed >= BATCH_BYTES && are_members_small {
             source.prefetch_pages();
         }
 
@@ -204,6 +206,7 @@ impl Walk {
                 }
                 Step::Frame { frame: Frame::Payload(bytes), .. } => {
                     self.report_anomalies(parser, sink);
+                    // A payload that is skipped and lies within `input` needs no call of the source.
                     let is_skipped = self.action == MemberAction::Skip && self.dumpdir.is_none();
                     let buffered = match usize::try_from(bytes) {
                         Ok(length) if is_skipped && length <= rest.len() => length,
@@ -318,6 +321,7 @@ impl Walk {
         if missing > 0 {
             parser.truncate_payload();
         } else if bytes == 0 {
+            // Nothing was read, but the parser still has to leave the payload.
             parser.advance(0);
         }
         Ok(())

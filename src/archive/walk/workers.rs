@@ -165,8 +165,8 @@ impl MemoryBudget {
 
     /// Takes `bytes` from the budget.
     ///
-    /// If they do not fit, this waits until they fit into half of the budget, or until nothing is in use. Waking up for
-    /// each refund would cost more than the work that it allows.
+    /// If they do not fit, this blocks until the usage including `bytes` is at most half of the budget, or until
+    /// nothing is in use. It waits that long because waking up after each refund would be too expensive.
     pub fn spend(&self, bytes: usize) {
         let mut used = self.0.lock();
         if used.exceeds(bytes, self.0.limit) {
@@ -182,6 +182,7 @@ impl MemoryBudget {
     pub fn refund(&self, bytes: usize) {
         let mut used = self.0.lock();
         used.bytes = used.bytes.saturating_sub(bytes);
+        // The waiting thread is woken late, so that it can queue many jobs at once.
         if used.is_awaited && used.bytes <= self.0.limit / 4 {
             used.is_awaited = false;
             drop(used);

@@ -55,7 +55,7 @@ impl ChecksumAlgorithm {
         let plain: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
         let plain = plain.to_ascii_lowercase();
         let plain = plain.strip_suffix("digest").unwrap_or(&plain);
-        // `sha2256`, which was `SHA2-256`, becomes `256`. `sha256` and `sha224` keep their prefix.
+        // Reduce the spelling `SHA2-256` to `256`. The length test keeps `sha256` and `sha224` intact.
         let plain = plain.strip_prefix("sha2").filter(|bits| bits.len() == 3).unwrap_or(plain);
         match plain {
             "crc32c" => Some(Self::Crc32c),

@@ -84,7 +84,7 @@ impl ChecksumLines {
             return ChecksumLine::Blank;
         }
 
-        if let Some(result) = self.property(line) {
+        if let Some(result) = self.parse_property(line) {
             return result;
         }
 
@@ -109,7 +109,7 @@ impl ChecksumLines {
 
     /// Parses a line of a `Format-List` entry: `Algorithm : SHA256`, `Hash : DIGEST` or `Path : C:\name`. A long path
     /// continues on indented lines, and an empty line ends the entry. Returns `None` for any other line.
-    fn property(&mut self, line: &[u8]) -> Option<ChecksumLine> {
+    fn parse_property(&mut self, line: &[u8]) -> Option<ChecksumLine> {
         if line.trim_ascii().is_empty() {
             return Some(self.finish());
         }
@@ -139,8 +139,11 @@ impl ChecksumLines {
 ///
 /// File names on Unix can contain backslashes, so callers should try the name as written first.
 pub fn unix_name(name: &[u8]) -> Cow<'_, [u8]> {
-    let end = name.iter().rposition(|byte| !b" \t,;".contains(byte)).map_or(0, |last| last.saturating_add(1));
-    let name = composed(name.get(..end).unwrap_or_default());
+    let mut trimmed = name;
+    while let [rest @ .., b' ' | b'\t' | b',' | b';'] = trimmed {
+        trimmed = rest;
+    }
+    let name = composed(trimmed);
     if !name.contains(&b'\\') {
         return name;
     }
@@ -314,9 +317,12 @@ fn split_fields(line: &[u8]) -> Vec<Vec<u8>> {
     let mut separator = None;
     let mut is_quoted = false;
     for byte in line {
+        if separator.is_none() && !is_quoted && matches!(byte, b',' | b';' | b'\t') {
+            separator = Some(*byte);
+        }
         match byte {
             b'"' => is_quoted = !is_quoted,
-            b',' | b';' | b'\t' if !is_quoted && *separator.get_or_insert(*byte) == *byte => {
+            _ if !is_quoted && separator == Some(*byte) => {
                 fields.push(field.trim_ascii().to_vec());
                 field.clear();
             }

@@ -40,10 +40,14 @@ impl Charset {
             other => other,
         };
 
-        let standard =
-            Encoding::for_label(label.as_bytes()).filter(|encoding| can_encode_names(encoding)).map(Table::Standard);
-        let page = CODE_PAGES.iter().find(|(page, _)| *page == name).map(|(page, high)| Table::CodePage(page, high));
-        Some(Self { table: standard.or(page)?, is_guessed: false })
+        let table = match Encoding::for_label(label.as_bytes()) {
+            Some(encoding) if can_encode_names(encoding) => Table::Standard(encoding),
+            _ => {
+                let (page_name, upper_half) = CODE_PAGES.iter().find(|(page_name, _)| *page_name == name)?;
+                Table::CodePage(page_name, upper_half)
+            }
+        };
+        Some(Self { table, is_guessed: false })
     }
 
     /// Returns a name that [`Self::named`] accepts.
@@ -57,7 +61,7 @@ impl Charset {
     /// Decodes a name. Returns `None` if it is invalid in this character set, or if it is already UTF-8. Names in pax
     /// headers are UTF-8 regardless of the character set of the system.
     pub fn decode(self, name: &[u8]) -> Option<String> {
-        // ISO-2022-JP uses only ASCII bytes, so it is also valid UTF-8. Its escape character tells them apart.
+        // ISO-2022-JP uses only ASCII bytes, so it is also valid UTF-8. Only its escape character reveals it.
         let has_escapes = self.table == Table::Standard(ISO_2022_JP) && name.contains(&0x1B);
         if str::from_utf8(name).is_ok() && !has_escapes {
             return None;
@@ -66,9 +70,9 @@ impl Charset {
             Table::Standard(encoding) => {
                 encoding.decode_without_bom_handling_and_without_replacement(name).map(Into::into)
             }
-            Table::CodePage(_, high) => {
+            Table::CodePage(_, upper_half) => {
                 let character = |byte: &u8| match byte.checked_sub(0x80) {
-                    Some(index) => high.chars().nth(index.into()),
+                    Some(index) => upper_half.chars().nth(index.into()),
                     None => Some(char::from(*byte)),
                 };
                 name.iter().map(character).collect()

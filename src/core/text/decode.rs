@@ -53,13 +53,15 @@ pub fn decode_text(file: &[u8]) -> Cow<'_, [u8]> {
 /// The file is neither UTF-8 nor UTF-16. The error is a lower-case phrase for use in a message.
 pub fn decode_utf8(file: &[u8]) -> Result<String, String> {
     let text = decode_text(file);
-    let mark_bytes = if matches!(text, Cow::Borrowed(_)) { file.len().saturating_sub(text.len()) } else { 0 };
     match std::str::from_utf8(&text) {
         Ok(text) if text.contains('\n') => Ok(text.to_owned()),
+        // A file without line feeds may end its lines with carriage returns.
         Ok(text) => Ok(text.replace('\r', "\n")),
         Err(error) => {
             let before = text.get(..error.valid_up_to()).unwrap_or_default();
             let line = before.iter().filter(|byte| **byte == b'\n').count().saturating_add(1);
+            // Decoded UTF-16 is always valid, so `text` is the file without its byte order mark.
+            let (_, mark_bytes) = detect_encoding(file);
             let at = mark_bytes.saturating_add(before.len());
             Err(format!("not valid UTF-8 at byte {at}, in line {line}; save the file as UTF-8"))
         }

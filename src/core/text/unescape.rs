@@ -16,20 +16,15 @@ pub fn unescaped(mut text: &[u8]) -> Option<Vec<u8>> {
 
 /// If `text` starts with an escape, appends its bytes to `name`, and returns the text after it.
 pub fn read_escape<'a>(text: &'a [u8], name: &mut Vec<u8>) -> Option<&'a [u8]> {
-    let number = |digits: &[u8]| {
-        // `from_str_radix` would accept a plus sign.
-        let digits = str::from_utf8(digits).ok().filter(|digits| !digits.starts_with('+'))?;
-        u32::from_str_radix(digits, 16).ok()
-    };
     let (byte, rest) = match text.strip_prefix(b"\\")? {
         [b'\\', rest @ ..] => (b'\\', rest),
         [b'n', rest @ ..] => (b'\n', rest),
         [b'r', rest @ ..] => (b'\r', rest),
         [b't', rest @ ..] => (b'\t', rest),
-        [b'x', high, low, rest @ ..] => (u8::try_from(number(&[*high, *low])?).ok()?, rest),
+        [b'x', high, low, rest @ ..] => (u8::try_from(parse_hex(&[*high, *low])?).ok()?, rest),
         [b'u', b'{', rest @ ..] => {
             let (digits, rest) = rest.split_at(rest.iter().position(|byte| *byte == b'}')?);
-            let character = char::from_u32(number(digits)?)?;
+            let character = char::from_u32(parse_hex(digits)?)?;
             name.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
             return rest.get(1..);
         }
@@ -37,6 +32,14 @@ pub fn read_escape<'a>(text: &'a [u8], name: &mut Vec<u8>) -> Option<&'a [u8]> {
     };
     name.push(byte);
     Some(rest)
+}
+
+fn parse_hex(digits: &[u8]) -> Option<u32> {
+    // `from_str_radix` would accept a plus sign.
+    if digits.starts_with(b"+") {
+        return None;
+    }
+    u32::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()
 }
 
 #[cfg(test)]

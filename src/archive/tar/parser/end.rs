@@ -2,7 +2,8 @@
 //! data, truncation, and the search for the next header.
 //!
 //! Some programs write a *wrapped size* for a large member, which is its size modulo 4 GiB. The next header then lies a
-//! multiple of 4 GiB later than expected. The parser recognises this case to explain the damage.
+//! multiple of 4 GiB later than expected. The offsets at which it could lie are called *wrap points* here. The parser
+//! looks at them to explain the damage.
 
 use veritar_core::{MAX_RECORD_BYTES, to_u64, to_usize};
 
@@ -23,14 +24,25 @@ const MAX_RECORD_BLOCKS: u64 = 128;
 /// Some programs write larger records to tapes and disks, always a power of two.
 const MAX_TAPE_RECORD_BYTES: u64 = 16 << 20;
 
-/// Whether `zeros` at the end of an archive of `bytes` can be the rest of its last record.
-fn fills_record(bytes: u64, zeros: u64) -> bool {
-    let block = to_u64(BLOCK_BYTES);
-    let records = (1..=MAX_RECORD_BLOCKS).filter_map(|blocks| blocks.checked_mul(block));
-    let tape_records =
-        std::iter::successors(Some(MAX_RECORD_BLOCKS.saturating_mul(block)), |bytes| bytes.checked_mul(2))
-            .take_while(|record| *record <= MAX_TAPE_RECORD_BYTES);
-    zeros <= RECORD_BYTES || records.chain(tape_records).any(|record| zeros <= record && bytes.is_multiple_of(record))
+/// Whether `zeros` at the end of an archive can be the padding of its last record.
+fn fills_record(archive_bytes: u64, zeros: u64) -> bool {
+    if zeros <= RECORD_BYTES {
+        return true;
+    }
+    let fits = |record_bytes: u64| zeros <= record_bytes && archive_bytes.is_multiple_of(record_bytes);
+
+    let mut posix_sizes = (1..=MAX_RECORD_BLOCKS).map(|blocks| blocks.saturating_mul(to_u64(BLOCK_BYTES)));
+    let mut tape_sizes = (BLOCK_BYTES.ilog2()..=MAX_TAPE_RECORD_BYTES.ilog2()).map(|exponent| 2_u64.pow(exponent));
+    posix_sizes.any(fits) || tape_sizes.any(fits)
+}
+
+/// Returns the index of the first byte in `block` that is not zero.
+fn first_non_zero(block: &[u8]) -> Option<usize> {
+    // Most blocks consist of zeros, and comparing a whole block is faster than searching it.
+    if RawHeader::first(block).is_some_and(RawHeader::is_zero) {
+        return None;
+    }
+    block.iter().position(|byte| *byte != 0)
 }
 
 impl Parser {
@@ -60,6 +72,7 @@ impl Parser {
         self.step(input, at_end)
     }
 
+    /// Skips the arbitrary bytes that duplicity writes after the end of an archive. See [`Self::with_open_end`].
     pub(super) fn skip_filler(&mut self, input: &[u8], at_end: bool) -> Step<'static> {
         self.end_marker = EndMarker::Complete;
         if !input.is_empty() {
@@ -75,6 +88,8 @@ impl Parser {
 
     /// Reads the bytes after the end-of-archive marker. It reads whole blocks, because another archive can only start
     /// at a block boundary.
+    ///
+    /// These bytes start at the offset `since`. `trailing_data` is the offset of the first one that is not zero.
     pub(super) fn read_trailer<'p>(
         &'p mut self,
         input: &'p [u8],
@@ -84,26 +99,20 @@ impl Parser {
     ) -> Step<'p> {
         let mut consumed: usize = 0;
         while let Some(rest) = input.get(consumed..).filter(|rest| !rest.is_empty()) {
-            let header = RawHeader::first(rest);
-            if header.is_none() && !at_end {
+            if rest.len() < BLOCK_BYTES && !at_end {
                 break;
             }
             let block = rest.get(..BLOCK_BYTES).unwrap_or(rest);
-            if !header.is_some_and(RawHeader::is_zero)
-                && let Some(index) = block.iter().position(|byte| *byte != 0)
-            {
-                let offset = self.offset.saturating_add(to_u64(consumed));
-                if header.is_some_and(RawHeader::is_valid) {
-                    // The bytes before the header are returned as a frame of their own first.
-                    if consumed > 0 {
-                        break;
+            if let Some(index) = first_non_zero(block) {
+                if RawHeader::is_header(block) {
+                    if consumed == 0 {
+                        return self.begin_second_archive(input, at_end, trailing_data);
                     }
-                    self.report_wrapped_size();
-                    self.report_trailing_data(trailing_data);
-                    self.report(offset, AnomalyKind::SecondArchive);
-                    return self.begin_further_archive(input, at_end);
+                    // The bytes before the header form a frame of their own. The next call starts at the header.
+                    break;
                 }
-                trailing_data.get_or_insert(offset.saturating_add(to_u64(index)));
+                let block_offset = self.offset.saturating_add(to_u64(consumed));
+                trailing_data.get_or_insert(block_offset.saturating_add(to_u64(index)));
             }
             consumed = consumed.saturating_add(block.len());
         }
@@ -117,6 +126,14 @@ impl Parser {
             return Step::Need(BLOCK_BYTES);
         }
         self.end_trailer(since, trailing_data)
+    }
+
+    /// Reports the header at the start of `input`, which follows an end-of-archive marker, and continues with it.
+    fn begin_second_archive<'p>(&'p mut self, input: &'p [u8], at_end: bool, trailing_data: Option<u64>) -> Step<'p> {
+        self.report_wrapped_size();
+        self.report_trailing_data(trailing_data);
+        self.report(self.offset, AnomalyKind::SecondArchive);
+        self.begin_further_archive(input, at_end)
     }
 
     /// Reports anything unusual after the end-of-archive marker, once the input has ended.
@@ -190,18 +207,20 @@ impl Parser {
     }
 
     /// Skips the input after damage or a limit. When salvaging, the parser stops skipping at the next valid header.
+    ///
+    /// The skipping began at the offset `since`. `is_damage` is false if a limit was the cause.
     pub(super) fn resync<'p>(&'p mut self, input: &'p [u8], at_end: bool, since: u64, is_damage: bool) -> Step<'p> {
-        let bytes = self.offset.saturating_sub(since);
+        let lost_bytes = self.offset.saturating_sub(since);
         if input.is_empty() {
             if !at_end {
                 return Step::Need(1);
             }
-            if is_damage && bytes > 0 {
+            if is_damage && lost_bytes > 0 {
                 // If the last member has a wrapped size, no header follows it, only the end of the archive.
-                if self.bytes_past_wrapped_size().is_some_and(|bytes| (1..=RECORD_BYTES).contains(&bytes)) {
+                if self.bytes_past_wrap_point().is_some_and(|bytes| (1..=RECORD_BYTES).contains(&bytes)) {
                     self.report_wrapped_size();
                 }
-                self.report(since, AnomalyKind::Lost { bytes });
+                self.report(since, AnomalyKind::Lost { bytes: lost_bytes });
             }
             self.state = State::Ended;
             return Step::End;
@@ -211,7 +230,7 @@ impl Parser {
         }
         match find_header(input, self.offset) {
             Some(0) => {
-                self.report(self.offset, AnomalyKind::Resynced { bytes });
+                self.report(self.offset, AnomalyKind::Resynced { bytes: lost_bytes });
                 self.has_salvaged = true;
                 self.state = State::AwaitingHeader;
                 self.step(input, at_end)
@@ -226,9 +245,9 @@ impl Parser {
         }
     }
 
-    /// Skips input, but stops at each offset where the next header would be if the previous member has a wrapped size.
+    /// Skips input, but looks for a header at each wrap point.
     fn skip_to_wrapped_header<'p>(&'p mut self, input: &'p [u8], at_end: bool) -> Step<'p> {
-        let Some(past) = self.bytes_past_wrapped_size() else { return self.skip_lost(input.len()) };
+        let Some(past) = self.bytes_past_wrap_point() else { return self.skip_lost(input.len()) };
         if past > 0 {
             let missing = to_usize(WRAPPED_BYTES.saturating_sub(past));
             return self.skip_lost(input.len().min(missing));
@@ -242,18 +261,19 @@ impl Parser {
         self.skip_lost(input.len().min(BLOCK_BYTES))
     }
 
-    /// Returns the distance from the most recent offset at which the next header would be if the previous member has a
-    /// wrapped size. Returns `None` if that member cannot have one.
-    fn bytes_past_wrapped_size(&self) -> Option<u64> {
+    /// Returns the distance from the last wrap point to the current offset. Returns `None` if the previous member
+    /// cannot have a wrapped size.
+    fn bytes_past_wrap_point(&self) -> Option<u64> {
         let excess = self.offset.checked_sub(self.next_by_octal_size?)?;
         excess.checked_rem(WRAPPED_BYTES)
     }
 
-    /// Reports a wrapped size if the previous member would then end within a record before the current offset.
+    /// Reports that the previous member has a wrapped size, if the parser has just passed a wrap point. A distance of
+    /// up to one record is allowed, because the end of the archive may lie in between.
     fn report_wrapped_size(&mut self) {
         let Some(next) = self.next_by_octal_size.filter(|next| *next < self.offset) else { return };
         let wraps = self.offset.saturating_sub(next).checked_div(WRAPPED_BYTES).unwrap_or(0);
-        if wraps > 0 && self.bytes_past_wrapped_size().is_some_and(|bytes| bytes <= RECORD_BYTES) {
+        if wraps > 0 && self.bytes_past_wrap_point().is_some_and(|bytes| bytes <= RECORD_BYTES) {
             let size = self.payload_bytes.saturating_add(wraps.saturating_mul(WRAPPED_BYTES));
             self.report(next, AnomalyKind::SizeOverflow { size: Some(size) });
             self.next_by_octal_size = None;

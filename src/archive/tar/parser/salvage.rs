@@ -34,7 +34,7 @@ impl Parser {
         let padding = to_u64(next).saturating_sub(remaining);
         self.report(self.offset.saturating_add(to_u64(next)), AnomalyKind::ShortMember { size: remaining, present });
         self.state = State::AwaitingPayload { remaining: present };
-        // The parser derives the padding from this field, so it is set to a value that yields `padding`.
+        // The parser pads `payload_bytes` to a whole block. With this value, it skips exactly `padding` bytes.
         self.payload_bytes = to_u64(BLOCK_BYTES).saturating_sub(padding);
         self.is_damaged = true;
         self.is_member_damaged = true;
@@ -43,8 +43,9 @@ impl Parser {
     }
 }
 
-/// Whether the zeros at the start of `input` have replaced a header. That is assumed if more members follow, unless the
-/// first of them comes directly after whole zero blocks, as in a second archive.
+/// Whether the zeros at the start of `input` have replaced a header. That is assumed if more members follow.
+///
+/// The exception is a header directly after whole blocks of zeros, which is the start of a second archive.
 pub(super) fn is_zeroed_header(input: &[u8]) -> bool {
     let Some(zeros) = input.iter().position(|byte| *byte != 0) else { return false };
     let rest = input.get(zeros..).unwrap_or_default();
@@ -56,11 +57,12 @@ pub(super) fn is_zeroed_header(input: &[u8]) -> bool {
 /// to the end of the input.
 fn find_early_header(payload: &[u8], size: usize) -> Option<usize> {
     let expected = size.checked_next_multiple_of(BLOCK_BYTES)?;
-    let is_in_place = payload.get(expected..).is_some_and(|rest| {
-        RawHeader::is_header(rest) || (rest.len().is_multiple_of(BLOCK_BYTES) && rest.iter().all(|byte| *byte == 0))
-    });
+    let is_next_header_in_place = match payload.get(expected..) {
+        Some(rest) => RawHeader::is_header(rest) || is_end_of_archive(rest),
+        None => false,
+    };
     // A payload that starts with a header is an inner tar, whose headers are only content.
-    if is_in_place || RawHeader::is_header(payload) {
+    if is_next_header_in_place || RawHeader::is_header(payload) {
         return None;
     }
 
@@ -68,25 +70,44 @@ fn find_early_header(payload: &[u8], size: usize) -> Option<usize> {
     let mut from = 0;
     loop {
         let first = next_header(searched, from)?;
-        // Follow the chain of headers from `first`. They belong to the outer archive if the chain continues past the
-        // expected header, or reaches the end of the input.
-        let mut last = first;
-        loop {
-            let header = RawHeader::first(payload.get(last..)?)?;
-            let size = header.size().ok().and_then(|size| size.unsigned()).unwrap_or(0);
-            let bytes = to_usize(size).checked_next_multiple_of(BLOCK_BYTES).unwrap_or(usize::MAX);
-            let next = last.saturating_add(BLOCK_BYTES).saturating_add(bytes);
-            let rest = payload.get(next..).unwrap_or_default();
-            let is_header = RawHeader::is_header(rest);
-            if (is_header && next >= expected) || rest.iter().all(|byte| *byte == 0) {
-                return Some(first);
-            }
-            if !is_header {
-                break;
-            }
-            last = next;
+        match follow_headers(payload, first, expected)? {
+            HeaderChain::OuterArchive => return Some(first),
+            HeaderChain::Content { last_header } => from = last_header.saturating_add(BLOCK_BYTES),
         }
-        from = last.saturating_add(BLOCK_BYTES);
+    }
+}
+
+/// Whether the rest of the input consists of whole blocks of zeros.
+fn is_end_of_archive(rest: &[u8]) -> bool {
+    rest.len().is_multiple_of(BLOCK_BYTES) && rest.iter().all(|byte| *byte == 0)
+}
+
+/// The origin of consecutive headers that were found inside a payload.
+enum HeaderChain {
+    /// The headers continue past the stated end of the payload, or up to the end of the input.
+    OuterArchive,
+    /// The headers stop early, so they are only content of the member.
+    Content { last_header: usize },
+}
+
+/// Follows the headers in `payload` from the index `first`. The stated end of the payload is at `expected`.
+fn follow_headers(payload: &[u8], first: usize, expected: usize) -> Option<HeaderChain> {
+    let mut current = first;
+    loop {
+        let header = RawHeader::first(payload.get(current..)?)?;
+        let size = header.size().ok().and_then(|size| size.unsigned()).unwrap_or(0);
+        let padded_size = to_usize(size).checked_next_multiple_of(BLOCK_BYTES).unwrap_or(usize::MAX);
+        let next = current.saturating_add(BLOCK_BYTES).saturating_add(padded_size);
+
+        let rest = payload.get(next..).unwrap_or_default();
+        let is_header = RawHeader::is_header(rest);
+        if (is_header && next >= expected) || rest.iter().all(|byte| *byte == 0) {
+            return Some(HeaderChain::OuterArchive);
+        }
+        if !is_header {
+            return Some(HeaderChain::Content { last_header: current });
+        }
+        current = next;
     }
 }
 
@@ -97,8 +118,9 @@ fn find_early_header(payload: &[u8], size: usize) -> Option<usize> {
 /// The second run is recognised by a chain of members that leads exactly to that header, without an end-of-archive
 /// marker.
 ///
-/// A member that is the first part of a tar cut by `split` can look the same. Such a part consists of whole blocks. If
-/// the payload does too, the second run must therefore start with `first_name`, like the first run.
+/// A member can look the same if its content is the first part of a tar that was cut by `split`. Such a part consists
+/// of whole blocks. So if `size` is a multiple of the block size, one more condition applies: the second run must start
+/// with `first_name`, the name of the first member of the first run.
 fn find_restart(payload: &[u8], size: usize, first_name: &[u8]) -> Option<usize> {
     let expected = size.checked_next_multiple_of(BLOCK_BYTES)?;
     let is_restart = |block: &[u8]| {

@@ -62,12 +62,12 @@ impl Parser {
             self.report(self.offset.saturating_add(to_u64(end)), AnomalyKind::NonZeroPadding);
         }
         self.consume(bytes, |counts| &mut counts.header_bytes);
-        if map_end.is_none() && remaining > 0 {
+        if map_end.is_some() {
+            self.finish_sparse_map(remaining);
+        } else if remaining > 0 {
             self.state = State::AwaitingTextMap { remaining };
         } else {
-            if map_end.is_none() {
-                self.sparse_map.set_error(SparseMapError::Truncated);
-            }
+            self.sparse_map.set_error(SparseMapError::Truncated);
             self.finish_sparse_map(remaining);
         }
         Step::Frame { consumed: bytes, frame: Frame::SparseMap }

@@ -10,10 +10,10 @@ use veritar_io::{CHUNK_BYTES, MemorySource, Source};
 use crate::tar::{BLOCK_BYTES, RawHeader, VolumeHeader};
 use crate::walk::compressed_rest::decompress;
 
-/// The number of bytes that hold the headers of a volume, even if they contain a long path twice.
+/// This many bytes are enough for the headers of a volume, even if they contain a long path twice.
 const HEAD_BYTES: usize = 32 << 10;
 
-/// The number of bytes that hold the first block of any compression format. lz4 has the largest blocks.
+/// This many bytes are enough for the first block of any compression format. lz4 has the largest blocks.
 const SAMPLE_BYTES: usize = 9 << 20;
 
 /// A file that is part of an archive. It is not opened until it is needed.
@@ -51,8 +51,8 @@ impl OpenVolume {
         Ok(Self { name, content, header, starts_tar, layer })
     }
 
-    /// Whether the file is compressed, and its content begins with a tar header. That is practically impossible for any
-    /// part from `split` but the first.
+    /// Whether the file is compressed, and its content begins with a tar header. If this is true for the second file,
+    /// the files cannot be parts from `split`, because only the first part has the start of the compressed stream.
     pub(super) fn is_compressed_tar(&mut self, limits: &Limits) -> io::Result<bool> {
         let Some(format) = self.layer.filter(|format| format.is_compression()) else { return Ok(false) };
         let head = self.content.peek(SAMPLE_BYTES).map_err(with_volume_name(&self.name))?;

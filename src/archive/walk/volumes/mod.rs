@@ -29,7 +29,8 @@ pub use file::Volume;
 /// The others are closed, because an archive may have thousands of volumes.
 const KEPT_OPEN: usize = 64;
 
-/// Zeros stand in for missing volumes up to this many times the size of the volumes before them.
+/// When salvaging, a missing volume is replaced by zeros. Their number may be at most this multiple of the bytes that
+/// have been read so far.
 const MAX_MISSING_RATIO: u64 = 8;
 
 /// The offsets and findings that are recorded while volumes are joined. Clones share the same log.
@@ -114,6 +115,13 @@ pub fn join_volumes(volumes: Vec<Volume>, limits: &Limits, salvage: bool) -> (Bo
     (Box::new(BufferedSource::new(joiner)), log)
 }
 
+/// The facts about a volume that are still needed after it has been closed.
+struct PreviousVolume {
+    name: String,
+    layer: Option<Format>,
+}
+
+/// Yields the chunks of all volumes, one volume after the other.
 struct Joiner {
     waiting: VecDeque<Volume>,
     /// The second volume, if it was opened before its turn.
@@ -202,25 +210,31 @@ impl Joiner {
 
     /// Moves on to the next volume. Returns false if there is none, or if it does not continue the stream.
     fn begin_next(&mut self) -> io::Result<bool> {
-        let previous = self.opened.back().map(|volume| (volume.name.clone(), volume.layer));
+        let previous =
+            self.opened.back().map(|volume| PreviousVolume { name: volume.name.clone(), layer: volume.layer });
         // Compressed volumes are closed at once, because a decoder takes much memory and its chunks do not refer to the
         // file.
         self.close_all_but(if self.log.is_decompressed() { 0 } else { KEPT_OPEN })?;
 
-        let Some(mut next) = self.open_next()? else {
-            if let Some((name, _)) = previous {
-                self.check_last_volume(&name);
+        match (previous, self.open_next()?) {
+            (None, Some(first)) => {
+                if first.starts_tar {
+                    self.tar = Some(TarPosition::new(&self.limits, first.header.clone().unwrap_or_default()));
+                }
+                self.start_reading(first, 0);
+                Ok(true)
             }
-            return Ok(false);
-        };
-        let Some((previous_name, previous_layer)) = previous else {
-            if next.starts_tar {
-                self.tar = Some(TarPosition::new(&self.limits, next.header.clone().unwrap_or_default()));
+            (Some(previous), Some(next)) => self.begin_later_volume(&previous, next),
+            (Some(last), None) => {
+                self.check_last_volume(&last.name);
+                Ok(false)
             }
-            self.start_reading(next, 0);
-            return Ok(true);
-        };
+            (None, None) => Ok(false),
+        }
+    }
 
+    /// Checks that `next` follows `previous`, and starts to read it. Returns false if the stream must end instead.
+    fn begin_later_volume(&mut self, previous: &PreviousVolume, mut next: OpenVolume) -> io::Result<bool> {
         if let Some(mismatch) = self.find_mismatch(&mut next) {
             if self.salvage {
                 let message = format!("{} {mismatch}; a volume is missing, or the order is wrong", next.name);
@@ -228,12 +242,12 @@ impl Joiner {
                 self.resume_with(next)?;
                 return Ok(true);
             }
-            let message = format!("{} {mismatch}; {}", next.name, self.advice(&previous_name));
+            let message = format!("{} {mismatch}; {}", next.name, self.advice(&previous.name));
             self.report(&code::VOLUME_SEQUENCE, message);
             return Ok(false);
         }
 
-        self.note_doubts(&previous_name, previous_layer, &next);
+        self.note_doubts(&previous.name, previous.layer, &next);
         self.continue_with(next)?;
         Ok(true)
     }
@@ -278,15 +292,21 @@ impl Joiner {
         let Some(mut tar) = self.tar.take() else { return Ok(()) };
         // A header can claim any size, so the zeros are limited by the data that is really there.
         let max_zeros = self.read_bytes.saturating_mul(MAX_MISSING_RATIO);
-        let inside_member = tar.bytes_missing_before(&header).filter(|bytes| *bytes <= max_zeros);
-        let to_member_end = Some(tar.bytes_to_member_end()).filter(|bytes| *bytes <= max_zeros);
-        self.pending_zeros = inside_member.or(to_member_end).unwrap_or(0);
+
+        // If `next` continues the current member, only the gap before it is filled. Otherwise, the whole rest of the
+        // member is filled.
+        let gap_in_member = tar.bytes_missing_before(&header).filter(|bytes| *bytes <= max_zeros);
+        self.pending_zeros = match gap_in_member {
+            Some(bytes) => bytes,
+            None if tar.bytes_to_member_end() <= max_zeros => tar.bytes_to_member_end(),
+            None => 0,
+        };
 
         let start = self.offset;
         self.offset = start.saturating_add(self.pending_zeros);
         let mut skipped_bytes = 0;
         self.log.lock().losses.mark(start..self.offset, Condition::Damaged);
-        if inside_member.is_some() {
+        if gap_in_member.is_some() {
             for chunk in zeros(self.pending_zeros) {
                 tar.advance(&chunk);
             }

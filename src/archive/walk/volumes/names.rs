@@ -28,6 +28,7 @@ pub(super) fn skips_counter(previous: &str, next: &str) -> bool {
         prefix_length > 0 && previous_counter.len() == next_counter.len() && previous_counter.len() <= 2;
     let radixes: &[u32] = if may_have_letters { &[10, 16, ALPHABETIC] } else { &[10] };
 
+    // The radix is unknown, so a part only counts as skipped if the counters are consecutive in none of them.
     let mut is_counter = false;
     for &radix in radixes {
         if let (Some(previous), Some(next)) =

@@ -44,12 +44,12 @@ impl TarPosition {
             has_map_in_payload: false,
             is_in_map: false,
             was_stale: false,
-            first_path: volume.continuation.as_ref().map(|rest| rest.path.clone()),
+            first_path: volume.continuation.as_ref().map(|continuation| continuation.path.clone()),
             volume,
         }
     }
 
-    /// Parses the next bytes of the tar.
+    /// Parses the next bytes of the tar. A frame may span several calls, and is collected in `partial` until then.
     pub(super) fn advance(&mut self, mut input: &[u8]) {
         while !input.is_empty() {
             let mut frame = std::mem::take(&mut self.partial);
@@ -57,6 +57,7 @@ impl TarPosition {
                 self.partial = self.parse(input).to_vec();
                 return;
             }
+            // Only the bytes that complete the frame are copied.
             let missing = self.needed.saturating_sub(frame.len()).clamp(1, input.len());
             frame.extend_from_slice(input.split_off(..missing).unwrap_or_default());
             self.partial = self.parse(&frame).to_vec();
@@ -66,7 +67,7 @@ impl TarPosition {
     /// Parses all complete frames in `input`, and returns the remaining bytes.
     fn parse<'a>(&mut self, mut input: &'a [u8]) -> &'a [u8] {
         while !input.is_empty() {
-            let (consumed, payload) = match self.parser.step(input, false) {
+            let (consumed, payload_bytes) = match self.parser.step(input, false) {
                 Step::Need(bytes) => {
                     self.needed = bytes;
                     break;
@@ -91,7 +92,7 @@ impl TarPosition {
                 Step::Frame { consumed, frame: Frame::SparseMap } if self.has_map_in_payload => (consumed, consumed),
                 Step::Frame { consumed, .. } => (consumed, 0),
             };
-            self.remaining = self.remaining.saturating_sub(to_u64(payload));
+            self.remaining = self.remaining.saturating_sub(to_u64(payload_bytes));
             input = input.get(consumed..).unwrap_or_default();
             // The anomalies are discarded, because the walk finds and reports them itself.
             self.parser.drain_anomalies();
@@ -109,10 +110,10 @@ impl TarPosition {
         !self.parser.is_complete()
     }
 
-    /// Whether `header` may be the first bytes of the current member's content. A real volume header would name that
-    /// member as its continuation.
+    /// Whether `header` may be content of the current member, and not the header of a volume. This is possible if none
+    /// of the content has been read yet, and `header` does not claim to continue that member.
     pub(super) fn may_be_payload(&self, header: &VolumeHeader) -> bool {
-        let is_named = header.continuation.as_ref().is_some_and(|rest| self.is_named_by(rest));
+        let is_named = header.continuation.as_ref().is_some_and(|continuation| self.is_named_by(continuation));
         self.remaining > 0 && self.remaining == self.stored_bytes && !is_named
     }
 
@@ -131,22 +132,30 @@ impl TarPosition {
             return Some(format!("is volume {number}, but volume {expected} must follow {}", self.describe()));
         }
 
-        let fits = match &next.continuation {
-            _ if self.is_lost() => true,
-            Some(rest) if self.remaining > 0 => self.is_continued_by(rest) || self.is_stale(next),
-            // GNU tar also names a member of which it has written nothing yet, or only some headers.
-            Some(rest) => (rest.offset == 0 || next.is_before_header || !self.partial.is_empty()) && !self.is_at_end(),
-            None => self.remaining == 0,
-        };
-        if fits {
+        if self.is_lost() || self.fits_continuation(next) {
             return None;
         }
 
         let start = match &next.continuation {
-            Some(rest) => format!("has the last {} bytes of {}", rest.remaining, escaped_short(&rest.path)),
+            Some(continuation) => {
+                format!("has the last {} bytes of {}", continuation.remaining, escaped_short(&continuation.path))
+            }
             None => "continues no member".to_owned(),
         };
         Some(format!("{start}, but follows {}", self.describe()))
+    }
+
+    /// Whether the member that `next` continues, if any, is the one in which the previous volume ended.
+    fn fits_continuation(&self, next: &VolumeHeader) -> bool {
+        let is_inside_payload = self.remaining > 0;
+        let Some(continuation) = &next.continuation else { return !is_inside_payload };
+        if is_inside_payload {
+            return self.is_continued_by(continuation) || self.is_stale(next);
+        }
+
+        // GNU tar also writes a continuation if the previous volume ended before a member, or among its headers.
+        let is_before_payload = continuation.offset == 0 || next.is_before_header || !self.partial.is_empty();
+        is_before_payload && !self.is_at_end()
     }
 
     /// Whether the volume has the next number, but its header describes an earlier position in the archive.
@@ -155,20 +164,20 @@ impl TarPosition {
     /// result itself.
     pub(super) fn is_stale(&self, next: &VolumeHeader) -> bool {
         let has_next_number = self.volume.number.unwrap_or(1).checked_add(1) == next.number;
-        let Some(rest) = &next.continuation else { return false };
-        if !has_next_number || self.remaining == 0 || self.is_continued_by(rest) {
+        let Some(continuation) = &next.continuation else { return false };
+        if !has_next_number || self.remaining == 0 || self.is_continued_by(continuation) {
             return false;
         }
 
-        let repeats_earlier_bytes = self.is_named_by(rest) && rest.remaining > self.remaining;
-        rest.offset == 0 || self.was_stale || repeats_earlier_bytes
+        let repeats_earlier_bytes = self.is_named_by(continuation) && continuation.remaining > self.remaining;
+        continuation.offset == 0 || self.was_stale || repeats_earlier_bytes
     }
 
     /// Returns the number of bytes that are missing before a volume with this header, if it continues the current
     /// member at a later offset.
     pub(super) fn bytes_missing_before(&self, next: &VolumeHeader) -> Option<u64> {
-        let rest = next.continuation.as_ref().filter(|rest| self.is_named_by(rest))?;
-        self.remaining.checked_sub(rest.remaining).filter(|missing| *missing > 0)
+        let continuation = next.continuation.as_ref().filter(|continuation| self.is_named_by(continuation))?;
+        self.remaining.checked_sub(continuation.remaining).filter(|missing| *missing > 0)
     }
 
     /// Returns the number of bytes up to the end of the current member and its padding. This relies on volumes ending
@@ -177,15 +186,16 @@ impl TarPosition {
         self.remaining.checked_next_multiple_of(to_u64(BLOCK_BYTES)).unwrap_or(u64::MAX)
     }
 
-    fn is_continued_by(&self, rest: &Continuation) -> bool {
-        let has_matching_size = rest.remaining == self.remaining || (self.is_in_map && rest.remaining < self.remaining);
-        has_matching_size && self.is_named_by(rest)
+    fn is_continued_by(&self, continuation: &Continuation) -> bool {
+        let has_matching_size =
+            continuation.remaining == self.remaining || (self.is_in_map && continuation.remaining < self.remaining);
+        has_matching_size && self.is_named_by(continuation)
     }
 
-    fn is_named_by(&self, rest: &Continuation) -> bool {
-        let (path, continued) = (normalized(&self.path), normalized(&rest.path));
-        let is_cut = rest.path.len() >= NAME_FIELD_BYTES - 1 && path.starts_with(&continued);
-        path == continued || is_cut
+    fn is_named_by(&self, continuation: &Continuation) -> bool {
+        let (path, continued) = (normalized(&self.path), normalized(&continuation.path));
+        let is_truncated_path = continuation.path.len() >= NAME_FIELD_BYTES - 1 && path.starts_with(&continued);
+        path == continued || is_truncated_path
     }
 
     /// Describes the volume that ends at this position, for use in a message.
