@@ -1,14 +1,15 @@
-//! Verifies backup archives: is this archive whole, authentic and complete enough to restore from?
+//! Verifies that a backup archive is intact, authentic and complete enough to restore from.
 //!
 //! The library has three entry points:
 //!
-//! - [`verify()`] reads an archive through all its layers and returns the [`Outcome`]: verdict, findings, digests.
-//! - [`read_members()`] passes the members of an archive to a closure, with a reader of their content; [`member_digests()`] hashes them, and
-//!   [`walk()`] gives all details to a [`Sink`] of yours.
+//! - [`verify()`] reads an archive through all its layers and returns the [`Outcome`] with the verdict, findings and
+//!   digests.
+//! - [`read_members()`] passes each member of an archive to a closure, with a reader for its content.
+//!   [`member_digests()`] hashes the members, and [`walk()`] passes all details to your own [`Sink`].
 //! - [`tar`] splits the bytes of a tar into headers and payload, without any input or output.
 //!
-//! Encryption and compression are detected and removed on the way. What was read counts only after every layer has checked it,
-//! and the types enforce that.
+//! Encryption and compression are detected and removed automatically. The types ensure that results are available only
+//! after every layer has verified its checksum or authentication tag.
 //!
 //! Opening a regular file installs a process-wide handler for SIGBUS, see [`Archive::at`].
 //!
@@ -16,10 +17,11 @@
 //! |---|---|
 //! | `cli` | the command line of the `veritar` program |
 //! | `backup` | backups of Swarm, UCP / MKE and DTR / MSR, with their TLS client |
-//! | `parity` | PAR2 files: a verification that finds damage reports whether they can mend it |
+//! | `parity` | PAR2 files: a verification that finds damage reports whether they can repair it |
 //! | `object-store` | [`Archive::at_url`]: archives in S3, Google Cloud Storage and Azure, and on web servers |
 //!
-//! `cli` is on by default and includes `backup` and `parity`; a library needs none: `veritar = { version = "0.1", default-features = false }`.
+//! `cli` is on by default and includes `backup` and `parity`. To use only the library, write `veritar = { version =
+//! "0.1", default-features = false }`.
 
 #[cfg(feature = "cli")]
 #[doc(hidden)]
@@ -55,13 +57,13 @@ pub use veritar_verify::{
 #[doc(inline)]
 pub use self::tar::ByteCounts as ByteTotals;
 
-/// Keeps a path working that a released example used.
+/// Exists only because a released example used this path.
 #[doc(hidden)]
 pub mod limits {
     pub use veritar_core::Limits;
 }
 
-/// Keeps a path working that a released example used.
+/// Exists only because a released example used this path.
 #[doc(hidden)]
 pub mod text {
     pub use veritar_core::escaped;

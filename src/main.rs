@@ -1,4 +1,4 @@
-//! The veritar program: everything is in the library, see [`veritar::cli`].
+//! The entry point of the veritar program. All of its logic is in [`veritar::cli`].
 
 use std::process::ExitCode;
 

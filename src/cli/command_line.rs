@@ -1,4 +1,4 @@
-//! The command line as typed: all commands, each with the options that its own module or `args` defines.
+//! Lists all commands. The options of each are defined in its own module or in `args`.
 
 use clap::{Parser, Subcommand};
 
@@ -29,7 +29,8 @@ pub(super) enum Command {
     Verify(verify::Verify),
     /// Check whether a cluster can be restored from its backups: Swarm, UCP, DTR metadata and DTR images together
     ///
-    /// Finds the archives in the folders, verifies each, sorts them by cluster, and judges the newest archive of each part.
+    /// Finds the archives in the folders, verifies each, sorts them by cluster, and judges the newest archive of each
+    /// part.
     Audit(Box<Audit>),
     /// Print the definition of an audit by several machines: a job of Docker Swarm or Kubernetes
     Job(Box<job::Job>),
@@ -39,9 +40,9 @@ pub(super) enum Command {
     Cat(cat::Cat),
     /// Write a repaired copy of a damaged archive, or salvage its readable files
     ///
-    /// The archive itself is never changed. PAR2 files beside it, or a single flipped bit in gzip, give the original. Otherwise the new file is
-    /// an archive of all members that came back, also from after the damage, and FILE.members.txt says which are proved. Large archives need
-    /// space for their unpacked content in TMPDIR.
+    /// The archive itself is never changed. PAR2 files beside it, or a single flipped bit in gzip, give the original.
+    /// Otherwise the new file is an archive of all members that came back, also from after the damage, and
+    /// FILE.members.txt says which are proved. Large archives need space for their unpacked content in TMPDIR.
     #[command(
         after_help = "Example: veritar repair backup.tar.gpg --to repaired.tar.gpg --passphrase-file passphrase\n\
         Exit codes: 0 the result is proved, or there is no damage; 1 members are unproved, damaged or missing;\n\
@@ -50,12 +51,13 @@ pub(super) enum Command {
     Repair(repair::RepairArgs),
     /// Show what changed between two archives
     ///
-    /// Each can also be a listing by `veritar list --format jsonl --hash sha256`, or a receipt, NAME.manifest.json. The exit code is 0 if
-    /// they are the same, and 1 if they differ.
+    /// Each can also be a listing by `veritar list --format jsonl --hash sha256`, or a receipt, NAME.manifest.json. The
+    /// exit code is 0 if they are the same, and 1 if they differ.
     Diff(diff::Diff),
     /// Find the archives that have a member, and when it changed
     ///
-    /// The archives are sorted by the date in their names, or else by that of their newest member. The exit code is 1 if none has it.
+    /// The archives are sorted by the date in their names, or else by that of their newest member. The exit code is 1
+    /// if none has it.
     Find(find::FindArgs),
     /// Show and check rule sets
     Rules(rules::Rules),
@@ -63,23 +65,26 @@ pub(super) enum Command {
     Backup(Box<backup::args::Backup>),
     /// Show when each backup last succeeded, from the receipts beside the archives
     Status(status::StatusArgs),
-    /// Show the series of backups in a folder, and decide about them: after a machine, a name or a passphrase has changed
+    /// Show the series of backups in a folder, and decide about them: after a machine, a name or a passphrase has
+    /// changed
     Series(series::SeriesArgs),
     /// Delete the archives that no --keep option names, without a backup
     Prune(prune::PruneArgs),
     /// Restore backups into temporary engines on this machine, and compare what comes back with the archives
     ///
-    /// The engines have no network and cannot start containers. Everything is removed at the end. Needs root (docs/rehearse.md).
+    /// The engines have no network and cannot start containers. Everything is removed at the end. Needs root
+    /// (docs/rehearse.md).
     Rehearse(Box<rehearse::RehearseArgs>),
     /// Restore a cluster on this machine: runs the steps that `audit` prints, each after a question
     ///
-    /// Only on a machine that has nothing to lose: in no Swarm, and without running containers. If it is stopped, `veritar restore` continues
-    /// it. Needs root (docs/restore.md).
+    /// Only on a machine that has nothing to lose: in no Swarm, and without running containers. If it is stopped,
+    /// `veritar restore` continues it. Needs root (docs/restore.md).
     Restore(Box<restore::RestoreArgs>),
     /// Take the autolock off a restored Swarm directory, so that `docker swarm init --force-new-cluster` accepts it
     ///
-    /// Run it while docker is stopped. It decrypts swarm-node.key, and keeps the locked file as swarm-node.key.locked. Until autolock
-    /// is on again, anyone who can read the directory can read all secrets of the Swarm. docs/restore.md has all steps of a restore.
+    /// Run it while docker is stopped. It decrypts swarm-node.key, and keeps the locked file as swarm-node.key.locked.
+    /// Until autolock is on again, anyone who can read the directory can read all secrets of the Swarm. docs/restore.md
+    /// has all steps of a restore.
     UnlockSwarm(unlock_swarm::UnlockSwarm),
     /// Explain a finding: what it means, why it matters and what to do
     Explain(explain::Explain),
@@ -103,7 +108,7 @@ pub(super) enum Command {
 }
 
 impl Command {
-    /// The input files on the command line, without those that the configuration names.
+    /// Returns the input files that the command line names. Files from the configuration are not included.
     pub(super) fn inputs(&self) -> Inputs {
         match self {
             Self::Verify(args) => args.inputs(&args.archives),

@@ -37,7 +37,8 @@ use commands::{
 use terminal::exit::{CliError, Exit};
 use terminal::{core_dumps, output};
 
-/// Runs the program with `arguments`, the first of which is its own name. Disables core dumps for the process.
+/// Runs the program with `arguments`, the first of which is its own name. This also disables core dumps for the
+/// process.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     core_dumps::forbid();
     let arguments: Vec<OsString> = arguments.into_iter().collect();
@@ -45,7 +46,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Ok(typed) => typed,
         Err(error) => {
             if error.use_stderr() {
-                backup::refuse_words(&arguments, &error);
+                backup::notify_of_invalid_command_line(&arguments, &error);
             }
             let error = typing_errors::with_suggestion(error);
             // Help and version go to standard output and are not errors.
@@ -57,12 +58,12 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     output::choose_colour(typed.args.global.color);
     let _ = STORE_WARNINGS.set(output::print_warning);
     let checked = typed.args.command.inputs().check_streams();
-    let performed = checked.and_then(|()| with_settings(typed)).and_then(perform);
-    match performed {
+    let result = checked.and_then(|()| with_settings(typed)).and_then(run_command);
+    match result {
         Ok(exit) => exit.into(),
-        Err(trouble) => {
-            trouble.print();
-            trouble.exit().into()
+        Err(error) => {
+            error.print();
+            error.exit().into()
         }
     }
 }
@@ -74,20 +75,20 @@ fn with_settings(typed: TypedArgs<Args>) -> Result<Args, CliError> {
     }
     let config = Config::read(typed.args.global.config.as_deref()).inspect_err(|error| {
         if let Command::Backup(args) = &typed.args.command {
-            backup::refuse(args, error);
+            backup::notify_of_invalid_configuration(args, error);
         }
     });
     config?.complete(typed)
 }
 
-/// The definition of all commands and options, for manual pages.
+/// Returns the definition of all commands and options, from which the manual pages are generated.
 pub fn command() -> clap::Command {
     let mut command = Args::command().disable_help_subcommand(true);
     command.build();
     command
 }
 
-fn perform(args: Args) -> Result<Exit, CliError> {
+fn run_command(args: Args) -> Result<Exit, CliError> {
     let config = args.global.config.as_deref();
     match args.command {
         Command::Verify(args) => verify::run(&args),

@@ -1,4 +1,4 @@
-//! Makes several requests at the same time, because an object store takes its time for each.
+//! Runs several requests in parallel, which hides the latency of an object store.
 
 use std::panic::resume_unwind;
 
@@ -6,10 +6,10 @@ use std::panic::resume_unwind;
 /// If a request panics, the panic continues in the caller.
 pub fn map_in_parallel<T: Sync, R: Send>(items: &[T], max_threads: usize, request: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let items_per_thread = items.len().div_ceil(max_threads.max(1)).max(1);
-    let request_all = |share: &[T]| share.iter().map(&request).collect::<Vec<R>>();
+    let request_all = |batch: &[T]| batch.iter().map(&request).collect::<Vec<R>>();
     std::thread::scope(|scope| {
-        let shares = items.chunks(items_per_thread);
-        let threads: Vec<_> = shares.map(|share| scope.spawn(move || request_all(share))).collect();
+        let batches = items.chunks(items_per_thread);
+        let threads: Vec<_> = batches.map(|batch| scope.spawn(move || request_all(batch))).collect();
         threads.into_iter().flat_map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
     })
 }

@@ -1,8 +1,9 @@
-//! The cryptography of TLS connections.
+//! Selects the cryptography provider for TLS connections.
 
 use rustls::crypto::CryptoProvider;
 
-/// The algorithms of *ring*, which `Cargo.toml` chooses for all dependencies: aws-lc-rs would add a large library in C.
+/// Returns the provider based on *ring*. `Cargo.toml` chooses it for all dependencies, because aws-lc-rs would add a
+/// large C library.
 #[must_use]
 #[expect(deprecated, reason = "deprecated only because it lacks post-quantum algorithms")]
 pub fn tls_provider() -> CryptoProvider {

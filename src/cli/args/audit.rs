@@ -1,4 +1,4 @@
-//! The options of an audit, which the commands `audit` and `job` share.
+//! Defines the options of an audit, which the commands `audit` and `job` share.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use veritar_verify::VerifyOptions;
 use super::archive_path::path_parser;
 use super::selection::SelectionArgs;
 use super::values::{duration, parse_partition};
-use super::{FailOn, JudgeArgs, ReadArgs, ReportArgs, SearchArgs};
+use super::{CheckArgs, FailOn, ReadArgs, ReportArgs, SearchArgs};
 use crate::cli::terminal::exit::CliError;
 
 #[derive(Debug, ClapArgs)]
@@ -22,8 +22,8 @@ pub(crate) struct Audit {
     pub(crate) paths: Vec<ArchivePath>,
     #[command(flatten)]
     pub(crate) search: SearchArgs,
-    /// Parts that each cluster must have: swarm, ucp, dtr, images, separated by commas [default: every part up to the last one that
-    /// has a backup]
+    /// Parts that each cluster must have: swarm, ucp, dtr, images, separated by commas [default: every part up to the
+    /// last one that has a backup]
     #[arg(long, value_name = "PARTS", value_delimiter = ',')]
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]
@@ -34,8 +34,8 @@ pub(crate) struct Audit {
     /// Maximum time between the backups of the parts, such as 12h or 8d; a number alone means days [default: 24h]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub(crate) max_distance: Option<Duration>,
-    /// History or JSON report of `veritar rehearse` (repeatable). The report shows how long the last restore of each part took, and warns
-    /// of parts without one
+    /// History or JSON report of `veritar rehearse` (repeatable). The report shows how long the last restore of each
+    /// part took, and warns of parts without one
     #[arg(long, value_name = "FILE")]
     pub(crate) rehearsals: Vec<PathBuf>,
     /// Maximum age of the last rehearsal, such as 8d or 4w; a number alone means days [default: 31d]
@@ -44,15 +44,16 @@ pub(crate) struct Audit {
     /// Version to restore to, such as ucp=3.4.5 (repeatable)
     #[arg(long, value_name = "PART=VERSION")]
     pub(crate) target_version: Vec<String>,
-    /// Folder for the results, or a URL such as s3://BUCKET/FOLDER. Archives that passed and have not changed since are not read again
-    /// for a week
+    /// Folder for the results, or a URL such as s3://BUCKET/FOLDER. Archives that passed and have not changed since are
+    /// not read again for a week
     #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath, value_parser = path_parser())]
     pub(crate) results: Option<ArchivePath>,
-    /// Verify a share of the archives first, such as 2/8, then those that no other run verifies, and store the results. A run with --merge
-    /// judges all. The exit code is 0 whatever the archives are like, and 4 if one cannot be read
+    /// Verify a share of the archives first, such as 2/8, then those that no other run verifies, and store the results.
+    /// A run with --merge judges all. The exit code is 0 whatever the archives are like, and 4 if one cannot be read
     #[arg(long, value_name = "N/M", value_parser = parse_partition, requires = "results", conflicts_with_all = ["report", "sign_key"])]
     pub(crate) partition: Option<Partition>,
-    /// Leave unreadable archives and folders to the verdict: a cluster would start a container that fails again and again
+    /// Leave unreadable archives and folders to the verdict: a cluster would start a container that fails again and
+    /// again
     #[arg(long, requires = "partition", hide = true)]
     pub(crate) in_job: bool,
     /// Verify nothing, and judge by the results of other runs. The exit code is 4 as long as any is missing
@@ -67,7 +68,7 @@ pub(crate) struct Audit {
     #[command(flatten)]
     pub(crate) reports: ReportArgs,
     #[command(flatten)]
-    pub(crate) judging: JudgeArgs,
+    pub(crate) checks: CheckArgs,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
@@ -81,33 +82,39 @@ pub(crate) enum PartName {
     Images,
 }
 
-/// Checks the options that decide how the backups are assessed.
+/// Validates the options that decide how the backups are assessed, and converts them.
 pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<AuditOptions, CliError> {
     let time = verifying.read.effective_restore_time().and_then(|time| Timestamp::from_second(time).ok());
-    let signed = |duration| SignedDuration::try_from(duration).unwrap_or(SignedDuration::MAX);
+    let to_signed = |duration| SignedDuration::try_from(duration).unwrap_or(SignedDuration::MAX);
     let mut options = AuditOptions::at(time.unwrap_or_else(Timestamp::now));
-    options.max_age = args.max_age.map(signed);
-    options.max_distance = args.max_distance.map_or(options.max_distance, signed);
+    options.max_age = args.max_age.map(to_signed);
+    options.max_distance = args.max_distance.map_or(options.max_distance, to_signed);
     if !args.rehearsals.is_empty() {
-        options.max_rehearsal_age = Some(args.max_rehearsal_age.map_or(AuditOptions::MAX_REHEARSAL_AGE, signed));
+        options.max_rehearsal_age = Some(args.max_rehearsal_age.map_or(AuditOptions::MAX_REHEARSAL_AGE, to_signed));
     }
     options.parts = args.parts.iter().copied().map(PartKind::from).collect();
     options.severities = verifying.severities.clone();
     options.clusters.clone_from(&args.selection.cluster);
     options.ignored = args.selection.ignore.iter().filter(|id| !id.is_empty()).cloned().collect();
-    options.fail_on_warning = args.judging.fail_on == Some(FailOn::Warning);
+    options.fail_on_warning = args.checks.fail_on == Some(FailOn::Warning);
     for typed in &args.target_version {
-        let target = typed.split_once('=').and_then(|(part, version)| {
-            let part = PartKind::ALL.into_iter().find(|kind| kind.as_str() == part)?;
-            // As the tags of releases.
-            let version = version.strip_prefix(['v', 'V']).unwrap_or(version);
-            (!version.is_empty()).then(|| (part, version.to_owned()))
-        });
-        options.target_versions.push(target.ok_or_else(|| {
-            CliError::Usage(format!("--target-version takes swarm=VERSION, ucp=VERSION or dtr=VERSION, not {typed:?}"))
-        })?);
+        let Some(target) = parse_target_version(typed) else {
+            return Err(CliError::Usage(format!(
+                "--target-version takes swarm=VERSION, ucp=VERSION or dtr=VERSION, not {typed:?}"
+            )));
+        };
+        options.target_versions.push(target);
     }
     Ok(options)
+}
+
+/// Parses `PART=VERSION`.
+fn parse_target_version(typed: &str) -> Option<(PartKind, String)> {
+    let (part, version) = typed.split_once('=')?;
+    let part = PartKind::ALL.into_iter().find(|kind| kind.as_str() == part)?;
+    // Release tags are written with a `v`, as in v3.4.5.
+    let version = version.strip_prefix(['v', 'V']).unwrap_or(version);
+    if version.is_empty() { None } else { Some((part, version.to_owned())) }
 }
 
 impl From<PartName> for PartKind {

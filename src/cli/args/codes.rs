@@ -5,7 +5,7 @@ use veritar_rule::closest;
 
 use crate::cli::terminal::exit::CliError;
 
-/// The code with this identifier, or an error that suggests similar ones.
+/// Returns the code with this identifier, or an error that suggests similar ones.
 pub(crate) fn find(id: &str) -> Result<&'static Code, CliError> {
     code::find(id).ok_or_else(|| unknown(id))
 }
@@ -16,15 +16,15 @@ fn unknown(id: &str) -> CliError {
         return CliError::Usage(format!("unknown finding code {id:?}; did you mean {closest}?"));
     }
     let area = id.split('/').next().unwrap_or_default();
-    let close: Vec<&str> = code::ALL
+    let related: Vec<&str> = code::ALL
         .iter()
         .map(|code| code.id)
         .filter(|known| known.split('/').next() == Some(area) || known.split(['/', '-']).any(|word| word == id))
         .collect();
-    let hint = if close.is_empty() {
+    let hint = if related.is_empty() {
         "`veritar explain` lists all codes".to_owned()
     } else {
-        format!("did you mean {}?", close.join(", "))
+        format!("did you mean {}?", related.join(", "))
     };
     CliError::Usage(format!("unknown finding code {id:?}; {hint}"))
 }

@@ -1,4 +1,4 @@
-//! Reads files that people write: keys, certificates, configuration.
+//! Reads files that users provide, such as keys, certificates and configuration files.
 
 use std::io;
 use std::path::Path;
@@ -9,13 +9,13 @@ use zeroize::Zeroizing;
 
 use crate::cli::terminal::exit::CliError;
 
-/// The first `limit` bytes of a key or certificate, which may be text with a byte order mark.
+/// Reads at most `limit` bytes of a key or certificate. Text with a byte order mark is converted to plain UTF-8.
 pub(crate) fn read_key(path: &Path, limit: u64) -> io::Result<Zeroizing<Vec<u8>>> {
     let bytes = Zeroizing::new(read_up_to(path, limit)?);
     Ok(Zeroizing::new(decode_text(&bytes).into_owned()))
 }
 
-/// The text of a file that people write; `what` names it in errors.
+/// Reads a text file of at most `limit` bytes. `what` describes the file in error messages.
 pub(crate) fn read_text(what: &str, path: &Path, limit: u64) -> Result<String, CliError> {
     let failed = |reason: String| CliError::Usage(format!("failed to read {what} {}: {reason}", escaped_path(path)));
     let bytes = read_up_to(path, limit.saturating_add(1)).map_err(|error| failed(error.to_string()))?;

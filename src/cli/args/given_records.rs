@@ -1,4 +1,4 @@
-//! The digest, checksum files and listings that options give.
+//! Reads the expected digests that the options `--digest`, `--checksums` and `--listing` provide.
 
 use std::path::PathBuf;
 
@@ -9,11 +9,11 @@ use veritar_verify::{ChecksumList, ChecksumScope, ExpectedMembers, ListingError,
 use super::options;
 use crate::cli::terminal::exit::CliError;
 
-/// They are read once for all archives: a pipe has its content only once.
+/// The values of `--digest` and `--checksums`. The files are read once for all archives, because they may be pipes.
 #[derive(Default)]
 pub(crate) struct GivenRecords {
     digest: Option<Record>,
-    /// Name and content of each file.
+    /// The name and content of each checksum file.
     checksums: Vec<(String, ChecksumList)>,
 }
 
@@ -39,20 +39,23 @@ impl GivenRecords {
         Ok(Self { digest: digest.transpose()?, checksums })
     }
 
-    /// The records for one archive.
-    pub(crate) fn of(&self, archive: &ArchivePath) -> Vec<Record> {
+    /// Returns the digests that `archive` must match.
+    pub(crate) fn for_archive(&self, archive: &ArchivePath) -> Vec<Record> {
         let paths = paths_in_checksum_lists(archive);
-        let checksums =
-            self.checksums.iter().map(|(name, list)| Record::from_checksums(name, list, &paths, ChecksumScope::Given));
-        let checksums: Vec<Record> = checksums.collect();
-        // With several files, it is enough that one lists the archive.
-        let is_listed = checksums.iter().any(Record::has_record);
-        let checksums = checksums.into_iter().filter(|record| !is_listed || record.has_record());
+        let mut checksums: Vec<Record> = self
+            .checksums
+            .iter()
+            .map(|(name, list)| Record::from_checksums(name, list, &paths, ChecksumScope::Given))
+            .collect();
+        // It is enough that one file lists the archive. If none does, all are kept so that each is reported.
+        if checksums.iter().any(Record::has_record) {
+            checksums.retain(Record::has_record);
+        }
         self.digest.clone().into_iter().chain(checksums).collect()
     }
 }
 
-/// The members in the listings of `--listing`.
+/// Reads the expected members from the files that `--listing` names.
 pub(crate) fn listings(files: &[PathBuf]) -> Result<ExpectedMembers, CliError> {
     let mut expected = ExpectedMembers::default();
     for file in files {

@@ -14,27 +14,27 @@ use super::ReadArgs;
 use super::audit::Audit;
 use crate::cli::terminal::exit::CliError;
 
-/// Device and inode number: the same for all hard links to a file.
+/// The device and inode number, which are the same for all hard links to a file.
 type FileId = (u64, u64);
 
 /// The input files of one command.
 #[derive(Default)]
 pub(crate) struct Inputs {
     files: Vec<(PathBuf, FileId)>,
-    /// How many of them are archives; these come first.
+    /// The number of entries at the start of `files` that are archives.
     archives: usize,
 }
 
 impl Inputs {
-    /// The input files of `audit`, with the `archives` that were found.
+    /// Collects the input files of `audit`, including the `archives` that were found.
     pub(crate) fn of_audit(args: &Audit, archives: &[ArchivePath]) -> Self {
         let mut inputs = Self::new(archives, &args.reading);
-        inputs.add(&args.judging.rules.iter().map(PathBuf::from).collect::<Vec<_>>());
+        inputs.add(&args.checks.rules.iter().map(PathBuf::from).collect::<Vec<_>>());
         inputs.add(&args.rehearsals);
         inputs
     }
 
-    /// Archives, and the files with secrets and certificates for them.
+    /// Collects the archives, and the files with secrets and certificates for them.
     pub(crate) fn new(archives: &[ArchivePath], typed: &ReadArgs) -> Self {
         let mut inputs = Self::default();
         for archive in archives {
@@ -66,30 +66,33 @@ impl Inputs {
         self.files.extend(file.map(|file| (name.to_owned(), id(&file))));
     }
 
-    /// Returns the input that is the same file, also by another name or link.
+    /// Returns the input that is the same file as `file`, even if it has another name.
     pub(crate) fn find(&self, file: &Metadata) -> Option<&Path> {
         self.files.iter().find(|(_, known)| *known == id(file)).map(|(path, _)| path.as_path())
     }
 
     /// Whether veritar would read `path` as a receipt, checksum file or signature of an archive.
-    pub(crate) fn is_record(&self, path: &Path) -> bool {
+    pub(crate) fn is_sidecar_file(&self, path: &Path) -> bool {
         let Some(path) = resolved_path(path) else { return false };
-        let archives = || self.files.iter().take(self.archives);
-        described_archive(&path).is_some_and(|archive| match archive {
-            Some(archive) => {
-                let archive = std::fs::metadata(archive).ok().map(|file| id(&file));
-                archives().any(|(_, known)| Some(*known) == archive)
+        let mut archives = self.files.iter().take(self.archives);
+        match described_archive(&path) {
+            None => false,
+            // The name belongs to one archive, as with NAME.sha256.
+            Some(Some(described)) => {
+                let described_id = std::fs::metadata(described).ok().map(|file| id(&file));
+                archives.any(|(_, archive_id)| Some(*archive_id) == described_id)
             }
-            None => archives()
+            // The name applies to the whole directory, as with SHA256SUMS.
+            Some(None) => archives
                 .any(|(archive, _)| absolute_paths(archive).iter().any(|archive| archive.parent() == path.parent())),
-        })
+        }
     }
 
     /// Fails if standard output or standard error is redirected into an input.
     pub(crate) fn check_streams(&self) -> Result<(), CliError> {
         let input_at = |stream: io::Result<Metadata>| self.find(&stream.ok()?);
         if input_at(metadata_of(io::stderr())).is_some() {
-            // A message would be written into the input.
+            // This error cannot be printed, because the message would be written into the input.
             return Err(CliError::Unprintable);
         }
         match input_at(metadata_of(io::stdout())) {
@@ -106,7 +109,7 @@ fn id(file: &Metadata) -> FileId {
     (file.dev(), file.ino())
 }
 
-/// The metadata of the file that a stream is redirected to.
+/// Returns the metadata of the file that a stream is redirected to.
 pub(crate) fn metadata_of(stream: impl AsFd) -> io::Result<Metadata> {
     File::from(stream.as_fd().try_clone_to_owned()?).metadata()
 }

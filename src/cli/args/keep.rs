@@ -1,4 +1,4 @@
-//! The `--keep` options, which the commands `backup` and `prune` share.
+//! Defines the `--keep` options of the retention policy, which the commands `backup` and `prune` share.
 
 use clap::Args as ClapArgs;
 use veritar_backup::Retention;
@@ -6,7 +6,8 @@ use veritar_backup::Retention;
 /// The heading of these options in the help.
 pub(crate) const KEEP_HEADING: &str = "Archives of this series that stay (without these options, all do)";
 
-/// Rules for the archives that stay after a successful backup. Each protects archives; those that no rule names are deleted.
+/// Rules for the archives that stay after a successful backup. Each protects archives; those that no rule names are
+/// deleted.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct KeepArgs {
     /// Keep the newest N archives

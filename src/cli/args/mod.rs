@@ -1,4 +1,5 @@
-//! The options that several commands share, and the code that checks them. The doc comments of options are their help text.
+//! Defines the options that several commands share, and validates them. The doc comments of options are their help
+//! text.
 //!
 //! This directory imports only `terminal`.
 
@@ -29,8 +30,8 @@ pub(crate) struct Global {
     /// When to use colours in the output
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto", env = "VERITAR_COLOR")]
     pub(crate) color: When,
-    /// Configuration file that takes precedence over those of the user and the system. A veritar.toml in the current directory is read
-    /// only if it is named here
+    /// Configuration file that takes precedence over those of the user and the system. A veritar.toml in the current
+    /// directory is read only if it is named here
     #[arg(long, global = true, value_name = "FILE", env = "VERITAR_CONFIG")]
     pub(crate) config: Option<PathBuf>,
 }
@@ -40,11 +41,12 @@ pub(crate) struct Global {
 pub(crate) struct ReadArgs {
     #[command(flatten)]
     pub(crate) keys: SecretArgs,
-    /// Read the archive that is this member of the archive (repeatable for deeper nesting). If the name exists several times,
-    /// the first is used
+    /// Read the archive that is this member of the archive (repeatable for deeper nesting). If the name exists several
+    /// times, the first is used
     #[arg(long, value_name = "MEMBER")]
     pub(crate) inside: Vec<std::ffi::OsString>,
-    /// File with OpenPGP certificates, binary or armored (repeatable). The archive must have a valid signature by one of them
+    /// File with OpenPGP certificates, binary or armored (repeatable). The archive must have a valid signature by one
+    /// of them
     #[arg(long, value_name = "FILE", env = "VERITAR_CERTIFICATE", help_heading = "Trust")]
     pub(crate) certificate: Vec<PathBuf>,
     /// Also read encrypted content without integrity protection, which anyone with write access could have changed
@@ -56,8 +58,8 @@ pub(crate) struct ReadArgs {
 
 #[derive(Debug, Clone, Copy, ClapArgs)]
 pub(crate) struct CharsetArgs {
-    /// Character set of names that are not UTF-8, such as latin1, cp850, koi8-r, shift_jis or gbk. `auto` guesses it, and reads the
-    /// archive twice
+    /// Character set of names that are not UTF-8, such as latin1, cp850, koi8-r, shift_jis or gbk. `auto` guesses it,
+    /// and reads the archive twice
     #[arg(long, value_name = "NAME", value_parser = charset)]
     pub(crate) charset: Option<CharsetChoice>,
 }
@@ -97,7 +99,8 @@ impl SecretArgs {
 /// How archives are found in folders.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct SearchArgs {
-    /// Leave out files and folders in the named folders (repeatable). Patterns are those of `find`, relative to the named folder
+    /// Leave out files and folders in the named folders (repeatable). Patterns are those of `find`, relative to the
+    /// named folder
     #[arg(long, value_name = "PATTERN")]
     pub(crate) exclude: Vec<String>,
 }
@@ -131,8 +134,9 @@ impl RunArgs {
 
 /// Options of all commands that judge archives.
 #[derive(Debug, ClapArgs)]
-pub(crate) struct JudgeArgs {
-    /// Rule set to apply, by ID or file (repeatable); `auto` detects the product, `none` checks only for damage [default: auto]
+pub(crate) struct CheckArgs {
+    /// Rule set to apply, by ID or file (repeatable); `auto` detects the product, `none` checks only for damage
+    /// [default: auto]
     #[arg(long, value_name = "ID|FILE", env = "VERITAR_RULES")]
     pub(crate) rules: Vec<String>,
     /// Pass archives that no rule set recognises, if they are intact and have something to restore
@@ -141,20 +145,22 @@ pub(crate) struct JudgeArgs {
     /// Do not check the content of the members that match, such as test data, beyond what rules require (repeatable)
     #[arg(long, value_name = "PATTERN")]
     pub(crate) skip_content: Vec<String>,
-    /// Folder with your own rule files, which `auto` selects from, too (repeatable; VERITAR_RULES_PATH takes several with colons)
+    /// Folder with your own rule files, which `auto` selects from, too (repeatable; VERITAR_RULES_PATH takes several
+    /// with colons)
     #[arg(long, value_name = "FOLDER")]
     pub(crate) rules_path: Vec<PathBuf>,
     /// Digests of the members and the archive file: sha256, blake3, both with a comma, or none [default: sha256]
     #[arg(long, value_name = "NAMES", env = "VERITAR_HASH")]
     pub(crate) hash: Option<String>,
-    /// Digests of the archive file only; `none` halves the hashing of an unencrypted, uncompressed tar [default: as --hash]
+    /// Digests of the archive file only; `none` halves the hashing of an unencrypted, uncompressed tar [default: as
+    /// --hash]
     #[arg(long, value_name = "NAMES", env = "VERITAR_ARCHIVE_HASH")]
     pub(crate) archive_hash: Option<String>,
     /// Lowest severity that fails an archive, and in an audit a cluster [default: error]
     #[arg(long, value_name = "SEVERITY", env = "VERITAR_FAIL_ON")]
     pub(crate) fail_on: Option<FailOn>,
-    /// Set the severity of a finding code to error, warning or info (repeatable; VERITAR_SEVERITY takes several with commas).
-    /// Damage always stays an error
+    /// Set the severity of a finding code to error, warning or info (repeatable; VERITAR_SEVERITY takes several with
+    /// commas). Damage always stays an error
     #[arg(long, value_name = "CODE=SEVERITY")]
     pub(crate) severity: Vec<String>,
 }

@@ -1,4 +1,5 @@
-//! Converts typed options to checked values. Every invalid option is reported before an archive is opened.
+//! Converts the options as the user typed them into validated values. Every invalid option is reported before an
+//! archive is opened.
 
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
@@ -15,19 +16,20 @@ use veritar_verify::{PathFilter, ReadOptions, SeverityOverrides, VerifyOptions};
 
 use super::files::{read_key, read_text};
 use super::values::{day, hashes, number};
-use super::{FailOn, JudgeArgs, ReadArgs, RunArgs, codes};
+use super::{CheckArgs, FailOn, ReadArgs, RunArgs, codes};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 
 /// Valid values of `--threads`.
 pub(crate) const THREADS: std::ops::RangeInclusive<usize> = 1..=1024;
 
-/// The options of all commands that read archives.
+/// Builds the options for reading archives. `hash` names the digests of the members, and `archive_hash` those of the
+/// archive file.
 pub(crate) fn read_options(typed: &ReadArgs, hash: &str, archive_hash: &str) -> Result<ReadOptions, CliError> {
-    Ok(ReadOptions { trust: trust(typed)?, ..effort_options(&typed.effort, hash, archive_hash)? })
+    Ok(ReadOptions { trust: trust(typed)?, ..basic_read_options(&typed.effort, hash, archive_hash)? })
 }
 
-fn effort_options(typed: &RunArgs, hash: &str, archive_hash: &str) -> Result<ReadOptions, CliError> {
+fn basic_read_options(typed: &RunArgs, hash: &str, archive_hash: &str) -> Result<ReadOptions, CliError> {
     let default = ReadOptions::default();
     let threads = typed.threads.unwrap_or(default.threads);
     if typed.threads.is_some() && !THREADS.contains(&threads) {
@@ -37,28 +39,29 @@ fn effort_options(typed: &RunArgs, hash: &str, archive_hash: &str) -> Result<Rea
     Ok(ReadOptions { limits, threads, hashes, archive_hashes, ..default })
 }
 
-/// How to verify archives. `at` is the date of the restore.
+/// Builds the options for verifying archives. `at` is the date of the restore.
 pub(crate) fn verify_options(
-    judging: &JudgeArgs,
+    checks: &CheckArgs,
     reading: &ReadArgs,
     at: Option<&str>,
 ) -> Result<VerifyOptions, CliError> {
-    let mut options = judge_options(judging, &reading.effort, || built_in_rules().to_vec())?;
+    let mut options = check_options(checks, &reading.effort, || built_in_rules().to_vec())?;
     options.read.trust = trust(reading)?;
     options.read.restore_time = at.map(day).transpose()?;
     Ok(options)
 }
 
-/// How to judge archives. `built_in` are the rule sets that `auto` selects from, besides those of the user.
-pub(crate) fn judge_options(
-    judging: &JudgeArgs,
+/// Builds the options for verifying, without the trust policy. `built_in` returns the rule sets that `auto` selects
+/// from in addition to the user's own.
+pub(crate) fn check_options(
+    checks: &CheckArgs,
     effort: &RunArgs,
     built_in: impl FnOnce() -> Vec<Arc<RuleSet>>,
 ) -> Result<VerifyOptions, CliError> {
-    let hash = judging.hash.as_deref().unwrap_or("sha256");
-    let read = effort_options(effort, hash, judging.archive_hash.as_deref().unwrap_or(hash))?;
-    let (mut rules, mut selection) = rules(&judging.rules, &judging.rules_path, built_in, &read.limits)?;
-    if judging.allow_unknown && selection == RuleSelection::Auto {
+    let hash = checks.hash.as_deref().unwrap_or("sha256");
+    let read = basic_read_options(effort, hash, checks.archive_hash.as_deref().unwrap_or(hash))?;
+    let (mut rules, mut selection) = rules(&checks.rules, &checks.rules_path, built_in, &read.limits)?;
+    if checks.allow_unknown && selection == RuleSelection::Auto {
         rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
         selection = RuleSelection::AutoOrLast;
     }
@@ -66,10 +69,10 @@ pub(crate) fn judge_options(
         read,
         rules,
         selection,
-        fail_on_warning: judging.fail_on == Some(FailOn::Warning),
-        severities: severities(&judging.severity)?,
+        fail_on_warning: checks.fail_on == Some(FailOn::Warning),
+        severities: severities(&checks.severity)?,
         previous_bytes: None,
-        judged_content: PathFilter::new(&[], &judging.skip_content)
+        judged_content: PathFilter::new(&[], &checks.skip_content)
             .map_err(|invalid| CliError::Usage(format!("--skip-content: {invalid}")))?,
     })
 }
@@ -81,12 +84,12 @@ fn trust(typed: &ReadArgs) -> Result<TrustPolicy, CliError> {
     })
 }
 
-/// Larger files are no certificates; even whole keyrings are smaller.
+/// The maximum size of a certificate file. Even whole keyrings are smaller.
 pub(crate) const CERTIFICATE_BYTES: u64 = 64 << 20;
 
 fn certificate(path: &Path) -> Result<Vec<u8>, CliError> {
     let shown = escaped_path(path);
-    // A secret key contains a certificate: only that public part is kept.
+    // The file may be a secret key, which contains a certificate. Only that public part is kept.
     let bytes = read_key(path, CERTIFICATE_BYTES)
         .map_err(|error| CliError::Usage(format!("failed to read certificate {shown}: {error}")))?;
     let certificates = public_certificates(&bytes);
@@ -101,7 +104,7 @@ fn certificate(path: &Path) -> Result<Vec<u8>, CliError> {
     Ok(certificates)
 }
 
-/// The limits, changed by `NAME=VALUE` settings.
+/// Applies `NAME=VALUE` settings to the default limits.
 pub(crate) fn limits(typed: &[String]) -> Result<Limits, CliError> {
     let mut limits = Limits::default();
     for setting in typed {
@@ -120,18 +123,18 @@ pub(crate) fn limits(typed: &[String]) -> Result<Limits, CliError> {
 pub(crate) fn severities(typed: &[String]) -> Result<SeverityOverrides, CliError> {
     let mut severities = SeverityOverrides::default();
     for setting in typed {
-        let wrong = || CliError::Usage(format!("--severity takes CODE=error, =warning or =info, not {setting:?}"));
-        let (id, word) = setting.split_once('=').ok_or_else(wrong)?;
-        let severity = Severity::from_word(word).ok_or_else(wrong)?;
-        severities.set(codes::find(id)?, severity).map_err(|fixed| CliError::Usage(fixed.to_string()))?;
+        let invalid = || CliError::Usage(format!("--severity takes CODE=error, =warning or =info, not {setting:?}"));
+        let (id, word) = setting.split_once('=').ok_or_else(invalid)?;
+        let severity = Severity::from_word(word).ok_or_else(invalid)?;
+        severities.set(codes::find(id)?, severity).map_err(|locked| CliError::Usage(locked.to_string()))?;
     }
     Ok(severities)
 }
 
-/// Larger files are no reports.
+/// The maximum size of a JSON report that veritar reads.
 pub(crate) const REPORT_BYTES: u64 = 256 << 20;
 
-/// The size of the previous backup: that of the file at `path`, or the one in a JSON report.
+/// Returns the size of the previous backup. `path` is either that backup or a JSON report about it.
 pub(crate) fn previous(path: &Path) -> Result<u64, CliError> {
     let shown = escaped_path(path).to_string();
     let unreadable = |error: std::io::Error| CliError::Usage(format!("failed to read --previous {shown}: {error}"));
@@ -139,6 +142,8 @@ pub(crate) fn previous(path: &Path) -> Result<u64, CliError> {
     if !metadata.is_file() {
         return Err(unreadable(std::io::Error::other("not a regular file")));
     }
+
+    // Anything that is not valid JSON is taken to be the backup itself.
     let start = read_up_to(path, 8).map_err(unreadable)?;
     if metadata.len() > REPORT_BYTES || !decode_text(&start).starts_with(b"{") {
         return Ok(metadata.len());
@@ -147,6 +152,7 @@ pub(crate) fn previous(path: &Path) -> Result<u64, CliError> {
     if serde_json::from_slice::<IgnoredAny>(&decode_text(&bytes)).is_err() {
         return Ok(metadata.len());
     }
+
     let archive = reported_archives(&bytes).ok().and_then(|archives| archives.into_iter().next());
     archive.filter(|archive| archive.error.is_none()).map(|archive| archive.bytes).ok_or_else(|| {
         CliError::Usage(format!(
@@ -155,43 +161,44 @@ pub(crate) fn previous(path: &Path) -> Result<u64, CliError> {
     })
 }
 
-/// The rule sets with these names, and how to select among them. Those in `folders` can be named and selected like built-in ones.
+/// Loads the rule sets that `--rules` names, and returns them with the way to select among them. Rule sets in
+/// `directories` can be named and detected like built-in ones, and replace those with the same ID.
 pub(crate) fn rules(
     names: &[String],
-    folders: &[PathBuf],
+    directories: &[PathBuf],
     built_in: impl FnOnce() -> Vec<Arc<RuleSet>>,
     limits: &Limits,
 ) -> Result<(Vec<Arc<RuleSet>>, RuleSelection), CliError> {
-    let own = rule_folders(folders, limits)?;
-    let find = |name: &String| match own.iter().find(|set| set.id() == name) {
+    let user_sets = read_rule_directories(directories, limits)?;
+    let find = |name: &String| match user_sets.iter().find(|set| set.id() == name) {
         Some(set) => Ok(Arc::clone(set)),
         None => rule_set(name, limits),
     };
     if names.is_empty() || names.iter().any(|name| name == "auto") {
         let others: Vec<&String> = names.iter().filter(|name| *name != "auto").collect();
-        let (last, selection) = match others.as_slice() {
+        let (fallback, selection) = match others.as_slice() {
             [] => (None, RuleSelection::Auto),
-            [last] => (Some(find(last)?), RuleSelection::AutoOrLast),
+            [fallback] => (Some(find(fallback)?), RuleSelection::AutoOrLast),
             _ => {
                 let message = "--rules auto takes one more rule set, for archives that no other recognises";
                 return Err(CliError::Usage(message.to_owned()));
             }
         };
         let mut sets = built_in();
-        sets.retain(|set| !own.iter().any(|own| own.id() == set.id()));
-        sets.extend(own.iter().cloned().chain(last));
+        sets.retain(|set| !user_sets.iter().any(|user_set| user_set.id() == set.id()));
+        sets.extend(user_sets.iter().cloned().chain(fallback));
         return Ok((sets, selection));
     }
     Ok((names.iter().map(find).collect::<Result<_, _>>()?, RuleSelection::Named))
 }
 
-/// The rule sets of all files in `folders` that end with `.toml`. Of two with the same identifier, the first counts.
-fn rule_folders(folders: &[PathBuf], limits: &Limits) -> Result<Vec<Arc<RuleSet>>, CliError> {
+/// Reads all `.toml` files in `directories`. If two rule sets have the same ID, the first one is used.
+fn read_rule_directories(directories: &[PathBuf], limits: &Limits) -> Result<Vec<Arc<RuleSet>>, CliError> {
     let mut sets: Vec<Arc<RuleSet>> = Vec::new();
-    for folder in folders {
-        let entries = std::fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    for directory in directories {
+        let entries = std::fs::read_dir(directory).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
         let mut files: Vec<PathBuf> = entries.map_err(|error| {
-            CliError::Usage(format!("failed to read the folder of rule files {}: {error}", escaped_path(folder)))
+            CliError::Usage(format!("failed to read the folder of rule files {}: {error}", escaped_path(directory)))
         })?;
         files.retain(|path| path.extension().is_some_and(|suffix| suffix == "toml"));
         files.sort();
@@ -205,7 +212,7 @@ fn rule_folders(folders: &[PathBuf], limits: &Limits) -> Result<Vec<Arc<RuleSet>
     Ok(sets)
 }
 
-/// A built-in rule set by its ID, or one in a file.
+/// Returns the built-in rule set with the ID `name`, or else reads the file `name`.
 pub(crate) fn rule_set(name: &str, limits: &Limits) -> Result<Arc<RuleSet>, CliError> {
     if let Some(set) = find_built_in(name) {
         return Ok(Arc::clone(set));
@@ -222,26 +229,28 @@ pub(crate) fn rule_set(name: &str, limits: &Limits) -> Result<Arc<RuleSet>, CliE
     rule_file(path, limits).map(Arc::new)
 }
 
-/// Reads a rule file and those it extends. A name that ends with `.toml` is a file in the same directory.
+/// Reads a rule file and the rule sets that it extends. A base whose name ends with `.toml` is a file in the same
+/// directory.
 pub(crate) fn rule_file(path: &Path, limits: &Limits) -> Result<RuleSet, CliError> {
-    extended(path, limits, MAX_EXTENDED, &RefCell::default())
+    read_with_bases(path, limits, MAX_EXTENDS_DEPTH, &RefCell::default())
 }
 
-/// The files that a rule file extends, each with the name by which the one before extends it.
+/// Returns the files that a rule file extends, directly or indirectly. Each comes with the name by which it is referred
+/// to.
 pub(crate) fn extended_files(path: &Path, limits: &Limits) -> Result<Vec<(String, PathBuf)>, CliError> {
     let files = RefCell::default();
-    extended(path, limits, MAX_EXTENDED, &files)?;
+    read_with_bases(path, limits, MAX_EXTENDS_DEPTH, &files)?;
     Ok(files.into_inner())
 }
 
-/// Length of a chain of files that extend each other.
-const MAX_EXTENDED: usize = 8;
+/// The maximum length of a chain of rule files that extend each other.
+const MAX_EXTENDS_DEPTH: usize = 8;
 
-/// Adds each file that is extended to `files`.
-fn extended(
+/// Reads a rule file and, recursively, its bases. Each base that is a file is added to `files`.
+fn read_with_bases(
     path: &Path,
     limits: &Limits,
-    left: usize,
+    remaining_depth: usize,
     files: &RefCell<Vec<(String, PathBuf)>>,
 ) -> Result<RuleSet, CliError> {
     let shown = escaped_path(path).to_string();
@@ -250,18 +259,18 @@ fn extended(
             "{shown} is a folder: `--rules-path {shown}` selects from the rule files in it"
         )));
     }
-    // A file that is too large has an error of its own.
+    // One extra byte is allowed, so that the rule parser can report a file that is too large.
     let text = read_text("rule file", path, limits.rule_file_bytes.saturating_add(1))?;
     let base = |id: &str| {
         if !id.ends_with(".toml") {
             return base_rules(id);
         }
-        let Some(left) = left.checked_sub(1) else {
-            return Err(format!("more than {MAX_EXTENDED} rule files extend each other; check for a cycle"));
+        let Some(remaining_depth) = remaining_depth.checked_sub(1) else {
+            return Err(format!("more than {MAX_EXTENDS_DEPTH} rule files extend each other; check for a cycle"));
         };
         let path = path.parent().unwrap_or(Path::new("")).join(id);
         files.borrow_mut().push((id.to_owned(), path.clone()));
-        extended(&path, limits, left, files).map(Arc::new).map_err(|error| match error {
+        read_with_bases(&path, limits, remaining_depth, files).map(Arc::new).map_err(|error| match error {
             CliError::Rules(errors) => format!("`{id}` is invalid: {}", first_line(&errors.to_string())),
             CliError::Usage(message) | CliError::InputOutput(message) => message,
             _ => format!("`{id}` could not be read"),
@@ -274,7 +283,7 @@ fn first_line(text: &str) -> &str {
     text.lines().next().unwrap_or_default()
 }
 
-/// The members named by `--inside`, outermost first.
+/// Returns the members that `--inside` names, outermost first.
 pub(crate) fn inside(typed: &ReadArgs) -> Vec<Vec<u8>> {
     typed.inside.iter().map(|member| member.as_encoded_bytes().to_vec()).collect()
 }

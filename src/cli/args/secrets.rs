@@ -1,7 +1,8 @@
-//! Secrets as the options name them: files, descriptors, commands, credentials, a prompt.
+//! Collects secrets from the sources that the options name: files, file descriptors, commands and systemd credentials.
+//! If there is none, it prompts for a passphrase.
 //!
-//! Files are read before an archive is opened, so that a wrong name is a usage error. Commands and prompts run only if an archive
-//! needs them, and once.
+//! Files are read before an archive is opened, so that a wrong name is a usage error. A command runs only when an
+//! archive needs the passphrase, and at most once. Prompts are also delayed until then.
 
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Read as _};
@@ -20,31 +21,31 @@ use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 use crate::cli::terminal::shown_bar::without_bar;
 
-/// Larger files contain no secret.
+/// The maximum size of a file with a secret.
 const MAX_BYTES: u64 = 1 << 20;
 
-/// A passphrase, and where it comes from.
+/// A passphrase, and a description of its source for messages.
 struct Passphrase {
     source: String,
     /// The first line without its line feed, which is what gpg takes for the passphrase.
     line: Secret,
-    /// What a person sees in it: without a byte order mark and a carriage return, and in UTF-8.
-    seen: Secret,
+    /// The line as an editor shows it: in UTF-8, and without a byte order mark or carriage return.
+    visible: Secret,
 }
 
 impl Passphrase {
-    /// `None` if the line is empty.
+    /// Takes the passphrase from the first line of `bytes`. Returns `None` if that line is empty.
     fn new(source: String, bytes: Vec<u8>) -> Option<Self> {
         let bytes = Zeroizing::new(bytes);
-        let seen = first_line(&Zeroizing::new(decode_text(&bytes).into_owned()))?;
+        let visible = first_line(&Zeroizing::new(decode_text(&bytes).into_owned()))?;
         let line = bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();
-        Some(Self { source, line: Secret::new(line.to_vec()), seen })
+        Some(Self { source, line: Secret::new(line.to_vec()), visible })
     }
 
-    fn of_file(path: &Path) -> Result<Self, CliError> {
+    fn from_file(path: &Path) -> Result<Self, CliError> {
         let source = format!("passphrase file {}", escaped_path(path));
         let bytes = read(path).map_err(|error| unreadable("passphrase file", path, &error))?;
-        let passphrase = Self::new(source, bytes).ok_or_else(|| empty("passphrase file", path))?;
+        let passphrase = Self::new(source, bytes).ok_or_else(|| empty_file_error("passphrase file", path))?;
         if let Some(invisible) = passphrase.invisible_part() {
             output::print_warning(&format!(
                 "{} has {invisible}, which gpg takes for a part of the passphrase; convert it with `dos2unix`, but keep the old file for \
@@ -55,23 +56,42 @@ impl Passphrase {
         Ok(passphrase)
     }
 
-    /// What gpg reads and people do not see.
+    fn from_descriptor(descriptor: u32) -> Result<Self, CliError> {
+        let path = PathBuf::from(format!("/dev/fd/{descriptor}"));
+        let bytes = read(&path).map_err(|error| {
+            CliError::Usage(format!("failed to read the passphrase from file descriptor {descriptor}: {error}"))
+        })?;
+        Self::new(format!("file descriptor {descriptor}"), bytes).ok_or_else(|| {
+            CliError::Usage(format!(
+                "the first line of file descriptor {descriptor} is empty; it must contain the passphrase"
+            ))
+        })
+    }
+
+    /// Describes the invisible bytes that gpg would treat as a part of the passphrase, if there are any.
     fn invisible_part(&self) -> Option<&'static str> {
         match self.line.reveal() {
-            line if line == self.seen.reveal() => None,
+            line if line == self.visible.reveal() => None,
             line if line.contains(&0) => Some("the encoding UTF-16"),
             line if line.ends_with(b"\r") => Some("a Windows line end (CR LF)"),
             _ => Some("a byte order mark"),
         }
     }
 
-    /// The passphrases that the line can mean. Backups are encrypted with the first, which is that of gpg.
-    fn readings(&self) -> impl Iterator<Item = Secret> {
-        let line = self.invisible_part().map(|_| self.line.reveal());
-        // gpg ends a passphrase at the first NUL.
-        let start = line.and_then(|line| line.split(|byte| *byte == 0).next()).filter(|start| Some(*start) != line);
-        let others = line.into_iter().chain(start).map(|reading| Secret::new(reading.to_vec()));
-        others.chain([self.seen.clone()])
+    /// Returns all passphrases that the line can stand for. The first one is what gpg would use, and encrypts new
+    /// backups.
+    fn candidates(&self) -> impl Iterator<Item = Secret> {
+        let mut candidates = Vec::new();
+        if self.invisible_part().is_some() {
+            let line = self.line.reveal();
+            candidates.push(Secret::new(line.to_vec()));
+            // gpg ends a passphrase at the first NUL.
+            if let Some(end) = line.iter().position(|byte| *byte == 0) {
+                candidates.push(Secret::new(line[..end].to_vec()));
+            }
+        }
+        candidates.push(self.visible.clone());
+        candidates.into_iter()
     }
 }
 
@@ -81,47 +101,40 @@ pub(crate) struct Secrets {
     secret_keys: Vec<Secret>,
     unlock_keys: Vec<Secret>,
     command: Option<String>,
-    /// How often a person can be asked.
-    prompts: u8,
+    /// How many more times the user may be asked for a passphrase.
+    prompts_left: u8,
     expected_encryption: ExpectedEncryption,
 }
 
-/// How often a person is asked for the passphrase, as by gpg.
+/// The number of attempts to type a passphrase, which is the same as in gpg.
 const MAX_PROMPTS: u8 = 3;
 
 impl Secrets {
-    /// Reads the secrets that are in files. With `from_stdin`, standard input is an archive and cannot contain a passphrase too.
+    /// Reads the secrets that are in files. If `from_stdin` is set, standard input is the archive and must not also
+    /// supply a secret.
     pub(crate) fn gather(typed: &SecretArgs, from_stdin: bool) -> Result<Self, CliError> {
         let is_stdin = |path: &PathBuf| ["-", "/dev/stdin", "/dev/fd/0"].iter().any(|name| path.as_os_str() == *name);
-        if from_stdin
-            && (typed.passphrase_fd == Some(0)
-                || typed.passphrase_file.iter().chain(&typed.unlock_key_file).any(is_stdin))
-        {
+        let reads_stdin =
+            typed.passphrase_fd == Some(0) || typed.passphrase_file.iter().chain(&typed.unlock_key_file).any(is_stdin);
+        if from_stdin && reads_stdin {
             let message = "standard input is the archive; pass the passphrase another way";
             return Err(CliError::Usage(message.to_owned()));
         }
+
         let mut passphrases = Vec::new();
         for path in &typed.passphrase_file {
             warn_if_readable_by_others(path);
-            passphrases.push(Passphrase::of_file(path)?);
+            passphrases.push(Passphrase::from_file(path)?);
         }
         if let Some(descriptor) = typed.passphrase_fd {
-            let path = PathBuf::from(format!("/dev/fd/{descriptor}"));
-            let bytes = read(&path).map_err(|error| {
-                CliError::Usage(format!("failed to read the passphrase from file descriptor {descriptor}: {error}"))
-            })?;
-            let source = format!("file descriptor {descriptor}");
-            passphrases.push(Passphrase::new(source, bytes).ok_or_else(|| {
-                CliError::Usage(format!(
-                    "the first line of file descriptor {descriptor} is empty; it must contain the passphrase"
-                ))
-            })?);
+            passphrases.push(Passphrase::from_descriptor(descriptor)?);
         }
         if let Some(name) = &typed.passphrase_credential {
             let path = credential(name)?;
             warn_if_readable_by_others(&path);
-            passphrases.push(Passphrase::of_file(&path)?);
+            passphrases.push(Passphrase::from_file(&path)?);
         }
+
         let mut secret_keys = Vec::new();
         for path in &typed.secret_key {
             let key = whole_secret("secret key", path)?;
@@ -131,15 +144,16 @@ impl Secrets {
             secret_keys.push(key);
         }
         let unlock_keys = typed.unlock_key_file.iter().map(|path| unlock_key_file(path)).collect::<Result<_, _>>()?;
+
         let may_prompt = passphrases.is_empty() && typed.passphrase_command.is_none() && io::stderr().is_terminal();
-        let prompts = if may_prompt { MAX_PROMPTS } else { 0 };
+        let prompts_left = if may_prompt { MAX_PROMPTS } else { 0 };
         let command = typed.passphrase_command.clone();
         let has_secret = !passphrases.is_empty() || command.is_some() || !secret_keys.is_empty();
         let expected_encryption = if has_secret { ExpectedEncryption::Named } else { ExpectedEncryption::Unknown };
-        Ok(Self { passphrases, secret_keys, unlock_keys, command, prompts, expected_encryption })
+        Ok(Self { passphrases, secret_keys, unlock_keys, command, prompts_left, expected_encryption })
     }
 
-    /// The same secrets, given for a single archive.
+    /// Records that the secrets were given for a single archive, which is therefore expected to be encrypted.
     pub(crate) fn for_one_archive(mut self) -> Self {
         if self.expected_encryption == ExpectedEncryption::Named {
             self.expected_encryption = ExpectedEncryption::Always;
@@ -147,14 +161,14 @@ impl Secrets {
         self
     }
 
-    /// The passphrases and unlock keys in these files, and no other.
+    /// Reads only the given passphrase and unlock key files. The result never prompts or runs a command.
     pub(crate) fn of_files(passphrases: &[PathBuf], unlock_keys: &[PathBuf]) -> Result<Self, CliError> {
         Ok(Self {
-            passphrases: passphrases.iter().map(|path| Passphrase::of_file(path)).collect::<Result<_, _>>()?,
+            passphrases: passphrases.iter().map(|path| Passphrase::from_file(path)).collect::<Result<_, _>>()?,
             secret_keys: Vec::new(),
             unlock_keys: unlock_keys.iter().map(|path| unlock_key_in(path)).collect::<Result<_, _>>()?,
             command: None,
-            prompts: 0,
+            prompts_left: 0,
             expected_encryption: if passphrases.is_empty() {
                 ExpectedEncryption::Unknown
             } else {
@@ -163,24 +177,26 @@ impl Secrets {
         })
     }
 
-    /// Asks for a passphrase, unless that was done too often or cannot be done.
+    /// Asks for a passphrase. Returns `None` if no attempt is left or the answer is empty.
     fn prompt(&mut self, text: &str) -> io::Result<Option<Secret>> {
-        let Some(left) = self.prompts.checked_sub(1) else { return Ok(None) };
-        self.prompts = left;
+        let Some(left) = self.prompts_left.checked_sub(1) else { return Ok(None) };
+        self.prompts_left = left;
         let typed = without_bar(|| rpassword::prompt_password(text))?;
         let typed = Passphrase::new("prompt".to_owned(), typed.into_bytes());
-        let secret = typed.as_ref().map(|typed| typed.seen.clone());
+        let secret = typed.as_ref().map(|typed| typed.visible.clone());
         self.passphrases.extend(typed);
         Ok(secret)
     }
 
-    /// Fails if gpg could not open an archive encrypted with these passphrases with the same source, or a person who types what is seen. Call
-    /// it after [`SecretProvider::passphrases`], which runs the command.
+    /// Checks that the passphrases are safe for a new backup. Fails if one contains invisible bytes, with which gpg or
+    /// a user who types it could not open the archive.
+    ///
+    /// Call this after [`SecretProvider::passphrases`], which runs the passphrase command.
     pub(crate) fn check_for_backup(&self) -> Result<(), CliError> {
         for passphrase in &self.passphrases {
             let (source, line) = (&passphrase.source, passphrase.line.reveal());
-            if let Some(invisible) = passphrase.invisible_part().filter(|_| line.ends_with(b"\r") || line.contains(&0))
-            {
+            let is_ambiguous = line.ends_with(b"\r") || line.contains(&0);
+            if is_ambiguous && let Some(invisible) = passphrase.invisible_part() {
                 return Err(CliError::Usage(format!(
                     "{source} has {invisible}, which gpg takes for a part of the passphrase, so it could not open the archive; \
                      convert it with `dos2unix` or `sed -i 's/\\r$//'`, then retry"
@@ -201,18 +217,18 @@ impl SecretProvider for Secrets {
         if let Some(command) = self.command.take() {
             self.passphrases.push(run(&command)?);
         }
-        Ok(self.passphrases.iter().flat_map(Passphrase::readings).collect())
+        Ok(self.passphrases.iter().flat_map(Passphrase::candidates).collect())
     }
 
     fn passphrases_for(&mut self, archive: &str) -> io::Result<Vec<Secret>> {
-        if self.prompts == MAX_PROMPTS {
+        if self.prompts_left == MAX_PROMPTS {
             self.prompt(&format!("Passphrase for {}: ", escaped(archive.as_bytes())))?;
         }
         self.passphrases()
     }
 
     fn another_passphrase(&mut self, archive: &str) -> io::Result<Option<Secret>> {
-        // Nothing was typed the last time.
+        // An empty answer to the first prompt means that the user has no passphrase.
         if self.passphrases.is_empty() {
             return Ok(None);
         }
@@ -232,7 +248,8 @@ impl SecretProvider for Secrets {
     }
 }
 
-/// The secrets of archives that are verified at the same time. A command runs once, and a prompt appears once.
+/// Shares secrets between archives that are verified in parallel, so that a command runs only once and a prompt appears
+/// only once.
 pub(crate) struct SharedSecrets(Mutex<Secrets>);
 
 impl SharedSecrets {
@@ -271,16 +288,16 @@ impl SecretProvider for &SharedSecrets {
     }
 }
 
-/// The first file of each kind of secret in the folder of a restore.
+/// The names under which `veritar restore` links the first file of each kind of secret into its work directory.
 pub(crate) const RESTORE_FILES: [&str; 3] = ["passphrase", "secret-key", "unlock-key"];
 
-/// The options for the files that a restore has in its folder.
+/// Builds the options with which the commands of a restore refer to the secrets in its work directory.
 pub(crate) fn restore_options(typed: &SecretArgs) -> SecretOptions {
     let options = |option: &str, paths: &[PathBuf], first: &str| -> Vec<String> {
         paths.iter().zip(secret_names(first)).map(|(_, name)| format!("{option} {name}")).collect()
     };
     let [passphrase, secret_key, unlock_key] = RESTORE_FILES;
-    // Without a file, a command names the one that is missing.
+    // If no file was given, the command still names one, so that the user sees what is missing.
     let mut decrypt = options("--passphrase-file", &typed.passphrase_file, passphrase);
     decrypt.extend(options("--secret-key", &typed.secret_key, secret_key));
     if decrypt.is_empty() {
@@ -293,43 +310,43 @@ pub(crate) fn restore_options(typed: &SecretArgs) -> SecretOptions {
     SecretOptions { decrypt: decrypt.join(" "), unlock: unlock.join(" ") }
 }
 
-/// The names of several files with secrets of one kind.
+/// Yields the names for several secrets of one kind, such as `passphrase`, `passphrase-2` and `passphrase-3`.
 pub(crate) fn secret_names(first: &str) -> impl Iterator<Item = String> {
     std::iter::once(first.to_owned()).chain((2..).map(move |number| format!("{first}-{number}")))
 }
 
-/// The secret in the first line of a file; `what` names the file in errors.
+/// Reads the secret in the first line of a file. `what` describes the file in error messages.
 pub(crate) fn secret_file(what: &str, path: &Path) -> Result<Secret, CliError> {
-    first_line(whole_secret(what, path)?.reveal()).ok_or_else(|| empty(what, path))
+    first_line(whole_secret(what, path)?.reveal()).ok_or_else(|| empty_file_error(what, path))
 }
 
-/// The whole content of a file, such as a key.
+/// Reads a secret that fills a whole file, such as a key.
 pub(crate) fn whole_secret(what: &str, path: &Path) -> Result<Secret, CliError> {
     warn_if_readable_by_others(path);
-    text_of(what, path)
+    read_decoded(what, path)
 }
 
-/// The content of a file without a byte order mark.
-fn text_of(what: &str, path: &Path) -> Result<Secret, CliError> {
+/// Reads a file, and converts text with a byte order mark to plain UTF-8.
+fn read_decoded(what: &str, path: &Path) -> Result<Secret, CliError> {
     let bytes = Zeroizing::new(read(path).map_err(|error| unreadable(what, path, &error))?);
     Ok(Secret::new(decode_text(&bytes).into_owned()))
 }
 
-fn empty(what: &str, path: &Path) -> CliError {
+fn empty_file_error(what: &str, path: &Path) -> CliError {
     CliError::Usage(format!("the first line of {what} {} is empty", escaped_path(path)))
 }
 
-/// The unlock key in a file.
+/// Reads the unlock key in a file, and warns if other users can read the file.
 pub(crate) fn unlock_key_file(path: &Path) -> Result<Secret, CliError> {
     warn_if_readable_by_others(path);
     unlock_key_in(path)
 }
 
-/// The first unlock key in a file, which may be the whole message of `docker swarm unlock-key`.
+/// Finds the first unlock key in a file, which may contain the whole output of `docker swarm unlock-key`.
 fn unlock_key_in(path: &Path) -> Result<Secret, CliError> {
-    let text = text_of("unlock key file", path)?;
+    let text = read_decoded("unlock key file", path)?;
     if text.reveal().trim_ascii().is_empty() {
-        return Err(empty("unlock key file", path));
+        return Err(empty_file_error("unlock key file", path));
     }
     let is_in_key = |byte: &u8| byte.is_ascii_alphanumeric() || b"-+/".contains(byte);
     let words = text.reveal().split(|byte| !is_in_key(byte)).filter(|word| word.starts_with(b"SWMKEY-"));
@@ -342,17 +359,19 @@ fn unlock_key_in(path: &Path) -> Result<Secret, CliError> {
 }
 
 fn unreadable(what: &str, path: &Path, error: &io::Error) -> CliError {
+    // A colon suggests that the user put several paths into one environment variable.
     let is_list = error.kind() == io::ErrorKind::NotFound && path.as_os_str().as_encoded_bytes().contains(&b':');
     let help = if is_list { "; a variable names one file, and options can be repeated" } else { "" };
     CliError::Usage(format!("failed to read {what} {}: {error}{help}", escaped_path(path)))
 }
 
+/// Returns the path of a systemd credential.
 fn credential(name: &str) -> Result<PathBuf, CliError> {
     if name.is_empty() || name.contains('/') || name == ".." {
         return Err(CliError::Usage(format!("invalid credential name {name:?}")));
     }
-    match std::env::var_os("CREDENTIALS_DIRECTORY").filter(|folder| !folder.is_empty()) {
-        Some(folder) => Ok(PathBuf::from(folder).join(name)),
+    match std::env::var_os("CREDENTIALS_DIRECTORY").filter(|directory| !directory.is_empty()) {
+        Some(directory) => Ok(PathBuf::from(directory).join(name)),
         None => {
             Err(CliError::Usage("CREDENTIALS_DIRECTORY is not set; use LoadCredential= in the systemd unit".to_owned()))
         }
@@ -368,7 +387,7 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 fn read_all(source: impl io::Read) -> io::Result<Vec<u8>> {
-    // Large enough for all of it: a growing buffer would leave copies of the secret in memory.
+    // The capacity is enough for any usual secret, because a growing buffer would leave copies in memory.
     let mut bytes = Zeroizing::new(Vec::with_capacity(64 << 10));
     source.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > MAX_BYTES {
@@ -377,7 +396,7 @@ fn read_all(source: impl io::Read) -> io::Result<Vec<u8>> {
     Ok(std::mem::take(&mut *bytes))
 }
 
-/// The first line without its line ending; `None` if it is empty.
+/// Returns the first line without its line ending, or `None` if it is empty.
 fn first_line(text: &[u8]) -> Option<Secret> {
     let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default();
     let line = line.strip_suffix(b"\r").unwrap_or(line);
@@ -398,12 +417,14 @@ fn warn_if_readable_by_others(path: &Path) {
     }
 }
 
-/// The permissions that share a secret. Who does not own the file reads it as a member of its group, as in a Kubernetes pod.
+/// Returns the permission bits that expose a secret to other users. Group read access is accepted if this user does not
+/// own the file, because that is how a Kubernetes pod reads its secrets.
 fn shared_bits(owner: u32) -> u32 {
     let user = rustix::process::geteuid();
     if user.is_root() || user.as_raw() == owner { 0o077 } else { 0o027 }
 }
 
+/// Runs the passphrase command, and takes the passphrase from the first line of its output.
 fn run(command: &str) -> io::Result<Passphrase> {
     let mut child = Command::new("sh").arg("-c").arg(command).stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
     let output = child.stdout.take().map_or_else(|| Ok(Vec::new()), read_all);

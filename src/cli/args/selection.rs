@@ -25,13 +25,14 @@ impl SelectionArgs {
         self.cluster.is_empty() && self.ignore.is_empty()
     }
 
-    /// Whether a backup is selected. `is_named` tells whether a name stands for it.
+    /// Whether a backup is selected. `is_named` tells whether a name refers to that backup.
     pub(crate) fn selects(&self, is_named: impl Fn(&str) -> bool) -> bool {
         (self.cluster.is_empty() || self.cluster.iter().any(|name| is_named(name)))
             && !self.ignore.iter().any(|name| is_named(name))
     }
 
-    /// Refuses names that nothing has: a typing error would look like a cluster without any backup. What is ignored may be gone in the end.
+    /// Rejects a `--cluster` name that matches no backup, because a typing error would look like a cluster without
+    /// backups. An unknown `--ignore` name is only a warning, because those backups may have been deleted.
     pub(crate) fn check(&self, is_known: impl Fn(&str) -> bool) -> Result<(), CliError> {
         let unknown = |names: &[String]| {
             names.iter().find(|name| !is_known(name)).map(|name| escaped(name.as_bytes()).to_string())
@@ -39,15 +40,16 @@ impl SelectionArgs {
         if let Some(name) = unknown(&self.ignore) {
             output::print_warning(&format!("--ignore {name} leaves out nothing; remove it if the backups are gone"));
         }
-        unknown(&self.cluster).map_or(Ok(()), |name| {
-            Err(CliError::Usage(format!(
+        match unknown(&self.cluster) {
+            Some(name) => Err(CliError::Usage(format!(
                 "--cluster {name}: no backup is of a cluster, node, host or series with this name; without it, the report names all"
-            )))
-        })
+            ))),
+            None => Ok(()),
+        }
     }
 }
 
-/// Leaves out the archives that the options do not select, by what their receipts say.
+/// Keeps the archives whose receipts match the selection.
 pub(crate) fn select_by_receipts(
     archives: Vec<ArchivePath>,
     typed: &SelectionArgs,

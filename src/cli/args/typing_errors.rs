@@ -1,4 +1,4 @@
-//! Suggestions for commands and options that do not exist, but whose meaning is clear.
+//! Suggests the right spelling for commands and options that do not exist, but whose meaning is clear.
 
 use std::path::Path;
 
@@ -16,8 +16,9 @@ const COMMANDS: [(&[&str], &str); 5] = [
     (&["create", "save"], "to make a backup, run `veritar backup`"),
 ];
 
-/// The start of options for a secret. With its value, it would be shown to all users of the machine.
-const SECRET: &str = "--pass";
+/// The prefix of options such as `--password`. veritar has none that takes the secret itself, because all users of the
+/// machine could see it.
+const PASSWORD_OPTION_PREFIX: &str = "--pass";
 
 /// Adds a suggestion to the error about an unknown command or option.
 pub(crate) fn with_suggestion(mut error: clap::Error) -> clap::Error {
@@ -33,8 +34,8 @@ pub(crate) fn with_suggestion(mut error: clap::Error) -> clap::Error {
             error.remove(ContextKind::SuggestedSubcommand);
             error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
         }
-    } else if typed(ContextKind::InvalidArg).is_some_and(|option| option.starts_with(SECRET)) {
-        // The usage would show the option that has the most similar name.
+    } else if typed(ContextKind::InvalidArg).is_some_and(|option| option.starts_with(PASSWORD_OPTION_PREFIX)) {
+        // The usage line would show the option with the most similar name, which is not the one to recommend.
         error.remove(ContextKind::Usage);
         let suggested = ContextValue::String("--passphrase-file".to_owned());
         error.insert(ContextKind::SuggestedArg, suggested);

@@ -1,4 +1,4 @@
-//! Values of options from their text.
+//! Parses the values of options, such as sizes, digests, dates and durations.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use veritar_verify::{HashAlgorithms, LegacyAlgorithms, Percent};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 
-/// A number, optionally with K, M, G or T.
+/// Parses a number with an optional binary suffix: K, M, G or T.
 pub(crate) fn number(text: &str) -> Option<u64> {
     let digits = text.trim_end_matches(['K', 'M', 'G', 'T']);
     let unit = match text.strip_prefix(digits)? {
@@ -40,7 +40,7 @@ pub(crate) fn hashes(names: &str) -> Result<HashAlgorithms, CliError> {
     Ok(hashes)
 }
 
-/// The digests of a listing, which may be MD5 and SHA-1, too.
+/// Parses the digests for `list`, which also supports MD5 and SHA-1.
 pub(crate) fn listed_hashes(names: &str) -> Result<(HashAlgorithms, LegacyAlgorithms), CliError> {
     let has = |name| names.split(',').any(|typed| typed == name);
     if names != "none" && !names.split(',').all(|name| ["sha256", "blake3", "md5", "sha1"].contains(&name)) {
@@ -67,15 +67,18 @@ pub(crate) fn charset(name: &str) -> Result<CharsetChoice, &'static str> {
 
 /// Parses a date or a time as seconds since 1970.
 pub(crate) fn day(typed: &str) -> Result<i64, CliError> {
-    let day = typed.parse::<jiff::civil::Date>().ok().filter(|_| typed.len() == DATE_CHARACTERS);
-    let midnight = day.map(|day| jiff::tz::Offset::UTC.to_timestamp(day.to_datetime(jiff::civil::Time::midnight())));
-    let time = midnight.unwrap_or_else(|| typed.parse::<jiff::Timestamp>());
+    let time = match typed.parse::<jiff::civil::Date>() {
+        Ok(day) if typed.len() == DATE_CHARACTERS => {
+            jiff::tz::Offset::UTC.to_timestamp(day.to_datetime(jiff::civil::Time::midnight()))
+        }
+        _ => typed.parse::<jiff::Timestamp>(),
+    };
     time.map(jiff::Timestamp::as_second).map_err(|_| {
         CliError::Usage(format!("--at takes a date like 2026-03-01 or a time like 2026-03-01T08:00:00Z, not {typed:?}"))
     })
 }
 
-/// Parses a duration, and warns if it has no unit: some options take seconds, others days.
+/// Parses a duration. A number without a unit means days and causes a warning, because other options take seconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let duration = parse_duration(text).ok_or_else(|| DURATION_HELP.to_owned())?;
     if text.ends_with(|last: char| last.is_ascii_digit()) {
@@ -84,10 +87,10 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     Ok(duration)
 }
 
-/// Length of a date. Anything longer is a time and needs a time zone.
+/// The length of a date such as 2026-03-01. Anything longer is a time, and needs a time zone.
 const DATE_CHARACTERS: usize = 10;
 
-/// The size of PAR2 recovery data. `none` replaces the setting of a file.
+/// Parses the amount of PAR2 recovery data. `none` allows the command line to override a configuration file.
 pub(crate) fn redundancy(text: &str) -> Result<Option<Percent>, String> {
     match text {
         "none" | "0" | "0%" => Ok(None),
@@ -95,10 +98,11 @@ pub(crate) fn redundancy(text: &str) -> Result<Option<Percent>, String> {
     }
 }
 
-/// In place of a partition, this takes it from [`PARTITION_VARIABLE`].
+/// This value of `--partition` means that the partition is read from [`PARTITION_VARIABLE`].
 pub(crate) const PARTITION_FROM_ENVIRONMENT: &str = "env";
 
-/// Set in the containers of a swarm, whose arguments cannot have the number of the task.
+/// The variable that holds the partition in a Swarm job. Swarm can insert the task number into variables, but not into
+/// arguments.
 pub(crate) const PARTITION_VARIABLE: &str = "VERITAR_PARTITION";
 
 /// Parses the value of `--partition`.

@@ -1,4 +1,4 @@
-//! `veritar audit`: verifies the archives of clusters, and judges whether these can be restored from them.
+//! `veritar audit`: verifies the backups of clusters, and reports whether each cluster can be restored from them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,18 +20,18 @@ use crate::cli::args::audit::{Audit as AuditArgs, audit_options};
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::restore_options;
 use crate::cli::args::{VerdictFormat, options};
-use crate::cli::read::audit_run::{self, AuditRun, Reading};
+use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
 use crate::cli::read::search;
-use crate::cli::reports::{Reports, current_folder, pipeline_writer, write_evidence};
+use crate::cli::reports::{Reports, current_directory, pipeline_writer, write_evidence};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 
-/// Larger files are no reports.
+/// The maximum size of a JSON report that is read as input.
 const MAX_REPORT_BYTES: u64 = 256 << 20;
 
 pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
-    let mut verifying = options::verify_options(&args.judging, &args.reading, args.at.as_deref())?;
+    let mut verifying = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
     verifying.read.blobs = true;
     let auditing = audit_options(args, &verifying)?;
     let role = match args.partition {
@@ -39,21 +39,23 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         None if args.merge => Role::Merge,
         None => Role::Alone,
     };
-    let open = |place: &ArchivePath| open_results(place, role, &verifying, args).map(Arc::new);
+    let open = |destination: &ArchivePath| open_results(destination, role, &verifying, args).map(Arc::new);
     let results = args.results.as_ref().map(open).transpose()?;
     if let (Role::Share(partition), Some(results)) = (role, &results) {
-        return audit_run::share(args, partition, verifying, results);
+        return audit_run::run_partition(args, partition, verifying, results);
     }
+
     let rehearsals = Rehearsals::read(&args.rehearsals)?;
     let mut found = search::prepare(&args.search, &args.paths, &verifying.rules)?;
-    let is_long = role == Role::Alone || args.wait.is_some();
-    let signals = if results.is_some() && is_long { Some(Signals::register_for_reading()?) } else { None };
+    let is_long_running = role == Role::Alone || args.wait.is_some();
+    let signals = if results.is_some() && is_long_running { Some(Signals::register_for_reading()?) } else { None };
     if let (Some(limit), Some(results), Some(signals)) = (args.wait, &results, &signals) {
         found = audit_run::wait(found, &args.paths, limit, results, signals);
         if let Some(signal) = signals.received() {
             return Ok(Exit::Signal(signal));
         }
     }
+
     let mut found = found.at(&args.paths);
     found.paths = without_rejected(found.paths, &args.paths);
     search::report_excluded(&found, &args.reading.effort);
@@ -61,13 +63,9 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     let inputs = Inputs::of_audit(args, &found.paths);
     let reports = Reports::new(&args.reports, &inputs)?;
     if found.paths.iter().any(audit_run::is_json) {
-        // A statement says what this run has checked, and certificates were judged for the day of the report.
-        let conflict = if reports.has_key() { Some("--sign-key") } else { args.at.as_ref().map(|_| "--at") };
-        if let Some(option) = conflict {
-            let message = format!("{option} cannot be used with JSON reports; use it where the archives are verified");
-            return Err(CliError::Usage(message));
-        }
+        check_use_of_json_reports(args, &reports)?;
     }
+
     let started = Timestamp::now();
     let mut packed = PackedRecords::default();
     let verified = verify(args, &found.paths, verifying, results.as_ref(), signals.as_ref(), &mut packed)?;
@@ -78,38 +76,58 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         rehearsals.add_to(&mut record);
         summarize(record)
     };
-    let not_unpacked = |error| CliError::InputOutput(format!("failed to unpack a result: {error}; please report this"));
+    let unpack_error = |error| CliError::InputOutput(format!("failed to unpack a result: {error}; please report this"));
     let records = verified.into_iter().map(|record| packed.push(record).map(summary));
-    let mut records = records.collect::<io::Result<Vec<_>>>().map_err(not_unpacked)?;
+    let mut records = records.collect::<io::Result<Vec<_>>>().map_err(unpack_error)?;
     add_receipts(&mut records, &found.paths);
     records.extend(results.iter().flat_map(|results| results.of_deleted(&args.paths, &found)).map(summary));
-    // gpg takes one passphrase.
+    // gpg accepts only one passphrase file. If there are several, the restore steps must decrypt with veritar instead.
     if args.reading.keys.passphrase_file.len() > 1 {
         let options = restore_options(&args.reading.keys);
         records.iter_mut().for_each(|record| record.opened_with = Some(options.clone()));
     }
+
     let mut audit = audit(&records, &auditing);
-    packed.unpack_selected(&audit, &mut records).map_err(not_unpacked)?;
+    packed.unpack_selected(&audit, &mut records).map_err(unpack_error)?;
     audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));
-    // An unset variable of a script leaves out nothing.
+    // An empty name is accepted, because it comes from an unset variable in a script and excludes nothing.
     args.selection.check(|name| name.is_empty() || records.iter().any(|record| record.is_of(name)))?;
-    let document = Document { audit: &audit, records: &records, packed: &packed, started };
+
+    let document = AuditReport { audit: &audit, records: &records, packed: &packed, started };
     let errors = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
-    // Whatever is known about the other archives, the next run can change the verdict.
-    let is_incomplete = records.iter().any(|record| match record.unverified {
-        Some(Unverified::Missing) => true,
-        Some(Unverified::Failed) => false,
-        // Another run or machine may be able to read it.
-        None => record.verdict == Overall::Error && !record.is_deleted,
-    });
-    let verdict = if is_incomplete { Exit::InputOutput } else { Overall::from(audit.verdict).into() };
+    let verdict =
+        if records.iter().any(may_change_on_retry) { Exit::InputOutput } else { Overall::from(audit.verdict).into() };
     let is_silent =
         args.reading.effort.quiet && reports.format == VerdictFormat::Text && audit.verdict == Readiness::Ready;
     Ok(reports.finish(verdict, is_silent, errors, |out, format, key| document.write(out, format, key)))
 }
 
+/// Rejects the options that need the archives themselves. A signed statement may cover only what this run has checked,
+/// and the certificates in a report were checked for the date of that report.
+fn check_use_of_json_reports(args: &AuditArgs, reports: &Reports<'_>) -> Result<(), CliError> {
+    let option = if reports.has_key() {
+        "--sign-key"
+    } else if args.at.is_some() {
+        "--at"
+    } else {
+        return Ok(());
+    };
+    let message = format!("{option} cannot be used with JSON reports; use it where the archives are verified");
+    Err(CliError::Usage(message))
+}
+
+/// Whether a later run may get a result for this archive, which could change the verdict of the audit.
+fn may_change_on_retry(record: &ArchiveRecord) -> bool {
+    match record.unverified {
+        Some(Unverified::Missing) => true,
+        Some(Unverified::Failed) => false,
+        // Another run or machine may be able to read the archive.
+        None => record.verdict == Overall::Error && !record.is_deleted,
+    }
+}
+
 fn open_results(
-    place: &ArchivePath,
+    destination: &ArchivePath,
     role: Role,
     verifying: &VerifyOptions,
     args: &AuditArgs,
@@ -125,10 +143,11 @@ fn open_results(
             || keys.passphrase_credential.is_some()
             || keys.passphrase_fd.is_some(),
     };
-    Ok(Results::open(place, role, verifying, &settings)?)
+    Ok(Results::open(destination, role, verifying, &settings)?)
 }
 
-/// Packs the record of each archive, as in the JSON report of `verify`.
+/// Obtains a result for each archive, by verifying it or from stored results and JSON reports. The results are packed
+/// to save memory.
 fn verify(
     args: &AuditArgs,
     paths: &[ArchivePath],
@@ -140,31 +159,38 @@ fn verify(
     let (reports, archives): (Vec<ArchivePath>, Vec<ArchivePath>) = paths.iter().cloned().partition(audit_run::is_json);
     let mut reported = BTreeMap::new();
     for report in reports {
-        archives_in(&report)?.into_iter().for_each(|archive| keep_worse(&mut reported, archive, packed));
+        for archive in archives_in(&report)? {
+            keep_worse(&mut reported, archive, packed);
+        }
     }
+
     let mut audited: Vec<Option<PackedRecord>> = archives.iter().map(|_| None).collect();
-    if let Some(results) = results.filter(|_| args.merge) {
+    if let Some(results) = results
+        && args.merge
+    {
         audited = results.reports(&archives).map(|report| Some(packed.pack(report))).collect();
     } else {
         let from_stdin = archives.iter().any(ArchivePath::is_standard_input);
         let exclusions = Arc::clone(search::prepare(&args.search, &args.paths, &[])?.exclusions());
         let run = AuditRun::new(&args.reading, from_stdin, options, exclusions, results)?;
         run.verify(&archives, &args.reading.effort, signals, |index, reading| {
-            if let (Some(place), Reading::Verified(report) | Reading::Known(report)) = (audited.get_mut(index), reading)
+            if let AuditAttempt::Verified(report) | AuditAttempt::Known(report) = reading
+                && let Some(slot) = audited.get_mut(index)
             {
-                *place = Some(packed.pack(report));
+                *slot = Some(packed.pack(report));
             }
         });
         run.warn_if_not_stored();
     }
-    // What was read now is more certain than an earlier report on it.
+
+    // A result for the archive itself replaces an earlier report about it.
     for archive in &archives {
         reported.remove(&archive.absolute_name());
     }
     Ok(audited.into_iter().flatten().chain(reported.into_values().map(|(_, record)| record)).collect())
 }
 
-/// Adds a reported archive. Of several reports on the same one, the worst counts.
+/// Adds an archive from a JSON report. If several reports cover the same archive, the worst verdict is kept.
 fn keep_worse(reported: &mut BTreeMap<String, (u8, PackedRecord)>, archive: ArchiveRecord, packed: &mut PackedRecords) {
     let rank = match archive.verdict {
         Overall::Pass => 0,
@@ -177,29 +203,31 @@ fn keep_worse(reported: &mut BTreeMap<String, (u8, PackedRecord)>, archive: Arch
     }
 }
 
-/// The archives in a JSON report by `veritar verify`.
+/// Reads the archives in a JSON report of `veritar verify`.
 fn archives_in(path: &ArchivePath) -> Result<Vec<ArchiveRecord>, CliError> {
     let json = path.read_up_to(MAX_REPORT_BYTES).map_err(|error| error.to_string());
     json.and_then(|json| reported_archives(&json)).map_err(|reason| CliError::Usage(format!("{path}: {reason}")))
 }
 
-/// What the reports show.
-struct Document<'a> {
+/// The data from which the reports of an audit are written.
+struct AuditReport<'a> {
     audit: &'a Audit,
-    /// Summaries, except for those that the audit has selected.
+    /// The result of each archive. It is complete for the archives that the audit selected, and a summary for the
+    /// others.
     records: &'a [ArchiveRecord],
     packed: &'a PackedRecords,
     started: Timestamp,
 }
 
-impl Document<'_> {
+impl AuditReport<'_> {
     fn write(&self, out: &mut dyn TextWriter, format: VerdictFormat, key: Option<&SigningKey>) -> io::Result<()> {
         let (verdict, finished) = (self.audit.verdict, Timestamp::now());
         if let Some(write) = pipeline_writer(format) {
             let mut summary = Summary::default();
             self.clusters().for_each(|cluster| summary.add(&cluster.source, cluster.verdict));
             self.archives().for_each(|(_, archive)| summary.add(&archive.source, archive.verdict));
-            let run = VerificationRun { summary: &summary, started: self.started, finished, folder: &current_folder() };
+            let run =
+                VerificationRun { summary: &summary, started: self.started, finished, folder: &current_directory() };
             let archives = self.archives().map(|(index, archive)| self.packed.whole(index, archive));
             return write(out, &mut self.clusters().map(Ok).chain(archives), &run);
         }
@@ -237,12 +265,12 @@ impl Document<'_> {
         }
     }
 
-    /// The archives that exist, with their indexes.
+    /// Iterates over the archives that have not been deleted, with their indexes.
     fn archives(&self) -> impl Iterator<Item = (usize, &ArchiveRecord)> {
         self.records.iter().enumerate().filter(|(_, record)| !record.is_deleted)
     }
 
-    /// The clusters, each like an archive with the findings of the audit.
+    /// Presents each cluster as an archive with the findings of the audit, for formats that know only archives.
     fn clusters(&self) -> impl Iterator<Item = ArchiveRecord> {
         self.audit.sets.iter().map(|set| ArchiveRecord {
             source: set.cluster.as_deref().map_or_else(|| "cluster".to_owned(), |id| format!("cluster {id}")),

@@ -15,7 +15,7 @@ use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{CharsetArgs, ReadArgs, options};
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::charset;
-use crate::cli::read::inspect::{self, inspect};
+use crate::cli::read::inspect::{self, ArchiveCount, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -25,8 +25,8 @@ pub(crate) struct Cat {
     /// Archive to read; `-` is standard input
     #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) archive: ArchivePath,
-    /// Member to write, also as `list` prints it; `./x`, `/x` and `x` are the same. If it exists several times, the first is written, with
-    /// a warning. Without MEMBER, the tar itself is written, decrypted and decompressed
+    /// Member to write, also as `list` prints it; `./x`, `/x` and `x` are the same. If it exists several times, the
+    /// first is written, with a warning. Without MEMBER, the tar itself is written, decrypted and decompressed
     #[arg(value_name = "MEMBER")]
     pub(crate) member: Option<std::ffi::OsString>,
     /// Further volumes of the same archive in their order, by `tar --multi-volume` or `split`. Put this after MEMBER
@@ -52,13 +52,15 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     let name = MemberName::new(member, args, &files, &options, &mut secrets)?;
     let archive = files.open(&options);
     charset::report_guess(name.charset, archive.name());
+
     let new_writer =
         |_: &_| MemberWriter { out: output::raw(), name, matches: 0, is_file: false, hard_link: None, error: None };
     let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_writer, MemberWriter::finish)?;
     let name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
     let (exit, written) = inspected.conclude();
     let Some(MemberWriter { matches, is_file, hard_link, .. }) = written else { return Ok(exit) };
-    // A name with escapes is shown as it was typed.
+
+    // Messages show the name as it was typed, so its backslashes are not escaped again.
     let path = str::from_utf8(member).map_or_else(|_| escaped(member).to_string(), escaped_message);
     let problem = match (matches, is_file) {
         (0, _) => format!("{} has no member {path}; `veritar list` shows all", escaped(name.as_bytes())),
@@ -76,6 +78,7 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     Ok(if exit == Exit::Pass { Exit::Fail } else { exit })
 }
 
+/// Writes the whole tar without its compression and encryption or, with `--salvage`, a new tar of the readable members.
 fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<Exit, CliError> {
     if !args.reading.inside.is_empty() {
         return Err(CliError::Usage(
@@ -87,8 +90,8 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
     let reader = ArchiveReader::open(archive, options, &mut secrets)?;
     let outcome = match reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged()) {
         Some(archive) => {
-            let (assessment, mut out) =
-                (assess_members(archive, &ExpectedMembers::default(), options)?, output::buffered());
+            let assessment = assess_members(archive, &ExpectedMembers::default(), options)?;
+            let mut out = output::buffered();
             let written = write_salvaged_tar(archive, &assessment, options, &mut out);
             written.and_then(|_| out.flush()).map_err(|error| CliError::output(&error))?;
             reader.walk(NoContent)?.settle().outcome
@@ -99,13 +102,13 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
         }
     };
     inspect::warn_if_untrusted(&outcome);
-    inspect::report(&outcome, false);
+    inspect::report(&outcome, ArchiveCount::One);
     Ok(inspect::exit(outcome.all_findings()))
 }
 
-/// The paths that a typed name stands for.
+/// The member that the user has named. If the name contains escape sequences, it can stand for two paths.
 struct MemberName {
-    /// In the form of [`comparable`].
+    /// The paths to look for, normalised by [`comparable`].
     paths: Vec<Vec<u8>>,
     charset: Option<Charset>,
 }
@@ -122,7 +125,9 @@ impl MemberName {
         let charset = args.names.resolve(|| files.open(options), &inside, options, secrets)?;
         let mut name = Self { paths: vec![comparable(typed)], charset };
         let Some(decoded) = unescaped(typed).filter(|decoded| decoded != typed) else { return Ok(name) };
-        // Names can look like escapes, as those of systemd do: `dev-disk-by\x2duuid.swap`. A member with the very name wins.
+
+        // Real names can look like escape sequences, such as `dev-disk-by\x2duuid.swap` of systemd. A member with
+        // exactly the typed name takes precedence.
         let mut is_literal = false;
         if files.can_be_read_again() {
             charset::read_ahead(files.open(options), &inside, options, secrets, |entry| {
@@ -130,9 +135,12 @@ impl MemberName {
                 is_literal
             })?;
         } else {
+            // A pipe cannot be searched first. The name is taken literally unless `list` would print it this way.
             is_literal = escaped(&decoded).to_string().as_bytes() != typed;
         }
-        name.paths.extend((!is_literal).then(|| comparable(&decoded)));
+        if !is_literal {
+            name.paths.push(comparable(&decoded));
+        }
         Ok(name)
     }
 
@@ -147,11 +155,12 @@ impl MemberName {
     }
 }
 
-/// One spelling for all forms of a path.
+/// Normalises a path and its Unicode form, so that different spellings compare as equal.
 fn comparable(path: &[u8]) -> Vec<u8> {
     composed(&normalized(path)).into_owned()
 }
 
+/// Writes the content of the first member with the wanted name, and counts all members with that name.
 struct MemberWriter<W> {
     out: W,
     name: MemberName,
@@ -164,8 +173,11 @@ struct MemberWriter<W> {
 
 impl<W: Write> MemberWriter<W> {
     fn finish(mut self) -> Result<Self, CliError> {
-        let written = self.error.take().map_or_else(|| self.out.flush(), Err);
-        written.map(|()| self).map_err(|error| CliError::output(&error))
+        if let Some(error) = self.error.take() {
+            return Err(CliError::output(&error));
+        }
+        self.out.flush().map_err(|error| CliError::output(&error))?;
+        Ok(self)
     }
 
     /// Stops reading the archive if the output cannot be written.

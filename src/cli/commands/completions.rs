@@ -1,6 +1,7 @@
-//! `veritar completions`: scripts with which shells complete commands, options and values.
+//! `veritar completions`: generates scripts with which shells complete commands, options and values.
 //!
-//! clap_complete writes them from the same definitions as `--help`. This module adds values that are no enumerations there.
+//! clap_complete generates them from the same definitions as `--help`. This module adds values that clap does not know,
+//! such as finding codes and rule sets.
 
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -21,7 +22,7 @@ pub(crate) struct Completions {
     pub(crate) shell: Shell,
 }
 
-/// `veritar` is the definition of the whole command line.
+/// Prints the script. `veritar` is the definition of the whole command line.
 pub(crate) fn run(args: &Completions, veritar: Command) -> Result<Exit, CliError> {
     let mut out = output::buffered();
     let written = out.write_all(script(veritar, args.shell).as_bytes()).and_then(|()| out.flush());
@@ -49,7 +50,8 @@ fn script(veritar: Command, shell: Shell) -> String {
     }
 }
 
-/// Without it, bash offers options where files are expected, and no values after `=`.
+/// A wrapper for the generated bash function. Without it, bash offers options where files are expected, and no values
+/// after `=`.
 const BASH_FILES: &str = r#"
 _veritar_or_files() {
     local option="$3" candidate candidates
@@ -68,8 +70,8 @@ _veritar_or_files() {
 complete -F _veritar_or_files -o bashdefault -o default veritar
 "#;
 
-/// Adds the values, files and folders that the arguments of `command` and its subcommands take. `commands` are the names
-/// of all commands of veritar.
+/// Adds the values, files and directories that the arguments of `command` and its subcommands take. `commands` are the
+/// names of all commands of veritar.
 fn with_values(command: Command, shell: Shell, commands: &[String]) -> Command {
     let name = command.get_name().to_owned();
     let command = command.mut_args(|arg| match (name.as_str(), arg.get_id().as_str()) {
@@ -83,7 +85,7 @@ fn with_values(command: Command, shell: Shell, commands: &[String]) -> Command {
     without_hidden(command).mut_subcommands(|command| with_values(command, shell, commands))
 }
 
-/// clap_complete offers hidden commands, too.
+/// Removes hidden subcommands, which clap_complete would otherwise offer.
 fn without_hidden(command: Command) -> Command {
     if !command.get_subcommands().any(Command::is_hide_set) {
         return command;
@@ -98,7 +100,8 @@ fn one_of(arg: Arg, values: impl Iterator<Item = PossibleValue>) -> Arg {
     arg.value_parser(PossibleValuesParser::new(values))
 }
 
-/// Tells folders from files. Bash only quotes names of arguments that take either.
+/// Replaces the hint `AnyPath` with a hint for directories or files, because bash quotes completed names only for those
+/// two hints.
 fn with_path(arg: Arg) -> Arg {
     let names = arg.get_value_names().unwrap_or_default();
     match arg.get_value_hint() {
@@ -114,7 +117,7 @@ fn rule_sets() -> impl Iterator<Item = PossibleValue> {
     built_in_rules().iter().map(|set| PossibleValue::new(set.id()).help(set.title()))
 }
 
-/// The values of `--rules`, besides files.
+/// Returns the values of `--rules` other than files.
 fn rules() -> impl Iterator<Item = PossibleValue> {
     std::iter::once(PossibleValue::new("auto")).chain(rule_sets())
 }
@@ -123,7 +126,8 @@ fn names(values: impl Iterator<Item = PossibleValue>) -> String {
     values.map(|value| value.get_name().to_owned()).collect::<Vec<_>>().join(" ")
 }
 
-/// Writes what clap_complete leaves out for fish: the values of arguments without a name, and those of `--rules`.
+/// Writes the completions that clap_complete leaves out for fish: the values of positional arguments, and those of
+/// `--rules`.
 fn fish_values(command: &Command, path: &mut Vec<String>, lines: &mut String) {
     let condition = match &path[..] {
         [] => String::new(),

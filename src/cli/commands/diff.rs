@@ -18,12 +18,12 @@ use veritar_verify::{
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, ReportFormat, options};
-use crate::cli::read::inspect;
+use crate::cli::read::inspect::{self, ArchiveCount};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 
-/// Bytes at the start of a file that tell what it is.
+/// The number of bytes at the start of a file from which its kind is detected.
 const START_BYTES: u64 = 512;
 
 #[derive(Debug, ClapArgs)]
@@ -80,22 +80,25 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     let secrets = Secrets::gather(&args.reading.keys, args.old.is_standard_input() || args.new.is_standard_input())?;
     let (old, new) = (Side::open(&args.old, &options)?, Side::open(&args.new, &options)?);
     let mut reader = SideReader { args, options, secrets, exit: Exit::Pass };
-    let names = (old.name.clone(), new.name.clone());
-    let show = |compared, exit| {
-        let is_damaged = exit != Exit::Pass;
-        write(args, &ComparedSides { old: &names.0, new: &names.1, compared, is_damaged })
-            .map(|result| inspect::worse(exit, result))
+    let (old_name, new_name) = (old.name.clone(), new.name.clone());
+    let show = |compared, exit| -> Result<Exit, CliError> {
+        let sides = ComparedSides { old: &old_name, new: &new_name, compared, is_damaged: exit != Exit::Pass };
+        Ok(inspect::worse(exit, write(args, &sides)?))
     };
-    if let Some(hashes) = old.summary().or(new.summary()).map(|summary| summary.hashes) {
+
+    // A receipt has only one digest of all members, so the other side is reduced to the same digest.
+    if let Some(receipt) = old.summary().or(new.summary()) {
         if !args.ignore.is_empty() || !args.only.is_empty() || !args.exclude.is_empty() {
             let message =
                 "a receipt does not list the members: --ignore, --only and --exclude need two archives or listings";
             return Err(CliError::Usage(message.to_owned()));
         }
-        let (old, new) = (reader.content(old, hashes)?, reader.content(new, hashes)?);
+        let old = reader.content(old, receipt.hashes)?;
+        let new = reader.content(new, receipt.hashes)?;
         let (Some(old), Some(new)) = (old, new) else { return Ok(reader.exit) };
         return show(Compared::Content(old, new), reader.exit);
     }
+
     let mut comparison = MemberComparison::new(ignored, reader.options.limits.compared_bytes);
     let is_read = reader.members(old, |member| comparison.add_old(member))?
         && reader.members(new, |member| comparison.add_new(member))?;
@@ -126,7 +129,7 @@ impl From<IgnoredProperty> for Property {
     }
 }
 
-/// Writes the differences. Returns the exit code for them.
+/// Writes the differences, and returns the exit code for them.
 fn write(args: &Diff, sides: &ComparedSides<'_>) -> Result<Exit, CliError> {
     let result = sides.result();
     let is_silent = args.reading.effort.quiet && result == DiffResult::Same;
@@ -149,7 +152,7 @@ fn write(args: &Diff, sides: &ComparedSides<'_>) -> Result<Exit, CliError> {
     })
 }
 
-/// OLD or NEW.
+/// One of the two inputs, OLD or NEW.
 struct Side {
     name: String,
     content: SideContent,
@@ -158,11 +161,12 @@ struct Side {
 enum SideContent {
     Archive(Box<Archive>),
     Listing(Box<dyn BufRead>),
+    /// The content digest from a receipt.
     Summary(ContentSummary),
 }
 
 impl Side {
-    /// Finds out what is at `path`.
+    /// Opens `path`, and detects whether it is an archive, a listing or a receipt.
     fn open(path: &ArchivePath, options: &ReadOptions) -> Result<Self, CliError> {
         let name = path.name();
         let unreadable = |error| CliError::from(Error::Input { archive: name.clone(), error });
@@ -178,6 +182,7 @@ impl Side {
                 "listings are compared if they were written with --format jsonl --hash sha256".to_owned(),
             ));
         }
+
         let content = if is_text && is_jsonl(&text) {
             SideContent::Listing(Box::new(BufReader::new(TextReader::new(Cursor::new(start).chain(file)))))
         } else if is_text && is_json {
@@ -207,7 +212,8 @@ struct SideReader<'a> {
 }
 
 impl SideReader<'_> {
-    /// Passes all members to `add`. Returns whether they are known: not if an archive could not be opened or is forged.
+    /// Passes all members to `add`. Returns false if the members are unknown, because the archive could not be opened,
+    /// is forged, or exceeds the memory limit.
     fn members(
         &mut self,
         side: Side,
@@ -218,7 +224,7 @@ impl SideReader<'_> {
             is_too_large = add(member).is_err();
             if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
-        // Programs do not extract archives after the end-of-archive marker.
+        // Members after the first end-of-archive marker are ignored, because tar does not extract them.
         let select = |entry: &Entry<'_>| (entry.archive == 0).then(|| ComparedMember::of(entry, None));
         let is_read = self.read(side, select, |mut member, digests| {
             member.sha256 = digests.and_then(|digests| digests.sha256);
@@ -234,7 +240,7 @@ impl SideReader<'_> {
         Ok(is_read && !is_too_large)
     }
 
-    /// The content digest of a side, from `hashes` of its members.
+    /// Returns the content digest of a side, computed with the algorithms in `hashes`.
     fn content(&mut self, side: Side, hashes: HashAlgorithms) -> Result<Option<ContentSummary>, CliError> {
         if let Some(summary) = side.summary() {
             if summary.hashes != hashes {
@@ -245,7 +251,9 @@ impl SideReader<'_> {
         }
         self.options.hashes = hashes;
         let name = side.name.clone();
-        let (mut hasher, mut members, mut lacks_digest) = (ContentHasher::default(), 0, false);
+        let mut hasher = ContentHasher::default();
+        let mut members = 0;
+        let mut lacks_digest = false;
         let select = |entry: &Entry<'_>| {
             (entry.archive == 0).then(|| (ContentHasher::record(entry), entry.content_bytes().is_some()))
         };
@@ -264,7 +272,8 @@ impl SideReader<'_> {
         Ok(is_read.then(|| ContentSummary { sha256: hasher.finish(), hashes, members }))
     }
 
-    /// Passes what `select` keeps of each member to `receive`, with the digests of its content.
+    /// Calls `select` for each member, and passes each selected value to `receive` with the digests of the member's
+    /// content. Returns whether the side could be read.
     fn read<T: Send + 'static>(
         &mut self,
         side: Side,
@@ -294,7 +303,7 @@ impl SideReader<'_> {
         let new_sink = |_: &_| MemberDigester::new(&options, select, receive);
         let finish = |sink: MemberDigester<_, _, _>| sink.finish().map_err(|error| Error::from(error).into());
         let reading = inspect::read(archive, &inside, &options, &mut self.secrets, new_sink, finish)?;
-        let (exit, is_read) = reading.report(true)?.result();
+        let (exit, is_read) = reading.report(ArchiveCount::Several)?.result();
         self.exit = inspect::worse(self.exit, exit);
         Ok(is_read.is_some())
     }

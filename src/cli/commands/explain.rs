@@ -1,4 +1,4 @@
-//! `veritar explain`: what a finding means, why it matters and what to do.
+//! `veritar explain`: describes what a finding means, why it matters and what to do about it.
 
 use std::io::Write as _;
 
@@ -19,7 +19,7 @@ pub(crate) struct Explain {
 pub(crate) fn run(args: &Explain) -> Result<Exit, CliError> {
     let mut out = output::text();
     let written = match &args.code {
-        // As it stands in reports: error[tar/truncated].
+        // The code may be copied from a report, where it appears as `error[tar/truncated]`.
         Some(id) => write_code(&mut out, codes::find(id.split(['[', ']']).nth(1).unwrap_or(id))?),
         None => code::ALL
             .iter()

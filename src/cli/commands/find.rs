@@ -1,4 +1,4 @@
-//! `veritar find`: which archives have a member, and when it changed.
+//! `veritar find`: shows which archives contain a member, and when that member changed.
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -19,19 +19,19 @@ use crate::cli::args::secrets::Secrets;
 use crate::cli::args::secrets::SharedSecrets;
 use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs, options};
 use crate::cli::read::batch::for_each_archive;
-use crate::cli::read::inspect::{self, Reading};
+use crate::cli::read::inspect::{self, ArchiveCount, Unreported};
 use crate::cli::read::{charset, search};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
-/// Memory that a member takes besides its path.
+/// The estimated memory that a member takes in addition to its path.
 const MEMBER_BYTES: u64 = 256;
 
 #[derive(Debug, ClapArgs)]
 #[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress, and print nothing if nothing is found")))]
 pub(crate) struct FindArgs {
-    /// Name or path of the member. `*`, `?`, `[…]`, `{a,b}` and `**` are special, as in rule files. Without a slash, it is a name in any
-    /// folder. Names may be written as `list` prints them
+    /// Name or path of the member. `*`, `?`, `[…]`, `{a,b}` and `**` are special, as in rule files. Without a slash, it
+    /// is a name in any folder. Names may be written as `list` prints them
     #[arg(value_name = "PATTERN")]
     pattern: OsString,
     /// Archives, or folders that stand for all archives in them, at any depth; `-` is standard input
@@ -67,20 +67,26 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
     let secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
     let mut exit = Exit::Pass;
     let paths = archives(args, &mut exit)?;
-    args.names
-        .check(paths.iter().all(|path| path.can_be_read_again() || !path.exists() && !path.is_standard_input()))?;
-    let (count, threads, inside) = (paths.len(), options.threads, options::inside(&args.reading));
-    let search = Search { filter, names: args.names, inside, options, secrets: SharedSecrets::new(secrets) };
+    // A missing file is not rejected here, because it gets a more specific error when it is opened.
+    let is_missing = |path: &ArchivePath| !path.exists() && !path.is_standard_input();
+    args.names.check(paths.iter().all(|path| path.can_be_read_again() || is_missing(path)))?;
+
+    let count = paths.len();
+    let threads = options.threads;
+    let inside = options::inside(&args.reading);
+    let search = MemberSearch { filter, names: args.names, inside, options, secrets: SharedSecrets::new(secrets) };
     let search =
         move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| search.run(path, threads, progress);
-    let (mut searched, mut free_bytes) = (Vec::new(), max_bytes);
+    let mut searched = Vec::new();
+    let mut free_bytes = max_bytes;
     let mut is_too_large = false;
     for_each_archive(paths, threads, &args.reading.effort, None, search, |path, reading| {
-        let reported = reading.and_then(|(reading, found)| Ok((reading.report(true)?.result(), found)));
+        let reported =
+            reading.and_then(|(reading, found)| Ok((reading.report(ArchiveCount::Several)?.result(), found)));
         match reported {
             Ok(((archive_exit, is_read), found)) => {
                 exit = inspect::worse(exit, archive_exit);
-                // What a forged archive contains does not count.
+                // The members of an archive that could not be read or is forged are discarded.
                 if is_read.is_some() {
                     charset::report_guess(found.charset, &path.name());
                     is_too_large = found.is_too_large || free_bytes < found.bytes;
@@ -95,19 +101,21 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
         }
         if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
+
     if is_too_large {
         output::print_error(&format!(
             "the matching members need more than {max_bytes} bytes of memory; use a narrower pattern, or --limit compared-bytes=N"
         ));
         return Ok(inspect::worse(exit, Exit::Inconclusive));
     }
+
     let unread = count.saturating_sub(searched.len());
     let found = sorted(searched);
     write(args, &found, count, unread)?;
     Ok(if found.is_empty() && exit == Exit::Pass { Exit::Fail } else { exit })
 }
 
-/// The archives to search. What cannot be searched is reported.
+/// Returns the archives to search. Paths that cannot be searched are reported, and may worsen `exit`.
 fn archives(args: &FindArgs, exit: &mut Exit) -> Result<Vec<ArchivePath>, CliError> {
     let found = search::prepare(&args.search, &args.archives, &[])?.at(&args.archives);
     search::report_excluded(&found, &args.reading.effort);
@@ -115,24 +123,24 @@ fn archives(args: &FindArgs, exit: &mut Exit) -> Result<Vec<ArchivePath>, CliErr
         output::print_error(&format!("failed to read {path}: {error}"));
         *exit = inspect::worse(*exit, Exit::InputOutput);
     }
-    for folder in &found.empty_folders {
-        output::print_error(&format!("no archive in {folder}; check that it is the right folder"));
+    for directory in &found.empty_folders {
+        output::print_error(&format!("no archive in {directory}; check that it is the right folder"));
         *exit = inspect::worse(*exit, Exit::Inconclusive);
     }
-    let (folders, archives): (Vec<ArchivePath>, _) =
+    let (directories, archives): (Vec<ArchivePath>, _) =
         found.paths.into_iter().partition(|path| path.file().is_some_and(Path::is_dir));
-    for folder in folders {
-        output::print_warning(&format!("{folder} is data and no archive, and is not searched"));
+    for directory in directories {
+        output::print_warning(&format!("{directory} is data and no archive, and is not searched"));
     }
     Ok(archives)
 }
 
-/// The members of all archives by path, and then by the age of the archive.
+/// Returns the members of all archives, sorted by path and then by the age of the archive.
 fn sorted(mut archives: Vec<(ArchivePath, ArchiveMembers)>) -> Vec<FoundMember> {
     archives.sort_by_cached_key(|(path, members)| {
         let file_name = path.file_name().unwrap_or_default();
         let newest = || members.newest.and_then(|seconds| Timestamp::from_second(seconds).ok());
-        // If nothing changed between two backups, their newest members are the same.
+        // The time of the file breaks ties, because two backups without changes have the same newest member.
         (time_in_name(file_name).or_else(newest), path.modified())
     });
     let members = archives.into_iter().flat_map(|(path, found)| {
@@ -144,8 +152,8 @@ fn sorted(mut archives: Vec<(ArchivePath, ArchiveMembers)>) -> Vec<FoundMember> 
         })
     });
     let mut members: Vec<FoundMember> = members.collect();
-    members.sort_by(|one, other| one.member.path.cmp(&other.member.path));
-    // Of several members with the same path, an extraction leaves the last.
+    members.sort_by(|left, right| left.member.path.cmp(&right.member.path));
+    // If an archive has several members with the same path, only the last is kept, as in an extraction.
     members.dedup_by(|later, earlier| {
         let is_replaced = later.archive == earlier.archive && later.member.path == earlier.member.path;
         if is_replaced {
@@ -173,8 +181,8 @@ fn write(args: &FindArgs, found: &[FoundMember], archives: usize, unread: usize)
     written.map_err(|error| CliError::output(&error))
 }
 
-/// What to look for, and how to read archives.
-struct Search {
+/// The pattern to look for, and the options for reading the archives.
+struct MemberSearch {
     filter: NamePattern,
     names: CharsetArgs,
     inside: Vec<Vec<u8>>,
@@ -182,30 +190,30 @@ struct Search {
     secrets: SharedSecrets,
 }
 
-/// A member, and its names in the character set that was asked for.
-type Match = (ComparedMember<'static>, Option<Box<DecodedNames>>);
+/// A member, and its names decoded with the character set of `--charset`.
+type MatchedMember = (ComparedMember<'static>, Option<Box<DecodedNames>>);
 
-/// What was found in one archive.
+/// The matching members of one archive.
 #[derive(Default)]
 struct ArchiveMembers {
-    members: Vec<Match>,
+    members: Vec<MatchedMember>,
     charset: Option<Charset>,
-    /// Modification time of the newest member, matching or not, in seconds since 1970.
+    /// The modification time of the newest member, matching or not, in seconds since 1970.
     newest: Option<i64>,
-    /// Memory that the members take.
+    /// The estimated memory that `members` takes.
     bytes: u64,
-    /// Whether members were left out, because they take too much.
+    /// Whether members were left out because of the memory limit.
     is_too_large: bool,
 }
 
-impl Search {
-    /// Finds the members of one archive. They count only once the layers around it are known to be authentic.
+impl MemberSearch {
+    /// Finds the matching members of one archive. The caller must discard them unless the layers prove to be authentic.
     fn run(
         &self,
         path: &ArchivePath,
         threads: usize,
         progress: &Arc<Progress>,
-    ) -> Result<(Reading<()>, ArchiveMembers), CliError> {
+    ) -> Result<(Unreported<()>, ArchiveMembers), CliError> {
         let options = ReadOptions { progress: Arc::clone(progress), threads, ..self.options.clone() };
         let open = || inspect::with_signatures(path, &options);
         let charset = self.names.resolve(open, &self.inside, &options, &mut &self.secrets)?;
@@ -216,25 +224,25 @@ impl Search {
             let decoded = || charset?.decode(&path);
             let matches =
                 self.filter.matches(&path) || decoded().is_some_and(|path| self.filter.matches(path.as_bytes()));
-            let names = || DecodedNames::of(&Entry { path: &path, ..entry.clone() }, charset?).map(Box::new);
-            // Programs do not extract archives after the end-of-archive marker.
-            (entry.archive == 0 && matches).then(|| (ComparedMember::of(entry, None), names()))
+            // Members after the first end-of-archive marker are ignored, because tar does not extract them.
+            if entry.archive != 0 || !matches {
+                return None;
+            }
+            let member = ComparedMember::of(entry, None);
+            let names = charset.and_then(|charset| DecodedNames::of(&Entry { path: &path, ..entry.clone() }, charset));
+            Some((member, names.map(Box::new)))
         };
-        let receive = |(member, names): Match, digests: Option<Digests>| {
-            // Decoded names take up to three bytes for one.
-            let weight = MEMBER_BYTES.saturating_add(member.path.len() as u64).saturating_mul(if names.is_some() {
-                4
-            } else {
-                1
-            });
+        let receive = |(member, names): MatchedMember, digests: Option<Digests>| {
+            // A decoded name takes up to three more bytes for each byte of the raw name.
+            let factor = if names.is_some() { 4 } else { 1 };
+            let weight = MEMBER_BYTES.saturating_add(member.path.len() as u64).saturating_mul(factor);
             let bytes = found.bytes.saturating_add(weight);
             if bytes > options.limits.compared_bytes {
                 found.is_too_large = true;
             } else {
                 found.bytes = bytes;
-                found
-                    .members
-                    .push((ComparedMember { sha256: digests.and_then(|digests| digests.sha256), ..member }, names));
+                let sha256 = digests.and_then(|digests| digests.sha256);
+                found.members.push((ComparedMember { sha256, ..member }, names));
             }
             ControlFlow::Continue(())
         };

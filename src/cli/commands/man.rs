@@ -1,4 +1,4 @@
-//! `veritar man`: manual pages, from the same definitions as `--help`.
+//! `veritar man`: generates manual pages from the same definitions as `--help`.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -20,24 +20,19 @@ pub(crate) struct Man {
     pub(crate) to: Option<PathBuf>,
 }
 
-/// `veritar` is the definition of the whole command line.
+/// Shows or writes manual pages. `veritar` is the definition of the whole command line.
 pub(crate) fn run(args: &Man, veritar: &Command) -> Result<Exit, CliError> {
-    if let Some(folder) = &args.to {
-        return write_all(veritar, veritar, folder);
+    if let Some(directory) = &args.to {
+        return write_all(veritar, veritar, directory);
     }
     let mut command = veritar;
     for name in &args.command {
-        command = command.find_subcommand(name).filter(|command| !command.is_hide_set()).ok_or_else(|| {
-            let known = command.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name);
-            let known: Vec<&str> = known.collect();
-            let hint = if known.is_empty() {
-                "it has no subcommands".to_owned()
-            } else {
-                format!("it has {}", known.join(", "))
-            };
-            CliError::Usage(format!("`{}` has no command {name:?}; {hint}", bin_name(command)))
-        })?;
+        command = match command.find_subcommand(name) {
+            Some(subcommand) if !subcommand.is_hide_set() => subcommand,
+            _ => return Err(unknown_subcommand(command, name)),
+        };
     }
+
     let page = page(command, veritar).map_err(|error| CliError::output(&error))?;
     let written = if io::stdout().is_terminal() {
         show(command, &page)
@@ -47,6 +42,14 @@ pub(crate) fn run(args: &Man, veritar: &Command) -> Result<Exit, CliError> {
     };
     written.map_err(|error| CliError::output(&error))?;
     Ok(Exit::Pass)
+}
+
+fn unknown_subcommand(command: &Command, name: &str) -> CliError {
+    let visible = command.get_subcommands().filter(|command| !command.is_hide_set());
+    let known: Vec<&str> = visible.map(Command::get_name).collect();
+    let hint =
+        if known.is_empty() { "it has no subcommands".to_owned() } else { format!("it has {}", known.join(", ")) };
+    CliError::Usage(format!("`{}` has no command {name:?}; {hint}", bin_name(command)))
 }
 
 /// Opens `page` with man(1), or prints the long help if that is not installed.
@@ -61,14 +64,14 @@ fn show(command: &Command, page: &[u8]) -> io::Result<()> {
     out.flush()
 }
 
-/// Writes the pages of `command` and all its subcommands to `folder`.
-fn write_all(command: &Command, veritar: &Command, folder: &Path) -> Result<Exit, CliError> {
-    let path = folder.join(format!("{}.1", page_name(command)));
+/// Writes the pages of `command` and all its subcommands to `directory`.
+fn write_all(command: &Command, veritar: &Command, directory: &Path) -> Result<Exit, CliError> {
+    let path = directory.join(format!("{}.1", page_name(command)));
     page(command, veritar)
         .and_then(|page| std::fs::write(&path, page))
         .map_err(|error| CliError::InputOutput(format!("failed to write {}: {error}", escaped_path(&path))))?;
     for subcommand in command.get_subcommands().filter(|command| !command.is_hide_set()) {
-        write_all(subcommand, veritar, folder)?;
+        write_all(subcommand, veritar, directory)?;
     }
     Ok(Exit::Pass)
 }
@@ -81,12 +84,13 @@ fn page_name(command: &Command) -> &str {
     command.get_display_name().unwrap_or_else(|| command.get_name())
 }
 
+/// Renders the manual page of `command` as roff.
 fn page(command: &Command, veritar: &Command) -> io::Result<Vec<u8>> {
     let usage = command.clone().render_usage().to_string();
     let usage = usage.trim_start_matches("Usage: ").to_owned();
     let man = clap_mangen::Man::new(command.clone().override_usage(usage));
     let mut page = Vec::new();
-    // clap_mangen leaves out an empty date, so that the version takes its place.
+    // The title line is written here, because clap_mangen omits an empty date, which shifts the version into its place.
     writeln!(page, ".TH {} 1 \"\" \"veritar {}\" \"User Commands\"", page_name(command), env!("CARGO_PKG_VERSION"))?;
     man.render_name_section(&mut page)?;
     man.render_synopsis_section(&mut page)?;
@@ -95,6 +99,7 @@ fn page(command: &Command, veritar: &Command) -> io::Result<Vec<u8>> {
     if command.has_subcommands() {
         man.render_subcommands_section(&mut page)?;
     }
+
     let mut end = Roff::new();
     if let Some(exit_codes) = command.get_after_help().or_else(|| veritar.get_after_help()) {
         end.control("SH", ["EXIT STATUS"]).text([roman(exit_codes.to_string())]);
@@ -106,7 +111,8 @@ fn page(command: &Command, veritar: &Command) -> io::Result<Vec<u8>> {
     ascii(&String::from_utf8_lossy(&page))
 }
 
-/// Replaces other characters, which groff reads as Latin-1, by their escapes. Some terminals have no ellipsis.
+/// Replaces non-ASCII characters with roff escapes, because groff would read them as Latin-1. The ellipsis becomes
+/// three dots, because some terminals cannot show it.
 fn ascii(page: &str) -> io::Result<Vec<u8>> {
     let mut out = Vec::new();
     for letter in page.replace('…', "\\&...").chars() {

@@ -39,9 +39,10 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
     if retention == Retention::default() {
         return Err(CliError::Usage("say which archives stay, for example with --keep-last 7".to_owned()));
     }
-    let (mut exit, mut seen) = (Exit::Pass, BTreeSet::new());
+
+    let (mut exit, mut known_series) = (Exit::Pass, BTreeSet::new());
     for target in &args.folders {
-        // As long as it is locked, no backup adds archives.
+        // The pruner holds the lock of the directory, so that no backup adds archives in the meantime.
         let mut pruner = if args.dry_run {
             Pruner::dry_run(target, retention, Arc::default())?
         } else {
@@ -53,8 +54,9 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
             output::print_warning(&format!("no receipts in {}; check that the disk is mounted", escaped_path(&path)));
             exit = worse(exit, Exit::Inconclusive);
         }
+
         for series in history.series() {
-            seen.insert(series.name.clone());
+            known_series.insert(series.name.clone());
             if !args.series.is_empty() && !args.series.contains(&series.name) {
                 continue;
             }
@@ -69,29 +71,32 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
             let written = show(&mut out, &series, &result, args).and_then(|()| out.flush());
             written.map_err(|error| CliError::output(&error))?;
         }
+
         let mut out = output::standard();
         let written = show_warnings(&mut out, &history.unmanaged_warnings(&target.path())).and_then(|()| out.flush());
         written.map_err(|error| CliError::output(&error))?;
     }
-    match args.series.iter().find(|name| !seen.contains(*name)) {
+
+    match args.series.iter().find(|name| !known_series.contains(*name)) {
         Some(name) => Err(CliError::Usage(format!(
             "no backup belongs to a series {name:?}; there are {}",
-            seen.into_iter().collect::<Vec<_>>().join(", ")
+            known_series.into_iter().collect::<Vec<_>>().join(", ")
         ))),
         None => Ok(exit),
     }
 }
 
+/// Writes which archives of a series were deleted and which were kept.
 fn show(out: &mut dyn Write, series: &SeriesId, result: &Expired, args: &PruneArgs) -> io::Result<()> {
     if !args.quiet {
         let word = if args.dry_run { "would be deleted" } else { "deleted" };
-        let (gone, kept) = (result.archives.len(), result.kept.len());
+        let (deleted, kept) = (result.archives.len(), result.kept.len());
         let details: Vec<&str> = series.host.iter().chain(&series.plan_entry).map(String::as_str).collect();
         let title = match details.is_empty() {
             true => series.name.clone(),
             false => format!("{} ({})", series.name, details.join(", ")),
         };
-        writeln!(out, "{}: {gone} {word}, {kept} kept", escaped(title.as_bytes()))?;
+        writeln!(out, "{}: {deleted} {word}, {kept} kept", escaped(title.as_bytes()))?;
         for path in &result.archives {
             writeln!(out, "  {word:<9} {}", escaped_path(path))?;
         }

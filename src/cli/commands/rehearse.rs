@@ -1,4 +1,5 @@
-//! `veritar rehearse`: restores backups into temporary engines, and says whether everything came back, and how fast.
+//! `veritar rehearse`: restores backups into temporary Docker engines, and reports whether everything was restored and
+//! how long that took.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -25,7 +26,7 @@ use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::secrets::SharedSecrets;
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
-use crate::cli::args::{JudgeArgs, ReadArgs, options, values};
+use crate::cli::args::{CheckArgs, ReadArgs, options, values};
 use crate::cli::read::batch::{Batch, Verified};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -33,30 +34,32 @@ use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 use crate::cli::terminal::signals::Signals;
 
-/// Recovery times of earlier runs that are shown.
+/// The number of earlier runs whose recovery times are shown.
 const SHOWN_RUNS: usize = 5;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct RehearseArgs {
-    /// Archives to restore. A folder stands for the newest archive of each series in it. Receipts name the series; without them, the
-    /// names of its archives differ only in dates and numbers
+    /// Archives to restore. A folder stands for the newest archive of each series in it. Receipts name the series;
+    /// without them, the names of its archives differ only in dates and numbers
     #[arg(required = true, value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     /// Folder for the restored data, which is removed at the end. It needs as much space as the content of the archives
     /// [default: TMPDIR, or /var/tmp]
     #[arg(long, value_name = "FOLDER", env = "VERITAR_WORK_DIR")]
     work_dir: Option<PathBuf>,
-    /// Engine to restore Swarm backups with, instead of the installed ones (repeatable). Of several, the one with the version that wrote the
-    /// backup is used
+    /// Engine to restore Swarm backups with, instead of the installed ones (repeatable). Of several, the one with the
+    /// version that wrote the backup is used
     #[arg(long, value_name = "PROGRAM")]
     dockerd: Vec<PathBuf>,
-    /// Also run UCP's own restore in a new Swarm, with its images on this machine. Its containers run as root, but without a network
+    /// Also run UCP's own restore in a new Swarm, with its images on this machine. Its containers run as root, but
+    /// without a network
     #[arg(long)]
     with_ucp: bool,
     /// Exit with 1 if the restore takes longer, such as 90s, 15m or 2h
     #[arg(long, value_name = "TIME", value_parser = values::duration)]
     max_duration: Option<Duration>,
-    /// File that each run adds a line to: its JSON report. Earlier recovery times are shown, and `veritar audit --rehearsals` reads it, too
+    /// File that each run adds a line to: its JSON report. Earlier recovery times are shown, and `veritar audit
+    /// --rehearsals` reads it, too
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     /// Format of standard output
@@ -68,7 +71,7 @@ pub(crate) struct RehearseArgs {
     #[command(flatten)]
     selection: SelectionArgs,
     #[command(flatten)]
-    pub(crate) judging: JudgeArgs,
+    pub(crate) checks: CheckArgs,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
@@ -79,37 +82,28 @@ enum RehearsalFormat {
     Json,
 }
 
-/// Longer limits are probably numbers whose unit was forgotten.
-const A_DAY: Duration = Duration::from_hours(24);
+/// A `--max-duration` of at least this length is probably a number without a unit, which means days.
+const SUSPICIOUS_DURATION: Duration = Duration::from_hours(24);
 
 pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
-    let (archives, empty_folders) = newest_archives(&args.archives, &args.selection)?;
-    if args.archives.iter().any(ArchivePath::is_standard_input) {
-        return Err(CliError::Usage("a rehearsal reads the archive twice, so it cannot be standard input".to_owned()));
-    }
-    if !args.reading.inside.is_empty() {
-        let message = "--inside cannot be rehearsed; write the inner archive to a file with `veritar cat` first";
-        return Err(CliError::Usage(message.to_owned()));
-    }
-    let verifying = options::verify_options(&args.judging, &args.reading, None)?;
+    let (archives, empty_directories) = newest_archives(&args.archives, &args.selection)?;
+    check_arguments(args)?;
+    let verifying = options::verify_options(&args.checks, &args.reading, None)?;
     let inputs = Inputs::new(&archives, &args.reading);
     let reports = args.report.iter().map(|typed| ReportFile::parse(typed, &inputs)).collect::<Result<Vec<_>, _>>()?;
     ReportFile::check_distinct(&reports)?;
-    if let Some(limit) = args.max_duration.filter(|limit| *limit >= A_DAY) {
-        let allowed = human_duration(i64::try_from(limit.as_secs()).unwrap_or(i64::MAX));
-        output::print_warning(&format!(
-            "--max-duration allows {allowed}; a limit in minutes has the unit m, such as 15m"
-        ));
-    }
-    // Before the rehearsal, which can take hours.
+    warn_if_unit_is_missing(args.max_duration);
+
+    // The history is opened now, so that an error is reported before a rehearsal that can take hours.
     let earlier = args.history.as_deref().map(earlier_times).transpose()?.unwrap_or_default();
     let secrets = Secrets::gather(&args.reading.keys, false)?;
     let work_parent = args.work_dir.clone().unwrap_or_else(default_work_dir);
+
     let started = Timestamp::now();
-    let missing = missing_for_sandbox(&[]);
+    let missing_requirements = missing_for_sandbox(&[]);
     let mut signal = None;
-    let mut rehearsals = if missing.is_empty() {
+    let mut rehearsals = if missing_requirements.is_empty() {
         clean_up(&work_parent)?;
         let batch = Batch {
             exclusions: Arc::default(),
@@ -120,20 +114,21 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
             options: verifying,
             secrets: SharedSecrets::new(secrets),
         };
-        // Until here, a signal ends the program at once: there is nothing to remove.
+        // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
         let verified = verify_all(args, &batch);
         let signals = Signals::register()?;
-        let (read, stop) = (batch.options.read.clone(), Arc::clone(&signals.stop));
+        let read = batch.options.read.clone();
+        let stop = Arc::clone(&signals.stop);
         let options =
             RehearsalOptions { work_parent, dockerd: args.dockerd.clone(), with_ucp: args.with_ucp, read, stop };
         let rehearsals = rehearse_all(verified, &batch, &options);
         signal = signals.received();
         rehearsals
     } else {
-        // Nothing else is tried: the archives are not even read.
+        // Without a sandbox, nothing can be restored, so the archives are not even read.
         let not_possible = |path: &ArchivePath| {
             let mut rehearsal = Rehearsal::new(&path.name(), "not read");
-            rehearsal.add(&code::REHEARSE_NOT_POSSIBLE, missing.join("; "));
+            rehearsal.add(&code::REHEARSE_NOT_POSSIBLE, missing_requirements.join("; "));
             rehearsal
         };
         archives.iter().map(not_possible).collect()
@@ -142,9 +137,10 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
         output::print_error("cancelled; everything that was restored is removed");
         return Ok(Exit::Signal(signal));
     }
-    for folder in empty_folders {
-        let mut rehearsal = Rehearsal::new(&folder.name(), "empty folder");
-        rehearsal.add(&code::REHEARSE_UNSUPPORTED, empty_folder(&folder.name()));
+
+    for directory in empty_directories {
+        let mut rehearsal = Rehearsal::new(&directory.name(), "empty folder");
+        rehearsal.add(&code::REHEARSE_UNSUPPORTED, empty_folder(&directory.name()));
         rehearsals.push(rehearsal);
     }
     let mut run = RehearsalRun { rehearsals, started, earlier };
@@ -152,17 +148,44 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     finish(args, &run, reports)
 }
 
-/// `/tmp` is in memory on many machines.
-fn default_work_dir() -> PathBuf {
-    std::env::var_os("TMPDIR").filter(|folder| !folder.is_empty()).map_or_else(|| "/var/tmp".into(), PathBuf::from)
+fn check_arguments(args: &RehearseArgs) -> Result<(), CliError> {
+    if args.archives.iter().any(ArchivePath::is_standard_input) {
+        return Err(CliError::Usage("a rehearsal reads the archive twice, so it cannot be standard input".to_owned()));
+    }
+    if !args.reading.inside.is_empty() {
+        let message = "--inside cannot be rehearsed; write the inner archive to a file with `veritar cat` first";
+        return Err(CliError::Usage(message.to_owned()));
+    }
+    Ok(())
 }
 
-/// The archives to restore, and the folders without any. Older archives of a series are not even read.
+fn warn_if_unit_is_missing(max_duration: Option<Duration>) {
+    if let Some(limit) = max_duration
+        && limit >= SUSPICIOUS_DURATION
+    {
+        let allowed = human_duration(i64::try_from(limit.as_secs()).unwrap_or(i64::MAX));
+        output::print_warning(&format!(
+            "--max-duration allows {allowed}; a limit in minutes has the unit m, such as 15m"
+        ));
+    }
+}
+
+/// Returns `TMPDIR` or `/var/tmp`. `/tmp` is avoided because many machines keep it in memory.
+fn default_work_dir() -> PathBuf {
+    match std::env::var_os("TMPDIR") {
+        Some(directory) if !directory.is_empty() => PathBuf::from(directory),
+        _ => PathBuf::from("/var/tmp"),
+    }
+}
+
+/// Returns the archives to restore, and the named directories that contain no archive. Older archives of a series are
+/// not read.
 fn newest_archives(
     paths: &[ArchivePath],
     selection: &SelectionArgs,
 ) -> Result<(Vec<ArchivePath>, Vec<ArchivePath>), CliError> {
-    let (mut archives, mut empty_folders) = (Vec::new(), Vec::new());
+    let mut archives = Vec::new();
+    let mut empty_directories = Vec::new();
     for path in paths {
         if !path.is_folder() {
             archives.push(path.clone());
@@ -172,25 +195,27 @@ fn newest_archives(
         if let Some((path, error)) = found.errors.first() {
             return Err(CliError::InputOutput(format!("failed to read {path}: {error}")));
         }
-        empty_folders.extend(found.empty_folders);
+        empty_directories.extend(found.empty_folders);
         let found = select_by_receipts(without_rejected(found.paths, paths), selection)?;
         archives.extend(newest_of_each_series(&found));
     }
-    Ok((archives, empty_folders))
+    Ok((archives, empty_directories))
 }
 
-/// In a folder of cluster backups, a number without a date counts them.
+/// Removes the digits from a file name that contains no date. Such digits are a counter, as in `swarm-17.tar`, and do
+/// not start a new series.
 fn name_without_counter(archive: &ArchivePath) -> String {
     let name = archive.name();
     match name.rsplit_once('/') {
-        Some((folder, file)) if time_in_name(file).is_none() => {
-            format!("{folder}/{}", file.replace(|letter: char| letter.is_ascii_digit(), ""))
+        Some((directory, file)) if time_in_name(file).is_none() => {
+            format!("{directory}/{}", file.replace(|letter: char| letter.is_ascii_digit(), ""))
         }
         _ => name,
     }
 }
 
-/// The newest archive of each series. If its size shows that it is damaged, the ones before it are added, up to the first that may be whole.
+/// Returns the newest archive of each series. If its size shows that it is damaged, older archives are added until one
+/// may be intact.
 fn newest_of_each_series(archives: &[ArchivePath]) -> Vec<ArchivePath> {
     let mut newest = Vec::new();
     for series in in_series(archives, name_without_counter) {
@@ -203,13 +228,13 @@ fn newest_of_each_series(archives: &[ArchivePath]) -> Vec<ArchivePath> {
                 series.len()
             ));
         }
-        let whole = series.iter().rposition(|member| !member.is_damaged).unwrap_or_default();
-        newest.extend(series.get(whole..).unwrap_or_default().iter().rev().map(|member| member.archive.clone()));
+        let first_intact = series.iter().rposition(|member| !member.is_damaged).unwrap_or_default();
+        newest.extend(series.get(first_intact..).unwrap_or_default().iter().rev().map(|member| member.archive.clone()));
     }
     newest
 }
 
-/// Removes what killed runs left.
+/// Checks that the work directory exists, and removes the files that killed runs have left there.
 fn clean_up(parent: &Path) -> Result<(), CliError> {
     if !parent.is_dir() {
         let parent = escaped_path(parent);
@@ -237,7 +262,7 @@ fn verify_all<'a>(args: &RehearseArgs, batch: &'a Batch) -> Vec<(&'a ArchivePath
     batch.archives.iter().map(verify).collect()
 }
 
-/// Restores the archives in the order of the manuals: Swarm, UCP, DTR, images.
+/// Restores the archives in the order that the product manuals prescribe: Swarm, UCP, DTR, images.
 fn rehearse_all(
     mut verified: Vec<(&ArchivePath, Verified)>,
     batch: &Batch,
@@ -248,53 +273,64 @@ fn rehearse_all(
         let part = outcome.and_then(|outcome| PartKind::of_product(&outcome.rules.first()?.product));
         (part.is_none(), part)
     });
-    let is_running = |_: &_| !options.stop.load(Ordering::Relaxed);
+
     let openers: Vec<_> = verified.iter().map(|(path, _)| move || Archive::of(path)).collect();
     let archives: Vec<Result<VerifiedArchive<'_>, Box<Rehearsal>>> =
         verified.iter().zip(&openers).map(|((path, verified), open)| verified_archive(path, verified, open)).collect();
     let passed: Vec<VerifiedArchive<'_>> =
         archives.iter().flatten().filter(|archive| archive.outcome.verdict == Verdict::Pass).copied().collect();
+
     let mut rehearsals = Vec::new();
-    let mut of_metadata = None;
-    for archive in archives.into_iter().take_while(is_running) {
+    // The metadata of DTR is restored together with the images. That result replaces the rehearsal of the metadata
+    // alone.
+    let mut metadata_rehearsal = None;
+    for archive in archives {
+        if options.stop.load(Ordering::Relaxed) {
+            break;
+        }
         let rehearsal = match archive {
             Ok(archive) => {
                 let metadata = metadata_for(&archive, &passed);
                 let rehearsal = rehearse(archive, metadata, options, &mut &batch.secrets);
-                of_metadata = metadata.map(|metadata| rehearsed_with_images(metadata, &rehearsal)).or(of_metadata);
+                if let Some(metadata) = metadata {
+                    metadata_rehearsal = Some(rehearsed_with_images(metadata, &rehearsal));
+                }
                 rehearsal
             }
             Err(rehearsal) => *rehearsal,
         };
         rehearsals.push(rehearsal);
     }
-    if let Some(of_metadata) = of_metadata
-        && let Some(rehearsal) = rehearsals.iter_mut().find(|rehearsal| rehearsal.source == of_metadata.source)
+
+    if let Some(metadata_rehearsal) = metadata_rehearsal
+        && let Some(rehearsal) = rehearsals.iter_mut().find(|rehearsal| rehearsal.source == metadata_rehearsal.source)
     {
-        *rehearsal = of_metadata;
+        *rehearsal = metadata_rehearsal;
     }
     rehearsals
 }
 
-/// The metadata of DTR that belongs to an archive of images: the only one beside it, or the only one at all.
+/// Finds the DTR metadata that belongs to an archive of images. That is the only metadata archive in the same directory
+/// or, if there is none there, the only one overall.
 fn metadata_for<'a>(images: &VerifiedArchive<'_>, archives: &[VerifiedArchive<'a>]) -> Option<VerifiedArchive<'a>> {
     let part = |archive: &VerifiedArchive<'_>| PartKind::of_product(archive.product());
-    let folder = |archive: &VerifiedArchive<'_>| Path::new(&archive.outcome.source).parent().map(Path::to_owned);
-    let of_part = |kind| archives.iter().filter(move |archive| part(archive) == Some(kind));
+    let directory = |archive: &VerifiedArchive<'_>| Path::new(&archive.outcome.source).parent().map(Path::to_owned);
+    let archives_of_part = |kind| archives.iter().filter(move |archive| part(archive) == Some(kind));
     if part(images) != Some(PartKind::Images) {
         return None;
     }
-    let beside: Vec<_> = of_part(PartKind::Dtr).filter(|archive| folder(archive) == folder(images)).collect();
-    let all: Vec<_> = of_part(PartKind::Dtr).collect();
-    match (&beside[..], &all[..]) {
+    let in_same_directory: Vec<_> =
+        archives_of_part(PartKind::Dtr).filter(|archive| directory(archive) == directory(images)).collect();
+    let anywhere: Vec<_> = archives_of_part(PartKind::Dtr).collect();
+    match (&in_same_directory[..], &anywhere[..]) {
         ([metadata], _) => Some(**metadata),
-        // With several registries, it may belong to another one.
-        ([], [metadata]) if of_part(PartKind::Images).count() == 1 => Some(**metadata),
+        // If there are several image archives, the metadata may belong to another registry.
+        ([], [metadata]) if archives_of_part(PartKind::Images).count() == 1 => Some(**metadata),
         _ => None,
     }
 }
 
-/// The archive to restore, or why there is none.
+/// Returns the archive to restore. The error is a finished rehearsal that explains why the archive cannot be restored.
 fn verified_archive<'a>(
     path: &ArchivePath,
     verified: &'a Verified,
@@ -316,6 +352,7 @@ fn verified_archive<'a>(
     Err(Box::new(Rehearsal { error: Some(error), ..Rehearsal::new(&name, "not read") }))
 }
 
+/// Adds a finding to the last rehearsal if the whole restore took longer than `limit`.
 fn check_duration(run: &mut RehearsalRun, limit: Option<Duration>) {
     let time = run.recovery_time();
     if let Some(limit) = limit.filter(|limit| time > *limit)
@@ -327,6 +364,7 @@ fn check_duration(run: &mut RehearsalRun, limit: Option<Duration>) {
     }
 }
 
+/// Writes the history, standard output and the report files, and returns the exit code.
 fn finish(
     args: &RehearseArgs,
     run: &RehearsalRun,
@@ -337,11 +375,13 @@ fn finish(
         RehearsalFormat::Text => run.write_text(out),
         RehearsalFormat::Json => run.write_json(out),
     };
+
     let mut errors = Vec::new();
     if let Some(history) = &args.history {
         errors.extend(add_to_history(history, run).err());
     }
-    if !(args.reading.effort.quiet && exit == Exit::Pass && args.format == RehearsalFormat::Text) {
+    let is_silent = args.reading.effort.quiet && exit == Exit::Pass && args.format == RehearsalFormat::Text;
+    if !is_silent {
         let written = match args.format {
             RehearsalFormat::Text => write(&mut output::standard(), args.format),
             RehearsalFormat::Json => write(&mut output::buffered(), args.format),
@@ -369,7 +409,8 @@ fn open_history(path: &Path) -> io::Result<File> {
     OpenOptions::new().append(true).create(true).open(path)
 }
 
-/// The recovery times of the last runs that passed. Creates the history, which shows whether it can be written.
+/// Returns the recovery times of the most recent runs that passed. This also creates the history file, which proves
+/// that it is writable.
 fn earlier_times(path: &Path) -> Result<Vec<Duration>, CliError> {
     let runs = open_history(path).and_then(|_| read_rehearsals(path));
     let runs = runs.map_err(|error| history_error("--history", path, &error))?;

@@ -1,4 +1,5 @@
-//! `veritar series`: shows the series of backups in a folder, and records what people decide about them.
+//! `veritar series`: shows the series of backups in a directory, and records the user's decisions about them, such as
+//! ending a series or holding an archive.
 
 use std::collections::BTreeSet;
 use std::io::Write as _;
@@ -19,7 +20,8 @@ pub(crate) struct SeriesArgs {
     #[arg(value_name = "FOLDER", value_hint = ValueHint::DirPath)]
     #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
     folder: Target,
-    /// Let the host and the passphrase or key of the newest archive replace those of the older archives that exist now (repeatable)
+    /// Let the host and the passphrase or key of the newest archive replace those of the older archives that exist now
+    /// (repeatable)
     #[arg(long, value_name = "SERIES")]
     accept: Vec<String>,
     /// Let a series go on under the name of a later one, such as that of a new host (repeatable)
@@ -40,17 +42,18 @@ pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
     let has_decisions =
         [&args.accept, &args.continued, &args.end, &args.hold, &args.release].iter().any(|list| !list.is_empty());
     if has_decisions {
-        let folder = TargetFolder::open(&args.folder)?;
+        let directory = TargetFolder::open(&args.folder)?;
         let history = History::read(&args.folder)?.with_decisions()?;
         let decisions = decide(args, &history)?;
         for (archive, reason) in args.hold.iter().map(|typed| parse_hold(typed)) {
-            folder.write_hold(archive, reason)?;
+            directory.write_hold(archive, reason)?;
         }
-        folder.decide(&decisions)?;
+        directory.decide(&decisions)?;
         for archive in &args.release {
-            folder.remove_hold(last_name_str(archive))?;
+            directory.remove_hold(last_name_str(archive))?;
         }
     }
+
     let status = Status::read(std::slice::from_ref(&args.folder), &Expectations::default(), Timestamp::now());
     let held = held_archives(&args.folder)?;
     let mut out = output::standard();
@@ -65,11 +68,11 @@ pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
     Ok(if has_decisions { Exit::Pass } else { status.overall().into() })
 }
 
-/// The decisions after those that `args` name.
+/// Applies the options to the stored decisions, and returns the updated decisions.
 fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliError> {
     let mut decisions = history.decisions.clone();
-    let families = history.receipts.iter().map(|receipt| receipt.family.as_str());
-    let names: BTreeSet<&str> = families.flat_map(|name| [name, history.decisions.current_name(name)]).collect();
+    let series_names = history.receipts.iter().map(|receipt| receipt.family.as_str());
+    let names: BTreeSet<&str> = series_names.flat_map(|name| [name, history.decisions.current_name(name)]).collect();
     let known = |name: &str| {
         names.get(name).map(|name| (*name).to_owned()).ok_or_else(|| {
             if names.is_empty() {
@@ -79,16 +82,19 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
             CliError::Usage(format!("no backup here belongs to a series {name:?}; there are {names}"))
         })
     };
+
     for typed in &args.continued {
         let (old, new) = typed.split_once('=').filter(|(old, new)| old != new).ok_or_else(|| {
             CliError::Usage(format!("--continue takes the old and the new name of a series, OLD=NEW, not {typed:?}"))
         })?;
         let (old, new) = (known(old)?, known(new)?);
+        // If NEW was continued as OLD before, that link is removed to avoid a cycle.
         if decisions.current_name(&new) == old {
             decisions.series.entry(new.clone()).or_default().continued_as = None;
         }
         decisions.series.entry(old).or_default().continued_as = Some(new);
     }
+
     for name in &args.accept {
         decisions.accept(&known(name)?, &history.receipts);
     }
@@ -96,6 +102,7 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
         let name = decisions.current_name(&known(name)?).to_owned();
         decisions.series.entry(name).or_default().ended = Some(Timestamp::now());
     }
+
     for typed in &args.hold {
         let (archive, reason) = parse_hold(typed);
         if !history.receipts.iter().any(|receipt| receipt.archive == archive) {
@@ -114,6 +121,6 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
 /// Splits `ARCHIVE=REASON` into the file name of the archive and the reason, which may be empty.
 fn parse_hold(typed: &str) -> (&str, &str) {
     let (archive, reason) = typed.split_once('=').unwrap_or((typed, ""));
-    // People also type the path of an archive.
+    // Users may also type the whole path of an archive.
     (last_name_str(archive), reason)
 }

@@ -1,4 +1,4 @@
-//! `veritar status`: when each backup last succeeded, for people and for monitoring.
+//! `veritar status`: shows when each backup last succeeded, for users and for monitoring systems.
 
 use std::io::Write;
 use std::time::Duration;
@@ -24,7 +24,8 @@ pub(crate) struct StatusArgs {
     /// Exit with 1 if the last good backup of a series is older, such as 26h or 8d
     #[arg(long, value_name = "AGE", value_parser = values::duration)]
     max_age: Option<Duration>,
-    /// Exit with 1 if this product or series has no backup, or if there are fewer than this number of series (repeatable)
+    /// Exit with 1 if this product or series has no backup, or if there are fewer than this number of series
+    /// (repeatable)
     #[arg(long, value_name = "NAME|N")]
     expect: Vec<String>,
     #[command(flatten)]
@@ -32,7 +33,8 @@ pub(crate) struct StatusArgs {
     /// Format of standard output
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: StatusFormat,
-    /// Also write a report to a file: text=PATH, json=PATH or prometheus=PATH (repeatable). Only an earlier report is replaced
+    /// Also write a report to a file: text=PATH, json=PATH or prometheus=PATH (repeatable). Only an earlier report is
+    /// replaced
     #[arg(long, value_name = "FORMAT=PATH")]
     report: Vec<String>,
     /// Print nothing if all backups are up to date
@@ -52,16 +54,18 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
     let inputs = Inputs::default();
     let reports = args.report.iter().map(|typed| ReportFile::parse(typed, &inputs)).collect::<Result<Vec<_>, _>>()?;
     ReportFile::check_distinct(&reports)?;
-    let mut folders: Vec<Target> = Vec::new();
-    for folder in &args.folders {
-        // Metrics with the same labels are an error for Prometheus.
-        if !folders.contains(folder) {
-            folders.push(folder.clone());
+    let mut directories: Vec<Target> = Vec::new();
+    for directory in &args.folders {
+        // Duplicates are removed, because Prometheus rejects metrics with the same labels.
+        if !directories.contains(directory) {
+            directories.push(directory.clone());
         }
     }
-    let status = Status::read(&folders, &expectations(args), jiff::Timestamp::now());
+
+    let status = Status::read(&directories, &expectations(args), jiff::Timestamp::now());
     args.selection.check(|name| status.is_known(name))?;
     let exit = Exit::from(status.overall());
+
     let mut errors = Vec::new();
     let is_silent = args.quiet && exit == Exit::Pass && args.format == StatusFormat::Text;
     if !is_silent {

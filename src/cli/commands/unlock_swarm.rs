@@ -1,6 +1,7 @@
-//! `veritar unlock-swarm`: takes the autolock off a restored Swarm directory.
+//! `veritar unlock-swarm`: removes the autolock from a restored Swarm directory.
 //!
-//! The key file is replaced in one step, so that a crash leaves the old or the new one. The old one keeps a second name.
+//! Autolock encrypts the node's key file with the unlock key. This command replaces that file atomically with a
+//! decrypted one, and keeps the locked file under a second name.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -15,9 +16,10 @@ use crate::cli::args::secrets;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
-/// The key file in the Swarm directory, in the engine's data directory, and in the directory of certificates.
+/// The path of the key file relative to each directory that the user may name: the Swarm directory, the engine's data
+/// directory, and the directory of certificates.
 const KEY_FILES: [&str; 3] = ["certificates/swarm-node.key", "swarm/certificates/swarm-node.key", "swarm-node.key"];
-/// Larger files contain no key.
+/// The maximum size of a key file.
 const MAX_BYTES: u64 = 1 << 20;
 
 #[derive(Debug, ClapArgs)]
@@ -36,6 +38,7 @@ pub(crate) fn run(args: &UnlockSwarm) -> Result<Exit, CliError> {
     let path = find_key_file(&args.path)?;
     let shown = escaped_path(&path);
     let (file, content) = read(&path).map_err(|error| CliError::Usage(format!("failed to read {shown}: {error}")))?;
+
     let result = match unlock_key_file(content.reveal(), &keys) {
         Ok(None) => format!("{shown} is not locked; nothing to do"),
         Ok(Some(unlocked)) => {
@@ -63,12 +66,13 @@ pub(crate) fn run(args: &UnlockSwarm) -> Result<Exit, CliError> {
             return Ok(Exit::Inconclusive);
         }
     };
+
     let mut out = output::standard();
     writeln!(out, "{result}").and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
     Ok(Exit::Pass)
 }
 
-/// The key file at or below `path`.
+/// Returns the key file, which is either `path` itself or below that directory.
 fn find_key_file(path: &Path) -> Result<PathBuf, CliError> {
     if !path.is_dir() {
         return Ok(path.to_owned());
@@ -83,7 +87,7 @@ fn find_key_file(path: &Path) -> Result<PathBuf, CliError> {
 }
 
 fn read(path: &Path) -> io::Result<(File, Secret)> {
-    // O_NONBLOCK: opening a named pipe must not wait for a writer.
+    // With O_NONBLOCK, opening a named pipe does not wait for a writer.
     let opened = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path);
     let file = opened.map_err(|error| match error.raw_os_error() {
         Some(libc::ELOOP) => io::Error::other("it is a symbolic link; give the file itself"),
@@ -98,7 +102,7 @@ fn read(path: &Path) -> io::Result<(File, Secret)> {
     Ok((file, Secret::new(content)))
 }
 
-/// Replaces the key file at `path`, and returns the new name of the old one.
+/// Replaces the key file at `path`, and returns the path under which the locked file is kept.
 fn replace(path: &Path, old: &File, old_content: &Secret, unlocked: &Secret) -> Result<PathBuf, CliError> {
     let with_suffix = |suffix| {
         let mut name = path.as_os_str().to_owned();
@@ -109,17 +113,19 @@ fn replace(path: &Path, old: &File, old_content: &Secret, unlocked: &Secret) -> 
     let failed = |action: &str, path: &Path, error: &io::Error| {
         CliError::InputOutput(format!("failed to {action} {}: {error}; the key file is unchanged", escaped_path(path)))
     };
+
     write_synced(&temporary, old, unlocked).map_err(|error| {
         let _ = fs::remove_file(&temporary);
         failed("write", &temporary, &error)
     })?;
-    let replaced = keep(path, &kept, old_content)
+    let replaced = link_locked_copy(path, &kept, old_content)
         .map_err(|error| failed("keep the locked file as", &kept, &error))
         .and_then(|()| fs::rename(&temporary, path).map_err(|error| failed("replace", path, &error)));
     if replaced.is_err() {
         let _ = fs::remove_file(&temporary);
     }
     replaced?;
+
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     File::open(directory).and_then(|directory| directory.sync_all()).map_err(|error| {
         let directory = escaped_path(directory);
@@ -130,22 +136,22 @@ fn replace(path: &Path, old: &File, old_content: &Secret, unlocked: &Secret) -> 
 
 /// Writes a new file with the owner of `old`, and with the mode that the engine gives to key files.
 fn write_synced(path: &Path, old: &File, content: &Secret) -> io::Result<()> {
-    // A killed run may have left one.
+    // A killed run may have left this file behind.
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-    let (owner, own) = (old.metadata()?, file.metadata()?);
-    if (owner.uid(), owner.gid()) != (own.uid(), own.gid()) {
+    let (owner, current) = (old.metadata()?, file.metadata()?);
+    if (owner.uid(), owner.gid()) != (current.uid(), current.gid()) {
         fchown(&file, Some(owner.uid()), Some(owner.gid()))?;
     }
     file.write_all(content.reveal())?;
     file.sync_all()
 }
 
-/// Gives the file at `path` a second name, unless a killed run did so.
-fn keep(path: &Path, kept: &Path, content: &Secret) -> io::Result<()> {
+/// Creates the hard link `kept` to the file at `path`. An identical file from a killed run is accepted.
+fn link_locked_copy(path: &Path, kept: &Path, content: &Secret) -> io::Result<()> {
     match fs::hard_link(path, kept) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             let is_same = read(kept).is_ok_and(|(_, known)| known.reveal() == content.reveal());

@@ -1,4 +1,4 @@
-//! The file or the volumes of one archive, for commands that look into it.
+//! Opens an archive that consists of one file or of several volumes, for commands such as `list` and `cat`.
 
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveFile;
@@ -8,16 +8,16 @@ use super::inspect;
 use crate::cli::args::options;
 use crate::cli::terminal::exit::CliError;
 
-/// The files in their order; at least one.
+/// The files of one archive, in order. There is always at least one.
 pub(crate) struct ArchiveFiles(Vec<ArchivePath>);
 
 impl ArchiveFiles {
-    /// The first file may be repeated at the start of the others, so that a pattern of the shell can name them.
+    /// Checks the files. `others` may begin with `first` again, so that a shell pattern can name all volumes.
     pub(crate) fn new(first: &ArchivePath, others: &[ArchivePath]) -> Result<Self, CliError> {
         let others = others.strip_prefix(std::slice::from_ref(first)).unwrap_or(others);
         let paths: Vec<ArchivePath> = std::iter::once(first).chain(others).cloned().collect();
         options::check_archives(&paths)?;
-        // Volumes are opened in their turn, which can be hours later.
+        // Missing volumes are reported now, because each is opened only when it is reached, which can be hours later.
         for file in others.iter().filter_map(ArchivePath::file) {
             std::fs::metadata(file)
                 .map_err(|error| Error::Input { archive: format!("volume {}", file.display()), error })?;
@@ -41,7 +41,7 @@ impl ArchiveFiles {
         self.open_each(options, |file| file)
     }
 
-    /// The same, and the digests of each file, which are computed while it is read.
+    /// Like [`Self::open`], but also computes the digests of each file while it is read.
     pub(crate) fn open_hashed(
         &self,
         options: &ReadOptions,
@@ -71,7 +71,7 @@ impl ArchiveFiles {
 pub(crate) struct FileDigests(Vec<(String, ArchiveDigests)>);
 
 impl FileDigests {
-    /// The files that were read to their end.
+    /// Returns the digests of the files that were read to their end.
     pub(crate) fn finish(self) -> impl Iterator<Item = ArchiveFile> {
         self.0.into_iter().filter_map(|(source, file)| {
             let digests = file.digests()?.named().chain(file.legacy_digests().iter().cloned()).collect();

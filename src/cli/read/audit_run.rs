@@ -1,4 +1,5 @@
-//! Verifies the archives of an audit: all that have no result yet, or one of several shares.
+//! Verifies the archives of an audit. Several runs can divide the archives into partitions, and exchange their results
+//! through a shared directory (`--results`).
 
 use std::collections::BTreeSet;
 use std::io::Write as _;
@@ -24,10 +25,11 @@ use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 use veritar_verify::Exclusions;
 
-/// Shortest and longest time between two looks at the results of other runs. It grows with the time that they take.
+/// The shortest and longest interval at which the results of other runs are polled. In between, it is a tenth of the
+/// time waited so far.
 const WAIT_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
-/// How soon a signal ends the wait.
+/// The interval at which a wait checks for signals.
 const SIGNAL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Verifies archives with the same options.
@@ -36,16 +38,23 @@ pub(crate) struct AuditRun {
     results: Option<Arc<Results>>,
 }
 
-/// What became of an archive.
-pub(crate) enum Reading {
-    /// It was verified now.
+/// The result of trying to verify one archive.
+pub(crate) enum AuditAttempt {
+    /// This run has verified the archive.
     Verified(ArchiveRecord),
-    /// The report is an earlier one.
+    /// An earlier run has stored a result that is still valid.
     Known(ArchiveRecord),
-    /// Another run is verifying it.
+    /// Another run is verifying the archive.
     Elsewhere,
-    /// It has to be verified when nothing else is: that ended a process so many times.
+    /// Verifying the archive has killed a process this many times, so it must be verified later and alone.
     Later(u32),
+}
+
+/// Whether other archives may be verified at the same time.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Isolation {
+    WithOthers,
+    Alone,
 }
 
 impl AuditRun {
@@ -57,32 +66,38 @@ impl AuditRun {
         results: Option<&Arc<Results>>,
     ) -> Result<Arc<Self>, CliError> {
         let secrets = SharedSecrets::new(Secrets::gather(&typed.keys, from_stdin)?);
-        let (archives, records, inside) = (Vec::new(), GivenRecords::default(), options::inside(typed));
+        let archives = Vec::new();
+        let records = GivenRecords::default();
+        let inside = options::inside(typed);
         let checksums = results.map(|results| results.checksums()).unwrap_or_default();
         let batch = Batch { archives, records, checksums, exclusions, inside, options, secrets };
         Ok(Arc::new(Self { batch, results: results.cloned() }))
     }
 
-    /// Verifies `archives`, and calls `receive` with the index of each. A signal ends it early.
+    /// Verifies `archives`, and calls `receive` with the index and result of each. A signal stops the work early.
     pub(crate) fn verify(
         self: &Arc<Self>,
         archives: &[ArchivePath],
         typed: &RunArgs,
         signals: Option<&Signals>,
-        mut receive: impl FnMut(usize, Reading),
+        mut receive: impl FnMut(usize, AuditAttempt),
     ) {
         let mut later = Vec::new();
-        self.read_all(archives.to_vec(), false, typed, signals, |index, reading| match reading {
-            Reading::Later(attempts) => later.push((attempts, index)),
+        self.read_all(archives.to_vec(), Isolation::WithOthers, typed, signals, |index, reading| match reading {
+            AuditAttempt::Later(attempts) => later.push((attempts, index)),
             reading => receive(index, reading),
         });
-        // What ends the process must not take other archives with it again.
+        // An archive that has killed a process is verified alone, so that it cannot interrupt other archives again.
         later.sort_unstable();
         for (_, index) in later {
             let archive = archives.get(index).cloned();
-            self.read_all(archive.into_iter().collect(), true, typed, signals, |_, reading| receive(index, reading));
+            self.read_all(archive.into_iter().collect(), Isolation::Alone, typed, signals, |_, reading| {
+                receive(index, reading)
+            });
         }
-        if let Some(results) = self.results.as_ref().filter(|_| is_stopped(signals)) {
+        if let Some(results) = &self.results
+            && is_stopped(signals)
+        {
             results.release();
         }
     }
@@ -90,17 +105,17 @@ impl AuditRun {
     fn read_all(
         self: &Arc<Self>,
         archives: Vec<ArchivePath>,
-        is_alone: bool,
+        isolation: Isolation,
         typed: &RunArgs,
         signals: Option<&Signals>,
-        mut receive: impl FnMut(usize, Reading),
+        mut receive: impl FnMut(usize, AuditAttempt),
     ) {
         if is_stopped(signals) {
             return;
         }
         let run = Arc::clone(self);
         let read = move |archive: &ArchivePath, threads: usize, progress: &Arc<Progress>| {
-            run.read(archive, is_alone, threads, progress)
+            run.read(archive, isolation, threads, progress)
         };
         let mut next = 0;
         for_each_archive(archives, self.batch.options.read.threads, typed, signals, read, |_, reading| {
@@ -111,26 +126,35 @@ impl AuditRun {
         });
     }
 
-    fn read(&self, archive: &ArchivePath, is_alone: bool, threads: usize, progress: &Arc<Progress>) -> Reading {
-        match self.results.as_ref().map_or(Start::Now, |results| results.start(archive, is_alone)) {
-            Start::Known(report) => return Reading::Known(*report),
-            Start::Elsewhere => return Reading::Elsewhere,
-            Start::Later(attempts) => return Reading::Later(attempts),
+    fn read(
+        &self,
+        archive: &ArchivePath,
+        isolation: Isolation,
+        threads: usize,
+        progress: &Arc<Progress>,
+    ) -> AuditAttempt {
+        let start = match &self.results {
+            Some(results) => results.start(archive, isolation == Isolation::Alone),
+            None => Start::Now,
+        };
+        match start {
+            Start::Known(report) => return AuditAttempt::Known(*report),
+            Start::Elsewhere => return AuditAttempt::Elsewhere,
+            Start::Later(attempts) => return AuditAttempt::Later(attempts),
             Start::Now => {}
         }
+
         let verified = self.batch.verify_one(archive, threads, progress);
         let report = match verified.outcomes.map(|mut outcomes| outcomes.pop()) {
             Ok(Some(outcome)) => ArchiveReport::Outcome(Box::new(outcome)),
-            outcome => ArchiveReport::Unreadable {
-                source: archive.name(),
-                message: outcome.err().map_or_else(|| "nothing was read".to_owned(), |error| error.to_string()),
-            },
+            Ok(None) => ArchiveReport::Unreadable { source: archive.name(), message: "nothing was read".to_owned() },
+            Err(error) => ArchiveReport::Unreadable { source: archive.name(), message: error.to_string() },
         };
         let report = archive_record(&report, Some(verified.time));
         if let Some(results) = &self.results {
             results.store(archive, &report);
         }
-        Reading::Verified(report)
+        AuditAttempt::Verified(report)
     }
 
     /// Warns if a result could not be stored.
@@ -145,7 +169,8 @@ fn is_stopped(signals: Option<&Signals>) -> bool {
     signals.is_some_and(|signals| signals.received().is_some())
 }
 
-/// `audit --merge --wait`: returns when each archive has a result, after `limit`, or when a signal comes.
+/// Implements `audit --merge --wait`. Returns when every archive has a result, when `limit` has passed, or when a
+/// signal arrives.
 pub(crate) fn wait(
     mut found: FoundArchives,
     paths: &[ArchivePath],
@@ -156,18 +181,20 @@ pub(crate) fn wait(
     let (started, mut complete) = (Instant::now(), BTreeSet::new());
     loop {
         found = found.at(paths);
-        let is_left = |path: &ArchivePath| !is_json(path) && !complete.contains(path);
-        let left: Vec<_> = std::mem::take(&mut found.paths).into_iter().filter(is_left).collect();
+        let is_pending = |path: &ArchivePath| !is_json(path) && !complete.contains(path);
+        let pending: Vec<_> = std::mem::take(&mut found.paths).into_iter().filter(is_pending).collect();
         let are_missing: Vec<bool> =
-            results.reports(&left).map(|report| report.unverified == Some(Unverified::Missing)).collect();
+            results.reports(&pending).map(|report| report.unverified == Some(Unverified::Missing)).collect();
         if !are_missing.contains(&true) {
             return found;
         }
-        let with_result = left.into_iter().zip(are_missing).filter(|(_, is_missing)| !is_missing);
+        let with_result = pending.into_iter().zip(are_missing).filter(|(_, is_missing)| !is_missing);
         complete.extend(with_result.map(|(path, _)| path));
+
         let (shortest, longest) = WAIT_INTERVALS;
-        let (looked, interval) = (Instant::now(), (started.elapsed() / 10).clamp(shortest, longest));
-        while looked.elapsed() < interval {
+        let last_poll = Instant::now();
+        let interval = (started.elapsed() / 10).clamp(shortest, longest);
+        while last_poll.elapsed() < interval {
             if started.elapsed() >= limit || signals.received().is_some() {
                 return found;
             }
@@ -176,8 +203,9 @@ pub(crate) fn wait(
     }
 }
 
-/// `audit --partition`: verifies the archives that other runs do not, and only stores the results.
-pub(crate) fn share(
+/// Implements `audit --partition`. Verifies the archives that no other run has taken, and stores the results without
+/// giving a verdict.
+pub(crate) fn run_partition(
     args: &Audit,
     partition: Partition,
     options: VerifyOptions,
@@ -189,9 +217,11 @@ pub(crate) fn share(
     let signals = Signals::register_for_reading()?;
     let mut found = search::prepare(&args.search, &args.paths, &options.rules)?;
     let run = AuditRun::new(&args.reading, false, options, Arc::clone(found.exclusions()), Some(results))?;
+
     let (mut seen, mut summary) = (BTreeSet::new(), Summary::default());
     loop {
-        // Backups may end while others are verified, and runs that started at another time may have missed them.
+        // The search is repeated until it finds nothing new. Backups may finish in the meantime, and runs that started
+        // at another time may have missed them.
         results.refresh();
         found = found.at(&args.paths);
         let paths = std::mem::take(&mut found.paths).into_iter();
@@ -201,7 +231,7 @@ pub(crate) fn share(
             break;
         }
         run.verify(&partition.order(new), &args.reading.effort, Some(&signals), |_, reading| {
-            let Reading::Verified(report) = reading else { return };
+            let AuditAttempt::Verified(report) = reading else { return };
             if report.verdict == Overall::Error {
                 let reason = report.error.as_deref().unwrap_or_default();
                 CliError::InputOutput(format!("{}: {reason}", report.source)).print();
@@ -215,6 +245,7 @@ pub(crate) fn share(
             return Err(CliError::InputOutput(format!("failed to store a result: {error}")));
         }
     }
+
     search::report_excluded(&found, &args.reading.effort);
     search::warn_if_empty(&found);
     let errors: Vec<CliError> = found.errors.iter().map(|(path, error)| unreadable(path, error)).collect();
@@ -224,28 +255,33 @@ pub(crate) fn share(
         return Err(CliError::InputOutput(message.to_owned()));
     }
     if !args.reading.effort.quiet {
-        let mut out = output::standard();
-        let counts = summary.verdicts().map(|(verdict, count, _)| match verdict {
-            Overall::Pass => format!("{count} passed"),
-            Overall::Fail => format!("{count} failed"),
-            Overall::Inconclusive => format!("{count} inconclusive"),
-            Overall::Error => format!("{count} unreadable"),
-        });
-        let counts: Vec<String> = counts.collect();
-        let mut line = format!("{} verified", summary.archives());
-        if !counts.is_empty() {
-            line = format!("{line}: {}", counts.join(", "));
-        }
-        let skipped = seen.len().saturating_sub(summary.archives());
-        if skipped > 0 {
-            line.push_str(&format!("; {skipped} skipped (result exists, or another run verifies it)"));
-        }
-        writeln!(out, "{line}; no verdict yet, run --merge")
-            .and_then(|()| out.flush())
-            .map_err(|error| CliError::output(&error))?;
+        write_partition_summary(&summary, seen.len()).map_err(|error| CliError::output(&error))?;
     }
-    let is_complete = args.in_job || errors.is_empty() && summary.count(Overall::Error) == 0;
+    let is_complete = args.in_job || (errors.is_empty() && summary.count(Overall::Error) == 0);
     Ok(if is_complete { Exit::Pass } else { Exit::InputOutput })
+}
+
+/// Prints how many of the `found` archives this run has verified, and with which results.
+fn write_partition_summary(summary: &Summary, found: usize) -> std::io::Result<()> {
+    let counts = summary.verdicts().map(|(verdict, count, _)| match verdict {
+        Overall::Pass => format!("{count} passed"),
+        Overall::Fail => format!("{count} failed"),
+        Overall::Inconclusive => format!("{count} inconclusive"),
+        Overall::Error => format!("{count} unreadable"),
+    });
+    let counts: Vec<String> = counts.collect();
+    let mut line = format!("{} verified", summary.archives());
+    if !counts.is_empty() {
+        line = format!("{line}: {}", counts.join(", "));
+    }
+    let skipped = found.saturating_sub(summary.archives());
+    if skipped > 0 {
+        line.push_str(&format!("; {skipped} skipped (result exists, or another run verifies it)"));
+    }
+
+    let mut out = output::standard();
+    writeln!(out, "{line}; no verdict yet, run --merge")?;
+    out.flush()
 }
 
 pub(crate) fn is_json(path: &ArchivePath) -> bool {

@@ -1,4 +1,5 @@
-//! Verifies or searches several archives: small ones at the same time, and larger ones one after another.
+//! Verifies or searches several archives. Small archives are read in parallel, and large ones one after another with
+//! all threads.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -21,31 +22,32 @@ use veritar_verify::Exclusions;
 /// Archives up to this size are verified on one thread each.
 const SMALL_ARCHIVE_BYTES: u64 = 16 << 20;
 
-/// Archives in stores that are read at the same time, for each thread: most of the time, they wait for an answer.
+/// The number of workers per thread for archives in object stores, which spend most of their time waiting for the
+/// network.
 const REMOTE_ARCHIVES: usize = 4;
 
-/// Results that wait for that of an earlier archive, for each thread. They take memory.
+/// The number of finished results per thread that may wait for an earlier archive. This bounds the memory use.
 const WAITING_RESULTS: usize = 8;
 
-/// How soon a signal takes effect.
+/// The interval at which signals are checked.
 const SIGNAL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Archives to verify with the same options.
 pub(crate) struct Batch {
     pub(crate) archives: Vec<ArchivePath>,
-    /// What the archives are compared with, besides the records beside them.
+    /// The expected digests from the command line, which apply in addition to the sidecar files.
     pub(crate) records: GivenRecords,
-    /// The lists of checksums in the folders of the archives.
+    /// The lists of checksums in the directories of the archives.
     pub(crate) checksums: Arc<FolderChecksums>,
-    /// The files to leave out of directories that are one backup.
+    /// The files to leave out when a whole directory is verified as one backup.
     pub(crate) exclusions: Arc<Exclusions>,
-    /// The members of members that `--inside` names.
+    /// The path to a nested archive, as `--inside` names it.
     pub(crate) inside: Vec<Vec<u8>>,
     pub(crate) options: VerifyOptions,
     pub(crate) secrets: SharedSecrets,
 }
 
-/// What is known about one archive.
+/// The result of verifying one archive file.
 pub(crate) struct Verified {
     pub(crate) outcomes: Result<Vec<Outcome>, Error>,
     /// How long the verification took.
@@ -53,7 +55,8 @@ pub(crate) struct Verified {
 }
 
 impl Batch {
-    /// Verifies the archives, and passes each result to `receive`, in the order of the archives, until one returns `Break` or a signal comes.
+    /// Verifies the archives, and passes each result to `receive` in the order of the archives. Stops when `receive`
+    /// returns `Break` or a signal arrives.
     pub(crate) fn verify(
         mut self,
         typed: &RunArgs,
@@ -78,14 +81,18 @@ impl Batch {
     }
 
     fn read(&self, path: &ArchivePath, options: &VerifyOptions) -> Result<Vec<Outcome>, Error> {
-        let archive =
-            Archive::of(path).sharing(&self.checksums).excluding(&self.exclusions).compared_with(self.records.of(path));
+        let archive = Archive::of(path)
+            .sharing(&self.checksums)
+            .excluding(&self.exclusions)
+            .compared_with(self.records.for_archive(path));
         verify_inside(archive, &self.inside, options, &mut &self.secrets)
     }
 }
 
-/// Calls `work` for each archive with a number of threads: for small ones at the same time, for larger ones one after another. Passes each result
-/// to `receive`, in the order of the archives, until one returns `Break` or a signal comes.
+/// Calls `work` for each archive, with the number of threads that it may use. Small archives run in parallel with one
+/// thread each, and large ones run alone.
+///
+/// The results go to `receive` in the order of the archives, until it returns `Break` or a signal arrives.
 pub(crate) fn for_each_archive<T: Send + 'static>(
     archives: Vec<ArchivePath>,
     threads: usize,
@@ -102,25 +109,28 @@ pub(crate) fn for_each_archive<T: Send + 'static>(
     let workers = if is_remote { threads.saturating_mul(REMOTE_ARCHIVES) } else { threads };
     let progress = Arc::new(BatchProgress::new(archives.iter().map(ArchivePath::bytes)));
     let _bar = Bar::start(typed.shows_progress(), &name, &progress);
-    let (count, archives) = (archives.len(), Arc::new(archives));
-    let worker = Arc::clone(&archives);
-    // Small archives share this lock; a larger one takes it alone, because it uses all threads.
+    let count = archives.len();
+    let archives = Arc::new(archives);
+    let worker_archives = Arc::clone(&archives);
+
+    // Small archives share this lock. A large one takes it exclusively, because it uses all threads.
     let processors = RwLock::new(());
     let work = move |index: usize| {
-        let path = worker.get(index)?;
+        let path = worker_archives.get(index)?;
         let bytes = path.bytes();
-        let one = progress.start(bytes);
+        let archive_progress = progress.start(bytes);
         let result = if count > 1 && bytes.is_some_and(|bytes| bytes <= SMALL_ARCHIVE_BYTES) {
             let _shared = processors.read();
-            work(path, 1, &one)
+            work(path, 1, &archive_progress)
         } else {
-            // A pipe can wait for ever, and must not hold up the archives before it.
+            // A pipe does not take the lock, because it can block forever and would hold up the archives before it.
             let _alone = (path.can_be_read_again() || path.is_folder()).then(|| processors.write());
-            work(path, threads, &one)
+            work(path, threads, &archive_progress)
         };
-        progress.end(&one);
+        progress.end(&archive_progress);
         Some(result)
     };
+
     let mut receive = |index: usize, result: Option<T>| match (archives.get(index), result) {
         (Some(path), Some(result)) => receive(path, result),
         _ => ControlFlow::Continue(()),
@@ -133,8 +143,11 @@ pub(crate) fn for_each_archive<T: Send + 'static>(
     for_each_in_order(count, workers, work, receive, is_stopped);
 }
 
-/// Calls `work` for each index below `count` on up to `threads` threads, and `receive` with each result, in order, until it returns `Break`.
-/// When `is_stopped`, only results that are there already are received. The threads are then left to themselves: reading can take hours.
+/// Calls `work` for each index below `count` on up to `threads` threads, and passes the results to `receive` in order
+/// until it returns `Break`.
+///
+/// Once `is_stopped` returns true, only the finished results are passed on. The threads are not joined then, because
+/// reading an archive can take hours.
 ///
 /// # Panics
 /// `work` panicked.
@@ -146,15 +159,16 @@ fn for_each_in_order<T: Send + 'static>(
     is_stopped: impl Fn() -> bool,
 ) {
     let threads = threads.clamp(1, count.max(1));
-    // Each archive occupies a place from its start until its result is received, so that a slow one holds up the others.
-    let (occupy, release) = sync_channel(threads * WAITING_RESULTS);
+    // This channel acts as a semaphore. Each item holds a slot from its start until its result is received, so the
+    // workers cannot run far ahead of a slow item.
+    let (take_slot, free_slot) = sync_channel(threads * WAITING_RESULTS);
     let (sender, results) = channel();
     let next = Arc::new(AtomicUsize::new(0));
     let work = Arc::new(work);
     let workers = (0..threads).map(|_| {
-        let (next, work, sender, occupy) = (Arc::clone(&next), Arc::clone(&work), sender.clone(), occupy.clone());
+        let (next, work, sender, take_slot) = (Arc::clone(&next), Arc::clone(&work), sender.clone(), take_slot.clone());
         std::thread::spawn(move || {
-            while occupy.send(()).is_ok() {
+            while take_slot.send(()).is_ok() {
                 let index = next.fetch_add(1, Ordering::Relaxed);
                 if index >= count || sender.send((index, work(index))).is_err() {
                     return;
@@ -163,25 +177,26 @@ fn for_each_in_order<T: Send + 'static>(
         })
     });
     let workers: Vec<JoinHandle<()>> = workers.collect();
-    drop((sender, occupy));
-    let (mut early, mut expected) = (BTreeMap::new(), 0);
+    drop((sender, take_slot));
+
+    let (mut out_of_order, mut expected) = (BTreeMap::new(), 0);
     loop {
         match results.recv_timeout(SIGNAL_INTERVAL) {
-            Ok((index, result)) => drop(early.insert(index, result)),
+            Ok((index, result)) => drop(out_of_order.insert(index, result)),
             Err(RecvTimeoutError::Timeout) => {}
-            // All threads have ended, also if one panicked.
+            // All threads have ended, either normally or by a panic.
             Err(RecvTimeoutError::Disconnected) => break,
         }
-        while let Some(result) = early.remove(&expected) {
+        while let Some(result) = out_of_order.remove(&expected) {
             if receive(expected, result).is_break() {
                 return;
             }
             expected += 1;
-            let _ = release.recv();
+            let _ = free_slot.recv();
         }
         if is_stopped() {
-            early.extend(results.try_iter());
-            let _ = early.into_iter().try_for_each(|(index, result)| receive(index, result));
+            out_of_order.extend(results.try_iter());
+            let _ = out_of_order.into_iter().try_for_each(|(index, result)| receive(index, result));
             return;
         }
     }
@@ -237,7 +252,7 @@ mod tests {
     #[test]
     fn what_is_known_is_received_when_a_signal_comes() {
         let mut received = Vec::new();
-        // The first never ends.
+        // The first item does not end during the test.
         let work = |item: usize| std::thread::sleep(Duration::from_secs(if item == 0 { 3600 } else { 0 }));
         let started = Instant::now();
         let receive = |item, ()| {

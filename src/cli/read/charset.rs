@@ -1,4 +1,4 @@
-//! `--charset`: the character set of names, as it is named or guessed.
+//! Implements `--charset`, which names the character set of member names or has veritar guess it.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ impl CharsetArgs {
         self.charset.is_some()
     }
 
-    /// Fails if there is to be a guess, and the input can be read only once.
+    /// Fails for `--charset auto` if the input can be read only once.
     pub(crate) fn check(self, can_be_read_again: bool) -> Result<(), CliError> {
         if matches!(self.charset, Some(CharsetChoice::Guess)) && !can_be_read_again {
             let message = "--charset auto reads the archive twice; save it to a file, or name the character set";
@@ -26,7 +26,7 @@ impl CharsetArgs {
         Ok(())
     }
 
-    /// The character set for one archive. For a guess, that is read here.
+    /// Returns the character set for one archive. To guess it, this reads the start of the archive.
     pub(crate) fn resolve(
         self,
         open: impl FnOnce() -> Archive,
@@ -34,9 +34,12 @@ impl CharsetArgs {
         options: &ReadOptions,
         secrets: &mut dyn SecretProvider,
     ) -> Result<Option<Charset>, CliError> {
-        let Some(CharsetChoice::Guess) = self.charset else {
-            return Ok(if let Some(CharsetChoice::Named(charset)) = self.charset { Some(charset) } else { None });
-        };
+        match self.charset {
+            None => return Ok(None),
+            Some(CharsetChoice::Named(charset)) => return Ok(Some(charset)),
+            Some(CharsetChoice::Guess) => {}
+        }
+
         let mut guesser = CharsetGuesser::default();
         read_ahead(open(), inside, options, secrets, |entry| {
             add_names(&mut guesser, entry);
@@ -47,10 +50,12 @@ impl CharsetArgs {
 }
 
 pub(crate) fn add_names(guesser: &mut CharsetGuesser, entry: &Entry<'_>) {
-    [entry.path, entry.link, entry.uname, entry.gname].into_iter().for_each(|name| guesser.add(name));
+    for name in [entry.path, entry.link, entry.uname, entry.gname] {
+        guesser.add(name);
+    }
 }
 
-/// Says on standard error that the character set of an archive is a guess, if it is one.
+/// Prints a note if the character set of an archive was guessed.
 pub(crate) fn report_guess(charset: Option<Charset>, archive: &str) {
     if let Some(charset) = charset.filter(|charset| charset.is_guessed) {
         let (archive, name) = (escaped(archive.as_bytes()), charset.name());
@@ -60,7 +65,8 @@ pub(crate) fn report_guess(charset: Option<Charset>, archive: &str) {
     }
 }
 
-/// Reads the members until `is_done`, before the archive is read in earnest. Damage is reported then.
+/// Makes a preliminary pass over the members until `is_done` returns true. Damage is ignored, because the main pass
+/// reports it.
 pub(crate) fn read_ahead(
     archive: Archive,
     inside: &[Vec<u8>],

@@ -1,6 +1,8 @@
-//! Reads an archive for commands that show it without judging it by rules: `list`, `cat` and `rules init`.
+//! Reads an archive without applying rules, for commands that only show its content, such as `list`, `cat` and `rules
+//! init`.
 //!
-//! Findings about each archive go to standard error, outermost first.
+//! With `--inside`, the archive of interest is nested in one or more outer archives. The findings about each of them go
+//! to standard error, outermost first.
 
 use veritar_archive::Sink;
 use veritar_core::code::{OnError, Severity};
@@ -16,18 +18,25 @@ use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 
-/// An archive that was read, and those around it.
-pub(crate) struct Inspected<T> {
-    /// The exit code of the archives around it.
-    pub(crate) outer_exit: Exit,
-    /// `None` if it could not be reached or an archive around it cannot be trusted.
-    pub(crate) archive: Option<Settled<T>>,
-    /// Whether messages begin with the name of the archive.
-    has_name: bool,
+/// Whether a command reads one archive or several. With several, each message begins with the name of its archive.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ArchiveCount {
+    One,
+    Several,
 }
 
-/// An archive that was read, and those around it, before anything about them is printed.
-pub(crate) struct Reading<T> {
+/// An archive that has been read, after the findings about its outer archives were reported.
+pub(crate) struct Inspected<T> {
+    /// The exit code for the outer archives.
+    pub(crate) outer_exit: Exit,
+    /// The innermost archive, or `None` if it could not be reached or an outer archive cannot be trusted.
+    pub(crate) archive: Option<Settled<T>>,
+    /// The number of archives that messages can be about, including the outer ones.
+    count: ArchiveCount,
+}
+
+/// An archive that has been read, before anything about it or its outer archives is reported.
+pub(crate) struct Unreported<T> {
     outer: Vec<OuterArchive>,
     innermost: Option<Result<Settled<T>, CliError>>,
 }
@@ -43,20 +52,18 @@ pub(crate) fn inspect<S: Sink, T>(
     finish: impl FnOnce(S) -> Result<T, CliError>,
 ) -> Result<Inspected<T>, CliError> {
     let _bar = Bar::start(typed.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress));
-    read(archive, &options::inside(typed), options, secrets, new_sink, finish)?.report(false)
+    read(archive, &options::inside(typed), options, secrets, new_sink, finish)?.report(ArchiveCount::One)
 }
 
-/// The archive at `path`, to be compared with the signatures beside it if there are certificates.
+/// Opens the archive at `path`. If there are trusted certificates, its detached signatures are checked as well.
 pub(crate) fn with_signatures(path: &ArchivePath, options: &ReadOptions) -> Archive {
     let certificates = &options.trust.certificates;
-    Archive::of(path).compared_with(if certificates.is_empty() {
-        Vec::new()
-    } else {
-        detached_signatures(path, certificates)
-    })
+    let archive = Archive::of(path);
+    let signatures = if certificates.is_empty() { Vec::new() } else { detached_signatures(path, certificates) };
+    archive.compared_with(signatures)
 }
 
-/// The same as [`inspect`] for an opened archive, without any output.
+/// Like [`inspect`], but shows no progress bar and prints no findings.
 pub(crate) fn read<S: Sink, T>(
     archive: Archive,
     inside: &[Vec<u8>],
@@ -64,14 +71,14 @@ pub(crate) fn read<S: Sink, T>(
     secrets: &mut dyn SecretProvider,
     new_sink: impl FnOnce(&ArchiveReader) -> S,
     finish: impl FnOnce(S) -> Result<T, CliError>,
-) -> Result<Reading<T>, CliError> {
+) -> Result<Unreported<T>, CliError> {
     let (innermost, outer) = OuterArchives::open(archive, inside, options, false, secrets)?;
     let mut innermost = innermost.map(|archive| -> Result<_, CliError> {
         let reader = ArchiveReader::open(archive, options, secrets)?;
         let sink = new_sink(&reader);
         Ok(reader.walk(sink)?.try_map(finish)?.settle())
     });
-    // If the output is closed, nobody waits for the rest of the outer archives.
+    // If the output has been closed, there is no point in reading the rest of the outer archives.
     if let Some(Err(CliError::ClosedPipe)) = innermost {
         return Err(CliError::ClosedPipe);
     }
@@ -79,26 +86,28 @@ pub(crate) fn read<S: Sink, T>(
     if let Some(Ok(innermost)) = &mut innermost {
         share_protection(&mut outer, &mut innermost.outcome);
     }
-    Ok(Reading { outer, innermost })
+    Ok(Unreported { outer, innermost })
 }
 
-impl<T> Reading<T> {
-    /// Reports the findings about the outer archives. If the archive is one of `several`, its name is shown, and its content was not yet.
-    pub(crate) fn report(self, several: bool) -> Result<Inspected<T>, CliError> {
-        let has_name = several || !self.outer.is_empty();
+impl<T> Unreported<T> {
+    /// Reports the findings about the outer archives.
+    ///
+    /// A command that reads several archives has not shown any content yet, so it needs no warning about forged output.
+    pub(crate) fn report(self, command_reads: ArchiveCount) -> Result<Inspected<T>, CliError> {
+        let count = if self.outer.is_empty() { command_reads } else { ArchiveCount::Several };
         let mut outer_exit = Exit::Pass;
         for OuterArchive { result, .. } in self.outer {
             let (outcome, content) = result.into_parts();
-            if !several {
+            if command_reads == ArchiveCount::One {
                 warn_if_untrusted(&outcome);
             }
-            report(&outcome, true);
+            report(&outcome, ArchiveCount::Several);
             outer_exit = worse(outer_exit, exit(outcome.all_findings()));
             if !content.is_some_and(|content| content.is_member_read) {
-                return Ok(Inspected { outer_exit, archive: None, has_name });
+                return Ok(Inspected { outer_exit, archive: None, count });
             }
         }
-        Ok(Inspected { outer_exit, archive: self.innermost.transpose()?, has_name })
+        Ok(Inspected { outer_exit, archive: self.innermost.transpose()?, count })
     }
 }
 
@@ -111,11 +120,12 @@ impl<T> Inspected<T> {
         self.result()
     }
 
-    /// The same if nothing of the archive was shown yet.
+    /// Like [`Self::conclude`], for commands that have not shown any content and so need no warning about forged
+    /// output.
     pub(crate) fn result(self) -> (Exit, Option<T>) {
         let Some(archive) = self.archive else { return (self.outer_exit, None) };
         let (outcome, value) = archive.into_parts();
-        report(&outcome, self.has_name);
+        report(&outcome, self.count);
         (worse(self.outer_exit, exit(outcome.all_findings())), value)
     }
 }
@@ -128,8 +138,12 @@ pub(crate) fn warn_if_untrusted(outcome: &ReadOutcome) {
 }
 
 /// Reports errors and warnings on standard error, with the name of the archive if there are several.
-pub(crate) fn report(outcome: &ReadOutcome, with_name: bool) {
-    let name = if with_name { format!("{}: ", escaped(outcome.archive.as_bytes())) } else { String::new() };
+pub(crate) fn report(outcome: &ReadOutcome, count: ArchiveCount) {
+    let name = if count == ArchiveCount::Several {
+        format!("{}: ", escaped(outcome.archive.as_bytes()))
+    } else {
+        String::new()
+    };
     report_findings(outcome.all_findings(), &name);
 }
 
@@ -148,18 +162,21 @@ pub(crate) fn report_findings<'a>(findings: impl Iterator<Item = &'a Finding>, p
     }
 }
 
-/// The exit code for these findings.
+/// Returns the exit code for these findings.
 pub(crate) fn exit<'a>(findings: impl Iterator<Item = &'a Finding>) -> Exit {
-    findings.filter(|finding| finding.severity == Severity::Error).fold(Exit::Pass, |exit, finding| {
-        match (finding.code.on_error, exit) {
-            (OnError::Fail, _) | (_, Exit::Fail) => Exit::Fail,
-            (OnError::Inconclusive, _) => Exit::Inconclusive,
-        }
-    })
+    let mut exit = Exit::Pass;
+    for finding in findings.filter(|finding| finding.severity == Severity::Error) {
+        let finding_exit = match finding.code.on_error {
+            OnError::Fail => Exit::Fail,
+            OnError::Inconclusive => Exit::Inconclusive,
+        };
+        exit = worse(exit, finding_exit);
+    }
+    exit
 }
 
-/// The exit code that takes precedence.
-pub(crate) fn worse(one: Exit, other: Exit) -> Exit {
+/// Returns the exit code that takes precedence.
+pub(crate) fn worse(first: Exit, second: Exit) -> Exit {
     let rank = |exit: Exit| match exit {
         Exit::Pass => 0,
         Exit::Inconclusive => 1,
@@ -168,5 +185,5 @@ pub(crate) fn worse(one: Exit, other: Exit) -> Exit {
         Exit::Fail => 4,
         Exit::Signal(_) => 5,
     };
-    if rank(other) > rank(one) { other } else { one }
+    if rank(second) > rank(first) { second } else { first }
 }

@@ -24,7 +24,7 @@ pub(crate) fn prepare(
     Ok(FoundArchives::new(exclusions, own_rules))
 }
 
-/// Says how much `--exclude` left out, so that the user does not assume that it was checked.
+/// Reports how many files `--exclude` left out, so that the user does not assume that they were checked.
 pub(crate) fn report_excluded(found: &FoundArchives, typed: &RunArgs) {
     for pattern in found.unused_patterns() {
         let pattern = escaped(pattern.as_bytes());
@@ -40,8 +40,8 @@ pub(crate) fn report_excluded(found: &FoundArchives, typed: &RunArgs) {
 
 /// Warns about named directories without archives, because their disk may not be mounted.
 pub(crate) fn warn_if_empty(found: &FoundArchives) {
-    for folder in &found.empty_folders {
-        output::print_warning(&format!("{folder}: {}", empty_folder(&folder.name())));
+    for directory in &found.empty_folders {
+        output::print_warning(&format!("{directory}: {}", empty_folder(&directory.name())));
     }
 }
 

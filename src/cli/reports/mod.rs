@@ -23,7 +23,7 @@ use super::terminal::output;
 use super::terminal::shown_bar::without_bar;
 use report_file::ReportFile;
 
-/// Names the file with the summary of a step in a GitHub workflow.
+/// The environment variable that names the summary file of a step in a GitHub workflow.
 const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 
 /// The reports of one run. All options are checked before an archive is opened.
@@ -51,7 +51,7 @@ impl<'a> Reports<'a> {
         Ok(Self { step_summary, ..reports })
     }
 
-    /// Whether a report has this format.
+    /// Whether standard output or any report file has this format.
     pub(crate) fn has(&self, format: VerdictFormat) -> bool {
         self.format == format || self.files.iter().any(|file| file.format == format)
     }
@@ -78,13 +78,13 @@ impl<'a> Reports<'a> {
         self.errors.extend(written.err().map(|error| CliError::output(&error)));
     }
 
-    /// Whether nobody reads the reports any more.
+    /// Whether standard output was the only report and its reader has closed it.
     pub(crate) fn is_abandoned(&self) -> bool {
         self.files.is_empty() && matches!(self.errors[..], [CliError::ClosedPipe])
     }
 
-    /// Writes every report with `write`, except to standard output if that `is_printed` already. Prints the `errors` of the run and those of
-    /// writing, and returns the exit code for `verdict`.
+    /// Calls `write` for every report, and skips standard output if `is_printed` is set. Then prints the `errors` of
+    /// the run and any errors from writing, and returns the exit code.
     pub(crate) fn finish(
         mut self,
         verdict: Exit,
@@ -93,6 +93,7 @@ impl<'a> Reports<'a> {
         mut write: impl FnMut(&mut dyn TextWriter, VerdictFormat, Option<&SigningKey>) -> io::Result<()>,
     ) -> Exit {
         let (format, key) = (self.format, self.key.take());
+
         if !is_printed {
             self.print(|out| write(out, format, key.as_ref()));
         }
@@ -110,6 +111,7 @@ impl<'a> Reports<'a> {
             });
             self.errors.extend(written.err());
         }
+
         if let Some(path) = &self.step_summary {
             let file = OpenOptions::new().create(true).append(true).open(path);
             let written = file.and_then(|file| {
@@ -123,12 +125,16 @@ impl<'a> Reports<'a> {
                 ))
             }));
         }
-        let errors = errors.into_iter().chain(self.errors);
-        // A report that cannot be written does not change a failed verdict, but a pass that was not reported is none.
-        errors.inspect(CliError::print).fold(verdict, |exit, _| match exit {
-            Exit::Fail | Exit::Signal(_) => exit,
-            _ => Exit::InputOutput,
-        })
+
+        let mut exit = verdict;
+        for error in errors.into_iter().chain(self.errors) {
+            error.print();
+            // An error does not hide a failed verdict, but it must not end in a pass.
+            if !matches!(exit, Exit::Fail | Exit::Signal(_)) {
+                exit = Exit::InputOutput;
+            }
+        }
+        exit
     }
 }
 
@@ -139,7 +145,7 @@ fn flushed(mut out: impl TextWriter, write: impl FnOnce(&mut dyn TextWriter) -> 
 /// Writes archives in one format.
 type PipelineWriter = fn(&mut dyn Write, ReportedArchives<'_>, &VerificationRun<'_>) -> io::Result<()>;
 
-/// The writer of a format for pipelines.
+/// Returns the writer for a format that CI pipelines or monitoring systems read, or `None` for other formats.
 pub(crate) fn pipeline_writer(format: VerdictFormat) -> Option<PipelineWriter> {
     match format {
         VerdictFormat::Junit => Some(write_junit),
@@ -155,8 +161,8 @@ pub(crate) fn pipeline_writer(format: VerdictFormat) -> Option<PipelineWriter> {
     }
 }
 
-/// The current folder. Archives are named relative to it.
-pub(crate) fn current_folder() -> PathBuf {
+/// Returns the current directory, relative to which reports name the archives.
+pub(crate) fn current_directory() -> PathBuf {
     std::env::current_dir().unwrap_or_default()
 }
 
@@ -174,7 +180,7 @@ pub(crate) fn write_evidence(
     out.write_all(b"\n")
 }
 
-/// The key for signed statements.
+/// Reads the private key for signed statements.
 fn signing_key(path: &Path) -> Result<SigningKey, CliError> {
     SigningKey::from_pem(&whole_secret("signing key", path)?).ok_or_else(|| {
         CliError::Usage(format!(

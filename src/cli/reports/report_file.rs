@@ -19,7 +19,8 @@ use crate::cli::args::inputs::{Inputs, metadata_of};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 
-/// Paths of open descriptors. Opening one again would truncate its file.
+/// The prefixes of paths that refer to open file descriptors. Reports are appended to these, because truncating would
+/// destroy earlier output.
 const DESCRIPTORS: [&str; 4] = ["/dev/stdout", "/dev/stderr", "/dev/fd/", "/proc/self/fd/"];
 
 /// A file that a report is written to.
@@ -29,11 +30,11 @@ pub(crate) struct ReportFile<'a, F> {
     inputs: &'a Inputs,
 }
 
-/// The current file at the path of a report.
-enum Target {
+/// The kind of file that currently exists at the path of a report.
+enum Destination {
     /// A pipe, a device or an open descriptor: the report is appended.
     Stream,
-    /// No file yet.
+    /// No file exists yet.
     New,
     /// An earlier report or an empty file, with links resolved.
     Earlier { path: PathBuf, metadata: Metadata },
@@ -54,20 +55,20 @@ impl<'a, F: ValueEnum> ReportFile<'a, F> {
         Ok(report)
     }
 
-    /// The name of the file, without its extension.
+    /// Returns the name of the file, without its extension.
     pub(crate) fn name(&self) -> String {
         self.path.file_stem().unwrap_or_default().to_string_lossy().into_owned()
     }
 
-    /// Whether another user reads the file: the collector of the node exporter.
-    fn is_for_others(&self) -> bool {
+    /// Whether another user must read the file, as the textfile collector of the node exporter does.
+    fn is_read_by_other_users(&self) -> bool {
         self.format.to_possible_value().is_some_and(|format| format.get_name() == "prometheus")
     }
 
     /// Fails if two reports go to the same file.
     pub(crate) fn check_distinct(reports: &[Self]) -> Result<(), CliError> {
         let mut files = Vec::new();
-        for report in reports.iter().filter(|report| !matches!(report.target(), Ok(Target::Stream))) {
+        for report in reports.iter().filter(|report| !matches!(report.target(), Ok(Destination::Stream))) {
             let file = report.path.canonicalize().ok().or_else(|| resolved_path(&report.path));
             if file.is_some() && files.contains(&file) {
                 let path = escaped_path(&report.path);
@@ -86,47 +87,49 @@ impl<'a, F: ValueEnum> ReportFile<'a, F> {
         let mut out = BufWriter::with_capacity(64 << 10, &mut report);
         let written = write(&mut out).and_then(|()| out.flush());
         drop(out);
-        let mut written = written.and_then(|()| self.put(&mut report, target));
+        let mut written = written.and_then(|()| self.store(&mut report, target));
         if written.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AlreadyExists) {
             // Another run may have written its report at the same moment.
-            written = self.put(&mut report, self.target().map_err(CliError::InputOutput)?);
+            written = self.store(&mut report, self.target().map_err(CliError::InputOutput)?);
         }
         written.map_err(|error| {
             CliError::InputOutput(format!("failed to write report {}: {error}", escaped_path(&self.path)))
         })
     }
 
-    fn put(&self, report: &mut Spool, target: Target) -> io::Result<()> {
+    fn store(&self, report: &mut Spool, target: Destination) -> io::Result<()> {
         match target {
-            Target::Stream if self.path == Path::new("/dev/stdout") => report.copy_to(&mut output::raw()),
-            Target::Stream => report.copy_to(&mut OpenOptions::new().append(true).open(&self.path)?),
-            Target::New => {
-                // Whatever the umask is.
-                let permissions = self.is_for_others().then(|| Permissions::from_mode(0o644));
-                publish(report, &self.path, permissions, false)
+            Destination::Stream if self.path == Path::new("/dev/stdout") => report.copy_to(&mut output::raw()),
+            Destination::Stream => report.copy_to(&mut OpenOptions::new().append(true).open(&self.path)?),
+            Destination::New => {
+                // The mode is set explicitly, so that a strict umask cannot lock that user out.
+                let permissions = self.is_read_by_other_users().then(|| Permissions::from_mode(0o644));
+                publish(report, &self.path, permissions, OnExisting::Fail)
             }
-            Target::Earlier { path, metadata } => match publish(report, &path, Some(metadata.permissions()), true) {
-                // Overwriting would need the same room, and leave neither the earlier report nor the new one.
-                Err(error) if is_out_of_room(&error) => Err(error),
-                // The folder may not be writable, or the file itself be mounted, as into a container.
-                Err(_) => overwrite(report, &path, &metadata),
-                Ok(()) => Ok(()),
-            },
+            Destination::Earlier { path, metadata } => {
+                match publish(report, &path, Some(metadata.permissions()), OnExisting::Replace) {
+                    // Overwriting in place would also run out of space, and would destroy the earlier report.
+                    Err(error) if is_out_of_space(&error) => Err(error),
+                    // The directory may be read-only, or the file itself may be a mount point, as in a container.
+                    Err(_) => overwrite(report, &path, &metadata),
+                    Ok(()) => Ok(()),
+                }
+            }
         }
     }
 
-    /// What is at the path. An error if it must not be replaced.
-    fn target(&self) -> Result<Target, String> {
-        Target::find(&self.path, self.inputs).map_err(|reason| {
+    /// Inspects the file at the path. Fails if it must not be replaced.
+    fn target(&self) -> Result<Destination, String> {
+        Destination::find(&self.path, self.inputs).map_err(|reason| {
             format!("--report would replace {}, {reason}; choose another path", escaped_path(&self.path))
         })
     }
 }
 
-impl Target {
+impl Destination {
     /// Returns the target at `path`, or the reason why it must not be replaced.
     fn find(path: &Path, inputs: &Inputs) -> Result<Self, String> {
-        if inputs.is_record(path) {
+        if inputs.is_sidecar_file(path) {
             return Err("the name of a receipt, checksum file or signature of an archive".to_owned());
         }
         let Ok(metadata) = std::fs::metadata(path) else {
@@ -160,21 +163,36 @@ impl Target {
     }
 }
 
-fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
-    (one.dev(), one.ino()) == (other.dev(), other.ino())
+fn is_same_file(first: &Metadata, second: &Metadata) -> bool {
+    (first.dev(), first.ino()) == (second.dev(), second.ino())
 }
 
-/// Writes a file beside `path` and renames it. Only an earlier report is replaced.
-fn publish(report: &mut Spool, path: &Path, permissions: Option<Permissions>, has_earlier: bool) -> io::Result<()> {
-    // Each `RandomState` has its own random keys.
+/// Whether [`publish`] may replace a file at its destination.
+#[derive(PartialEq, Eq)]
+enum OnExisting {
+    Replace,
+    Fail,
+}
+
+/// Writes the report to a temporary file in the same directory, and moves it to `path` atomically.
+fn publish(
+    report: &mut Spool,
+    path: &Path,
+    permissions: Option<Permissions>,
+    on_existing: OnExisting,
+) -> io::Result<()> {
+    // Each `RandomState` has its own random keys, so the hash serves as a random file name.
     let partial = path.with_file_name(format!(".veritar-report-{:016x}", RandomState::new().hash_one(path)));
     let mut file = OpenOptions::new().write(true).create_new(true).open(&partial)?;
     let written = report.copy_to(&mut file).and_then(|()| {
-        permissions.map_or(Ok(()), |permissions| file.set_permissions(permissions))?;
-        if has_earlier {
+        if let Some(permissions) = permissions {
+            file.set_permissions(permissions)?;
+        }
+        if on_existing == OnExisting::Replace {
             return std::fs::rename(&partial, path);
         }
-        // Unlike a rename, a link fails if a file has appeared there. Some file systems have no links.
+        // Unlike a rename, a hard link fails if a file has appeared at the path. The rename is a fallback for file
+        // systems without hard links.
         match std::fs::hard_link(&partial, path) {
             Err(_) if path.symlink_metadata().is_err() => std::fs::rename(&partial, path),
             linked => linked,
@@ -185,7 +203,7 @@ fn publish(report: &mut Spool, path: &Path, permissions: Option<Permissions>, ha
     written
 }
 
-fn is_out_of_room(error: &io::Error) -> bool {
+fn is_out_of_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded | io::ErrorKind::FileTooLarge)
 }
 
@@ -206,8 +224,8 @@ mod tests {
 
     #[test]
     fn two_runs_can_write_the_same_report() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("report.json");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("report.json");
         let inputs = Inputs::default();
         let report = ReportFile { format: ReportFormat::Json, path: path.clone(), inputs: &inputs };
         let document =
@@ -218,7 +236,7 @@ mod tests {
         });
         assert!(written.is_ok(), "{written:?}");
         assert_eq!(std::fs::read_to_string(&path).unwrap(), document("pass"));
-        // Another file stays.
+        // A file that is not a report is left untouched.
         std::fs::remove_file(&path).unwrap();
         let written = report.write(|out| {
             std::fs::write(&path, "a backup")?;

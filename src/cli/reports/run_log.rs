@@ -1,5 +1,7 @@
-//! What one run of `verify` has found. Each outcome is written and dropped at once, however many there are: as text for people, and as
-//! a line of JSON, from which all other formats are written at the end.
+//! Collects the results of one run of `verify`.
+//!
+//! Each outcome is serialized and dropped at once, so that memory use does not grow with the number of archives. It is
+//! kept as text and as a line of JSON, from which all other formats are written at the end.
 //!
 //! ```text
 //!               ┌─► standard output, as text or JSON lines
@@ -18,30 +20,33 @@ use veritar_report::{
 use veritar_verify::document::{Overall, Report};
 
 use super::spool::Spool;
-use super::{Reports, current_folder, pipeline_writer, write_evidence};
+use super::{Reports, current_directory, pipeline_writer, write_evidence};
 use crate::cli::args::{RunArgs, VerdictFormat};
 use crate::cli::terminal::exit::Exit;
 use crate::cli::terminal::output;
 
+/// Prints each result as it arrives, and writes the summary and the reports at the end.
 pub(crate) struct RunLog<'a> {
     reports: Reports<'a>,
     verbose: bool,
     quiet: bool,
     started: Timestamp,
     summary: Summary,
-    /// The only archive on the command line, and those around it. Its report is longer than those of many.
+    /// If the command line names only one archive, this holds its report and those of its outer archives. They are
+    /// shown in more detail than the reports of a batch.
     single: Option<Vec<ArchiveReport>>,
-    record: Record,
-    /// Files in the folders that nothing shows to be backups.
+    spooled: SpooledResults,
+    /// The files in the searched directories that were not recognised as backups.
     unchecked: Vec<String>,
 }
 
-/// What the reports are written from at the end. An error of keeping it is reported then.
-struct Record {
-    /// Whether there are reports at the end.
+/// The serialized results from which the reports are written at the end.
+struct SpooledResults {
+    /// Whether any report is written at the end. If not, nothing is stored.
     is_needed: bool,
     text: Spool,
     archives: Spool,
+    /// The first error from storing a result, which is reported when the reports are written.
     error: Option<io::Error>,
 }
 
@@ -55,19 +60,20 @@ impl<'a> RunLog<'a> {
             started: Timestamp::now(),
             summary: Summary::default(),
             single: is_single.then(Vec::new),
-            record: Record { is_needed, text: Spool::default(), archives: Spool::default(), error: None },
+            spooled: SpooledResults { is_needed, text: Spool::default(), archives: Spool::default(), error: None },
             unchecked: Vec::new(),
         }
     }
 
-    /// Adds the names of files in the folders that were not checked.
+    /// Adds the names of files in the directories that were not checked.
     pub(crate) fn with_unchecked(self, unchecked: Vec<String>) -> Self {
         Self { unchecked, ..self }
     }
 
     /// Adds an archive, and the time that its verification took.
     pub(crate) fn add(&mut self, report: ArchiveReport, time: Option<Duration>) {
-        let (verdict, verbose) = (report.verdict(), self.verbose);
+        let verdict = report.verdict();
+        let verbose = self.verbose;
         self.summary.add(report.source(), verdict);
         self.summary.add_warnings(&report);
         let line = || -> io::Result<Vec<u8>> {
@@ -76,7 +82,7 @@ impl<'a> RunLog<'a> {
             line.push(b'\n');
             Ok(line)
         };
-        self.record.keep(|record| record.archives.write_all(&line()?));
+        self.spooled.append(|spooled| spooled.archives.write_all(&line()?));
         if self.reports.format == VerdictFormat::Jsonl {
             self.reports.print(|out| out.write_all(&line()?));
         }
@@ -85,55 +91,55 @@ impl<'a> RunLog<'a> {
         }
         match &mut self.single {
             Some(single) => single.push(report),
-            None => self.record.keep_text(|out| write_archive_lines(out, &report, verbose)),
+            None => self.spooled.append_text(|out| write_archive_lines(out, &report, verbose)),
         }
     }
 
-    /// Whether text about something with this verdict goes to standard output.
+    /// Whether a result with this verdict is printed as text on standard output.
     fn prints_text(&self, verdict: Overall) -> bool {
         self.reports.format == VerdictFormat::Text && !(self.quiet && verdict == Overall::Pass)
     }
 
-    /// Whether nobody reads the reports any more.
+    /// Whether standard output was the only report and its reader has closed it.
     pub(crate) fn is_abandoned(&self) -> bool {
         self.reports.is_abandoned()
     }
 
-    /// Writes the summary and all reports. `left` is the number of archives that were not verified; `exit` maps the verdict to an exit code.
-    pub(crate) fn finish(mut self, left: usize, exit: impl FnOnce(Overall) -> Exit) -> Exit {
-        self.summary.unverified = left;
+    /// Writes the summary and all reports. `exit` maps the overall verdict to an exit code.
+    pub(crate) fn finish(mut self, unverified_count: usize, exit: impl FnOnce(Overall) -> Exit) -> Exit {
+        self.summary.unverified = unverified_count;
         let overall = self.summary.overall();
         let prints_text = self.prints_text(overall) && !(self.quiet && self.single.is_some());
-        let Self { mut reports, verbose, started, summary, single, mut record, unchecked, .. } = self;
-        let last = |out: &mut dyn TextWriter| match &single {
+        let Self { mut reports, verbose, started, summary, single, mut spooled, unchecked, .. } = self;
+        let write_ending = |out: &mut dyn TextWriter| match &single {
             Some(single) => write_text(out, single, verbose),
             None => write_summary_line(out, &summary),
         };
         if prints_text {
-            reports.print(last);
+            reports.print(write_ending);
         }
-        record.keep_text(last);
+        spooled.append_text(write_ending);
         let is_printed = matches!(reports.format, VerdictFormat::Text | VerdictFormat::Jsonl);
-        let folder = current_folder();
-        let run = VerificationRun { summary: &summary, started, finished: Timestamp::now(), folder: &folder };
+        let directory = current_directory();
+        let run = VerificationRun { summary: &summary, started, finished: Timestamp::now(), folder: &directory };
         reports.finish(exit(overall), is_printed, Vec::new(), |out, format, key| {
-            record.write(out, format, key, &run, &unchecked)
+            spooled.write(out, format, key, &run, &unchecked)
         })
     }
 }
 
-impl Record {
-    /// Writes to the record, if it is needed and that did not fail before.
-    fn keep(&mut self, write: impl FnOnce(&mut Self) -> io::Result<()>) {
+impl SpooledResults {
+    /// Calls `write`, unless the results are not needed or an earlier write has failed.
+    fn append(&mut self, write: impl FnOnce(&mut Self) -> io::Result<()>) {
         if self.is_needed && self.error.is_none() {
             self.error = write(self).err();
         }
     }
 
-    fn keep_text(&mut self, write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) {
-        self.keep(|record| {
+    fn append_text(&mut self, write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) {
+        self.append(|spooled| {
             let text = output::plain_text(write)?;
-            record.text.write_all(text.as_bytes())
+            spooled.text.write_all(text.as_bytes())
         });
     }
 
@@ -169,11 +175,12 @@ impl Record {
             }
             _ => {
                 let archives = JsonLines::new(self.archives.lines()?);
-                // Whole seconds: fractions mean nothing here.
+                // The times are rounded down to whole seconds, because fractions mean nothing here.
                 let [started, finished] =
                     [run.started, run.finished].map(|time| Timestamp::from_second(time.as_second()).ok());
                 let mut document = Report::new(overall, archives);
-                (document.started, document.finished) = (started, finished);
+                document.started = started;
+                document.finished = finished;
                 document.unchecked = unchecked.to_vec();
                 if format == VerdictFormat::Html {
                     let mut text = String::new();

@@ -1,11 +1,11 @@
-//! Keeps text that is written while archives are verified, and read when the run has ended: in memory, or in a temporary file without a
-//! name if there is much of it.
+//! Buffers text that is written during a run and read at its end. Small text stays in memory, and large text goes to an
+//! anonymous temporary file.
 
 use std::io::{self, BufRead as _, BufReader, Seek as _, Write};
 
 use tempfile::SpooledTempFile;
 
-/// More text is kept in a file.
+/// Larger text is moved to a temporary file.
 const MAX_MEMORY_BYTES: usize = 8 << 20;
 
 pub(crate) struct Spool(SpooledTempFile);
@@ -17,18 +17,18 @@ impl Default for Spool {
 }
 
 impl Spool {
-    /// All of the text, from its start.
+    /// Returns a reader for the text, from its start.
     pub(crate) fn read(&mut self) -> io::Result<BufReader<&mut SpooledTempFile>> {
         self.0.rewind()?;
         Ok(BufReader::with_capacity(64 << 10, &mut self.0))
     }
 
-    /// Copies all of the text.
+    /// Copies all of the text to `out`.
     pub(crate) fn copy_to(&mut self, out: &mut dyn Write) -> io::Result<()> {
         io::copy(&mut self.read()?, out).map(drop)
     }
 
-    /// The lines of the text.
+    /// Iterates over the lines of the text.
     pub(crate) fn lines(&mut self) -> io::Result<impl Iterator<Item = io::Result<String>>> {
         Ok(self.read()?.lines())
     }

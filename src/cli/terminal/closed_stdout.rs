@@ -1,7 +1,8 @@
 //! Detects whether standard output was closed or read-only when the program started.
 //!
-//! Before `main`, the standard library replaces a closed descriptor with `/dev/null`, and it ignores errors of a read-only one. The
-//! verdict would be lost without an error. Only a function that the loader runs earlier can detect this.
+//! Before `main`, the standard library replaces a closed descriptor with `/dev/null`, and it ignores errors of a
+//! read-only one. The verdict would be lost without an error. Only a function that the loader runs earlier can detect
+//! this.
 #![expect(unsafe_code, reason = "the loader finds the function by the section it is in")]
 
 use std::sync::atomic::{AtomicBool, Ordering};

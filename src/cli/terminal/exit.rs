@@ -1,13 +1,15 @@
-//! Exit codes, and the errors behind those that are not verdicts.
+//! Defines the exit codes, and the errors that end a command without a verdict.
 //!
 //! | code | meaning |
 //! |---|---|
 //! | 0 | pass: every byte was read and every check passed |
-//! | 1 | fail: an archive is damaged, tampered with, truncated, or breaks a rule; `cat` or `find` find no member; or `diff` finds differences |
+//! | 1 | fail: an archive is damaged, tampered with or truncated, or breaks a rule |
 //! | 2 | usage error: invalid options, or an unreadable or invalid rule file or secret |
 //! | 3 | inconclusive: missing or wrong passphrase, unsupported format, no matching rule set, a limit was reached |
 //! | 4 | input or output error: something could not be read or written; the only code worth a retry |
 //! | 129, 130, 131, 143 | SIGHUP, SIGINT, SIGQUIT, SIGTERM: a backup was cancelled and cleaned up |
+//!
+//! Code 1 also means that `cat` or `find` found no member, or that `diff` found differences.
 //!
 //! With several archives, 1 takes precedence over 4, 4 over 3, and 3 over 0.
 
@@ -26,22 +28,22 @@ use super::output;
 /// An exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exit {
-    /// 0
+    /// Exit code 0.
     Pass,
-    /// 1
+    /// Exit code 1.
     Fail,
-    /// 2
+    /// Exit code 2.
     Usage,
-    /// 3
+    /// Exit code 3.
     Inconclusive,
-    /// 4
+    /// Exit code 4.
     InputOutput,
-    /// 128 plus the number of the signal that cancelled the work.
+    /// The exit code is 128 plus the number of the signal that cancelled the work.
     Signal(u8),
 }
 
 impl Exit {
-    /// The code as a number.
+    /// Returns the number that the process exits with.
     pub fn number(self) -> u8 {
         match self {
             Self::Pass => 0,
@@ -53,7 +55,7 @@ impl Exit {
         }
     }
 
-    /// The verdict that the code stands for.
+    /// Returns the verdict that the code stands for.
     pub(crate) fn verdict(self) -> Overall {
         match self {
             Self::Pass => Overall::Pass,
@@ -99,7 +101,7 @@ impl From<AuditError> for CliError {
 /// An error that ends a command without a verdict.
 #[derive(Debug)]
 pub(crate) enum CliError {
-    /// Invalid options or files named by them.
+    /// An option, or a file that an option names, is invalid.
     Usage(String),
     /// A rule file is invalid.
     Rules(RuleErrors),
@@ -107,7 +109,7 @@ pub(crate) enum CliError {
     InputOutput(String),
     /// The reader of the output closed it.
     ClosedPipe,
-    /// Standard error is redirected into an input, where a message would damage it.
+    /// Standard error is redirected into an input file, which a message would damage.
     Unprintable,
 }
 
@@ -119,7 +121,7 @@ impl CliError {
         }
     }
 
-    /// The error as text.
+    /// Returns the error as text, for receipts and notifications.
     pub(crate) fn message(&self) -> String {
         match self {
             Self::Usage(message) | Self::InputOutput(message) => message.clone(),
@@ -137,7 +139,7 @@ impl CliError {
         }
     }
 
-    /// The error of writing to standard output.
+    /// Converts an error from writing to standard output.
     pub(crate) fn output(error: &io::Error) -> Self {
         if error.kind() == io::ErrorKind::BrokenPipe {
             Self::ClosedPipe

@@ -1,4 +1,4 @@
-//! Everything that concerns the process and its terminal: output, progress bars, signals and exit codes.
+//! Handles the process and its terminal: output, progress bars, signals and exit codes.
 
 pub(crate) mod closed_stdout;
 pub(crate) mod core_dumps;

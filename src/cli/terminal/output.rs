@@ -1,4 +1,6 @@
-//! Standard output and standard error, with or without colours.
+//! Writes to standard output and standard error, with or without colours.
+//!
+//! Messages that are "prose" are wrapped at the width of the terminal, except inside backticks.
 
 use std::io::{self, BufWriter, Write};
 use std::os::fd::AsFd;
@@ -50,7 +52,7 @@ impl<W: Write> Write for Stdout<W> {
     }
 }
 
-/// Buffered standard output for text; removes colours if they are not wanted.
+/// Returns buffered standard output for text. It removes colours if they are not wanted.
 pub(crate) fn standard() -> BufWriter<Stdout<AutoStream<io::StdoutLock<'static>>>> {
     BufWriter::with_capacity(64 << 10, Stdout(AutoStream::auto(io::stdout().lock())))
 }
@@ -60,12 +62,12 @@ pub(crate) fn text() -> impl TextWriter {
     TextOutput::new(standard(), terminal_width(io::stdout()))
 }
 
-/// Buffered standard output for documents.
+/// Returns buffered standard output for documents such as JSON, which are written unchanged.
 pub(crate) fn buffered() -> BufWriter<Stdout<io::StdoutLock<'static>>> {
     BufWriter::with_capacity(64 << 10, Stdout(io::stdout().lock()))
 }
 
-/// Unbuffered standard output for binary data.
+/// Returns unbuffered standard output for binary data.
 pub(crate) fn raw() -> Stdout<io::StdoutLock<'static>> {
     Stdout(io::stdout().lock())
 }
@@ -85,7 +87,7 @@ pub(crate) fn print_warning(message: &str) {
     print_prose(&label(WARNING, "warning"), message);
 }
 
-/// Prints what is good to know. The message is prose.
+/// Prints an informational note. The message is prose.
 pub(crate) fn print_note(message: &str) {
     print_prose(&label(NOTE, "note"), message);
 }
@@ -129,12 +131,12 @@ fn print_bytes(text: &[u8]) {
     let _ = without_bar(|| AutoStream::auto(io::stderr().lock()).write_all(text));
 }
 
-/// The number of columns of `stream`, or `None` if it is not a terminal.
+/// Returns the number of columns of `stream`, or `None` if it is not a terminal.
 fn terminal_width(stream: impl AsFd) -> Option<usize> {
     terminal_size::terminal_size_of(stream).map(|(width, _)| usize::from(width.0))
 }
 
-/// The text that `write` writes, without styles and without wrapping.
+/// Returns the text that `write` writes, without styles and without wrapping.
 pub(crate) fn plain_text(write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> io::Result<String> {
     let mut text = Vec::new();
     write(&mut TextOutput::new(StripStream::new(&mut text), None))?;

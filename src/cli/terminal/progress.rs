@@ -1,4 +1,4 @@
-//! A progress bar for long work on a terminal.
+//! Shows a progress bar on the terminal while archives are read.
 
 use std::io;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -12,18 +12,18 @@ use veritar_verify::Progress;
 
 use super::shown_bar;
 
-/// Shorter work shows no bar.
+/// The bar appears only after this time, so that short runs show none.
 const DELAY: Duration = Duration::from_millis(400);
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Terminals with fewer columns get a short bar: a longer line would be repeated each time it changes.
+/// Terminals with fewer columns get a short bar, because a line that wraps would be repeated at each update.
 const WIDE_COLUMNS: u16 = 110;
 
-/// The progress of several archives. Of those that are done, only the sums stay.
+/// The combined progress of several archives. For finished archives, only the totals are kept.
 #[derive(Default)]
 pub(crate) struct BatchProgress {
     archives: usize,
-    /// Unknown if the size of an archive is.
+    /// The total size, or `None` if the size of any archive is unknown.
     total_bytes: Option<u64>,
     state: Mutex<BatchState>,
 }
@@ -36,24 +36,25 @@ struct BatchState {
 }
 
 impl BatchProgress {
-    /// The progress of archives with these sizes.
+    /// Tracks archives with the given sizes.
     pub(crate) fn new(bytes: impl ExactSizeIterator<Item = Option<u64>>) -> Self {
         Self { archives: bytes.len(), total_bytes: bytes.sum(), state: Mutex::default() }
     }
 
-    /// The progress of a single archive.
+    /// Tracks a single archive.
     pub(crate) fn of(archive: &Arc<Progress>) -> Arc<Self> {
         let state = BatchState { running: vec![Arc::clone(archive)], ..BatchState::default() };
         Arc::new(Self { archives: 1, total_bytes: None, state: Mutex::new(state) })
     }
 
-    /// Adds an archive that is read from now on.
+    /// Registers an archive that is about to be read, and returns its own progress counter.
     pub(crate) fn start(&self, bytes: Option<u64>) -> Arc<Progress> {
         let progress = Arc::new(Progress::of_bytes(bytes));
         self.state().running.push(Arc::clone(&progress));
         progress
     }
 
+    /// Adds the counters of a finished archive to the totals.
     pub(crate) fn end(&self, progress: &Arc<Progress>) {
         let mut state = self.state();
         state.read_bytes += progress.read_bytes();
@@ -65,7 +66,8 @@ impl BatchProgress {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether members are being read. Before that, a passphrase may still be asked for, and the size of a single archive is unknown.
+    /// Whether members are being read. Before that, a passphrase may still be asked for, and the size of a single
+    /// archive is unknown.
     fn is_walking(&self) -> bool {
         let state = self.state();
         state.members > 0 || state.running.iter().any(|archive| archive.is_walking())
@@ -95,47 +97,51 @@ impl Bar {
         if !is_wanted {
             return Self(None);
         }
-        let (done, watch) = channel::<()>();
+        // Nothing is ever sent. Dropping the sender disconnects the channel, which ends the thread.
+        let (keep_alive, dropped) = channel::<()>();
         let (progress, name) = (Arc::clone(progress), name.to_owned());
         let show = move || {
-            if watch.recv_timeout(DELAY) != Err(RecvTimeoutError::Timeout) {
+            if dropped.recv_timeout(DELAY) != Err(RecvTimeoutError::Timeout) {
                 return;
             }
             while !progress.is_walking() {
-                if watch.recv_timeout(REFRESH_INTERVAL) != Err(RecvTimeoutError::Timeout) {
+                if dropped.recv_timeout(REFRESH_INTERVAL) != Err(RecvTimeoutError::Timeout) {
                     return;
                 }
             }
+
             let bar = bar(progress.total_bytes(), &name);
             shown_bar::set(Some(bar.clone()));
-            while watch.recv_timeout(REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            while dropped.recv_timeout(REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 progress.show(&bar);
             }
             bar.finish_and_clear();
             shown_bar::set(None);
         };
-        // Without a thread there is no bar, and the work goes on.
-        Self(std::thread::Builder::new().name("progress".to_owned()).spawn(show).ok().map(|thread| (done, thread)))
+        // If no thread can be started, the work continues without a bar.
+        Self(
+            std::thread::Builder::new().name("progress".to_owned()).spawn(show).ok().map(|thread| (keep_alive, thread)),
+        )
     }
 }
 
 impl Drop for Bar {
     fn drop(&mut self) {
-        if let Some((done, thread)) = self.0.take() {
-            drop(done);
+        if let Some((keep_alive, thread)) = self.0.take() {
+            drop(keep_alive);
             let _ = thread.join();
         }
     }
 }
 
-/// The end of a path, which is more specific than its start.
+/// Shortens a path to its last characters, which are more specific than the first.
 fn path_end(path: &[u8], max_characters: usize) -> String {
     let shown = escaped(path).to_string();
-    let cut = shown.chars().count().saturating_sub(max_characters);
-    if cut == 0 { shown } else { std::iter::once('…').chain(shown.chars().skip(cut + 1)).collect() }
+    let excess = shown.chars().count().saturating_sub(max_characters);
+    if excess == 0 { shown } else { std::iter::once('…').chain(shown.chars().skip(excess + 1)).collect() }
 }
 
-/// A bar that fits into 60 columns. In a wider terminal, it also shows the speed and the current member.
+/// Creates a bar that fits into 60 columns. In a wide terminal, it also shows the speed and the current member.
 fn bar(total: Option<u64>, name: &str) -> ProgressBar {
     let width = terminal_size::terminal_size_of(io::stderr()).map_or(WIDE_COLUMNS, |(width, _)| width.0);
     let is_wide = width >= WIDE_COLUMNS;

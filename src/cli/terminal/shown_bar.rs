@@ -1,4 +1,4 @@
-//! The progress bar on the terminal, which everything else that is written there must hide first.
+//! Keeps track of the visible progress bar, so that other output can hide the bar first.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -7,7 +7,8 @@ use indicatif::ProgressBar;
 /// The bar on the terminal.
 static SHOWN: Mutex<Option<ProgressBar>> = Mutex::new(None);
 
-/// Calls `work`, which writes to the terminal or asks the user, while no bar is there. Not to be called within `work`.
+/// Hides the bar while `work` writes to the terminal or prompts the user. Calls must not be nested, because that would
+/// deadlock.
 pub(crate) fn without_bar<T>(work: impl FnOnce() -> T) -> T {
     match &*SHOWN.lock().unwrap_or_else(PoisonError::into_inner) {
         Some(bar) => bar.suspend(work),

@@ -1,4 +1,5 @@
-//! Signals set a stop flag instead of ending veritar: a backup cleans up and starts what it stopped, and `verify` says what it knows.
+//! Makes signals set a stop flag instead of ending the process. A backup can then clean up and restart what it stopped,
+//! and `verify` can report the results so far.
 
 use std::io;
 use std::sync::Arc;
@@ -11,13 +12,14 @@ use super::exit::CliError;
 
 #[derive(Debug)]
 pub(crate) struct Signals {
-    /// Set by the first signal.
+    /// The flag that the first signal sets.
     pub(crate) stop: Arc<AtomicBool>,
+    /// The number of the most recent signal.
     last: Arc<AtomicUsize>,
 }
 
 impl Signals {
-    /// Registers the handlers of a backup.
+    /// Registers handlers for work that must always clean up, such as a backup.
     pub(crate) fn register() -> Result<Self, CliError> {
         let signals = Self { stop: Arc::default(), last: Arc::default() };
         let register = || -> io::Result<()> {
@@ -35,7 +37,7 @@ impl Signals {
         Ok(signals)
     }
 
-    /// The same for work that may be cut off: a second signal ends the process at once.
+    /// Registers handlers for work that can safely be aborted. A second signal ends the process at once.
     pub(crate) fn register_for_reading() -> Result<Self, CliError> {
         let signals = Self { stop: Arc::default(), last: Arc::default() };
         let register = || -> io::Result<()> {
@@ -51,10 +53,12 @@ impl Signals {
         Ok(signals)
     }
 
-    /// The number of the last signal, if one was received.
+    /// Returns the number of the most recent signal, if one was received.
     pub(crate) fn received(&self) -> Option<u8> {
-        let is_set = self.stop.load(Ordering::Relaxed);
-        is_set.then(|| u8::try_from(self.last.load(Ordering::Relaxed)).unwrap_or_default())
+        if !self.stop.load(Ordering::Relaxed) {
+            return None;
+        }
+        Some(u8::try_from(self.last.load(Ordering::Relaxed)).unwrap_or_default())
     }
 }
 

@@ -1,4 +1,4 @@
-//! Versions of files by their sizes and times, so that nothing is read to know whether they changed.
+//! Identifies the version of a file by its size and timestamps, so that a change is detected without reading the file.
 
 use std::fs::Metadata;
 use std::io;
@@ -7,14 +7,15 @@ use std::path::Path;
 
 use blake3::Hasher;
 
-/// Adds the size and times of a file, or of all files in the data folder of an engine.
+/// Adds the size and timestamps of a file to `hasher`. For a directory, such as the data directory of a Docker engine,
+/// it adds those of all files below it.
 pub fn add_times(hasher: &mut Hasher, path: &Path, file: &Metadata) -> io::Result<()> {
     if file.is_dir() {
         let mut entries = std::fs::read_dir(path)?.collect::<io::Result<Vec<_>>>()?;
         entries.sort_by_key(std::fs::DirEntry::file_name);
         return entries.iter().try_for_each(|entry| add_times(hasher, &entry.path(), &entry.metadata()?));
     }
-    // The system sets the second time itself, whatever a program does to the first.
+    // A program can set the modification time, but only the kernel sets the change time (ctime).
     let times = [file.mtime(), file.mtime_nsec(), file.ctime(), file.ctime_nsec()];
     hasher.update(format!("{} {times:?} ", file.len()).as_bytes());
     Ok(())
@@ -28,7 +29,8 @@ pub fn add_times_if_there(hasher: &mut Hasher, path: &Path) {
     }
 }
 
-/// Changes whenever the file at `path` is written or replaced by another one. It says nothing about the content, which may be secret.
+/// Returns a string that changes whenever the file at `path` is written or replaced. The string reveals nothing about
+/// the content, which may be secret.
 pub fn file_version(path: &Path) -> String {
     let mut hasher = Hasher::new();
     hasher.update(path.as_os_str().as_encoded_bytes());

@@ -1,4 +1,4 @@
-//! The path of an archive or directory: on a disk, in an object store, or standard input.
+//! Defines [`ArchivePath`], which lets other crates treat local files, objects in a store and standard input alike.
 
 mod file_version;
 mod stored_object;
@@ -18,34 +18,34 @@ use crate::source::{ObjectUrl, ReadAt, SizedFile, SourceReader};
 pub use file_version::{add_times, add_times_if_there, file_version};
 pub use stored_object::StoredObject;
 
-/// Where an archive is, or a folder of archives.
+/// The location of an archive, or of a directory of archives.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ArchivePath {
-    /// Read once, from a pipe.
+    /// Standard input, which can be read only once.
     StandardInput,
-    /// In the file system.
+    /// A file or directory in the local file system.
     File(PathBuf),
-    /// In an object store, or on a web server.
+    /// An object or directory in an object store, or a file on a web server.
     Object(StoredObject),
 }
 
-/// What a folder contains.
+/// A file or subdirectory that [`ArchivePath::children`] has found.
 #[derive(Debug, Clone)]
 pub struct Child {
-    /// Its name in the folder.
+    /// The name within the parent directory.
     pub name: Vec<u8>,
-    /// Its own path.
+    /// The full path.
     pub path: ArchivePath,
-    /// Whether it is a folder, or a link to one.
+    /// Whether the child is a directory or a symbolic link to one.
     pub is_folder: bool,
 }
 
-/// The first `limit` bytes of a file.
+/// Reads at most `limit` bytes from the start of a file.
 ///
 /// # Errors
-/// It cannot be read.
+/// The file cannot be read.
 pub fn read_up_to(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
-    // Large enough for a key: a growing buffer would leave copies of secrets in memory.
+    // The capacity is enough for a key, because a growing buffer would leave copies of secrets in memory.
     let mut bytes = Vec::with_capacity(64 << 10);
     File::open(path)?.take(limit).read_to_end(&mut bytes)?;
     Ok(bytes)
@@ -69,7 +69,7 @@ impl ArchivePath {
         }
     }
 
-    /// The archive that a report calls `source`.
+    /// Turns the `source` field of a report back into a path. Text that cannot be parsed is treated as a file name.
     pub fn reported_as(source: &str) -> Self {
         Self::parse(source.into()).unwrap_or_else(|_| Self::File(source.into()))
     }
@@ -79,12 +79,12 @@ impl ArchivePath {
         *self == Self::StandardInput
     }
 
-    /// The path, if it is in the file system.
+    /// Returns the local path, or `None` for standard input and objects.
     pub fn file(&self) -> Option<&Path> {
         if let Self::File(path) = self { Some(path) } else { None }
     }
 
-    /// The name in reports.
+    /// Returns the name that reports use. Unlike the `Display` text, it is not escaped.
     pub fn name(&self) -> String {
         match self {
             Self::StandardInput => "standard input".to_owned(),
@@ -93,13 +93,15 @@ impl ArchivePath {
         }
     }
 
-    /// The name, with the absolute path of a file.
+    /// Like [`Self::name`], but makes the path of a local file absolute.
     pub fn absolute_name(&self) -> String {
-        let absolute = self.file().and_then(|path| std::path::absolute(path).ok());
-        absolute.map_or_else(|| self.name(), |path| path.to_string_lossy().into_owned())
+        match self.file().map(std::path::absolute) {
+            Some(Ok(absolute)) => absolute.to_string_lossy().into_owned(),
+            Some(Err(_)) | None => self.name(),
+        }
     }
 
-    /// The last part of the path.
+    /// Returns the last component of the path, if there is one and it is valid UTF-8.
     pub fn file_name(&self) -> Option<&str> {
         match self {
             Self::StandardInput => None,
@@ -108,7 +110,7 @@ impl ArchivePath {
         }
     }
 
-    /// The size, if it is known without a request.
+    /// Returns the size, if it is known without a network request.
     pub fn bytes(&self) -> Option<u64> {
         match self {
             Self::StandardInput => None,
@@ -117,7 +119,7 @@ impl ArchivePath {
         }
     }
 
-    /// When it was last modified, if that is known without a request.
+    /// Returns the modification time, if it is known without a network request.
     pub fn modified(&self) -> Option<SystemTime> {
         match self {
             Self::StandardInput => None,
@@ -129,7 +131,7 @@ impl ArchivePath {
         }
     }
 
-    /// Whether it is known to be a folder.
+    /// Whether the path is a local directory, or the URL of a directory in an object store.
     pub fn is_folder(&self) -> bool {
         match self {
             Self::StandardInput => false,
@@ -138,7 +140,7 @@ impl ArchivePath {
         }
     }
 
-    /// Whether it has the same content each time it is opened, unlike a pipe.
+    /// Whether the path yields the same content each time it is opened, which a pipe does not.
     pub fn can_be_read_again(&self) -> bool {
         match self {
             Self::StandardInput => false,
@@ -147,7 +149,7 @@ impl ArchivePath {
         }
     }
 
-    /// All of the content.
+    /// Opens the content for sequential reading.
     pub fn reader(&self) -> io::Result<Box<dyn Read + Send>> {
         Ok(match self {
             Self::StandardInput => Box::new(io::stdin()),
@@ -156,7 +158,7 @@ impl ArchivePath {
         })
     }
 
-    /// All of the content, to be read in any order. Unreadable sectors of a file read as zeros.
+    /// Opens the content for random access. Unreadable sectors of a local file are read as zeros.
     pub fn read_at(&self) -> io::Result<Box<dyn ReadAt>> {
         Ok(match self {
             Self::StandardInput => return Err(io::Error::other("standard input can be read only once")),
@@ -165,7 +167,7 @@ impl ArchivePath {
         })
     }
 
-    /// The first `limit` bytes.
+    /// Reads at most `limit` bytes from the start. Fails for standard input.
     pub fn read_up_to(&self, limit: u64) -> io::Result<Vec<u8>> {
         match self {
             Self::StandardInput => Err(io::Error::other("standard input can be read only once")),
@@ -174,41 +176,50 @@ impl ArchivePath {
         }
     }
 
-    /// The time and the first `limit` bytes of a file that may not exist.
+    /// Reads an optional file, such as a sidecar file. Returns its modification time and at most `limit` bytes from its
+    /// start, or `None` if the file does not exist.
     pub fn read_if_there(&self, limit: u64) -> io::Result<Option<(Option<SystemTime>, Vec<u8>)>> {
-        let is_regular = |path: &Path| -> io::Result<()> {
-            // Opening a pipe could block.
-            if std::fs::metadata(path)?.is_file() { Ok(()) } else { Err(io::Error::other("not a regular file")) }
-        };
-        match self.file().map_or(Ok(()), is_regular).and_then(|()| self.read_up_to(limit)) {
+        match self.read_regular_file(limit) {
             Ok(bytes) => Ok(Some((self.modified(), bytes))),
-            // The name may also be too long to exist.
+            // A name that is too long for the file system cannot exist either.
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename) => Ok(None),
-            // S3 answers so for missing objects if the credentials do not allow lists.
+            // S3 denies access to a missing object if the credentials do not allow listing the bucket.
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied && self.file().is_none() => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    /// What is at `path` in this folder, if there can be anything.
+    /// Like [`Self::read_up_to`], but refuses pipes and devices, because opening a pipe could block.
+    fn read_regular_file(&self, limit: u64) -> io::Result<Vec<u8>> {
+        if let Some(path) = self.file()
+            && !std::fs::metadata(path)?.is_file()
+        {
+            return Err(io::Error::other("not a regular file"));
+        }
+        self.read_up_to(limit)
+    }
+
+    /// Appends the relative `path` to this directory. Returns `None` for standard input and for a URL with a query.
     pub fn join(&self, path: &str) -> Option<Self> {
         match self {
             Self::StandardInput => None,
-            Self::File(folder) => Some(Self::File(folder.join(path))),
-            Self::Object(folder) => Some(Self::Object(folder.with_file_name(path)?)),
+            Self::File(directory) => Some(Self::File(directory.join(path))),
+            Self::Object(directory) => Some(Self::Object(directory.with_file_name(path)?)),
         }
     }
 
-    /// The file `name` in the same folder, if there can be one.
+    /// Returns the path of the file `name` in the same directory. Returns `None` for standard input, for a local path
+    /// without a file name, and for a URL with a query.
     pub fn with_file_name(&self, name: &str) -> Option<Self> {
         match self {
             Self::StandardInput => None,
-            Self::File(path) => path.file_name().map(|_| Self::File(path.with_file_name(name))),
+            Self::File(path) if path.file_name().is_none() => None,
+            Self::File(path) => Some(Self::File(path.with_file_name(name))),
             Self::Object(object) => Some(Self::Object(object.with_file_name(name)?)),
         }
     }
 
-    /// The file with `suffix` added to its name, if there can be one.
+    /// Appends `suffix` to the file name. Returns `None` in the same cases as [`Self::with_file_name`].
     pub fn with_suffix(&self, suffix: &str) -> Option<Self> {
         if let Self::File(path) = self {
             let mut name = path.file_name()?.to_owned();
@@ -218,7 +229,7 @@ impl ArchivePath {
         self.with_file_name(&format!("{}{suffix}", self.file_name()?))
     }
 
-    /// Whether it is there.
+    /// Whether the file or object exists. For an object, this may need a network request.
     pub fn exists(&self) -> bool {
         match self {
             Self::StandardInput => true,
@@ -227,42 +238,46 @@ impl ArchivePath {
         }
     }
 
-    /// Whether it is known without a request that it is not there.
+    /// Whether a cached listing shows that the object does not exist. This never makes a request, and is always false
+    /// for local files.
     pub fn is_missing(&self) -> bool {
         matches!(self, Self::Object(object) if object.is_missing())
     }
 
-    /// What is directly in this folder, sorted by name, without hidden files.
+    /// Lists the files and subdirectories of this directory, sorted by name. Hidden files are left out.
     ///
     /// # Errors
-    /// It is no folder, or cannot be read.
+    /// The path is not a directory, or cannot be read.
     pub fn children(&self) -> io::Result<Vec<Child>> {
-        let folder = match self {
+        let directory = match self {
             Self::StandardInput => return Err(io::ErrorKind::NotADirectory.into()),
-            Self::Object(folder) => return folder.children(),
-            Self::File(folder) => folder,
+            Self::Object(directory) => return directory.children(),
+            Self::File(directory) => directory,
         };
         let mut children = Vec::new();
-        for entry in std::fs::read_dir(folder)? {
+        for entry in std::fs::read_dir(directory)? {
             let entry = entry?;
-            if !entry.file_name().as_encoded_bytes().starts_with(b".") {
-                let (path, kind) = (entry.path(), entry.file_type()?);
-                let is_folder = kind.is_dir() || kind.is_symlink() && path.is_dir();
-                let name = entry.file_name().into_encoded_bytes();
-                children.push(Child { name, path: Self::File(path), is_folder });
+            if entry.file_name().as_encoded_bytes().starts_with(b".") {
+                continue;
             }
+            let path = entry.path();
+            let file_type = entry.file_type()?;
+            let is_folder = file_type.is_dir() || (file_type.is_symlink() && path.is_dir());
+            let name = entry.file_name().into_encoded_bytes();
+            children.push(Child { name, path: Self::File(path), is_folder });
         }
-        children.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+        children.sort_unstable_by(|left, right| left.name.cmp(&right.name));
         Ok(children)
     }
 
-    /// The names of all files in its folder.
+    /// Returns the names of all files in the directory that contains this file.
     pub fn names_in_folder(&self) -> io::Result<Vec<String>> {
         match self {
             Self::StandardInput => Ok(Vec::new()),
             Self::File(path) => {
-                let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-                std::fs::read_dir(folder)?.map(|file| Ok(file?.file_name().to_string_lossy().into_owned())).collect()
+                let directory =
+                    path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
+                std::fs::read_dir(directory)?.map(|file| Ok(file?.file_name().to_string_lossy().into_owned())).collect()
             }
             Self::Object(object) => object.names_in_folder(),
         }
@@ -287,7 +302,7 @@ impl From<&Path> for ArchivePath {
     }
 }
 
-/// The name for messages.
+/// Shows the name with control characters escaped, for use in messages.
 impl fmt::Display for ArchivePath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(&escaped(self.name().as_bytes()), f)

@@ -1,4 +1,7 @@
-//! An object with what its store has said about it. A list of its folder answers for the files beside it, too.
+//! An object in a store, together with a cached listing of its directory.
+//!
+//! Object stores have no real directories: a directory is a prefix of keys that ends with a slash. One listing of such
+//! a prefix also tells which sidecar files exist, which saves a request for each of them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -7,30 +10,30 @@ use std::sync::Arc;
 use crate::path::{ArchivePath, Child};
 use crate::source::{Object, ObjectInfo, ObjectUrl};
 
-/// The objects in a folder, at any depth.
+/// The objects in a directory, at any depth.
 type Listing = BTreeMap<ObjectUrl, ObjectInfo>;
 
-/// An object in a store, or a folder of them.
+/// An object or directory in a store, with the metadata that is known about it so far.
 #[derive(Debug, Clone)]
 pub struct StoredObject {
-    /// Where it is.
+    /// The location of the object.
     pub url: ObjectUrl,
-    /// `None` if the store was not asked for it, or does not have it.
+    /// The metadata, or `None` if it has not been requested or the object does not exist.
     pub info: Option<ObjectInfo>,
-    /// The list that it would be in.
+    /// A cached listing that covers this URL. An object that is not in the listing does not exist.
     listing: Option<Arc<Listing>>,
 }
 
 impl StoredObject {
-    /// Nothing is known about it, except for `info`.
+    /// Creates an object without a cached listing.
     pub fn new(url: ObjectUrl, info: Option<ObjectInfo>) -> Self {
         Self { url, info, listing: None }
     }
 
-    /// The same with a list of its folder, at any depth.
+    /// Returns a copy that has a recursive listing of this directory. A cached listing is reused.
     ///
     /// # Errors
-    /// The store refused the list, or did not answer.
+    /// The store refused the listing, or did not answer.
     pub fn listed(&self) -> io::Result<Self> {
         let listing = match &self.listing {
             Some(listing) => Arc::clone(listing),
@@ -40,66 +43,95 @@ impl StoredObject {
         Ok(Self { url: self.url.clone(), info, listing: Some(listing) })
     }
 
-    /// Opens it. If it was replaced since the list was made, the list no longer answers for the files beside it.
+    /// Opens the object, and also returns a copy of `self` with the current metadata.
+    ///
+    /// If the object was replaced after it was listed, its sidecar files may have changed as well, so the copy has no
+    /// cached listing.
     pub fn open(&self) -> (io::Result<Object>, Self) {
         let object = match &self.info {
             Some(info) => self.url.object_of_size(info.bytes),
             None => self.url.object(),
         };
         let info = object.as_ref().ok().map(|object| object.info());
-        let listing = self.listing.clone().filter(|_| info == self.info);
+        let listing = if info == self.info { self.listing.clone() } else { None };
         (object, Self { url: self.url.clone(), info, listing })
     }
 
-    /// Whether a list shows that nothing is in this folder.
+    /// Whether a listing is cached and contains no objects.
     pub fn is_empty(&self) -> bool {
         self.listing.as_ref().is_some_and(|listing| listing.is_empty())
     }
 
-    /// All objects in this folder and below it, each with its path in the folder.
+    /// Returns all objects in this directory at any depth, each with its path relative to the directory.
     ///
     /// # Errors
-    /// The store refused the list, or did not answer.
+    /// The store refused the listing, or did not answer.
     pub fn below(&self) -> io::Result<Vec<(String, Self)>> {
-        let (listed, folder) = (self.listed()?, self.url.folder());
-        let objects = listed.listing.iter().flat_map(|listing| listing.range(folder.clone()..));
-        let object = |(url, info): (&ObjectUrl, &ObjectInfo)| {
+        let listed = self.listed()?;
+        let directory = self.url.folder();
+        let Some(listing) = &listed.listing else { return Ok(Vec::new()) };
+
+        // The listing is sorted by key, so the objects of one directory are adjacent.
+        let mut objects = Vec::new();
+        for (url, info) in listing.range(directory.clone()..) {
+            let Some(relative_path) = url.below(&directory) else { break };
             let object = Self { url: url.clone(), info: Some(info.clone()), listing: listed.listing.clone() };
-            Some((url.below(&folder)?.to_owned(), object))
-        };
-        Ok(objects.map_while(object).collect())
+            objects.push((relative_path.to_owned(), object));
+        }
+        Ok(objects)
     }
 
-    /// What is directly in this folder, without hidden objects.
+    /// Lists the objects and subdirectories of this directory. Hidden ones are left out.
     pub(super) fn children(&self) -> io::Result<Vec<Child>> {
-        let (listed, folder) = (self.listed()?, self.url.folder());
-        let (mut children, mut next) = (Vec::new(), Some(folder.clone()));
-        while let Some((url, info)) = next.take().and_then(|next| listed.listing.as_ref()?.range(next..).next())
-            && let Some(below) = url.below(&folder)
-        {
-            let (name, is_folder) = below.split_once('/').map_or((below, false), |(name, _)| (name, true));
-            // The smallest name after this one, or after everything in the folder: 0 follows the slash.
-            next = folder.with_file_name(&format!("{name}{}", if is_folder { '0' } else { '\0' }));
-            // Keys such as `a//b` and `a/../b` are possible.
+        let listed = self.listed()?;
+        let directory = self.url.folder();
+        let Some(listing) = &listed.listing else { return Ok(Vec::new()) };
+
+        // The listing is recursive and sorted. Each iteration finds one child and moves the cursor past all of its
+        // keys.
+        let mut children = Vec::new();
+        let mut cursor = Some(directory.clone());
+        while let Some(start) = cursor {
+            let Some((url, info)) = listing.range(start..).next() else { break };
+            let Some(relative_path) = url.below(&directory) else { break };
+            let (name, is_directory) = match relative_path.split_once('/') {
+                Some((subdirectory, _)) => (subdirectory, true),
+                None => (relative_path, false),
+            };
+
+            // The first possible key after a file is its name plus NUL. The first one after the keys `name/…` is
+            // `name0`, because `0` follows `/` in ASCII.
+            let successor = if is_directory { '0' } else { '\0' };
+            cursor = directory.with_file_name(&format!("{name}{successor}"));
+
+            // Keys such as `a//b` and `a/../b` are possible, so a subdirectory may have an empty name or be called
+            // `..`.
             let is_hidden = name.starts_with('.') && name != "." && name != "..";
-            if (is_folder || !name.is_empty()) && !is_hidden {
-                let url = if is_folder { folder.with_file_name(&format!("{name}/")) } else { Some(url.clone()) };
-                let info = Some(info.clone()).filter(|_| !is_folder);
-                let path = url.map(|url| ArchivePath::Object(Self { url, info, listing: listed.listing.clone() }));
-                children.extend(path.map(|path| Child { name: name.into(), path, is_folder }));
+            let is_directory_marker = !is_directory && name.is_empty();
+            if is_hidden || is_directory_marker {
+                continue;
             }
+
+            let object = if is_directory {
+                let Some(url) = directory.with_file_name(&format!("{name}/")) else { continue };
+                Self { url, info: None, listing: listed.listing.clone() }
+            } else {
+                Self { url: url.clone(), info: Some(info.clone()), listing: listed.listing.clone() }
+            };
+            children.push(Child { name: name.into(), path: ArchivePath::Object(object), is_folder: is_directory });
         }
         Ok(children)
     }
 
-    /// The object `name` in the same folder.
+    /// Returns the object `name` in the same directory, which shares the cached listing.
     pub fn with_file_name(&self, name: &str) -> Option<Self> {
         let url = self.url.with_file_name(name)?;
         let info = self.listing.as_ref().and_then(|listing| listing.get(&url)).cloned();
         Some(Self { url, info, listing: self.listing.clone() })
     }
 
-    /// What the store says about it now or, if it was listed, said then. `None` if it is not there.
+    /// Returns the metadata, or `None` if the object does not exist. The store is asked only if neither metadata nor a
+    /// listing is cached.
     pub fn find(&self) -> Option<ObjectInfo> {
         match (&self.info, &self.listing) {
             (None, None) => self.url.object().ok().map(|object| object.info()),
@@ -107,34 +139,40 @@ impl StoredObject {
         }
     }
 
-    /// Whether a list of its folder is known.
+    /// Whether a listing is cached.
     pub fn is_listed(&self) -> bool {
         self.listing.is_some()
     }
 
-    /// Whether a list shows that it is not there.
+    /// Whether the cached listing shows that the object does not exist.
     pub(super) fn is_missing(&self) -> bool {
         self.info.is_none() && self.listing.is_some()
     }
 
-    /// The first `limit` bytes.
+    /// Reads at most `limit` bytes from the start. An object that is known to be missing needs no request.
     pub(super) fn read_up_to(&self, limit: u64) -> io::Result<Vec<u8>> {
         if self.is_missing() { Err(io::ErrorKind::NotFound.into()) } else { self.url.read_up_to(limit) }
     }
 
-    /// The names of all files in its folder.
+    /// Returns the names of all objects in the directory that contains this object.
     pub(super) fn names_in_folder(&self) -> io::Result<Vec<String>> {
-        let Some((listing, folder)) = self.listing.as_ref().zip(self.url.with_file_name("")) else {
+        let Some((listing, directory)) = self.listing.as_ref().zip(self.url.with_file_name("")) else {
             return Ok(self.url.files_in_folder()?.into_iter().map(|(name, _)| name).collect());
         };
-        let path = folder.path();
-        let files = listing.range(folder..).map(|(url, _)| url.path());
-        let below = files.map_while(|file| Some(file.strip_prefix(&path)?.to_owned()));
-        Ok(below.filter(|name| !name.contains('/')).collect())
+        let prefix = directory.path();
+        let mut names = Vec::new();
+        for (url, _) in listing.range(directory..) {
+            let path = url.path();
+            let Some(relative_path) = path.strip_prefix(&prefix) else { break };
+            if !relative_path.contains('/') {
+                names.push(relative_path.to_owned());
+            }
+        }
+        Ok(names)
     }
 }
 
-/// The list is only a shortcut.
+/// Comparisons ignore the listing, because it is only a cache.
 impl PartialEq for StoredObject {
     fn eq(&self, other: &Self) -> bool {
         (&self.url, &self.info) == (&other.url, &other.info)

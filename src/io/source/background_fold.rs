@@ -1,4 +1,5 @@
-//! Folds all chunks of a stream into one value, on a thread of its own where there are several: digests and checksums.
+//! Computes a value, such as a digest or checksum, from all chunks of a stream. If several threads are allowed, the
+//! work runs on a background thread.
 
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -6,7 +7,7 @@ use std::thread::JoinHandle;
 
 use bytes::Bytes;
 
-/// Chunks that may be queued for the thread.
+/// The number of chunks that may wait for the background thread.
 const QUEUE_CHUNKS: usize = 8;
 
 /// Folds the bytes of a stream into a `T`, in order.
@@ -15,19 +16,21 @@ pub struct BackgroundFold<T> {
     worker: Worker<T>,
 }
 
+/// The thread on which the state is updated.
 enum Worker<T> {
     Caller(T),
     Thread(SyncSender<Bytes>, JoinHandle<T>),
 }
 
 impl<T: Clone + Send + 'static> BackgroundFold<T> {
-    /// Starts with `state`, to which `step` adds bytes. With more than one thread, that happens on a new one called `name`.
+    /// Starts with `state`, which `step` updates for each chunk. If `threads` is greater than 1, `step` runs on a new
+    /// thread called `name`.
     pub fn new(state: T, step: fn(&mut T, &[u8]), name: &str, threads: usize) -> Self {
         let worker = if threads > 1 { start(state.clone(), step, name).ok() } else { None };
         Self { step, worker: worker.unwrap_or(Worker::Caller(state)) }
     }
 
-    /// Adds bytes.
+    /// Adds the next chunk of the stream.
     pub fn push(&mut self, bytes: Bytes) {
         match &mut self.worker {
             Worker::Caller(state) => (self.step)(state, &bytes),
@@ -36,7 +39,7 @@ impl<T: Clone + Send + 'static> BackgroundFold<T> {
         }
     }
 
-    /// The final value.
+    /// Waits until all chunks are processed, and returns the final state.
     ///
     /// # Errors
     /// The thread panicked.

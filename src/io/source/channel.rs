@@ -21,7 +21,8 @@ pub fn chunk_channel(max_chunks: usize) -> (ChunkSender, Receiver<Bytes>) {
     (ChunkSender { buffer: pool.buffer(), pool, queue: Some(sender) }, receiver)
 }
 
-/// Collects bytes into chunks for another thread. Dropping it ends the stream without the last, incomplete chunk.
+/// Collects bytes into chunks for another thread. If the sender is dropped without [`Self::finish`], the last, partly
+/// filled chunk is lost.
 pub struct ChunkSender {
     pool: BufferPool,
     buffer: PooledBuffer,
@@ -30,15 +31,15 @@ pub struct ChunkSender {
 }
 
 impl ChunkSender {
-    /// Adds bytes, and waits while the channel is full. They are discarded if the receiver has been dropped.
+    /// Adds bytes, and blocks while the channel is full. The bytes are discarded if the receiver has been dropped.
     pub fn push(&mut self, bytes: &[u8]) {
-        let mut left = bytes;
-        while !left.is_empty() && self.queue.is_some() {
+        let mut remaining = bytes;
+        while !remaining.is_empty() && self.queue.is_some() {
             let free = self.buffer.free();
-            let (now, later) = left.split_at(left.len().min(free.len()));
+            let (now, later) = remaining.split_at(remaining.len().min(free.len()));
             free[..now.len()].copy_from_slice(now);
             self.buffer.advance(now.len());
-            left = later;
+            remaining = later;
             if self.buffer.free().is_empty() {
                 self.send();
             }
@@ -52,7 +53,11 @@ impl ChunkSender {
 
     fn send(&mut self) {
         let filled = std::mem::replace(&mut self.buffer, self.pool.buffer());
-        if filled.used() > 0 && self.queue.as_ref().is_some_and(|queue| queue.send(filled.freeze()).is_err()) {
+        if filled.used() == 0 {
+            return;
+        }
+        let Some(queue) = &self.queue else { return };
+        if queue.send(filled.freeze()).is_err() {
             self.queue = None;
         }
     }

@@ -1,5 +1,5 @@
-//! Shared chunks of a stream, pools for the buffers behind them, and [`BufferedSource`], which makes a [`Source`] of any stream of
-//! chunks. A buffer returns to its pool when its last chunk is dropped.
+//! Shared chunks of a stream, pools for the buffers behind them, and [`BufferedSource`], which makes a [`Source`] of
+//! any stream of chunks. A buffer returns to its pool when its last chunk is dropped.
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,14 +12,14 @@ use super::Source;
 /// A piece of a stream: shared bytes and their offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Chunk {
-    /// Bytes from the start of the stream to the first of these.
+    /// The position of the first byte in the stream.
     pub offset: u64,
-    /// The bytes; never empty.
+    /// The content, which is never empty.
     pub bytes: Bytes,
 }
 
 impl Chunk {
-    /// `bytes` must not be empty.
+    /// Creates a chunk. `bytes` must not be empty.
     #[must_use]
     pub const fn new(offset: u64, bytes: Bytes) -> Self {
         Self { offset, bytes }
@@ -28,13 +28,14 @@ impl Chunk {
 
 /// Anything that yields a stream in chunks.
 pub trait ChunkStream: Send {
-    /// The next chunk, never empty; `None` at the end and ever after.
+    /// Returns the next chunk, which is never empty. At the end of the stream, every call returns `None`.
     ///
     /// # Errors
     /// The input could not be read.
     fn next(&mut self) -> io::Result<Option<Bytes>>;
 
-    /// Skips up to `count` bytes without reading them, and returns how many: 0 if reading them costs less.
+    /// Skips up to `count` bytes without reading them, and returns how many were skipped. A stream returns 0 if reading
+    /// is cheaper than skipping.
     ///
     /// # Errors
     /// The input could not be read.
@@ -42,12 +43,12 @@ pub trait ChunkStream: Send {
         Ok(0)
     }
 
-    /// Whether threads of the stream bring chunks before they are needed.
+    /// Whether the stream fetches chunks on its own threads before they are needed.
     fn reads_ahead(&self) -> bool {
         false
     }
 
-    /// Called after the last byte was used: fails if the input changed while it was read.
+    /// Fails if the input changed while it was read. Call this after the last byte has been used.
     ///
     /// # Errors
     /// The input changed.
@@ -63,18 +64,18 @@ pub struct BufferPool {
     buffer_bytes: usize,
 }
 
-/// Unused buffers that are kept: as many as are in use when all queues between a decoder and the hashing of members are full.
-/// Allocating a buffer costs more than filling it.
+/// The number of unused buffers that a pool keeps, because allocating a buffer costs more than filling it. This many
+/// are in use when all queues between a decoder and the hashing threads are full.
 const SPARE_BUFFERS: usize = 64;
 
 impl BufferPool {
-    /// A pool whose buffers hold `buffer_bytes` each.
+    /// Creates a pool whose buffers hold `buffer_bytes` each.
     #[must_use]
     pub fn new(buffer_bytes: usize) -> Self {
         Self { spare: Arc::default(), buffer_bytes }
     }
 
-    /// An empty buffer. Its free part may hold old content.
+    /// Returns an empty buffer. Its unfilled part may still contain old data.
     #[must_use]
     pub fn buffer(&self) -> PooledBuffer {
         let spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner).pop();
@@ -92,23 +93,23 @@ pub struct PooledBuffer {
 }
 
 impl PooledBuffer {
-    /// The unfilled part.
+    /// Returns the unfilled part. Call [`Self::advance`] after writing to it.
     pub fn free(&mut self) -> &mut [u8] {
         self.bytes.get_mut(self.used..).unwrap_or_default()
     }
 
-    /// Bytes filled.
+    /// Returns the number of bytes that are filled.
     #[must_use]
     pub fn used(&self) -> usize {
         self.used
     }
 
-    /// Counts `count` more bytes as filled.
+    /// Marks `count` more bytes as filled.
     pub fn advance(&mut self, count: usize) {
         self.used = self.used.saturating_add(count).min(self.bytes.len());
     }
 
-    /// The filled part as shared bytes.
+    /// Converts the filled part into shared bytes, without a copy.
     #[must_use]
     pub fn freeze(self) -> Bytes {
         Bytes::from_owner(self)
@@ -152,12 +153,12 @@ impl<F: ChunkStream> BufferedSource<F> {
         Self { stream, buffered: Bytes::new(), position: 0, ended: false }
     }
 
-    /// The stream, without the bytes that were buffered.
+    /// Returns the stream, and discards any buffered bytes.
     pub fn into_stream(self) -> F {
         self.stream
     }
 
-    /// Reads the next chunk from the stream; false at the end.
+    /// Replaces the buffer with the next chunk. Returns false at the end of the stream.
     fn refill(&mut self) -> io::Result<bool> {
         if self.ended {
             return Ok(false);
@@ -240,7 +241,7 @@ impl<F: ChunkStream> Source for BufferedSource<F> {
     }
 }
 
-/// A hole of `bytes` zeros, in pieces that share one buffer.
+/// Yields `bytes` zeros in pieces that share one static buffer, for example for a hole in a sparse file.
 pub fn zeros(bytes: u64) -> impl Iterator<Item = Bytes> {
     static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
     let mut left = bytes;
@@ -251,7 +252,7 @@ pub fn zeros(bytes: u64) -> impl Iterator<Item = Bytes> {
     })
 }
 
-/// The number of zeros that `bytes` begins with. Comparing blocks takes a fraction of the time of comparing bytes.
+/// Counts the zeros at the start of `bytes`. Comparing 512 bytes at a time is much faster than comparing single bytes.
 pub fn leading_zeros(bytes: &[u8]) -> usize {
     const BLOCK: [u8; 512] = [0; 512];
     let blocks = bytes.chunks_exact(BLOCK.len()).take_while(|block| **block == BLOCK).count();

@@ -1,6 +1,7 @@
 //! Opens files by name: regular files are mapped, everything else is read as a stream.
 //!
-//! A file that is truncated or written to while it is read is an error when the source is closed, never a crash.
+//! If a file is truncated or modified while it is read, [`Source::check_unchanged`] returns an error. The process never
+//! crashes.
 
 use std::cell::Cell;
 use std::fs::{File, Metadata};
@@ -17,18 +18,18 @@ use super::{BufferedSource, Chunk, ChunkStream, MemorySource, ReaderStream, Sour
 
 /// An opened file.
 pub struct OpenFile {
-    /// Its content.
+    /// The content of the file.
     pub source: Box<dyn Source>,
-    /// Its size, if known in advance.
+    /// The size of the file, if it is known in advance.
     pub bytes: Option<u64>,
 }
 
-/// When the regular file at `path` was last modified, in seconds since 1970.
+/// Returns the modification time of the regular file at `path`, in seconds since 1970.
 pub fn modified_time(path: &Path) -> Option<i64> {
     std::fs::metadata(path).ok().filter(Metadata::is_file).map(|file| file.mtime())
 }
 
-/// Opens `path`: a regular file as a map, a pipe or device as a stream.
+/// Opens `path`. A regular file is mapped into memory, and a pipe or device is read as a stream.
 ///
 /// # Errors
 /// The path is a directory, does not exist, or is not readable.
@@ -41,7 +42,7 @@ pub fn open_file(path: &Path) -> io::Result<OpenFile> {
             "is a directory, not an archive; `veritar audit` searches directories",
         ));
     }
-    // Files in /proc report a size of 0 and have content: they are read as streams.
+    // Files in /proc report a size of 0 although they have content, so they are read as streams.
     if metadata.is_file() && metadata.len() > 0 {
         let bytes = Some(metadata.len());
         let opened = FileState::of(&metadata, path);
@@ -61,17 +62,19 @@ pub(crate) struct MappedFile {
     view: MemorySource,
     map: std::sync::Arc<GuardedMap>,
     prefetcher: Option<PagePrefetcher>,
-    /// Bytes from the start whose pages were released.
+    /// The offset up to which pages have been released.
     released: usize,
-    /// Whether another thread reads the whole file: its pages stay.
+    /// Whether another thread reads the whole file. In that case, no pages are released.
     is_shared: Cell<bool>,
     opened: FileState,
 }
 
-/// Bytes before the reader whose pages stay mapped: queues to the threads that hash or decrypt hold less.
+/// Pages stay mapped for this many bytes behind the reader. That is more than the queues of the hashing and decrypting
+/// threads can hold.
 const KEPT_BYTES: usize = 32 << 20;
 
-/// Bytes released at a time. Unmapping a large file all at once at the end would keep one thread busy while the others idle.
+/// The minimum number of bytes to release at a time. Unmapping a large file only at the end would keep one thread busy
+/// while the others are idle.
 const RELEASED_BYTES: usize = 16 << 20;
 
 /// Metadata that shows whether a file was changed or replaced.
@@ -97,7 +100,7 @@ impl FileState {
         }
     }
 
-    /// Fails if the file was changed or replaced since.
+    /// Fails if the file was changed or replaced after this state was recorded.
     fn check_unchanged(&self, file: &File) -> io::Result<()> {
         let now = Self::of(&file.metadata()?, &self.path);
         if now.bytes < self.bytes {
@@ -112,8 +115,9 @@ impl FileState {
                 "the file was modified while it was read; verify it again when its writer is done",
             ));
         }
-        // If the path no longer exists, a parent folder was renamed: removing or renaming the file itself changes its time.
-        let is_replaced = std::fs::metadata(&self.path).is_ok_and(|there| (there.dev(), there.ino()) != self.id);
+        // A path that no longer exists is not an error here, because a parent directory may have been renamed. Removing
+        // or renaming the file itself changes its ctime, which the last check detects.
+        let is_replaced = std::fs::metadata(&self.path).is_ok_and(|current| (current.dev(), current.ino()) != self.id);
         if is_replaced {
             return Err(io::Error::other("the file was replaced while it was read; verify it again"));
         }
@@ -151,7 +155,7 @@ impl MappedFile {
         })
     }
 
-    /// Releases pages that the reader has passed long ago.
+    /// Releases the pages that are far behind the reader.
     fn release_pages(&mut self) {
         let position = usize::try_from(self.view.position()).unwrap_or_default();
         let end = position.saturating_sub(KEPT_BYTES);
@@ -245,18 +249,18 @@ mod tests {
     use super::*;
     use std::io::Write as _;
 
-    fn scratch(bytes: usize) -> (tempfile::NamedTempFile, File, FileState) {
-        let mut kept = tempfile::NamedTempFile::new().unwrap();
-        kept.write_all(&vec![7; bytes]).unwrap();
-        let file = File::open(kept.path()).unwrap();
-        let opened = FileState::of(&file.metadata().unwrap(), kept.path());
-        (kept, file, opened)
+    fn temporary_file(bytes: usize) -> (tempfile::NamedTempFile, File, FileState) {
+        let mut temporary = tempfile::NamedTempFile::new().unwrap();
+        temporary.write_all(&vec![7; bytes]).unwrap();
+        let file = File::open(temporary.path()).unwrap();
+        let opened = FileState::of(&file.metadata().unwrap(), temporary.path());
+        (temporary, file, opened)
     }
 
     fn drain(source: &mut dyn Source) -> u64 {
         let mut bytes = 0;
         while let Some(chunk) = source.take(4096).unwrap() {
-            // Touches every byte, like a reader.
+            // The sum touches every byte, as a real reader would.
             bytes += chunk.bytes.iter().map(|byte| u64::from(*byte != 1)).sum::<u64>();
         }
         bytes
@@ -264,10 +268,10 @@ mod tests {
 
     #[test]
     fn truncating_a_mapped_file_is_an_error_and_no_crash() {
-        let (kept, file, opened) = scratch(64 << 10);
+        let (temporary, file, opened) = temporary_file(64 << 10);
         let mut mapped = MappedFile::new(&file, &opened).unwrap();
         assert_eq!(mapped.take(4096).unwrap().unwrap().bytes[0], 7);
-        kept.as_file().set_len(4096).unwrap();
+        temporary.as_file().set_len(4096).unwrap();
         assert_eq!(drain(&mut mapped), 60 << 10);
         assert!(mapped.map.was_truncated());
         let error = mapped.check_unchanged().unwrap_err();
@@ -276,9 +280,9 @@ mod tests {
 
     #[test]
     fn a_change_is_noticed_whatever_its_times_say() {
-        let put_back = |path: &Path, change: &dyn Fn()| {
+        let change_and_restore_mtime = |path: &Path, change: &dyn Fn()| {
             let before = std::fs::metadata(path).unwrap();
-            // The time of a change advances with the timer of the kernel.
+            // The kernel takes the ctime from a coarse clock, which must advance first.
             std::thread::sleep(std::time::Duration::from_millis(20));
             change();
             if let Ok(file) = File::options().write(true).open(path) {
@@ -292,8 +296,8 @@ mod tests {
             for (change, expected) in
                 [("write", "were changed"), ("replace", "was replaced"), ("remove", "were changed")]
             {
-                let (kept, file, opened) = scratch(64 << 10);
-                let path = kept.path().to_owned();
+                let (temporary, file, opened) = temporary_file(64 << 10);
+                let path = temporary.path().to_owned();
                 let mut source: Box<dyn Source> = if is_mapped {
                     Box::new(MappedFile::new(&file, &opened).unwrap())
                 } else {
@@ -301,7 +305,7 @@ mod tests {
                 };
                 drain(&mut source);
                 source.check_unchanged().unwrap();
-                put_back(&path, &|| match change {
+                change_and_restore_mtime(&path, &|| match change {
                     "write" => assert_eq!(write(&path).unwrap(), 1),
                     "remove" => std::fs::remove_file(&path).unwrap(),
                     _ => {
@@ -318,17 +322,17 @@ mod tests {
 
     #[test]
     fn truncating_a_streamed_file_is_an_error() {
-        let (kept, file, opened) = scratch(64 << 10);
+        let (temporary, file, opened) = temporary_file(64 << 10);
         let mut read = ReadFile::open(file, opened).unwrap();
         assert_eq!(drain(&mut read), 64 << 10);
         read.check_unchanged().unwrap();
-        kept.as_file().set_len(4096).unwrap();
+        temporary.as_file().set_len(4096).unwrap();
         assert!(read.check_unchanged().unwrap_err().to_string().contains("truncated"));
     }
 
     #[test]
     fn prefetched_and_released_pages_keep_the_content_of_the_file() {
-        let (kept, file, opened) = scratch(24 << 20);
+        let (temporary, file, opened) = temporary_file(24 << 20);
         let mut mapped = MappedFile::new(&file, &opened).unwrap();
         for _ in 0..16 {
             assert!(mapped.peek(1).unwrap().iter().step_by(512).take(2048).all(|byte| *byte == 7));
@@ -336,10 +340,10 @@ mod tests {
             mapped.prefetch_pages();
         }
         assert!(mapped.prefetcher.is_some());
-        // Released pages come back. After a truncation the prefetcher finds no pages, and nothing crashes.
+        // Released pages are mapped again when they are read. After a truncation, the prefetcher must not crash.
         assert!(mapped.shared_bytes().unwrap().iter().all(|byte| *byte == 7));
         mapped.check_unchanged().unwrap();
-        kept.as_file().set_len(20 << 20).unwrap();
+        temporary.as_file().set_len(20 << 20).unwrap();
         mapped.prefetch_pages();
         mapped.skip(7 << 20).unwrap();
         assert!(mapped.peek(1).unwrap().iter().step_by(4096).all(|byte| *byte == 0));
@@ -348,7 +352,7 @@ mod tests {
 
     #[test]
     fn slots_are_reused() {
-        let (_kept, file, opened) = scratch(8192);
+        let (_kept, file, opened) = temporary_file(8192);
         for _ in 0..200 {
             assert!(MappedFile::new(&file, &opened).is_some());
         }

@@ -1,9 +1,10 @@
-//! Memory maps that survive the truncation of their file, and prefetch hints for the processor. All `unsafe` code is here.
+//! Provides memory maps that survive the truncation of their file, and prefetch hints for the processor. All `unsafe`
+//! code of this crate is here.
 //!
-//! Touching a page of a map beyond the end of its file raises SIGBUS, which kills the process by default. This module installs
-//! one process-wide handler for SIGBUS when the first file is mapped. If the fault lies in one of these maps, the handler
-//! replaces the missing page by zeros and records the truncation, which [`GuardedMap::was_truncated`] reports: nothing read
-//! that way is trusted. Any other fault goes to the handler that was installed before.
+//! Touching a page of a map beyond the end of its file raises SIGBUS, which kills the process by default. This module
+//! installs one process-wide handler for SIGBUS when the first file is mapped. If the fault lies in one of these maps,
+//! the handler replaces the missing page by zeros and records the truncation, which [`GuardedMap::was_truncated`]
+//! reports: nothing read that way is trusted. Any other fault goes to the handler that was installed before.
 #![expect(unsafe_code, reason = "mapping memory and handling SIGBUS need it; nothing else in this crate does")]
 
 use std::fs::File;
@@ -14,7 +15,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use memmap2::{Advice, Mmap, UncheckedAdvice};
 
-/// Maps that can be guarded at a time. Past that, [`GuardedMap::new`] returns `None` and the caller reads the file instead.
+/// The number of maps that can be guarded at a time. If all slots are taken, [`GuardedMap::new`] returns `None` and the
+/// caller reads the file instead.
 const SLOTS: usize = 64;
 
 /// Linux maps this many bytes around a page that is touched (fault-around), if they are in the page cache.
@@ -24,7 +26,8 @@ const FAULT_AROUND_BYTES: usize = 64 << 10;
 /// The address range of one guarded map, readable from a signal handler.
 struct Slot {
     is_taken: AtomicBool,
-    /// Odd while `start` and `end` change: the handler uses them only if this is even before and the same after.
+    /// A sequence lock that is odd while `start` and `end` are being changed. The handler trusts the range only if the
+    /// generation is even before reading it and unchanged afterwards.
     generation: AtomicUsize,
     start: AtomicUsize,
     end: AtomicUsize,
@@ -46,7 +49,7 @@ impl Slot {
     }
 }
 
-static TABLE: [Slot; SLOTS] = [const {
+static SLOT_TABLE: [Slot; SLOTS] = [const {
     Slot {
         is_taken: AtomicBool::new(false),
         generation: AtomicUsize::new(0),
@@ -56,7 +59,8 @@ static TABLE: [Slot; SLOTS] = [const {
     }
 }; SLOTS];
 
-static PREVIOUS: OnceLock<libc::sigaction> = OnceLock::new();
+/// The SIGBUS handler that was installed before ours.
+static PREVIOUS_HANDLER: OnceLock<libc::sigaction> = OnceLock::new();
 static PAGE_BYTES: AtomicUsize = AtomicUsize::new(4096);
 
 /// A read-only map of a regular file that survives the truncation of the file.
@@ -67,17 +71,18 @@ pub(super) struct GuardedMap {
 }
 
 impl GuardedMap {
-    /// Maps the first `bytes` of `file`; `None` if the system refuses or too many files are mapped.
+    /// Maps the first `bytes` of `file`. Returns `None` if the system refuses or too many files are mapped.
     pub(super) fn new(file: &File, bytes: usize) -> Option<Self> {
         install_handler().ok()?;
-        let slot = TABLE.iter().position(|slot| {
+        let slot = SLOT_TABLE.iter().position(|slot| {
             slot.is_taken.compare_exchange(false, true, Ordering::AcqRel, Ordering::Relaxed).is_ok()
         })?;
-        // SAFETY: the map is read-only and its users see plain bytes. Another process may change these while they are read;
-        // no parser here relies on reading the same byte twice, and the caller checks the file's size and time at the end.
+        // SAFETY: the map is read-only and its users see plain bytes. Another process may change these while they are
+        // read; no parser here relies on reading the same byte twice, and the caller checks the file's size and time at
+        // the end.
         let map = unsafe { memmap2::MmapOptions::new().len(bytes).map(file) };
-        let (Ok(map), Some(entry)) = (map, TABLE.get(slot)) else {
-            if let Some(entry) = TABLE.get(slot) {
+        let (Ok(map), Some(entry)) = (map, SLOT_TABLE.get(slot)) else {
+            if let Some(entry) = SLOT_TABLE.get(slot) {
                 entry.is_taken.store(false, Ordering::Release);
             }
             return None;
@@ -86,13 +91,15 @@ impl GuardedMap {
         let start = map.as_ptr() as usize;
         entry.is_truncated.store(false, Ordering::Relaxed);
         entry.set(start, start.saturating_add(map.len()).next_multiple_of(page));
-        // Only a hint: if the system refuses it, reading still works.
+        // This is only a hint. If the system refuses it, reading still works.
         let _ = map.advise(Advice::Sequential);
         Some(Self { map, slot })
     }
 
-    /// Maps the pages of a range ahead of their use; false if the system cannot. One page of each fault-around group is
-    /// enough, and a page beyond the end of the file raises no signal here.
+    /// Maps the pages of a range before they are used. Returns false if the system does not support that.
+    ///
+    /// Requesting one page of each fault-around group is enough. A page beyond the end of the file raises no signal
+    /// here.
     pub(super) fn prefetch(&self, range: Range<usize>) -> bool {
         #[cfg(target_os = "linux")]
         return range.step_by(FAULT_AROUND_BYTES).all(|at| match self.map.advise_range(Advice::PopulateRead, at, 1) {
@@ -105,14 +112,14 @@ impl GuardedMap {
 
     /// Releases the pages of a range. Touching them again maps them again.
     pub(super) fn release(&self, range: Range<usize>) {
-        // SAFETY: the map is shared with the file and never written to, so its pages come back with the file's content, or as
-        // zeros where the handler put zeros.
+        // SAFETY: the map is shared with the file and never written to, so its pages come back with the file's content,
+        // or as zeros where the handler put zeros.
         let _ = unsafe { self.map.unchecked_advise_range(UncheckedAdvice::DontNeed, range.start, range.len()) };
     }
 
     /// Whether a page beyond the end of the file was touched.
     pub(super) fn was_truncated(&self) -> bool {
-        TABLE.get(self.slot).is_some_and(|slot| slot.is_truncated.load(Ordering::Acquire))
+        SLOT_TABLE.get(self.slot).is_some_and(|slot| slot.is_truncated.load(Ordering::Acquire))
     }
 }
 
@@ -124,18 +131,19 @@ impl AsRef<[u8]> for GuardedMap {
 
 impl Drop for GuardedMap {
     fn drop(&mut self) {
-        if let Some(slot) = TABLE.get(self.slot) {
+        if let Some(slot) = SLOT_TABLE.get(self.slot) {
             slot.set(0, 0);
             slot.is_taken.store(false, Ordering::Release);
         }
     }
 }
 
-/// Prefetches the first `BYTES` of `bytes` into the cache, or nothing if there are fewer. A constant length halves the cost of
-/// the loop.
+/// Prefetches the first `BYTES` of `bytes` into the cache, or nothing if there are fewer. A constant length halves the
+/// cost of the loop.
 pub fn prefetch<const BYTES: usize>(bytes: &[u8]) {
-    let ahead = bytes.first_chunk::<BYTES>();
-    for line in ahead.map(|ahead| ahead.as_chunks::<CACHE_LINE_BYTES>().0).unwrap_or_default() {
+    let Some(ahead) = bytes.first_chunk::<BYTES>() else { return };
+    let (cache_lines, _) = ahead.as_chunks::<CACHE_LINE_BYTES>();
+    for line in cache_lines {
         let pointer = line.as_ptr();
         // SAFETY: a prefetch has no architectural effect, whatever the pointer; this one is valid.
         #[cfg(target_arch = "x86_64")]
@@ -169,7 +177,7 @@ fn install_handler() -> io::Result<()> {
             if libc::sigaction(libc::SIGBUS, std::ptr::null(), &raw mut previous) != 0 {
                 return false;
             }
-            let _ = PREVIOUS.set(previous);
+            let _ = PREVIOUS_HANDLER.set(previous);
             action.sa_sigaction = on_sigbus as *const () as usize;
             action.sa_flags = libc::SA_SIGINFO | libc::SA_ONSTACK;
             libc::sigemptyset(&raw mut action.sa_mask);
@@ -183,10 +191,10 @@ extern "C" fn on_sigbus(signal: libc::c_int, info: *mut libc::siginfo_t, context
     // SAFETY: the kernel hands a valid siginfo to an SA_SIGINFO handler.
     let fault = unsafe { (*info).si_addr() } as usize;
     let page = PAGE_BYTES.load(Ordering::Relaxed);
-    for slot in TABLE.iter().filter(|slot| slot.contains(fault)) {
-        // SAFETY: the page lies inside a live map of this module (its slot is cleared before it is unmapped), so no other
-        // memory is replaced; MAP_FIXED swaps the missing page for zeros atomically. The interrupted code sees a changed
-        // errno only if this fails, and then the process ends.
+    for slot in SLOT_TABLE.iter().filter(|slot| slot.contains(fault)) {
+        // SAFETY: the page lies inside a live map of this module (its slot is cleared before it is unmapped), so no
+        // other memory is replaced; MAP_FIXED swaps the missing page for zeros atomically. The interrupted code sees a
+        // changed errno only if this fails, and then the process ends.
         let placed = unsafe {
             libc::mmap(
                 (fault - fault % page) as *mut libc::c_void,
@@ -202,8 +210,9 @@ extern "C" fn on_sigbus(signal: libc::c_int, info: *mut libc::siginfo_t, context
             return;
         }
     }
-    // Not one of these maps: call the previous handler, or restore it and let the instruction fault again.
-    if let Some(previous) = PREVIOUS.get() {
+    // The fault is not in one of our maps. Call the previous handler, or restore it and let the instruction fault
+    // again.
+    if let Some(previous) = PREVIOUS_HANDLER.get() {
         if previous.sa_sigaction != libc::SIG_DFL
             && previous.sa_sigaction != libc::SIG_IGN
             && previous.sa_flags & libc::SA_SIGINFO != 0

@@ -61,6 +61,7 @@ impl Source for MemorySource {
 pub struct Pieces {
     rest: Bytes,
     sizes: Box<[usize]>,
+    /// The index in `sizes` of the next piece.
     turn: usize,
 }
 
@@ -75,7 +76,8 @@ impl ChunkStream for Pieces {
     }
 }
 
-/// A source that yields its bytes in pieces of the given sizes, repeated; of one byte each if no size is given.
+/// A source that yields its bytes in pieces, cycling through a list of sizes. With an empty list, each piece is one
+/// byte.
 pub type SplitSource = BufferedSource<Pieces>;
 
 impl SplitSource {

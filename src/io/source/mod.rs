@@ -1,7 +1,7 @@
-//! Where bytes come from: mapped files, pipes and standard input, objects in stores, memory.
+//! Defines [`Source`] and its implementations for mapped files, pipes, objects in stores, and memory.
 //!
-//! A [`Source`] lends headers without a copy and passes payload on as shared [`Chunk`]s. A short read is the end of the input;
-//! only real input errors are errors.
+//! A [`Source`] lends headers without a copy, and passes payload on as shared [`Chunk`]s. A short read means that the
+//! input has ended, and is not an error.
 
 mod background_fold;
 mod channel;
@@ -38,28 +38,29 @@ pub const CHUNK_BYTES: usize = 256 << 10;
 
 /// A stream of bytes that is read once, from start to end.
 pub trait Source: Send {
-    /// Bytes consumed so far, which is the offset of the next byte.
+    /// Returns the number of bytes consumed so far, which is the offset of the next byte.
     fn position(&self) -> u64;
 
-    /// Lends at least `wanted` contiguous bytes without consuming them; fewer only at the end of the stream.
+    /// Lends at least `wanted` contiguous bytes without consuming them. The slice is shorter only at the end of the
+    /// stream.
     ///
     /// # Errors
     /// The input could not be read.
     fn peek(&mut self, wanted: usize) -> io::Result<&[u8]>;
 
-    /// Consumes and returns the next bytes, at least one and at most `at_most`; `None` at the end of the stream.
+    /// Consumes and returns between one and `at_most` bytes. Returns `None` at the end of the stream.
     ///
     /// # Errors
     /// The input could not be read.
     fn take(&mut self, at_most: usize) -> io::Result<Option<Chunk>>;
 
-    /// Skips `count` bytes and returns how many were skipped; fewer only at the end of the stream.
+    /// Skips `count` bytes and returns how many were skipped. The result is smaller only at the end of the stream.
     ///
     /// # Errors
     /// The input could not be read.
     fn skip(&mut self, count: u64) -> io::Result<u64>;
 
-    /// Bytes left, if known in advance.
+    /// Returns the number of bytes left, if it is known in advance.
     fn remaining(&self) -> Option<u64> {
         None
     }
@@ -69,20 +70,22 @@ pub trait Source: Send {
         self.shared_bytes().is_some()
     }
 
-    /// Whether the bytes are there before they are needed: in memory, or brought by threads of the source.
+    /// Whether bytes are available before they are needed, because they are in memory or the source fetches them on its
+    /// own threads.
     fn reads_ahead(&self) -> bool {
         self.is_in_memory()
     }
 
-    /// The whole stream, from its first byte, if it is in memory or mapped: for a second reader with its own pace.
+    /// Returns the whole stream from its first byte, if it is in memory or mapped. A second reader can then proceed at
+    /// its own pace.
     fn shared_bytes(&self) -> Option<bytes::Bytes> {
         None
     }
 
-    /// A hint that the reader touches nearly every page, so that prefetching them pays.
+    /// Tells the source that the reader touches nearly every page, so that prefetching is worthwhile.
     fn prefetch_pages(&mut self) {}
 
-    /// Called after the last byte was used: fails if the input changed while it was read.
+    /// Fails if the input changed while it was read. Call this after the last byte has been used.
     ///
     /// # Errors
     /// The input changed.
@@ -124,13 +127,14 @@ impl<S: Source + ?Sized> Source for Box<S> {
     }
 }
 
-/// Reads a source like a file.
+/// Adapts a [`Source`] to [`io::Read`].
 pub struct SourceReader(pub Box<dyn Source>);
 
 impl io::Read for SourceReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let Some(chunk) = self.0.take(buffer.len())? else { return Ok(0) };
-        let filled = buffer.iter_mut().zip(&chunk.bytes).map(|(to, from)| *to = *from).count();
+        let filled = chunk.bytes.len().min(buffer.len());
+        buffer[..filled].copy_from_slice(&chunk.bytes[..filled]);
         Ok(filled)
     }
 }

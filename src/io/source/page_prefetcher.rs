@@ -1,26 +1,28 @@
-//! A thread that brings in the pages of a mapped file ahead of the reader and releases those behind it.
+//! Maps the pages of a file ahead of the reader, and releases the pages behind it, on a background thread.
 //!
-//! Where members are small, the kernel's work for each page takes as long as reading it: half of the time of a listing.
+//! If members are small, the kernel's page handling takes as long as the reading itself. It accounts for half of the
+//! time of a listing.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use super::guarded_map::GuardedMap;
 
-/// Bytes after the reader's last reported position that it has read by now, more or less: their pages are in memory.
+/// The distance around the last reported position within which the reader is probably working. These pages are neither
+/// prefetched nor released.
 const NEAR_BYTES: usize = 1 << 20;
 
-/// How far ahead of the reader pages are brought in.
+/// How far ahead of the reader pages are prefetched.
 const FAR_BYTES: usize = 16 << 20;
 
-/// Bytes brought in or released at a time. Releasing interrupts the reader.
+/// The number of bytes to prefetch or release at a time. Each release briefly interrupts the reader.
 const STEP_BYTES: usize = 4 << 20;
 
-/// Handle to the thread, which ends when this is dropped.
+/// A handle to the thread, which ends when the handle is dropped.
 pub(super) struct PagePrefetcher(Sender<usize>);
 
 impl PagePrefetcher {
-    /// Starts the thread; `None` if that fails or too little is left to make it worthwhile.
+    /// Starts the thread. Returns `None` if that fails, or if too little of the file is left to make it worthwhile.
     pub(super) fn start(map: &Arc<GuardedMap>, position: usize) -> Option<Self> {
         let bytes = (**map).as_ref().len();
         if bytes.saturating_sub(position) < FAR_BYTES {
@@ -42,6 +44,7 @@ impl PagePrefetcher {
 fn run(map: &GuardedMap, bytes: usize, positions: &Receiver<usize>) {
     let (mut released, mut prefetched) = (0, 0);
     while let Ok(position) = positions.recv() {
+        // Only the most recent position matters.
         let position = positions.try_iter().last().unwrap_or(position);
         prefetched = position.saturating_add(NEAR_BYTES).max(prefetched);
         let end = position.saturating_add(FAR_BYTES).min(prefetched.saturating_add(STEP_BYTES)).min(bytes);

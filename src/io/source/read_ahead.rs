@@ -1,12 +1,13 @@
-//! Runs one step of a stream ahead of its reader, on a thread of its own: decryption while the plaintext is being read.
+//! Runs one stage of a stream on its own thread, ahead of the reader. For example, the next chunk is decrypted while
+//! the current one is being read.
 
 use std::collections::VecDeque;
 use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 
-/// Turns each `I` into an `O` by a step with state `S`. Outputs come back in the order of the inputs; the caller decides how
-/// many inputs to push ahead.
+/// Applies a function with state `S` to each input `I`, and yields the outputs `O` in the same order. The caller
+/// decides how many inputs to push ahead.
 pub struct ReadAhead<S, I, O>(Worker<S, I, O>);
 
 enum Worker<S, I, O> {
@@ -38,7 +39,7 @@ impl<S: Send + 'static, I: Send + 'static, O: Send + 'static> ReadAhead<S, I, O>
         Ok(Self(Worker::Thread { inputs, outputs, thread, pending: 0 }))
     }
 
-    /// Inputs pushed whose outputs were not pulled yet.
+    /// Returns the number of inputs whose outputs have not been pulled yet.
     pub fn pending(&self) -> usize {
         match &self.0 {
             Worker::Caller { outputs, .. } => outputs.len(),
@@ -58,7 +59,7 @@ impl<S: Send + 'static, I: Send + 'static, O: Send + 'static> ReadAhead<S, I, O>
         }
     }
 
-    /// The output of the oldest input; `None` if there is none.
+    /// Returns the output for the oldest pending input, or `None` if no input is pending.
     ///
     /// # Errors
     /// The thread panicked.
@@ -73,7 +74,7 @@ impl<S: Send + 'static, I: Send + 'static, O: Send + 'static> ReadAhead<S, I, O>
         }
     }
 
-    /// The state after the last input.
+    /// Waits for the step to end, and returns its final state.
     ///
     /// # Errors
     /// The thread panicked.

@@ -1,4 +1,4 @@
-//! Content that is read in any order, by several threads, without a map.
+//! Provides random access to content, from several threads and without a memory map.
 
 use std::fs::File;
 use std::io;
@@ -7,24 +7,24 @@ use std::path::Path;
 
 use veritar_core::{to_u64, to_usize};
 
-/// A disk loses this much at a time.
+/// The unit in which a failing disk loses data.
 const SECTOR_BYTES: usize = 4096;
 
-/// Content of a known size.
+/// Content of a known size that can be read at any offset.
 pub trait ReadAt: Sync {
-    /// Its size.
+    /// Returns the size in bytes.
     fn size(&self) -> u64;
 
-    /// Fills `buffer` from `offset`. The caller stays inside the content.
+    /// Fills `buffer` from `offset`. The range must lie within the content.
     ///
     /// # Errors
-    /// It could not be read.
+    /// The content could not be read.
     fn read_inside(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
 
-    /// Fills `buffer` from `offset`, with zeros from `end` or the end of the content on.
+    /// Fills `buffer` from `offset`. Bytes at or beyond `end`, or beyond the end of the content, are set to zero.
     ///
     /// # Errors
-    /// It could not be read.
+    /// The content could not be read.
     fn read_padded(&self, offset: u64, end: u64, buffer: &mut [u8]) -> io::Result<()> {
         let inside = to_usize(end.min(self.size()).saturating_sub(offset)).min(buffer.len());
         let (inside, padding) = buffer.split_at_mut(inside);
@@ -45,26 +45,27 @@ impl ReadAt for &[u8] {
     }
 }
 
-/// A regular file.
+/// A regular file, with the size that it had when it was opened.
 pub struct SizedFile {
     file: File,
     bytes: u64,
+    /// Whether unreadable sectors are read as zeros instead of causing an error.
     is_tolerant: bool,
 }
 
 impl SizedFile {
-    /// The file with the size that it has now.
+    /// Wraps an open file, and records its current size.
     ///
     /// # Errors
-    /// Its size is unknown.
+    /// The size cannot be determined.
     pub fn new(file: File) -> io::Result<Self> {
         Ok(Self { bytes: file.metadata()?.len(), file, is_tolerant: false })
     }
 
-    /// Opens a file whose unreadable sectors read as zeros: for callers that check what they read by checksums.
+    /// Opens a file so that unreadable sectors are read as zeros. The caller must verify the content with checksums.
     ///
     /// # Errors
-    /// It cannot be opened, or is no regular file.
+    /// The file cannot be opened, or is not a regular file.
     pub fn tolerant(path: &Path) -> io::Result<Self> {
         // Opening a pipe could block.
         if !std::fs::metadata(path)?.is_file() {
@@ -85,18 +86,21 @@ impl ReadAt for SizedFile {
     }
 }
 
-/// Halves a range that cannot be read, down to its sectors.
+/// Reads a range, and fills its unreadable sectors with zeros. After an I/O error, the range is bisected until the bad
+/// sectors are isolated.
 fn read_sectors(offset: u64, buffer: &mut [u8], read: &dyn Fn(u64, &mut [u8]) -> io::Result<()>) -> io::Result<()> {
     match read(offset, buffer) {
         Err(error) if error.raw_os_error() == Some(libc::EIO) => {}
         result => return result,
     }
-    let in_first = SECTOR_BYTES - to_usize(offset % to_u64(SECTOR_BYTES));
-    if buffer.len() <= in_first {
+    let first_sector_bytes = SECTOR_BYTES - to_usize(offset % to_u64(SECTOR_BYTES));
+    if buffer.len() <= first_sector_bytes {
         buffer.fill(0);
         return Ok(());
     }
-    let middle = in_first + (buffer.len() - in_first) / 2 / SECTOR_BYTES * SECTOR_BYTES;
+
+    // Split near the middle, at a sector boundary.
+    let middle = first_sector_bytes + (buffer.len() - first_sector_bytes) / 2 / SECTOR_BYTES * SECTOR_BYTES;
     let (first, second) = buffer.split_at_mut(middle);
     read_sectors(offset, first, read)?;
     read_sectors(offset + to_u64(middle), second, read)

@@ -1,4 +1,5 @@
-//! Content that is written first and read afterwards: in memory, or in a file without a name if there is much of it.
+//! Buffers content that is written first and read afterwards. Small content stays in memory, and large content goes to
+//! an anonymous temporary file.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -9,10 +10,10 @@ use veritar_core::to_u64;
 use super::guarded_map::GuardedMap;
 use super::{CHUNK_BYTES, Source};
 
-/// More is kept in a file.
+/// Larger content is moved to a temporary file.
 const MAX_MEMORY_BYTES: usize = 64 << 20;
 
-/// Takes content, and gives it back as one piece.
+/// Collects written bytes, and returns them as one contiguous buffer.
 #[derive(Default)]
 pub struct Scratch {
     memory: Vec<u8>,
@@ -21,12 +22,12 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    /// Bytes written so far.
+    /// Returns the number of bytes written so far.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// All of the content.
+    /// Returns all of the content. A temporary file is mapped into memory.
     ///
     /// # Errors
     /// The file could not be written or mapped.
@@ -46,7 +47,7 @@ impl Write for Scratch {
         if self.memory.len().saturating_add(bytes.len()) > MAX_MEMORY_BYTES {
             let file = match &mut self.file {
                 Some(file) => file,
-                // Its content is gone with the process, whatever happens.
+                // The file has no name, so it disappears with the process even after a crash.
                 None => self.file.insert(tempfile::tempfile().map_err(temporary_file_error)?),
             };
             file.write_all(&self.memory).map_err(temporary_file_error)?;
@@ -62,19 +63,23 @@ impl Write for Scratch {
     }
 }
 
-/// All bytes of a source, without a copy if they are in memory or mapped.
+/// Returns all bytes of a source. They are not copied if they are already in memory or mapped.
 ///
 /// # Errors
 /// The source could not be read, or there is no space for a copy.
 pub fn whole_content(source: &mut dyn Source) -> io::Result<Bytes> {
-    let (shared, mut copy) = (source.shared_bytes(), Scratch::default());
-    // The source must be read to its end: its bytes may be hashed on the way.
+    let shared = source.shared_bytes();
+    let mut copy = Scratch::default();
+    // The source is always read to its end, because it may hash its bytes as they are read.
     while let Some(chunk) = source.take(CHUNK_BYTES)? {
         if shared.is_none() {
             copy.write_all(&chunk.bytes)?;
         }
     }
-    shared.map_or_else(|| copy.into_bytes(), Ok)
+    match shared {
+        Some(bytes) => Ok(bytes),
+        None => copy.into_bytes(),
+    }
 }
 
 fn temporary_file_error(error: io::Error) -> io::Error {

@@ -1,4 +1,4 @@
-//! Pipes, standard input and devices: input that can be read only once and has no known length.
+//! Reads pipes, standard input and devices, which can be read only once and have no known length.
 
 use std::io::{self, Read};
 

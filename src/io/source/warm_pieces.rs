@@ -1,17 +1,18 @@
-//! Feeds hash functions with bytes that are already in the cache of the processor.
+//! Feeds hash functions in small pieces that are "warm", which means already in the processor's cache.
 //!
-//! The processor fetches memory ahead, but not across the end of a page of 4 KiB, so a hash waits at the start of each. Asking
-//! for the next page while one is hashed makes SHA-256 of a mapped file half as fast again (`cargo bench --bench whole`).
+//! The hardware prefetcher stops at the end of each 4 KiB page, so a hash function stalls at the start of the next one.
+//! Prefetching that page in software makes SHA-256 of a mapped file 1.5 times as fast (`cargo bench --bench whole`).
 
 use super::guarded_map::prefetch;
 
-/// Bytes passed on at once, and asked for at once.
+/// The number of bytes that are hashed, and prefetched, at a time.
 pub const WARM_PIECE_BYTES: usize = 4 << 10;
 
-/// How far ahead of a piece the bytes are asked for: early enough to arrive in time, and late enough to be still in the cache.
+/// The distance between the end of the current piece and the prefetched bytes. It is long enough for them to arrive in
+/// time, and short enough for them to stay in the cache.
 const LEAD_BYTES: usize = 2 << 10;
 
-/// Asks for the bytes that are needed after the next ones, of which `rest` are all.
+/// Prefetches a piece near the start of `rest`, which holds all bytes after the current piece.
 pub fn prefetch_next_piece(rest: &[u8]) {
     prefetch::<WARM_PIECE_BYTES>(rest.get(LEAD_BYTES..).unwrap_or_default());
 }

@@ -1,4 +1,5 @@
-//! Adds settings to the command line, as options that were typed first.
+//! Applies configuration settings by inserting them into the command line as options, before those that the user typed.
+//! The command line is then parsed again.
 
 use std::ffi::OsString;
 
@@ -6,10 +7,10 @@ use clap::builder::Resettable;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, Parser};
 
-use super::{Config, KEYS, LIMIT_ENV, SEVERITY_ENV, ValueKind, folders, listed, variable};
+use super::{Config, KEYS, LIMIT_ENV, SEVERITY_ENV, ValueKind, comma_separated_values, directories, variable};
 use crate::cli::terminal::exit::CliError;
 
-/// A command line without the settings of files.
+/// A command line as the user typed it, before the settings of configuration files are added.
 pub(crate) struct TypedArgs<P> {
     pub(crate) args: P,
     definition: Command,
@@ -21,7 +22,7 @@ impl<P: Parser> TypedArgs<P> {
     pub(crate) fn parse(arguments: Vec<OsString>) -> Result<Self, clap::Error> {
         let mut definition = P::command();
         let matches = if has_empty_variables() {
-            // The definition keeps the variables: they mark the options that files can set.
+            // `definition` must keep its variables, because they mark the options that configuration files can set.
             without_empty_variables(definition.clone()).try_get_matches_from(&arguments)?
         } else {
             definition.try_get_matches_from_mut(&arguments)?
@@ -29,28 +30,30 @@ impl<P: Parser> TypedArgs<P> {
         Ok(Self { args: P::from_arg_matches(&matches)?, definition, matches, arguments })
     }
 
-    /// Whether the command has options that files can set.
+    /// Whether the command has options that configuration files can set.
     pub(crate) fn takes_settings(&self) -> bool {
-        self.command().0.get_arguments().any(|option| setting(option).is_some())
+        self.command().0.get_arguments().any(|option| setting_name(option).is_some())
     }
 
-    /// The definition of the command that was typed, its matches, and where its own arguments begin.
+    /// Returns the definition and matches of the innermost subcommand, and the index at which its own arguments begin.
     fn command(&self) -> (&Command, &ArgMatches, usize) {
         let has_value = |word: &OsString| {
             let mut options = self.definition.get_arguments().filter(|option| option.get_action().takes_values());
             options.any(|option| option.get_long().is_some_and(|name| *word == *format!("--{name}")))
         };
-        let (mut command, mut matches, mut start) = (&self.definition, &self.matches, 1);
+        let mut command = &self.definition;
+        let mut matches = &self.matches;
+        let mut position = 1;
         while let Some((name, inner)) = matches.subcommand() {
-            // Before it, there are only options of all commands.
-            while let Some(word) = self.arguments.get(start).filter(|word| *word != name) {
-                start += 1 + usize::from(has_value(word));
+            // Only global options and their values can come before the name of a subcommand.
+            while let Some(word) = self.arguments.get(position).filter(|word| *word != name) {
+                position += 1 + usize::from(has_value(word));
             }
-            start += 1;
+            position += 1;
             matches = inner;
             command = command.find_subcommand(name).unwrap_or(command);
         }
-        (command, matches, start)
+        (command, matches, position)
     }
 }
 
@@ -58,7 +61,8 @@ fn has_empty_variables() -> bool {
     std::env::vars_os().any(|(name, value)| value.is_empty() && name.as_encoded_bytes().starts_with(b"VERITAR_"))
 }
 
-/// The command without environment variables that are set to nothing, as compose files and CI set them.
+/// Makes the command ignore empty environment variables. Compose files and CI systems often set variables to an empty
+/// string.
 fn without_empty_variables(command: Command) -> Command {
     let is_empty = |arg: &Arg| arg.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
     let command = command.mut_args(|arg| if is_empty(&arg) { arg.env(Resettable::Reset) } else { arg });
@@ -68,36 +72,38 @@ fn without_empty_variables(command: Command) -> Command {
 impl Config {
     /// Parses the command line again with the settings, unless there are none for its command.
     pub(crate) fn complete<P: Parser>(&self, mut typed: TypedArgs<P>) -> Result<P, CliError> {
-        let (command, matches, start) = typed.command();
-        let settings: Vec<OsString> =
-            command.get_arguments().flat_map(|option| self.words(option, matches).into_iter().flatten()).collect();
+        let (command, matches, position) = typed.command();
+        let settings: Vec<OsString> = command
+            .get_arguments()
+            .flat_map(|option| self.arguments_for(option, matches).into_iter().flatten())
+            .collect();
         if settings.is_empty() {
             return Ok(typed.args);
         }
-        typed.arguments.splice(start..start, settings);
+        typed.arguments.splice(position..position, settings);
         let complete =
             TypedArgs::parse(typed.arguments).map_err(|error| CliError::Usage(error.render().to_string()))?;
         Ok(complete.args)
     }
 
-    /// The settings for an option, unless what was typed replaces them.
-    fn words(&self, option: &Arg, typed: &ArgMatches) -> Option<Vec<OsString>> {
+    /// Returns the arguments that apply the settings for `option`, or `None` if the command line overrides them.
+    fn arguments_for(&self, option: &Arg, typed: &ArgMatches) -> Option<Vec<OsString>> {
         let is_typed = |id: &str| typed.value_source(id).is_some_and(|source| source != ValueSource::DefaultValue);
-        let name = setting(option)?;
+        let name = setting_name(option)?;
         // The last setting of a limit or severity wins, so the file with the lowest precedence comes first.
         let files = self.files.iter().rev();
         let values: Vec<OsString> = match name {
             "limit" => {
                 let limits = files.flat_map(|file| &file.limits).map(|(name, value)| format!("{name}={value}"));
-                limits.chain(listed(LIMIT_ENV)).map(OsString::from).collect()
+                limits.chain(comma_separated_values(LIMIT_ENV)).map(OsString::from).collect()
             }
             "severity" => {
                 let severities = files.flat_map(|file| &file.severity);
                 let severities = severities.map(|(code, severity)| format!("{}={}", code.id, severity.as_str()));
-                severities.chain(listed(SEVERITY_ENV)).map(OsString::from).collect()
+                severities.chain(comma_separated_values(SEVERITY_ENV)).map(OsString::from).collect()
             }
             _ if is_typed(option.get_id().as_str()) => return None,
-            // Any other way to give a passphrase replaces it, too.
+            // Any other source of a passphrase also overrides a configured passphrase file.
             "passphrase-file"
                 if typed.ids().any(|id| id.as_str().starts_with("passphrase_") && is_typed(id.as_str())) =>
             {
@@ -105,10 +111,13 @@ impl Config {
             }
             _ => {
                 let key = KEYS.iter().find(|key| key.name == name)?;
-                // clap reads the other variables.
-                let set = variable(&key.variable()).filter(|_| key.kind == ValueKind::Folders);
-                let set = set.map(|folders_set| folders(&folders_set).into_iter().map(OsString::from).collect());
-                set.unwrap_or_else(|| self.values(name).unwrap_or_default().iter().map(OsString::from).collect())
+                // clap reads all other variables itself, but cannot split a list of directories.
+                match variable(&key.variable()) {
+                    Some(list) if key.kind == ValueKind::Directories => {
+                        directories(&list).into_iter().map(OsString::from).collect()
+                    }
+                    _ => self.values(name).unwrap_or_default().iter().map(OsString::from).collect(),
+                }
             }
         };
         let word = |value: OsString| {
@@ -120,8 +129,9 @@ impl Config {
     }
 }
 
-/// The name of an option that files can set. `list --hash` and others with such a name, but without a variable, mean something else.
-fn setting(option: &Arg) -> Option<&str> {
+/// Returns the name of `option` if configuration files can set it. An option that has the name of a setting but no
+/// environment variable, such as `list --hash`, means something else.
+fn setting_name(option: &Arg) -> Option<&str> {
     let name = option.get_long()?;
     let has_variable = || option.get_env().is_some() && KEYS.iter().any(|key| key.name == name);
     (matches!(name, "limit" | "severity" | "rules-path") || has_variable()).then_some(name)

@@ -10,19 +10,19 @@ use veritar_verify::SeverityOverrides;
 use super::{ConfigFile, KEYS, Key, ValueKind};
 use crate::cli::args::values;
 
-/// Reads the text of the file at `path`.
+/// Parses `text`, which is the content of the file at `path`.
 pub(super) fn parse(path: &Path, text: &str) -> Result<ConfigFile, RuleErrors> {
     let problems = Problems::default();
     let tree = parse_toml(text, &problems);
-    let folder = path.parent().unwrap_or(Path::new(""));
-    let file = read(TableReader::new(tree.get_ref(), 0..0, "the configuration", &problems), folder, &problems);
+    let directory = path.parent().unwrap_or(Path::new(""));
+    let file = read(TableReader::new(tree.get_ref(), 0..0, "the configuration", &problems), directory, &problems);
     if problems.is_empty() {
         return Ok(ConfigFile { path: path.to_owned(), ..file });
     }
     Err(problems.into_errors(&escaped_path(path).to_string(), text))
 }
 
-fn read(mut table: TableReader<'_>, folder: &Path, problems: &Problems) -> ConfigFile {
+fn read(mut table: TableReader<'_>, directory: &Path, problems: &Problems) -> ConfigFile {
     let mut file = ConfigFile::default();
     for key in KEYS {
         let given = match &key.kind {
@@ -31,7 +31,7 @@ fn read(mut table: TableReader<'_>, folder: &Path, problems: &Problems) -> Confi
             _ => table.string(key.name).map(|text| vec![text]),
         };
         let Some(given) = given else { continue };
-        let values = given.into_iter().filter_map(|value| checked(key, value, folder, problems)).collect();
+        let values = given.into_iter().filter_map(|value| checked(key, value, directory, problems)).collect();
         file.values.insert(key.name, values);
     }
     if let Some(severity) = table.table("severity") {
@@ -44,32 +44,33 @@ fn read(mut table: TableReader<'_>, folder: &Path, problems: &Problems) -> Confi
     file
 }
 
-fn checked(key: &Key, value: Spanned<String>, folder: &Path, problems: &Problems) -> Option<String> {
+/// Validates one value and resolves a relative path. An invalid value is added to `problems`.
+fn checked(key: &Key, value: Spanned<String>, directory: &Path, problems: &Problems) -> Option<String> {
     let Spanned { value: text, span } = value;
-    if let Some(wanted) = key.kind.wanted_instead_of(&text) {
-        problems.invalid(&span, format!("`{}` takes {wanted}", key.name));
+    if let Some(expected) = key.kind.expected_if_invalid(&text) {
+        problems.invalid(&span, format!("`{}` takes {expected}", key.name));
         return None;
     }
-    let is_path = matches!(key.kind, ValueKind::Files | ValueKind::Folders)
+    let is_path = matches!(key.kind, ValueKind::Files | ValueKind::Directories)
         || (key.kind == ValueKind::Rules && text != "auto" && find_built_in(&text).is_none());
     // Paths are relative to the configuration file.
-    Some(if is_path { folder.join(&text).to_string_lossy().into_owned() } else { text })
+    Some(if is_path { directory.join(&text).to_string_lossy().into_owned() } else { text })
 }
 
 impl ValueKind {
-    /// What a key of this kind takes, if that is not `text`.
-    pub(super) fn wanted_instead_of(&self, text: &str) -> Option<String> {
-        let (is_good, wanted) = match self {
+    /// Returns a description of the valid values if `text` is invalid, and `None` if it is valid.
+    pub(super) fn expected_if_invalid(&self, text: &str) -> Option<String> {
+        let (is_valid, expected) = match self {
             Self::Digests => (values::hashes(text).is_ok(), "sha256, blake3, both with a comma, or none".to_owned()),
-            Self::Files | Self::Folders | Self::Rules => (!text.is_empty(), "a name".to_owned()),
+            Self::Files | Self::Directories | Self::Rules => (!text.is_empty(), "a name".to_owned()),
             Self::Number(range) => {
-                let is_good = text.parse().is_ok_and(|number| range.contains(&number));
-                (is_good, format!("a number from {} to {}", range.start(), range.end()))
+                let is_valid = text.parse().is_ok_and(|number| range.contains(&number));
+                (is_valid, format!("a number from {} to {}", range.start(), range.end()))
             }
             Self::Redundancy => (values::redundancy(text).is_ok(), "1% to 100%, or none".to_owned()),
             Self::Word(words) => (words.contains(&text), words.join(" or ")),
         };
-        (!is_good).then_some(wanted)
+        (!is_valid).then_some(expected)
     }
 }
 
@@ -77,16 +78,16 @@ fn severities(
     given: Vec<(Spanned<String>, Spanned<String>)>,
     problems: &Problems,
 ) -> Vec<(&'static code::Code, Severity)> {
-    let mut out = Vec::new();
-    let mut set = SeverityOverrides::default();
+    let mut valid = Vec::new();
+    let mut overrides = SeverityOverrides::default();
     for (id, word) in given {
         let known = code::find(&id.value);
         if known.is_none() {
             let ids: Vec<&str> = code::ALL.iter().map(|code| code.id).collect();
             let message = format!("unknown finding code `{}`", id.value);
-            let near = closest(&id.value, &ids);
+            let suggestion = closest(&id.value, &ids);
             let help =
-                near.map_or("`veritar explain` lists all codes".to_owned(), |id| format!("did you mean `{id}`?"));
+                suggestion.map_or("`veritar explain` lists all codes".to_owned(), |id| format!("did you mean `{id}`?"));
             problems.invalid_with_help(&id.span, message, help);
         }
         let severity = Severity::from_word(&word.value);
@@ -94,16 +95,16 @@ fn severities(
             problems.invalid(&word.span, format!("a severity is error, warning or info, not `{}`", word.value));
         }
         let (Some(code), Some(severity)) = (known, severity) else { continue };
-        match set.set(code, severity) {
-            Ok(()) => out.push((code, severity)),
-            Err(fixed) => problems.invalid(&word.span, fixed.to_string()),
+        match overrides.set(code, severity) {
+            Ok(()) => valid.push((code, severity)),
+            Err(locked) => problems.invalid(&word.span, locked.to_string()),
         }
     }
-    out
+    valid
 }
 
 fn limits(given: Vec<(Spanned<String>, Vec<Spanned<String>>)>, problems: &Problems) -> Vec<(String, String)> {
-    let mut out = Vec::new();
+    let mut valid = Vec::new();
     for (name, values) in given {
         let [value] = &values[..] else {
             problems.invalid(&name.span, format!("`{}` takes one number", name.value));
@@ -112,8 +113,8 @@ fn limits(given: Vec<(Spanned<String>, Vec<Spanned<String>>)>, problems: &Proble
         let names: Vec<&str> = Limits::ALL.iter().map(|(name, ..)| *name).collect();
         if !names.contains(&name.value.as_str()) {
             let message = format!("unknown limit `{}`", name.value);
-            let near = closest(&name.value, &names);
-            let help = near.map_or_else(
+            let suggestion = closest(&name.value, &names);
+            let help = suggestion.map_or_else(
                 || format!("the limits are {}", names.join(", ")),
                 |name| format!("did you mean `{name}`?"),
             );
@@ -122,10 +123,10 @@ fn limits(given: Vec<(Spanned<String>, Vec<Spanned<String>>)>, problems: &Proble
             let message = format!("`{}` takes a number, or a string like \"64M\"", name.value);
             problems.invalid(&value.span, message);
         } else {
-            out.push((name.value, value.value.clone()));
+            valid.push((name.value, value.value.clone()));
         }
     }
-    out
+    valid
 }
 
 #[cfg(test)]

@@ -1,10 +1,13 @@
-//! `veritar.toml`: settings of a project, a user or a machine.
+//! Reads `veritar.toml`, which holds the settings of a project, a user or a machine.
 //!
 //! ```text
 //!   flag ──► environment VERITAR_* ──► --config FILE ──► ~/.config/veritar/veritar.toml ──► /etc/veritar/veritar.toml
 //! ```
-//! The first that sets a key wins; severities and limits are merged one by one. Commands see the settings as options that were typed. A file in the current directory is not read unless
-//! the user names it, because anyone who can write beside the archives could change their verdicts.
+//! The first source that sets a key wins. Severities and limits are merged entry by entry. Commands receive the
+//! settings as if they had been typed as options.
+//!
+//! A file in the current directory is not read unless the user names it. Otherwise, anyone who can write to the
+//! directory of the archives could change their verdicts.
 
 mod command_line;
 mod file;
@@ -29,10 +32,11 @@ pub(crate) use show::{check_environment, show};
 /// The name of every configuration file.
 const FILE_NAME: &str = "veritar.toml";
 
-/// Larger files are no configuration.
+/// The maximum size of a configuration file.
 const MAX_BYTES: u64 = 1 << 20;
 
-/// A key at the top level, outside the tables `[limits]` and `[severity]`: the option with this name, in all commands that have it.
+/// A top-level key, outside the tables `[limits]` and `[severity]`. It sets the option of the same name in every
+/// command that has it.
 struct Key {
     name: &'static str,
     kind: ValueKind,
@@ -40,7 +44,7 @@ struct Key {
 }
 
 impl Key {
-    /// The environment variable with the same meaning.
+    /// Returns the name of the environment variable that sets the same option.
     fn variable(&self) -> String {
         format!("VERITAR_{}", self.name.replace('-', "_").to_uppercase())
     }
@@ -49,16 +53,16 @@ impl Key {
 /// The type of a value.
 #[derive(PartialEq, Eq)]
 enum ValueKind {
-    /// Names of digests.
+    /// A comma-separated list of digest algorithms.
     Digests,
     /// Files, relative to the directory of the configuration.
     Files,
-    /// Folders, like files. The environment variable has them with colons, as in `PATH`.
-    Folders,
+    /// Directories, relative like files. The environment variable separates them with colons, as `PATH` does.
+    Directories,
     Number(RangeInclusive<usize>),
-    /// A share of the archive, or `none`.
+    /// A percentage of the archive's size, or `none`.
     Redundancy,
-    /// Rule sets by ID, or files as above.
+    /// The IDs of rule sets, or relative paths of rule files.
     Rules,
     /// One of two words.
     Word([&'static str; 2]),
@@ -67,7 +71,7 @@ enum ValueKind {
 impl ValueKind {
     /// Whether the key takes several values.
     fn is_list(&self) -> bool {
-        matches!(self, Self::Files | Self::Folders | Self::Rules)
+        matches!(self, Self::Files | Self::Directories | Self::Rules)
     }
 }
 
@@ -79,14 +83,14 @@ const KEYS: &[Key] = &[
     Key { name: "passphrase-file", kind: ValueKind::Files, default: &[] },
     Key { name: "redundancy", kind: ValueKind::Redundancy, default: &["none"] },
     Key { name: "rules", kind: ValueKind::Rules, default: &["auto"] },
-    Key { name: "rules-path", kind: ValueKind::Folders, default: &[] },
+    Key { name: "rules-path", kind: ValueKind::Directories, default: &[] },
     Key { name: "threads", kind: ValueKind::Number(options::THREADS), default: &[] },
     Key { name: "unlock-key-file", kind: ValueKind::Files, default: &[] },
 ];
 
-/// Sets severities: `CODE=SEVERITY`, separated by commas.
+/// The variable that sets severities, as a comma-separated list of `CODE=SEVERITY`.
 const SEVERITY_ENV: &str = "VERITAR_SEVERITY";
-/// Sets limits: `NAME=VALUE`, separated by commas.
+/// The variable that sets limits, as a comma-separated list of `NAME=VALUE`.
 const LIMIT_ENV: &str = "VERITAR_LIMIT";
 
 /// The settings of one file.
@@ -95,11 +99,11 @@ struct ConfigFile {
     path: PathBuf,
     values: BTreeMap<&'static str, Vec<String>>,
     severity: Vec<(&'static code::Code, Severity)>,
-    /// Name, and value as written.
+    /// The name of each limit, and its unparsed value.
     limits: Vec<(String, String)>,
 }
 
-/// The settings of all files, those that take precedence first.
+/// The settings of all configuration files, from the highest precedence to the lowest.
 pub(crate) struct Config {
     files: Vec<ConfigFile>,
     /// Paths that were searched, and whether there was a file.
@@ -107,11 +111,12 @@ pub(crate) struct Config {
 }
 
 impl Config {
-    /// Reads the configuration files, first the one that the user names. Warns if one in the current directory is ignored.
+    /// Reads the configuration files, first the one that the user names. Warns if one in the current directory is
+    /// ignored.
     pub(crate) fn read(named: Option<&Path>) -> Result<Self, CliError> {
         let mut config = Self { files: Vec::new(), searched: Vec::new() };
         for path in named.map(Path::to_owned).into_iter().chain(search_paths()) {
-            let text = text_of(&path)?;
+            let text = read_if_exists(&path)?;
             if text.is_none() && named == Some(&path) {
                 return Err(CliError::Usage(format!("configuration {} does not exist", escaped_path(&path))));
             }
@@ -138,43 +143,54 @@ impl Config {
     }
 }
 
-/// An environment variable that is set to something. Compose files and CI set those without a value to nothing.
+/// Returns the value of an environment variable. An empty value counts as unset, because Compose files and CI systems
+/// often pass those.
 fn variable(name: &str) -> Option<OsString> {
     std::env::var_os(name).filter(|value| !value.is_empty())
 }
 
-/// The folders in the value of an environment variable.
-fn folders(value: &OsStr) -> Vec<PathBuf> {
-    std::env::split_paths(value).filter(|folder| !folder.as_os_str().is_empty()).collect()
+/// Splits the value of an environment variable into directories.
+fn directories(value: &OsStr) -> Vec<PathBuf> {
+    std::env::split_paths(value).filter(|directory| !directory.as_os_str().is_empty()).collect()
 }
 
-/// The values of an environment variable with a list.
-fn listed(variable: &str) -> impl Iterator<Item = String> {
+/// Splits the value of an environment variable at its commas.
+fn comma_separated_values(variable: &str) -> impl Iterator<Item = String> {
     let text = std::env::var(variable).unwrap_or_default();
     let parts: Vec<String> =
         text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect();
     parts.into_iter()
 }
 
-/// Paths of the configuration files of the user and the system, by precedence. Relative ones would lead to the current directory.
+/// Returns the paths of the user's and the system's configuration file, in order of precedence.
 fn search_paths() -> Vec<PathBuf> {
-    let folder = |variable: &str| std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
-    let user = folder("XDG_CONFIG_HOME").or_else(|| Some(folder("HOME")?.join(".config")));
-    let user = user.map(|folder| folder.join("veritar").join(FILE_NAME)).filter(|path| {
-        let metadata = std::fs::metadata(path);
-        let is_closed = metadata.is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied);
-        if is_closed {
-            // After `su` or in a container, `HOME` may be the folder of another user.
-            let path = escaped_path(path);
-            output::print_warning(&format!("{path} is ignored: its folder is closed to this user; check HOME"));
-        }
-        !is_closed
-    });
-    user.into_iter().chain([Path::new("/etc/veritar").join(FILE_NAME)]).collect()
+    let mut paths = Vec::new();
+    paths.extend(user_config_path());
+    paths.push(Path::new("/etc/veritar").join(FILE_NAME));
+    paths
 }
 
-/// The text of a file, if it exists.
-fn text_of(path: &Path) -> Result<Option<String>, CliError> {
+fn user_config_path() -> Option<PathBuf> {
+    // Relative paths are ignored, because they would lead to the untrusted current directory.
+    let absolute_path_in =
+        |variable: &str| std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
+    let config_home = match absolute_path_in("XDG_CONFIG_HOME") {
+        Some(directory) => directory,
+        None => absolute_path_in("HOME")?.join(".config"),
+    };
+    let path = config_home.join("veritar").join(FILE_NAME);
+
+    // After `su` or in a container, `HOME` may be the directory of another user.
+    if std::fs::metadata(&path).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied) {
+        let path = escaped_path(&path);
+        output::print_warning(&format!("{path} is ignored: its folder is closed to this user; check HOME"));
+        return None;
+    }
+    Some(path)
+}
+
+/// Reads a configuration file, or returns `None` if it does not exist.
+fn read_if_exists(path: &Path) -> Result<Option<String>, CliError> {
     let unreadable =
         |error: io::Error| CliError::Usage(format!("failed to read configuration {}: {error}", escaped_path(path)));
     let metadata = match std::fs::metadata(path) {

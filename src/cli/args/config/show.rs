@@ -1,21 +1,24 @@
-//! `veritar config show`: the settings in effect, as a configuration file with the origin of each value in a comment.
+//! `veritar config show`: prints the effective settings in the format of a configuration file, with the origin of each
+//! value in a comment.
 
 use std::io::Write;
 
 use veritar_core::{Limits, code, escaped_path};
 use veritar_report::write_json;
 
-use super::{Config, ConfigFile, KEYS, Key, LIMIT_ENV, SEVERITY_ENV, ValueKind, folders, listed, variable};
+use super::{
+    Config, ConfigFile, KEYS, Key, LIMIT_ENV, SEVERITY_ENV, ValueKind, comma_separated_values, directories, variable,
+};
 use crate::cli::args::{options, values};
 use crate::cli::terminal::exit::CliError;
 
 /// Fails if an environment variable has an invalid value.
 pub(crate) fn check_environment() -> Result<(), CliError> {
-    options::limits(&listed(LIMIT_ENV).collect::<Vec<_>>())?;
-    options::severities(&listed(SEVERITY_ENV).collect::<Vec<_>>())?;
+    options::limits(&comma_separated_values(LIMIT_ENV).collect::<Vec<_>>())?;
+    options::severities(&comma_separated_values(SEVERITY_ENV).collect::<Vec<_>>())?;
     for key in KEYS {
         let Some(value) = variable(&key.variable()) else { continue };
-        if let Some(wanted) = key.kind.wanted_instead_of(&value.to_string_lossy()) {
+        if let Some(wanted) = key.kind.expected_if_invalid(&value.to_string_lossy()) {
             return Err(CliError::Usage(format!("{} takes {wanted}", key.variable())));
         }
     }
@@ -25,24 +28,35 @@ pub(crate) fn check_environment() -> Result<(), CliError> {
 /// Writes every setting with its value and its origin.
 pub(crate) fn show(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
     writeln!(out, "# Flags take precedence over all of this. Files, by precedence:")?;
-    for (path, is_there) in &config.searched {
-        let found = if *is_there { "read" } else { "not found" };
+    for (path, was_found) in &config.searched {
+        let found = if *was_found { "read" } else { "not found" };
         writeln!(out, "#   {} ({found})", escaped_path(path))?;
     }
+    write_keys(out, config)?;
+    write_severities(out, config)?;
+    write_limits(out, config)
+}
+
+fn write_keys(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
     for key in KEYS {
-        let (values, from) = effective(config, key);
+        let (values, origin_text) = effective(config, key);
         let value = match (&key.kind, values.first()) {
             (ValueKind::Number(_), None) => {
                 let threads = std::thread::available_parallelism().map_or(1, usize::from);
-                row(out, key.name, &threads.to_string(), "default: number of processors")?;
+                write_row(out, key.name, &threads.to_string(), "default: number of processors")?;
                 continue;
             }
             (ValueKind::Number(_), Some(number)) => number.clone(),
             // Digests of the archive file default to those of the members.
             (ValueKind::Digests, None) => {
-                let of = KEYS.iter().find(|key| key.name == "hash");
-                let (of, _) = of.map(|of| effective(config, of)).unwrap_or_default();
-                row(out, key.name, &quoted(of.first().map_or("sha256", String::as_str))?, "default: same as hash")?;
+                let hash_key = KEYS.iter().find(|key| key.name == "hash");
+                let (hashes, _) = hash_key.map(|key| effective(config, key)).unwrap_or_default();
+                write_row(
+                    out,
+                    key.name,
+                    &quoted(hashes.first().map_or("sha256", String::as_str))?,
+                    "default: same as hash",
+                )?;
                 continue;
             }
             (kind, Some(first)) if !kind.is_list() => quoted(first)?,
@@ -51,61 +65,76 @@ pub(crate) fn show(out: &mut dyn Write, config: &Config) -> std::io::Result<()> 
                 format!("[{}]", all.join(", "))
             }
         };
-        row(out, key.name, &value, &from)?;
-    }
-    writeln!(out, "\n[severity]")?;
-    for code in code::ALL {
-        let typed =
-            listed(SEVERITY_ENV).filter_map(|one| one.strip_prefix(code.id)?.strip_prefix('=').map(str::to_owned));
-        let found = typed.last().map(|word| (word, named(SEVERITY_ENV))).or_else(|| {
-            let set =
-                |file: &ConfigFile| file.severity.iter().find(|(known, _)| *known == *code).map(|(_, word)| *word);
-            config.files.iter().find_map(|file| Some((set(file)?.as_str().to_owned(), origin(file))))
-        });
-        if let Some((word, from)) = found {
-            row(out, &quoted(code.id)?, &quoted(&word)?, &from)?;
-        }
-    }
-    writeln!(out, "\n[limits]")?;
-    for (name, default, _) in Limits::ALL {
-        let typed = listed(LIMIT_ENV).filter_map(|one| one.strip_prefix(name)?.strip_prefix('=').map(str::to_owned));
-        let found = typed.last().map(|value| (value, named(LIMIT_ENV))).or_else(|| {
-            let set =
-                |file: &ConfigFile| file.limits.iter().find(|(known, _)| known == name).map(|(_, value)| value.clone());
-            config.files.iter().find_map(|file| Some((set(file)?, origin(file))))
-        });
-        let (value, from) = found.unwrap_or_else(|| (default.to_string(), "default".to_owned()));
-        let value = values::number(&value).unwrap_or(*default);
-        row(out, name, &value.to_string(), &from)?;
+        write_row(out, key.name, &value, &origin_text)?;
     }
     Ok(())
 }
 
-/// The values of a key and their origin.
+fn write_severities(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
+    writeln!(out, "\n[severity]")?;
+    for code in code::ALL {
+        let in_file = |file: &ConfigFile| {
+            let (_, severity) = file.severity.iter().find(|(known, _)| *known == *code)?;
+            Some((severity.as_str().to_owned(), file_origin(file)))
+        };
+        let found = in_environment(SEVERITY_ENV, code.id).or_else(|| config.files.iter().find_map(in_file));
+        if let Some((word, origin_text)) = found {
+            write_row(out, &quoted(code.id)?, &quoted(&word)?, &origin_text)?;
+        }
+    }
+    Ok(())
+}
+
+fn write_limits(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
+    writeln!(out, "\n[limits]")?;
+    for (name, default, _) in Limits::ALL {
+        let in_file = |file: &ConfigFile| {
+            let (_, value) = file.limits.iter().find(|(known, _)| known == name)?;
+            Some((value.clone(), file_origin(file)))
+        };
+        let found = in_environment(LIMIT_ENV, name).or_else(|| config.files.iter().find_map(in_file));
+        let (value, origin_text) = found.unwrap_or_else(|| (default.to_string(), "default".to_owned()));
+        let value = values::number(&value).unwrap_or(*default);
+        write_row(out, name, &value.to_string(), &origin_text)?;
+    }
+    Ok(())
+}
+
+/// Returns the last value that the `NAME=VALUE` list in `variable` gives to `name`, and its origin.
+fn in_environment(variable: &str, name: &str) -> Option<(String, String)> {
+    let values = comma_separated_values(variable)
+        .filter_map(|setting| setting.strip_prefix(name)?.strip_prefix('=').map(str::to_owned));
+    Some((values.last()?, environment_origin(variable)))
+}
+
+/// Returns the effective values of a key, and their origin.
 fn effective(config: &Config, key: &Key) -> (Vec<String>, String) {
     if let Some(value) = variable(&key.variable()) {
-        let values = if key.kind == ValueKind::Folders { folders(&value) } else { vec![value.into()] };
-        return (values.iter().map(|value| value.to_string_lossy().into_owned()).collect(), named(&key.variable()));
+        let values = if key.kind == ValueKind::Directories { directories(&value) } else { vec![value.into()] };
+        return (
+            values.iter().map(|value| value.to_string_lossy().into_owned()).collect(),
+            environment_origin(&key.variable()),
+        );
     }
-    let found = config.files.iter().find_map(|file| Some((file.values.get(key.name)?.clone(), origin(file))));
+    let found = config.files.iter().find_map(|file| Some((file.values.get(key.name)?.clone(), file_origin(file))));
     found.unwrap_or_else(|| (key.default.iter().map(|value| (*value).to_owned()).collect(), "default".to_owned()))
 }
 
-fn named(name: &str) -> String {
+fn environment_origin(name: &str) -> String {
     format!("environment {name}")
 }
 
-fn origin(file: &ConfigFile) -> String {
+fn file_origin(file: &ConfigFile) -> String {
     escaped_path(&file.path).to_string()
 }
 
-/// A string literal that is valid in TOML and JSON.
+/// Quotes `text` as a string literal that is valid in both TOML and JSON.
 fn quoted(text: &str) -> std::io::Result<String> {
     let mut out = Vec::new();
     write_json(&mut out, &text)?;
     Ok(String::from_utf8_lossy(&out).into_owned())
 }
 
-fn row(out: &mut dyn Write, name: &str, value: &str, from: &str) -> std::io::Result<()> {
-    writeln!(out, "{:<40} # {from}", format!("{name} = {value}"))
+fn write_row(out: &mut dyn Write, name: &str, value: &str, origin_text: &str) -> std::io::Result<()> {
+    writeln!(out, "{:<40} # {origin_text}", format!("{name} = {value}"))
 }

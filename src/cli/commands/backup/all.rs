@@ -33,15 +33,16 @@ const TABLES: &[&str] = &["swarm", "ucp", "ucp-api", "dtr", "msr", "images", "co
 /// The table with keys for all backups.
 const COMMON_TABLE: &str = "common";
 
-/// Options for the whole run, which are allowed only on the command line.
+/// The options that apply to the whole run, and are therefore allowed only on the command line.
 const RUN_OPTIONS: &[&str] = &["dry-run", "format", "verbose", "quiet", "color", "help", "version"];
 
 const MAX_PLAN_BYTES: u64 = 1 << 20;
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct AllArgs {
-    /// TOML file with a table for each backup (`[swarm]`, `[ucp]`, `[ucp-api]`, `[dtr]`, `[msr]`, `[images]`, `[command]`;
-    /// `[[command]]` for several) and `[common]` for all; keys are the options of `veritar backup` without dashes
+    /// TOML file with a table for each backup (`[swarm]`, `[ucp]`, `[ucp-api]`, `[dtr]`, `[msr]`, `[images]`,
+    /// `[command]`; `[[command]]` for several) and `[common]` for all; keys are the options of `veritar backup` without
+    /// dashes
     #[arg(long, value_name = "FILE")]
     plan: PathBuf,
     /// Continue with the next backup after a failure
@@ -77,8 +78,14 @@ struct PlannedCommand {
     backup: ProductCommand,
 }
 
-/// A backup of the plan: its title, its options, and the same options checked.
-type PlannedBackup = (String, ProductCommand, PreparedBackup, Arc<Notifier>);
+/// A backup of the plan whose options have been validated.
+struct PlannedBackup {
+    title: String,
+    command: ProductCommand,
+    prepared: PreparedBackup,
+    /// The notifier of this backup alone. The whole run has another one.
+    notifier: Arc<Notifier>,
+}
 
 pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliError> {
     let notifier = Arc::new(Notifier::new(&args.notify)?);
@@ -86,7 +93,9 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
         if !args.dry_run {
             let end = RunEnd::not_started(error, json(&[], &[], error.exit(), Some(error.message())));
             notifier.finish(&end);
-            notifier_in(&args.plan).iter().for_each(|notifier| notifier.finish(&end));
+            if let Some(plan_notifier) = notifier_of_invalid_plan(&args.plan) {
+                plan_notifier.finish(&end);
+            }
         }
     })?;
     if args.test_notify {
@@ -96,18 +105,19 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     if args.dry_run {
         return preview(backups, args.keep_going, &signals);
     }
+
     notifier.start(&signals);
     let mut results: Vec<BackupResult> = Vec::new();
     let mut not_run = Vec::new();
     let mut exit = Exit::Pass;
-    for (title, _, prepared, own_notifier) in backups {
+    for PlannedBackup { title, prepared, notifier: backup_notifier, .. } in backups {
         if (exit != Exit::Pass && !args.keep_going) || signals.received().is_some() {
             not_run.push(title);
         } else {
-            own_notifier.start(&signals);
-            let result = prepared.run(&signals, &[Arc::clone(&own_notifier), Arc::clone(&notifier)]);
+            backup_notifier.start(&signals);
+            let result = prepared.run(&signals, &[Arc::clone(&backup_notifier), Arc::clone(&notifier)]);
             let end = RunEnd::of(&result, super::exit_code(&result, &signals));
-            own_notifier.finish(&end);
+            backup_notifier.finish(&end);
             exit = worse(exit, end.exit);
             results.push(result);
         }
@@ -115,6 +125,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     if let Some(signal) = signals.received() {
         exit = Exit::Signal(signal);
     }
+
     let has_new_warnings = results.iter().any(|result| !result.receipt.new_warnings.is_empty());
     let mut end = RunEnd {
         exit,
@@ -122,6 +133,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
         text: text(&results, &not_run, exit, args.verbose),
         json: json(&results, &not_run, exit, None),
     };
+
     let written = match args.format {
         ReportFormat::Text if args.quiet && exit == Exit::Pass => new_warnings(&results),
         ReportFormat::Text => write_all(&mut output::standard(), &end.text),
@@ -135,8 +147,9 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     Ok(end.exit)
 }
 
-/// What the plan says for all backups about notifications, as far as it can be read: whatever else is wrong in it.
-fn notifier_in(plan: &Path) -> Option<Notifier> {
+/// Builds a notifier from the `[common]` table of a plan that is otherwise invalid, so that the error can still be
+/// reported.
+fn notifier_of_invalid_plan(plan: &Path) -> Option<Notifier> {
     let text = files::read_text("plan", plan, MAX_PLAN_BYTES).ok()?;
     let (tree, _) = DeTable::parse_recoverable(&text);
     let common = tree.get_ref().iter().find(|(name, _)| name.get_ref() == COMMON_TABLE)?.1;
@@ -149,8 +162,9 @@ fn notifier_in(plan: &Path) -> Option<Notifier> {
     Notifier::new(&NotifyArgs { notify, notify_on: NotifyOn::Failure, ping, ping_file }).ok()
 }
 
-fn test_notifications(of_run: &Arc<Notifier>, backups: &[PlannedBackup]) -> Result<Exit, CliError> {
-    let notifiers: Vec<_> = backups.iter().map(|(.., own)| own).chain([of_run]).filter(|one| one.is_set()).collect();
+fn test_notifications(run_notifier: &Arc<Notifier>, backups: &[PlannedBackup]) -> Result<Exit, CliError> {
+    let backup_notifiers = backups.iter().map(|backup| &backup.notifier);
+    let notifiers: Vec<_> = backup_notifiers.chain([run_notifier]).filter(|notifier| notifier.is_set()).collect();
     if notifiers.is_empty() {
         return Err(CliError::Usage("nobody is told of a failure; set --notify or --ping-file".to_owned()));
     }
@@ -171,7 +185,7 @@ fn write_all(out: &mut dyn Write, bytes: &[u8]) -> std::io::Result<()> {
     out.write_all(bytes).and_then(|()| out.flush())
 }
 
-/// Checks the whole plan.
+/// Reads and validates the whole plan.
 fn prepare(args: &AllArgs, config: &Config) -> Result<Vec<PlannedBackup>, CliError> {
     let entries = read_plan(args, config)?;
     let shared = find_shared_series(&entries);
@@ -179,14 +193,14 @@ fn prepare(args: &AllArgs, config: &Config) -> Result<Vec<PlannedBackup>, CliErr
     for (entry, shared) in entries.into_iter().zip(shared) {
         let title = entry.title();
         let PlanEntry { table, command, .. } = entry;
-        let notifier = Notifier::new(&command.common().notify).map(Arc::new);
-        let prepared = notifier.and_then(|notifier| Ok((PreparedBackup::new(&command)?, notifier)));
-        let (mut prepared, notifier) = prepared.map_err(|error| add_location(&args.plan, table, error))?;
+        let located = |error| add_location(&args.plan, table, error);
+        let notifier = Arc::new(Notifier::new(&command.common().notify).map_err(located)?);
+        let mut prepared = PreparedBackup::new(&command).map_err(located)?;
         if let Some(shared) = shared {
             prepared.options.plan_entry = Some(shared.plan_entry);
             prepared.warnings.extend(shared.warning);
         }
-        backups.push((title, command, prepared, notifier));
+        backups.push(PlannedBackup { title, command, prepared, notifier });
     }
     Ok(backups)
 }
@@ -194,7 +208,7 @@ fn prepare(args: &AllArgs, config: &Config) -> Result<Vec<PlannedBackup>, CliErr
 /// Prints what the backups would do.
 fn preview(backups: Vec<PlannedBackup>, keep_going: bool, signals: &Signals) -> Result<Exit, CliError> {
     let mut exit = Exit::Pass;
-    for (title, command, prepared, _) in backups {
+    for PlannedBackup { title, command, prepared, .. } in backups {
         if (exit != Exit::Pass && !keep_going) || signals.received().is_some() {
             break;
         }
@@ -218,6 +232,7 @@ fn read_plan(args: &AllArgs, config: &Config) -> Result<Vec<PlanEntry>, CliError
     if let Some(unknown) = tables.keys().find(|table| !TABLES.contains(&table.as_str())) {
         return Err(invalid(format!("unknown table {unknown:?}; use [{COMMON_TABLE}] and [{}]", TABLES.join("], ["))));
     }
+
     let mut commands = Vec::new();
     for table in TABLES {
         let values = match tables.remove(*table) {
@@ -226,14 +241,14 @@ fn read_plan(args: &AllArgs, config: &Config) -> Result<Vec<PlanEntry>, CliError
             Some(value) => vec![value],
         };
         for value in values {
-            let Value::Table(own) = value else {
+            let Value::Table(own_keys) = value else {
                 return Err(invalid(format!("{table} is not a table; write [{table}]")));
             };
             let mut keys = common.clone();
-            keys.extend(own.clone());
+            keys.extend(own_keys.clone());
             let command =
                 parse_keys(args, table, &keys, config).map_err(|error| add_location(&args.plan, table, error))?;
-            commands.push(PlanEntry { table, keys: own, command });
+            commands.push(PlanEntry { table, keys: own_keys, command });
         }
     }
     if commands.is_empty() {
@@ -269,14 +284,16 @@ fn parse_keys(args: &AllArgs, table: &str, keys: &Table, config: &Config) -> Res
         }
     }
     for (flag, is_set) in [("--dry-run", args.dry_run), ("--verbose", args.verbose), ("--quiet", args.quiet)] {
-        words.extend(is_set.then(|| flag.into()));
+        if is_set {
+            words.push(flag.into());
+        }
     }
     let typed =
         TypedArgs::<PlannedCommand>::parse(words).map_err(|error| CliError::Usage(super::first_line(&error)))?;
     Ok(config.complete(typed)?.backup)
 }
 
-/// Adds plan and table to an error message.
+/// Prefixes an error message with the path of the plan and the name of the table.
 fn add_location(path: &Path, table: &str, error: CliError) -> CliError {
     let add = |message: String| format!("plan {}, [{table}]: {message}", escaped_path(path));
     match error {
@@ -286,16 +303,19 @@ fn add_location(path: &Path, table: &str, error: CliError) -> CliError {
     }
 }
 
+/// Renders the text report on all backups. Its first and last lines are the verdict.
 fn text(results: &[BackupResult], not_run: &[String], exit: Exit, verbose: bool) -> Vec<u8> {
     let published = results.iter().filter(|result| result.is_success()).count();
     let not_run = if not_run.is_empty() { String::new() } else { format!("; not run: {}", not_run.join(", ")) };
-    let warnings = results.iter().filter(|_| exit == Exit::Pass).flat_map(|result| &result.receipt.new_warnings);
-    let warning = warnings.map(|warning| format!("; new warning: {}", escaped_message(warning))).next();
+    let first_warning = results.iter().flat_map(|result| &result.receipt.new_warnings).next();
+    let warning = match first_warning {
+        Some(warning) if exit == Exit::Pass => format!("; new warning: {}", escaped_message(warning)),
+        _ => String::new(),
+    };
     let verdict = format!(
-        "{} {published} of {} backups published{not_run}{}\n",
+        "{} {published} of {} backups published{not_run}{warning}\n",
         styled_verdict(exit.verdict()),
-        results.len(),
-        warning.unwrap_or_default()
+        results.len()
     );
     let mut out = format!("{verdict}\n").into_bytes();
     for result in results {
@@ -307,7 +327,7 @@ fn text(results: &[BackupResult], not_run: &[String], exit: Exit, verbose: bool)
     out
 }
 
-/// The report on all backups; `error` is why none was started.
+/// Renders the JSON report on all backups. `error` is the reason why no backup was started.
 fn json(results: &[BackupResult], not_run: &[String], exit: Exit, error: Option<String>) -> Vec<u8> {
     let receipts: Vec<_> = results.iter().filter_map(|result| serde_json::to_value(&result.receipt).ok()).collect();
     let mut document = serde_json::json!({

@@ -1,4 +1,4 @@
-//! Options of `veritar backup`: subcommands, and the options they share.
+//! Defines the subcommands of `veritar backup`, and the options that they share.
 
 use std::path::PathBuf;
 
@@ -19,7 +19,7 @@ use super::swarm::SwarmArgs;
 use super::ucp::UcpArgs;
 use super::ucp_api::UcpApiArgs;
 use crate::cli::args::keep::{KEEP_HEADING, KeepArgs};
-use crate::cli::args::{JudgeArgs, ReportFormat, RunArgs, SecretArgs, values};
+use crate::cli::args::{CheckArgs, ReportFormat, RunArgs, SecretArgs, values};
 use crate::cli::terminal::exit::CliError;
 
 #[derive(Debug, ClapArgs)]
@@ -58,7 +58,8 @@ pub(super) enum ProductCommand {
     Command(CommandArgs),
 }
 
-/// Under another name, because clap would take `None` for an option that is not given.
+/// This alias hides the `Option` from clap, which would otherwise treat the option as optional instead of parsing
+/// `none` to `None`.
 type Redundancy = Option<Percent>;
 
 /// Options of all products.
@@ -91,10 +92,12 @@ pub(super) struct CommonArgs {
     /// Read the archive from the disk or store again before writing its receipt
     #[arg(long, help_heading = "Publishing")]
     pub(super) read_back: bool,
-    /// Protect the archive and its receipt in S3 from deletion: governance:30d, or compliance:30d, which nobody can end early
+    /// Protect the archive and its receipt in S3 from deletion: governance:30d, or compliance:30d, which nobody can end
+    /// early
     #[arg(long, value_name = "MODE:DURATION", help_heading = "Publishing", value_parser = object_lock)]
     pub(super) object_lock: Option<ObjectLock>,
-    /// Write PAR2 files of this size beside the archive, such as 5%, with which `veritar repair` or `par2` mend it after damage
+    /// Write PAR2 files of this size beside the archive, such as 5%, with which `veritar repair` or `par2` mend it
+    /// after damage
     #[arg(long, value_name = "PERCENT", env = "VERITAR_REDUNDANCY", default_value = "none", help_heading = "Publishing", value_parser = values::redundancy)]
     pub(super) redundancy: Redundancy,
     #[command(flatten)]
@@ -120,7 +123,7 @@ pub(super) struct CommonArgs {
     #[command(flatten)]
     pub(super) notify: NotifyArgs,
     #[command(flatten)]
-    pub(super) judging: JudgeArgs,
+    pub(super) checks: CheckArgs,
     #[command(flatten)]
     pub(super) keys: SecretArgs,
     #[command(flatten)]
@@ -137,13 +140,13 @@ fn object_lock(text: &str) -> Result<ObjectLock, String> {
 }
 
 impl CommonArgs {
-    /// The value of `--series`. An empty value, as from an unset variable, must not put the archives of all hosts into
-    /// one series.
+    /// Returns the value of `--series`. An empty value, as from an unset variable, is ignored, because it would put the
+    /// archives of all hosts into one series.
     pub(super) fn series(&self) -> Option<&str> {
         self.series.as_deref().filter(|name| !name.trim().is_empty())
     }
 
-    /// For archives that the product encrypts: encrypted data does not compress.
+    /// Rejects `--compress` for an archive that the product encrypts, because encrypted data does not compress.
     pub(super) fn check_not_compressed(&self) -> Result<(), CliError> {
         if self.compress == "none" {
             return Ok(());
@@ -163,7 +166,7 @@ pub(super) enum Seipd {
 }
 
 impl ProductCommand {
-    /// The product that a receipt names.
+    /// Returns the name of the product, as receipts spell it.
     pub(super) fn product_name(&self) -> &'static str {
         match self {
             Self::Swarm(_) => "swarm",

@@ -1,4 +1,4 @@
-//! Options of `veritar backup command`.
+//! Defines the options of `veritar backup command`, which backs up the output of any program.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -39,14 +39,15 @@ pub(super) struct CommandArgs {
 }
 
 impl CommandArgs {
-    /// The option that names the archive for other products.
+    /// Adapts `--name` to this command. For other products it is optional and names one archive, but here it names the
+    /// series.
     pub(super) fn name(option: Arg) -> Arg {
         option.required(true).help("What is backed up, such as shop; the archives and their series are named after it")
     }
 
     pub(super) fn product(&self) -> Result<Box<dyn Product>, CliError> {
         let command = match (&self.run, self.command.split_first()) {
-            (Some(text), _) => Some(shell_free(text)?),
+            (Some(text), _) => Some(parse_without_shell(text)?),
             (None, Some((program, arguments))) => Some(Command::new(program).args(arguments)),
             (None, None) => None,
         };
@@ -73,8 +74,8 @@ impl CommandArgs {
     }
 }
 
-/// The command in a text, without what only a shell understands.
-fn shell_free(text: &str) -> Result<Command, CliError> {
+/// Parses the value of `--run`, and rejects operators that only a shell understands.
+fn parse_without_shell(text: &str) -> Result<Command, CliError> {
     let command = parse_command("--run", text)?;
     let is_operator = |word: &&OsString| ["|", "||", "&&", "&", ";", ">", ">>", "<"].iter().any(|known| *word == known);
     match command.args.iter().find(is_operator) {
@@ -87,7 +88,8 @@ fn shell_free(text: &str) -> Result<Command, CliError> {
     }
 }
 
-/// What no rule set recognises is judged by its content, and an archive without any is no backup.
+/// Adapts the shared options to `backup command`. Output that no rule set recognises is checked only for damage, and a
+/// tar without files is an error.
 pub(super) fn adapt(options: &mut BackupOptions) {
     options.name = None;
     let verify = &mut options.verify;
@@ -96,7 +98,7 @@ pub(super) fn adapt(options: &mut BackupOptions) {
         verify.selection = RuleSelection::AutoOrLast;
     }
     if verify.severities.get(&code::TAR_NO_FILES).is_none() {
-        // Its severity is not fixed.
+        // This cannot fail, because the severity of this code is not locked.
         let _ = verify.severities.set(&code::TAR_NO_FILES, Severity::Error);
     }
 }

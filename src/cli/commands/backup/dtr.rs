@@ -1,4 +1,4 @@
-//! Options of `veritar backup dtr`.
+//! Defines the options of `veritar backup dtr`, which backs up the metadata of Docker Trusted Registry.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use super::docker_client;
 use crate::cli::args::{files, secrets};
 use crate::cli::terminal::exit::CliError;
 
-/// Upper limit for the size of a file with CA certificates.
+/// The maximum size of a file with CA certificates.
 const MAX_CA_BYTES: u64 = 1 << 20;
 
 #[derive(Debug, ClapArgs)]

@@ -1,4 +1,4 @@
-//! Options of `veritar backup images`.
+//! Defines the options of `veritar backup images`, which backs up the image storage of a registry.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Options for connecting to a Kubernetes cluster.
+//! Defines the options for connecting to a Kubernetes cluster.
 
 use std::ffi::OsString;
 

@@ -53,20 +53,24 @@ pub(crate) fn run(args: args::Backup, config: Option<&Path>) -> Result<Exit, Cli
     if common.dry_run {
         return prepared.preview(common, &signals);
     }
+
     notifier.start(&signals);
     let result = prepared.run(&signals, &[Arc::clone(&notifier)]);
     let mut end = RunEnd::of(&result, exit_code(&result, &signals));
     if let Err(error) = show::result(&result, common) {
         error.print();
-        // The archive is published, but the caller does not know.
-        end.exit = if end.exit == Exit::Pass { Exit::InputOutput } else { end.exit };
+        // The archive is published, but the caller has not been told, so the run must not count as a pass.
+        if end.exit == Exit::Pass {
+            end.exit = Exit::InputOutput;
+        }
     }
     notifier.finish(&end);
     Ok(end.exit)
 }
 
-/// Tells of a backup of which the settings of a file are invalid, as far as the command line says whom.
-pub(crate) fn refuse(args: &args::Backup, error: &CliError) {
+/// Reports that a backup did not start because a configuration file is invalid. The notification options come from the
+/// command line.
+pub(crate) fn notify_of_invalid_configuration(args: &args::Backup, error: &CliError) {
     if let BackupCommand::Product(command) = &args.command
         && let Ok(notifier) = Notifier::new(&command.common().notify)
     {
@@ -74,33 +78,46 @@ pub(crate) fn refuse(args: &args::Backup, error: &CliError) {
     }
 }
 
-/// Tells of a backup whose command line is invalid, as far as its words say whom.
-pub(crate) fn refuse_words(words: &[OsString], error: &clap::Error) {
-    // After `--` come the words of another program.
+/// Reports that a backup did not start because its command line is invalid. Since clap has failed, the notification
+/// options are picked out of the raw arguments.
+pub(crate) fn notify_of_invalid_command_line(words: &[OsString], error: &clap::Error) {
+    // The arguments after `--` belong to another program.
     let words: Vec<&str> = words.iter().take_while(|word| *word != "--").filter_map(|word| word.to_str()).collect();
     let Some(product) = words.iter().skip_while(|word| **word != "backup").nth(1) else { return };
-    let value = |option: &str| {
-        let typed = words.iter().position(|word| word.split('=').next() == Some(option))?;
-        let (word, next) = (words.get(typed)?, words.get(typed + 1));
-        word.split_once('=').map(|(_, value)| value).or(next.copied()).map(str::to_owned)
-    };
-    let (notify, ping, ping_file) = (value("--notify"), value("--ping"), value("--ping-file").map(PathBuf::from));
-    let notifier = Notifier::new(&NotifyArgs { notify, notify_on: NotifyOn::Failure, ping, ping_file });
-    if let Some(notifier) = notifier.ok().filter(|notifier| notifier.is_set() && !words.contains(&"--dry-run")) {
+    let notifier = Notifier::new(&NotifyArgs {
+        notify: option_value(&words, "--notify"),
+        notify_on: NotifyOn::Failure,
+        ping: option_value(&words, "--ping"),
+        ping_file: option_value(&words, "--ping-file").map(PathBuf::from),
+    });
+    if let Ok(notifier) = notifier
+        && notifier.is_set()
+        && !words.contains(&"--dry-run")
+    {
         let error = CliError::Usage(first_line(error));
         let receipt = receipt_of_refusal(product, &BackupError::Usage(error.message()));
         notifier.finish(&RunEnd::not_started(&error, receipt.to_json()));
     }
 }
 
-/// The first line of clap's message. The others are hints.
+/// Finds the value of the first `--option=VALUE` or `--option VALUE` in `words`.
+fn option_value(words: &[&str], option: &str) -> Option<String> {
+    let position = words.iter().position(|word| word.split('=').next() == Some(option))?;
+    let value = match words.get(position)?.split_once('=') {
+        Some((_, value)) => value,
+        None => words.get(position + 1)?,
+    };
+    Some(value.to_owned())
+}
+
+/// Returns the first line of clap's message. The remaining lines are only hints.
 fn first_line(error: &clap::Error) -> String {
     let message = error.render().to_string();
     let first_line = message.lines().next().unwrap_or_default();
     escaped_message(first_line.strip_prefix("error: ").unwrap_or(first_line))
 }
 
-/// Reports a backup that does not start, also to `veritar status`.
+/// Reports a backup that did not start. It notifies, and leaves a receipt that `veritar status` shows.
 fn report_refusal(command: &ProductCommand, notifier: &Notifier, error: &CliError) {
     let common = command.common();
     if !common.dry_run {
@@ -122,7 +139,7 @@ struct PreparedBackup {
     options: BackupOptions,
     secrets: KnownSecrets,
     quiet: bool,
-    /// Further ones for the receipt.
+    /// Additional warnings to put into the receipt.
     warnings: Vec<String>,
 }
 
@@ -167,14 +184,16 @@ impl PreparedBackup {
         }
     }
 
-    /// Runs the backup. `notifiers` get its alarms at once.
+    /// Runs the backup. Alarms, such as an engine that does not restart, go to `notifiers` immediately.
     fn run(mut self, signals: &Signals, notifiers: &[Arc<Notifier>]) -> BackupResult {
         let context = self.context(signals, notifiers);
         for problem in notifiers.iter().filter_map(|notifier| notifier.problem.clone()) {
             output::print_warning(&problem);
             context.add_warning(problem);
         }
-        std::mem::take(&mut self.warnings).into_iter().for_each(|warning| context.add_warning(warning));
+        for warning in std::mem::take(&mut self.warnings) {
+            context.add_warning(warning);
+        }
         back_up(self.product.as_mut(), &self.options, &context, &mut self.secrets)
     }
 }
@@ -203,7 +222,8 @@ fn error_exit_code(error: &BackupError) -> Exit {
     }
 }
 
-/// Prints progress to standard error. `quiet` does not hide alarms, and `notifiers` get them, too.
+/// Returns a handler that prints progress on standard error. Alarms are printed even if `quiet` is set, and are also
+/// sent to `notifiers`.
 fn progress_handler(quiet: bool, product: &'static str, notifiers: Vec<Arc<Notifier>>) -> ProgressHandler {
     Arc::new(move |progress| match progress {
         CommandProgress::Alarm(message) => {
@@ -237,6 +257,7 @@ impl BackupSecrets {
                     .to_owned(),
             ));
         }
+
         let mut secrets = Secrets::gather(&common.keys, false)?;
         let read_error = |error: std::io::Error| CliError::Usage(format!("failed to read a secret: {error}"));
         let passphrases = if has_passphrase { secrets.passphrases().map_err(read_error)? } else { Vec::new() };
@@ -247,7 +268,7 @@ impl BackupSecrets {
     }
 
     fn passphrase(&self) -> Option<&Secret> {
-        self.known.passphrases.first().filter(|_| self.has_passphrase)
+        if self.has_passphrase { self.known.passphrases.first() } else { None }
     }
 }
 
@@ -264,6 +285,7 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
             },
         })
     };
+
     let encoding = ArchiveEncoding { compression: parse_compression(&common.compress)?, encryption };
     encoding.check().map_err(|error| CliError::Usage(escaped_message(&error.to_string())))?;
     let keep_failed = common.keep_failed.and_then(|count| NonZeroUsize::new(usize::try_from(count).ok()?));
@@ -273,12 +295,15 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
     if common.object_lock.is_some() && common.to.folder().is_some() {
         return Err(CliError::Usage("--object-lock needs the URL of a store in --to, not a directory".to_owned()));
     }
+
     let rule_sets = || built_in_rules().iter().filter(|rules| rules_for(product, rules.id())).cloned().collect();
-    let mut verify = options::judge_options(&common.judging, &common.effort, rule_sets)?;
-    // The digests of layers tell whether they were copied whole. `veritar verify` unpacks them, which takes several times as long.
+    let mut verify = options::check_options(&common.checks, &common.effort, rule_sets)?;
+    // The digests of the image layers already prove that they were copied intact, so a backup does not unpack them.
+    // `veritar verify` does, which takes several times as long.
     if product == "images" && !common.effort.limit.iter().any(|limit| limit.starts_with("layer-bytes=")) {
         verify.read.limits.layer_bytes = 0;
     }
+
     Ok(BackupOptions {
         target: common.to.clone(),
         required_mount: common.require_mount.clone(),
@@ -309,7 +334,10 @@ fn read_certificate(path: &Path) -> Result<CertificateFile, CliError> {
 }
 
 fn parse_compression(text: &str) -> Result<Compression, CliError> {
-    let (format, level) = text.split_once(':').map_or((text, None), |(format, level)| (format, Some(level)));
+    let (format, level) = match text.split_once(':') {
+        Some((format, level)) => (format, Some(level)),
+        None => (text, None),
+    };
     let invalid =
         || CliError::Usage(format!("invalid value {text:?} for --compress; use none, gzip[:LEVEL] or zstd[:LEVEL]"));
     match (format, level) {
@@ -320,7 +348,8 @@ fn parse_compression(text: &str) -> Result<Compression, CliError> {
     }
 }
 
-/// The Docker client, with a limit in seconds for how long it can be silent.
+/// Builds the command for the Docker client. `stall_timeout` is the number of seconds for which it may produce no
+/// output.
 fn docker_client(program: &OsStr, host: Option<&OsStr>, stall_timeout: u32) -> Command {
     let command = Command::new(program).stall_timeout(Duration::from_secs(stall_timeout.into()));
     match host {
@@ -331,13 +360,11 @@ fn docker_client(program: &OsStr, host: Option<&OsStr>, stall_timeout: u32) -> C
 
 /// Splits the value of `option` into a program and its arguments, with quotes as in a shell.
 fn parse_command(option: &str, text: &str) -> Result<Command, CliError> {
-    let words = shlex::split(text).filter(|words| !words.is_empty());
-    let mut words = words.map(Vec::into_iter).ok_or_else(|| {
-        CliError::Usage(format!(
-            "invalid value {text:?} for {option}; give a program with arguments, and close all \
-                                quotes"
-        ))
-    })?;
-    let program = words.next().unwrap_or_default();
-    Ok(Command::new(program).args(words))
+    let words = shlex::split(text).unwrap_or_default();
+    let Some((program, arguments)) = words.split_first() else {
+        return Err(CliError::Usage(format!(
+            "invalid value {text:?} for {option}; give a program with arguments, and close all quotes"
+        )));
+    };
+    Ok(Command::new(program).args(arguments))
 }

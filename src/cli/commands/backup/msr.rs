@@ -1,4 +1,4 @@
-//! Options of `veritar backup msr`.
+//! Defines the options of `veritar backup msr`, which backs up the metadata of Mirantis Secure Registry 3.
 
 use std::time::Duration;
 

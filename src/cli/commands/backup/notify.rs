@@ -1,7 +1,8 @@
 //! Reports the end of a run to a command and to a monitoring service. Neither can change the result of a backup.
 //!
-//! The ping is sent before the first and after the last step of a backup, and the command runs after it; neither while a product
-//! is stopped. Only an engine that does not start again is reported at once.
+//! The monitoring service is pinged before the first and after the last step of a backup, and the command runs at the
+//! end. Neither therefore prolongs the downtime of a product. The exception is an alarm, such as an engine that does
+//! not restart, which is reported at once.
 
 use std::ffi::OsString;
 use std::io::{self, Write as _};
@@ -27,19 +28,19 @@ use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 
-/// A notifier that takes longer is killed.
+/// A notification command that runs longer than this is killed.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The kernel allows 128 KiB for an environment variable.
+/// The maximum length of `VERITAR_SUMMARY`. The kernel allows 128 KiB for an environment variable.
 const MAX_SUMMARY_BYTES: usize = 10_000;
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct NotifyArgs {
-    /// Command to run after a run that failed or has a new warning, and at once if the engine does not start again. It gets the
-    /// receipt as JSON on standard input, and VERITAR_VERDICT, VERITAR_EXIT_CODE and VERITAR_SUMMARY; quotes work as in a shell, but
-    /// no shell runs it
+    /// Command to run after a run that failed or has a new warning, and at once if the engine does not start again. It
+    /// gets the receipt as JSON on standard input, and VERITAR_VERDICT, VERITAR_EXIT_CODE and VERITAR_SUMMARY; quotes
+    /// work as in a shell, but no shell runs it
     #[arg(long, value_name = "COMMAND", help_heading = "Notifications")]
     pub(super) notify: Option<String>,
     /// When to run the command
@@ -61,24 +62,24 @@ pub(super) enum NotifyOn {
     Always,
 }
 
-/// Checked options.
+/// Sends the notifications of one run, according to validated [`NotifyArgs`].
 pub(super) struct Notifier {
-    /// Program and arguments.
+    /// The program of `--notify` and its arguments.
     command: Option<(OsString, Vec<OsString>)>,
     on: NotifyOn,
     ping: Option<PingUrl>,
-    /// Why the command cannot run.
+    /// A warning for the receipt if that program does not exist.
     pub(super) problem: Option<String>,
-    /// Reports the first alarm of the run.
+    /// The thread that reports the first alarm of the run.
     alarm: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// The end of a run, or an alarm before it.
+/// The content of a notification about the end of a run, or about an alarm during the run.
 pub(super) struct RunEnd {
     pub(super) exit: Exit,
-    /// Whether a successful run has warnings that the one before did not have.
+    /// Whether a successful run has warnings that the previous run did not have.
     pub(super) has_new_warnings: bool,
-    /// The result as text; the first line is the verdict.
+    /// The result as text. The first line is the verdict.
     pub(super) text: Vec<u8>,
     pub(super) json: Vec<u8>,
 }
@@ -92,13 +93,13 @@ impl RunEnd {
         Self { exit, has_new_warnings, text, json: result.receipt.to_json() }
     }
 
-    /// A run whose options were rejected.
+    /// Describes a run whose options were rejected.
     pub(super) fn not_started(error: &CliError, json: Vec<u8>) -> Self {
         let text = format!("{} no backup: {}\n", styled_verdict(Overall::Error), error.message());
         Self { exit: error.exit(), has_new_warnings: false, text: text.into_bytes(), json }
     }
 
-    /// Something that cannot wait until the run ends.
+    /// Describes a problem that must be reported before the run ends.
     fn alarm(product: &'static str, message: &str) -> Self {
         let text = format!("{} {}\n", styled_verdict(Overall::Error), escaped_message(message));
         let receipt = receipt_of_refusal(product, &BackupError::Refused(message.to_owned()));
@@ -119,12 +120,15 @@ impl Notifier {
         };
         let ping = url.map(|url| PingUrl::parse(&url)).transpose();
         let command = command.map(|command| (command.program, command.args));
-        let missing = command.as_ref().map(|(program, _)| program).filter(|program| !can_run(program));
-        Ok(Self {
-            problem: missing.map(|program| {
+        let problem = match &command {
+            Some((program, _)) if !can_run(program) => {
                 let program = escaped_message(&program.to_string_lossy());
-                format!("nobody will hear of a failure: --notify names `{program}`, which is no program here")
-            }),
+                Some(format!("nobody will hear of a failure: --notify names `{program}`, which is no program here"))
+            }
+            _ => None,
+        };
+        Ok(Self {
+            problem,
             command,
             on: args.notify_on,
             ping: ping.map_err(|error| CliError::Usage(error.to_string()))?,
@@ -141,13 +145,14 @@ impl Notifier {
         }
     }
 
-    /// Reports the first alarm of a run at once. On a thread, because the work to end the alarm goes on.
+    /// Reports the first alarm of a run at once. This uses a thread, so that the backup can go on trying to resolve the
+    /// problem.
     pub(super) fn alarm(self: &Arc<Self>, product: &'static str, message: &str) {
         let mut alarm = self.alarm.lock().unwrap_or_else(PoisonError::into_inner);
         if alarm.is_none() {
             let (notifier, end) = (Arc::clone(self), RunEnd::alarm(product, message));
             let thread = std::thread::Builder::new().name("alarm".to_owned());
-            // Without a thread, the end of the run is reported.
+            // If no thread can be started, the end of the run is still reported.
             *alarm = thread.spawn(move || _ = notifier.send(&end)).ok();
         }
     }
@@ -156,13 +161,13 @@ impl Notifier {
     pub(super) fn finish(&self, end: &RunEnd) {
         let alarm = self.alarm.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(alarm) = alarm {
-            // A panic there must not prevent this report.
+            // A panic in that thread must not prevent this report.
             let _ = alarm.join();
         }
         self.send(end);
     }
 
-    /// Sends a failure that says that it is a test. Returns whether everything arrived.
+    /// Sends a failure notification that is marked as a test. Returns whether it was delivered everywhere.
     pub(super) fn test(&self) -> bool {
         let text =
             format!("{} this is a test of the notifications; no backup has run\n", styled_verdict(Overall::Error));
@@ -176,26 +181,28 @@ impl Notifier {
         self.send(&end)
     }
 
-    /// Whether anybody is told of anything.
+    /// Whether a command or a monitoring service is configured.
     pub(super) fn is_set(&self) -> bool {
         self.command.is_some() || self.ping.is_some()
     }
 
-    /// Failures are only warnings. Returns whether there were none.
+    /// Sends the notifications, and returns whether all of them succeeded. A failure is only printed as a warning.
     fn send(&self, end: &RunEnd) -> bool {
         let mut is_sent = true;
         let mut text = StripStream::new(Vec::new());
         // Writing to memory cannot fail.
         let _ = text.write_all(&end.text);
         let text = String::from_utf8_lossy(&text.into_inner()).into_owned();
+
         if let Some(url) = &self.ping {
             let event = if end.exit == Exit::Pass { PingEvent::Success } else { PingEvent::Failure(&text) };
-            // Not the stop flag of the run: its cancellation must be reported, too.
+            // The stop flag of the run is not used here, because a cancelled run must also be reported.
             if let Err(error) = url.send(event, &Arc::default()) {
                 is_sent = false;
                 output::print_warning(&error);
             }
         }
+
         if let Some((program, args)) = &self.command
             && (self.on == NotifyOn::Always || end.exit != Exit::Pass || end.has_new_warnings)
         {
@@ -214,7 +221,7 @@ impl Notifier {
     }
 }
 
-/// Whether a program is there, as the shell finds it.
+/// Whether `program` is an executable file, searched in `PATH` as a shell would do.
 fn can_run(program: &OsString) -> bool {
     let is_program = |path: PathBuf| {
         std::fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
@@ -222,10 +229,12 @@ fn can_run(program: &OsString) -> bool {
     if program.as_encoded_bytes().contains(&b'/') {
         return is_program(program.into());
     }
-    std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).any(|folder| is_program(folder.join(program)))
+    std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
+        .any(|directory| is_program(directory.join(program)))
 }
 
-/// A command without veritar's environment variables and descriptors, because these can contain secrets. Its output goes to standard error.
+/// Builds the notification command. It inherits neither veritar's environment variables nor its file descriptors,
+/// because they can contain secrets. Its output goes to standard error.
 fn notify_command(program: &OsString, args: &[OsString]) -> Command {
     close_fds::set_fds_cloexec_threadsafe(3, &[]);
     let mut command = Command::new(program);
@@ -237,11 +246,12 @@ fn notify_command(program: &OsString, args: &[OsString]) -> Command {
     command
 }
 
+/// Runs the notification command with `input` on its standard input. The error describes why it failed.
 fn run(command: &mut Command, input: &[u8]) -> Result<(), String> {
     let mut child = command.spawn().map_err(|error| error.to_string())?;
     if let Some(mut stdin) = child.stdin.take() {
         let input = input.to_vec();
-        // On a thread that nobody waits for: the program may never read its input, which is not an error.
+        // The input is written by a detached thread, because the program may never read it, which is not an error.
         let write = move || drop(stdin.write_all(&input));
         std::thread::Builder::new().name("notify".to_owned()).spawn(write).map_err(|error| error.to_string())?;
     }
@@ -252,7 +262,7 @@ fn run(command: &mut Command, input: &[u8]) -> Result<(), String> {
     }
 }
 
-/// Waits until the program exits, and kills it after the timeout.
+/// Waits until the program exits. After the timeout, it kills the program and returns `None`.
 fn wait(child: &mut Child) -> io::Result<Option<ExitStatus>> {
     let start = Instant::now();
     while start.elapsed() < TIMEOUT {

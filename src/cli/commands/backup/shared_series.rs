@@ -11,7 +11,7 @@ use super::args::ProductCommand;
 /// One backup of a plan.
 pub(super) struct PlanEntry {
     pub(super) table: &'static str,
-    /// The keys of its own table, without those of `[common]`.
+    /// The keys of the entry's own table, without those of `[common]`.
     pub(super) keys: Table,
     pub(super) command: ProductCommand,
 }
@@ -20,7 +20,7 @@ pub(super) struct PlanEntry {
 pub(super) struct SharedSeries {
     /// Identifies the entry in its receipts.
     pub(super) plan_entry: String,
-    /// The first entry of a series has no warning, so that the plan is not reported twice.
+    /// Only the later entries of a series get a warning, so that the problem is not reported twice.
     pub(super) warning: Option<String>,
 }
 
@@ -30,11 +30,11 @@ struct SeriesKey<'a> {
     target: PathBuf,
     product: &'static str,
     name: &'a str,
-    /// Whether the name is that of `series`. Otherwise it is the `name` of a command.
+    /// Whether `name` comes from the key `series`. Otherwise, it is the `name` of a command.
     is_explicit: bool,
 }
 
-/// For each entry, returns how it is told apart from the others, or `None` if it has its series to itself.
+/// For each entry, returns how it is told apart from the others, or `None` if no other entry shares its series.
 pub(super) fn find_shared_series(entries: &[PlanEntry]) -> Vec<Option<SharedSeries>> {
     let keys: Vec<Option<SeriesKey<'_>>> = entries.iter().map(PlanEntry::series_key).collect();
     let shared_series = |(position, entry): (usize, &PlanEntry)| {
@@ -43,7 +43,7 @@ pub(super) fn find_shared_series(entries: &[PlanEntry]) -> Vec<Option<SharedSeri
         let rivals: Vec<usize> = (0..entries.len()).filter(is_rival).collect();
         let is_first = position < *rivals.first()?;
 
-        // The title survives edits of the entry, so the digest is added only where it is needed.
+        // The title stays the same when the entry is edited, so the digest is added only if the titles are equal.
         let mut plan_entry = entry.title();
         if rivals.iter().filter_map(|rival| entries.get(*rival)).any(|rival| rival.title() == plan_entry) {
             plan_entry = format!("{plan_entry} {}", entry.digest());
@@ -59,7 +59,7 @@ pub(super) fn find_shared_series(entries: &[PlanEntry]) -> Vec<Option<SharedSeri
 }
 
 impl PlanEntry {
-    /// The table and, for a command, its name.
+    /// Returns the name of the table and, for a command, the name of the backup.
     pub(super) fn title(&self) -> String {
         match self.command_name() {
             Some(name) => format!("{} {}", self.table, escaped_message(name)),
@@ -68,7 +68,10 @@ impl PlanEntry {
     }
 
     fn command_name(&self) -> Option<&str> {
-        self.command.common().name.as_deref().filter(|_| matches!(self.command, ProductCommand::Command(_)))
+        match self.command {
+            ProductCommand::Command(_) => self.command.common().name.as_deref(),
+            _ => None,
+        }
     }
 
     /// Returns `None` if the product names the series after what it backs up.
@@ -83,7 +86,8 @@ impl PlanEntry {
         })
     }
 
-    /// A short digest of the entry's keys. The retention policy can change without changing it.
+    /// Returns a short digest of the entry's keys. The `keep` keys are left out, so that the retention policy can be
+    /// changed.
     fn digest(&self) -> String {
         let keys = self.keys.iter().filter(|(key, _)| !key.starts_with("keep"));
         let sorted: std::collections::BTreeMap<_, _> = keys.collect();

@@ -1,6 +1,6 @@
 //! Prints the result of a backup, or the preview of one.
 //!
-//! The errors and warnings of a backup contain commands and the output of other programs, so they are not written as prose.
+//! The errors and warnings of a backup contain commands and the output of other programs, so they are never wrapped.
 
 use std::io::Write;
 
@@ -15,7 +15,7 @@ use crate::cli::args::ReportFormat;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 
-/// Prints the result, as far as `--quiet` allows.
+/// Prints the result. With `--quiet`, a successful backup shows only its new warnings.
 pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), CliError> {
     let written = match common.format {
         ReportFormat::Text if common.effort.quiet && result.is_success() => match &result.receipt.new_warnings[..] {
@@ -44,10 +44,10 @@ pub(super) fn result_text(out: &mut dyn TextWriter, result: &BackupResult, verbo
     out.flush()
 }
 
-/// Writes what `--quiet` shows of a backup that succeeded: its new warnings.
+/// Writes the new warnings of a successful backup, which are shown even with `--quiet`.
 pub(super) fn new_warnings(out: &mut dyn Write, result: &BackupResult) -> std::io::Result<()> {
     writeln!(out, "{} {}", styled_verdict(overall(result)), escaped_message(&summary(result)))?;
-    // The summary contains the first one.
+    // The summary already contains the first warning.
     for warning in result.receipt.new_warnings.iter().skip(1) {
         writeln!(out, "warning: {}", escaped_message(warning))?;
     }
@@ -62,7 +62,7 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
         writeln!(out, "  {:<9} {}", "receipt", escaped_path(&published.receipt))?;
         let is_written =
             !result.errors.iter().any(|error| matches!(error, BackupError::Parity(_)) || error.is_stopped());
-        if let Some(par2) = result.receipt.redundancy.as_ref().filter(|_| is_written) {
+        if is_written && let Some(par2) = &result.receipt.redundancy {
             let (replaced, blocks, size) = (par2.recovery_blocks, par2.blocks, human_bytes(par2.block_bytes));
             writeln!(out, "  {:<9} {}%: can replace {replaced} of {blocks} blocks of {size}", "par2", par2.percent)?;
         }
@@ -82,16 +82,17 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
     for path in result.expired.archives.iter().chain(&result.expired_failed.archives) {
         writeln!(out, "  {:<9} {}", "deleted", escaped_path(path))?;
     }
+
     for warning in &result.receipt.warnings {
         writeln!(out, "warning: {}", escaped_message(warning))?;
     }
-    // Without an archive, the summary contains the first error.
+    // If no archive was published, the summary already contains the first error.
     for error in result.errors.iter().skip(usize::from(result.published.is_none())) {
         writeln!(out, "error: {}", escaped_message(&error.to_string()))?;
     }
-    // An interrupted run leaves a truncated archive: its findings say nothing new.
+    // An interrupted run leaves a truncated archive, whose findings would say nothing new.
     let is_stopped = result.published.is_none() && result.errors.iter().any(BackupError::is_stopped);
-    if let Some(outcome) = result.outcome.as_ref().filter(|_| !is_stopped) {
+    if !is_stopped && let Some(outcome) = &result.outcome {
         writeln!(out)?;
         write_text(out, &[ArchiveReport::Outcome(Box::new(outcome.clone()))], verbose)?;
         writeln!(out)?;
@@ -124,7 +125,7 @@ fn summary(result: &BackupResult) -> String {
     }
 }
 
-/// Prints what a backup would do if its product answered.
+/// Prints the generic steps of a backup, for a dry run in which the product could not be queried.
 pub(super) fn outline(steps: &[PlannedStep]) -> Result<(), CliError> {
     let write = |out: &mut dyn Write| {
         writeln!(out, "nothing was changed; when this is mended, the backup will")?;
@@ -149,8 +150,8 @@ pub(super) fn preview(preview: &Preview, options: &BackupOptions, format: Report
     written.map_err(|error| CliError::output(&error))
 }
 
-fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions) -> std::io::Result<()> {
-    writeln!(out, "would write {} and its receipt in these steps:", escaped_path(&preview.archive))?;
+/// Describes the steps that a backup would take, in order.
+fn preview_steps(preview: &Preview, options: &BackupOptions) -> Vec<String> {
     let target = escaped_path(&options.target.path()).to_string();
     let mut steps = vec![match options.target {
         Target::Folder(_) => format!("lock {target}, and check that the name is free and the disk has space"),
@@ -158,22 +159,29 @@ fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions)
     }];
     steps.extend(preview.steps.iter().map(PlannedStep::to_string));
     steps.push("verify the archive while it is written, and publish it only if it passes".to_owned());
-    steps.extend(options.read_back.then(|| "read the archive again before writing its receipt".to_owned()));
-    steps.extend(options.object_lock.map(|lock| {
-        format!(
-            "lock both for {} ({})",
-            human_duration(i64::try_from(lock.duration.as_secs()).unwrap_or(i64::MAX)),
-            lock.mode.as_str()
-        )
-    }));
-    steps.extend(
-        options.redundancy.map(|percent| format!("write PAR2 files with {percent} redundancy beside the archive")),
-    );
+
+    if options.read_back {
+        steps.push("read the archive again before writing its receipt".to_owned());
+    }
+    if let Some(lock) = options.object_lock {
+        let duration = human_duration(i64::try_from(lock.duration.as_secs()).unwrap_or(i64::MAX));
+        steps.push(format!("lock both for {duration} ({})", lock.mode.as_str()));
+    }
+    if let Some(percent) = options.redundancy {
+        steps.push(format!("write PAR2 files with {percent} redundancy beside the archive"));
+    }
+
     let expired = preview.expired.archives.iter().chain(&preview.expired_failed.archives);
     steps.extend(expired.map(|path| format!("delete {}", escaped_path(path))));
-    for (index, step) in steps.iter().enumerate() {
+    steps
+}
+
+fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions) -> std::io::Result<()> {
+    writeln!(out, "would write {} and its receipt in these steps:", escaped_path(&preview.archive))?;
+    for (index, step) in preview_steps(preview, options).iter().enumerate() {
         writeln!(out, "{:>3}. {}", index + 1, escaped_message(step))?;
     }
+
     for (path, reasons) in &preview.expired.kept {
         let reasons: Vec<&str> = reasons.iter().map(|reason| reason.as_str()).collect();
         writeln!(out, "  {:<9} {} ({})", "keeps", escaped_path(path), reasons.join(", "))?;
@@ -187,6 +195,7 @@ fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions)
     if !preview.expired.archives.is_empty() {
         writeln!(out, "the deletions assume that the new archive passes and is as large as the latest one")?;
     }
+
     let queries = if preview.commands.is_empty() { "" } else { "; these queries were run:" };
     writeln!(out, "nothing was changed{queries}")?;
     for query in &preview.commands {

@@ -1,4 +1,4 @@
-//! Options of `veritar backup swarm`.
+//! Defines the options of `veritar backup swarm`, which backs up the Swarm directory of a manager.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -74,7 +74,8 @@ impl SwarmArgs {
     }
 }
 
-/// `veritar backup restart-engine`, which `veritar backup swarm` runs in a process of its own.
+/// Implements `veritar backup restart-engine`. `veritar backup swarm` runs it in a separate process, which starts the
+/// engine again even if the backup is killed.
 pub(super) fn restart_engine() -> Result<Exit, CliError> {
     match run_restart_helper(output::print_message) {
         Ok(()) => Ok(Exit::Pass),

@@ -1,4 +1,5 @@
-//! Options of `veritar backup ucp`.
+//! Defines the options of `veritar backup ucp`, which runs the backup command of Universal Control Plane in a
+//! container.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -54,7 +55,7 @@ enum Selinux {
 }
 
 impl UcpArgs {
-    /// `passphrase` is the one to encrypt the archive with.
+    /// Builds the product. `passphrase` is the passphrase that encrypts the archive.
     pub(super) fn product(&self, passphrase: Option<&Secret>) -> Result<Box<dyn Product>, CliError> {
         if self.encrypt_by_product && passphrase.is_none() {
             return Err(CliError::Usage("--encrypt-by-product needs a passphrase; set --passphrase-file".to_owned()));
@@ -72,7 +73,7 @@ impl UcpArgs {
                 Selinux::Yes => Some(true),
                 Selinux::No => Some(false),
             },
-            passphrase: passphrase.filter(|_| self.encrypt_by_product).cloned(),
+            passphrase: if self.encrypt_by_product { passphrase.cloned() } else { None },
             output_dir: self.via_folder.clone(),
         })))
     }

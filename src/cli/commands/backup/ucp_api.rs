@@ -1,4 +1,5 @@
-//! Options of `veritar backup ucp-api`.
+//! Defines the options of `veritar backup ucp-api`, which starts a backup through the HTTPS API of Universal Control
+//! Plane.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -58,7 +59,7 @@ pub(super) struct UcpApiArgs {
 }
 
 impl UcpApiArgs {
-    /// `passphrase` is the one to encrypt the archive with.
+    /// Builds the product. `passphrase` is the passphrase that encrypts the archive.
     pub(super) fn product(&self, passphrase: Option<&Secret>) -> Result<Box<dyn Product>, CliError> {
         let seconds = |count: u32| Duration::from_secs(count.into());
         if self.encrypt_by_product {
@@ -78,7 +79,7 @@ impl UcpApiArgs {
             token: secrets::secret_file("token file", &self.token_file)?,
             trusted_cas,
             version: self.ucp_version.clone(),
-            passphrase: passphrase.filter(|_| self.encrypt_by_product).cloned(),
+            passphrase: if self.encrypt_by_product { passphrase.cloned() } else { None },
             include_logs: self.include_logs,
             host_path: self.host_path.clone(),
             collect: self.collect.clone(),

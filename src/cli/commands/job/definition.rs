@@ -1,4 +1,7 @@
-//! What the containers of a job run, and which files they need.
+//! Works out the arguments, directories and files that the containers of a job need.
+//!
+//! A job has two kinds of containers. Several of them verify the archives (`audit --partition`), and one merges their
+//! results into a verdict (`audit --merge`).
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -9,16 +12,16 @@ use veritar_core::{Limits, escaped_path};
 use veritar_io::{ObjectUrl, file_version};
 use veritar_rule::find_built_in;
 
-use super::{AuditLine, Word};
+use super::{AuditArgument, AuditLine};
 use crate::cli::args::audit::audit_options;
 use crate::cli::args::options;
 use crate::cli::terminal::exit::CliError;
 
-/// Variables that name files, some of them with credentials.
+/// The variables of object stores that name files, some of which contain credentials.
 const STORE_FILES: [&str; 4] =
     ["AWS_SHARED_CREDENTIALS_FILE", "GOOGLE_APPLICATION_CREDENTIALS", "AWS_CONFIG_FILE", "AWS_CA_BUNDLE"];
 
-/// Variables with settings of stores.
+/// The variables of object stores that are not secret, and are passed on to the containers.
 const STORE_SETTINGS: [&str; 12] = [
     "AWS_EC2_METADATA_DISABLED",
     "AWS_MAX_ATTEMPTS",
@@ -34,7 +37,7 @@ const STORE_SETTINGS: [&str; 12] = [
     "STORAGE_EMULATOR_HOST",
 ];
 
-/// Variables with credentials, which everyone who may see the job could read.
+/// The variables that contain credentials. They are refused, because anyone who can see the job could read them.
 const STORE_SECRETS: [&str; 6] = [
     "AWS_SECRET_ACCESS_KEY",
     "AWS_SESSION_TOKEN",
@@ -44,21 +47,22 @@ const STORE_SECRETS: [&str; 6] = [
     "GOOGLE_BEARER_TOKEN",
 ];
 
-/// Letters of an option in the name of its file. A secret of a swarm has at most 64 letters, with the name of the job.
-const LABEL_LETTERS: usize = 15;
+/// The number of characters that a file name takes from its option. The name of a Swarm secret, which also includes the
+/// name of the job, is limited to 64 characters.
+const LABEL_CHARS: usize = 15;
 
-/// Letters of the version in the name of a file.
-const VERSION_LETTERS: usize = 12;
+/// The number of characters that a file name takes from the version of the file.
+const VERSION_CHARS: usize = 12;
 
 /// An audit that is divided into containers.
 #[derive(Debug, Default)]
 pub(super) struct Definition {
-    /// Arguments of the containers that verify archives.
+    /// The arguments of the containers that verify archives.
     pub(super) verify: Vec<String>,
-    /// Arguments of the container that judges the results.
+    /// The arguments of the container that merges the results.
     pub(super) merge: Vec<String>,
-    /// Folders that all containers share, and whether they write to them.
-    pub(super) folders: BTreeMap<String, bool>,
+    /// The directories that all containers share, and whether each must be writable.
+    pub(super) directories: BTreeMap<String, bool>,
     pub(super) files: Vec<ContainerFile>,
     /// Variables for object stores, with their values. None of them is secret.
     pub(super) variables: Vec<(&'static str, String)>,
@@ -67,58 +71,74 @@ pub(super) struct Definition {
 /// A file that is given to containers. It may be secret.
 #[derive(Debug)]
 pub(super) struct ContainerFile {
-    /// Differs after each change of the file, so that results found with the earlier one no longer count.
+    /// A name that changes whenever the file does, which invalidates the results that were obtained with the old file.
     pub(super) name: String,
-    /// The name in the containers: the same, unless a rule file refers to this one.
+    /// The name inside the containers. It equals `name`, unless a rule file refers to this file by its original name.
     pub(super) file_name: String,
+    /// The absolute path on this machine.
     pub(super) path: String,
-    pub(super) to_verify: bool,
-    pub(super) to_merge: bool,
+    pub(super) needed_by: NeededBy,
+}
+
+/// The containers that need a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum NeededBy {
+    Verify,
+    Merge,
+    Both,
+}
+
+impl NeededBy {
+    pub(super) fn includes_verify(self) -> bool {
+        self != Self::Merge
+    }
+
+    pub(super) fn includes_merge(self) -> bool {
+        self != Self::Verify
+    }
 }
 
 impl ContainerFile {
+    /// Returns the path of the file inside the containers.
     pub(super) fn target(&self) -> String {
         format!("{JOB_FILES}/{}", self.file_name)
     }
 }
 
-/// What to do with an option.
-enum Use {
-    /// Pass it on.
+/// How an argument of `audit` is passed on to the containers.
+enum Handling {
+    /// All containers get the argument unchanged.
     Both,
+    /// Only the merging container gets the argument.
     Merge,
-    /// A folder or file on a shared disk.
-    Shared {
-        is_written: bool,
-    },
-    /// A file for the containers that verify, and for the one that judges.
-    File {
-        to_verify: bool,
-        to_merge: bool,
-    },
+    /// The value is a directory or file on a shared disk, which must be mounted.
+    Shared { is_written: bool },
+    /// The value is a local file, which must be copied into the containers.
+    File(NeededBy),
+    /// A job cannot use the argument, for the given reason.
     Refuse(&'static str),
 }
 
-impl Use {
-    fn of(word: &Word) -> Self {
-        if let Some(shown) = url(word) {
-            // Only its secrets are left out where it is shown.
-            let has_secret = shown.is_ok_and(|shown| word.value.as_deref() != Some(OsStr::new(&shown)));
+impl Handling {
+    fn of(argument: &AuditArgument) -> Self {
+        if let Some(shown) = url(argument) {
+            // The displayed URL omits only secrets, so it differs from the typed one exactly if there are any.
+            let has_secret = shown.is_ok_and(|shown| argument.value.as_deref() != Some(OsStr::new(&shown)));
             let reason = "its URL has a password or signature, which everyone who may see the job could read";
             return if has_secret { Self::Refuse(reason) } else { Self::Both };
         }
-        match word.id.as_str() {
-            "paths" if word.value.as_deref().is_some_and(|path| path == "-") => {
+        match argument.id.as_str() {
+            "paths" if argument.value.as_deref().is_some_and(|path| path == "-") => {
                 Self::Refuse("name files or folders on a shared disk")
             }
             "paths" => Self::Shared { is_written: false },
             "results" => Self::Shared { is_written: true },
-            // The results only count for the same options.
-            "passphrase_file" | "unlock_key_file" | "secret_key" => Self::File { to_verify: true, to_merge: false },
-            "certificate" => Self::File { to_verify: true, to_merge: true },
-            "rules" if !is_rule_file(word) => Self::Both,
-            "rules" => Self::File { to_verify: true, to_merge: true },
-            "sign_key" | "rehearsals" => Self::File { to_verify: false, to_merge: true },
+            // The merging container gets the options too, because results are valid only for the same options.
+            "passphrase_file" | "unlock_key_file" | "secret_key" => Self::File(NeededBy::Verify),
+            "certificate" => Self::File(NeededBy::Both),
+            "rules" if !is_rule_file(argument) => Self::Both,
+            "rules" => Self::File(NeededBy::Both),
+            "sign_key" | "rehearsals" => Self::File(NeededBy::Merge),
             "format" | "max_rehearsal_age" => Self::Merge,
             "passphrase_fd" | "passphrase_command" | "passphrase_credential" => {
                 Self::Refuse("use --passphrase-file, whose file becomes a secret of the cluster")
@@ -133,27 +153,27 @@ impl Use {
 
 /// Whether a job never accepts the option with this identifier.
 pub(super) fn is_refused(id: &str) -> bool {
-    matches!(Use::of(&Word { id: id.to_owned(), option: None, value: None }), Use::Refuse(_))
+    matches!(Handling::of(&AuditArgument { id: id.to_owned(), option: None, value: None }), Handling::Refuse(_))
 }
 
-/// The URL of archives or results, as it is shown.
-fn url(word: &Word) -> Option<Result<String, String>> {
-    if !["paths", "results"].contains(&word.id.as_str()) {
+/// If the argument is the URL of archives or results, returns that URL without its secrets.
+fn url(argument: &AuditArgument) -> Option<Result<String, String>> {
+    if !["paths", "results"].contains(&argument.id.as_str()) {
         return None;
     }
-    Some(ObjectUrl::parse(word.value.as_deref()?.to_str()?)?.map(|url| url.to_string()))
+    Some(ObjectUrl::parse(argument.value.as_deref()?.to_str()?)?.map(|url| url.to_string()))
 }
 
-fn is_rule_file(word: &Word) -> bool {
-    let name = word.value.as_deref().unwrap_or_default();
+fn is_rule_file(argument: &AuditArgument) -> bool {
+    let name = argument.value.as_deref().unwrap_or_default();
     name != "auto" && name != "none" && name.to_str().is_none_or(|name| find_built_in(name).is_none())
 }
 
 impl Definition {
-    /// With a `subfolder`, the results are in that part of their folder.
-    pub(super) fn new(audit: &AuditLine, subfolder: Option<&str>) -> Result<Self, CliError> {
-        // Invalid options are reported here, and not by each container.
-        let verifying = options::verify_options(&audit.typed.judging, &audit.typed.reading, audit.typed.at.as_deref())?;
+    /// Builds the definition. If there is a `subdirectory`, the results are stored in that subdirectory of `--results`.
+    pub(super) fn new(audit: &AuditLine, subdirectory: Option<&str>) -> Result<Self, CliError> {
+        // Invalid options are reported now, rather than by each container.
+        let verifying = options::verify_options(&audit.typed.checks, &audit.typed.reading, audit.typed.at.as_deref())?;
         audit_options(&audit.typed, &verifying)?;
         if audit.typed.results.is_none() {
             let message =
@@ -162,14 +182,14 @@ impl Definition {
         }
         let mut definition = Self { verify: vec!["audit".to_owned(), "--in-job".to_owned()], ..Self::default() };
         definition.merge = vec!["audit".to_owned(), "--merge".to_owned()];
-        for word in &audit.words {
-            definition.add(word, subfolder)?;
-            if word.id == "rules" && is_rule_file(word) {
-                let path = word.value.as_ref().map(Path::new).unwrap_or(Path::new(""));
+        for argument in &audit.words {
+            definition.add(argument, subdirectory)?;
+            if argument.id == "rules" && is_rule_file(argument) {
+                let path = argument.value.as_ref().map(Path::new).unwrap_or(Path::new(""));
                 definition.add_extended(path, &verifying.read.limits)?;
             }
         }
-        if audit.words.iter().any(|word| url(word).is_some()) {
+        if audit.words.iter().any(|argument| url(argument).is_some()) {
             definition.add_store()?;
         }
         Ok(definition)
@@ -186,7 +206,7 @@ impl Definition {
             return Err(CliError::Usage(message));
         }
         let settings: Vec<_> = STORE_SETTINGS.into_iter().filter_map(variable).collect();
-        // A password before the host, or a signature after the path.
+        // A URL can have a password before the host, or a signature in its query.
         let has_secret = |value: &str| value.contains("://") && value.contains(['@', '?']);
         if let Some((name, _)) = settings.iter().find(|(_, value)| has_secret(value)) {
             let message = format!(
@@ -195,47 +215,48 @@ impl Definition {
             return Err(CliError::Usage(message));
         }
         for (name, path) in STORE_FILES.into_iter().filter_map(variable) {
-            let file = self.add_file(name, Path::new(&path), None, true, true)?;
+            let file = self.add_file(name, Path::new(&path), None, NeededBy::Both)?;
             self.variables.push((name, file));
         }
         self.variables.extend(settings);
         Ok(())
     }
 
-    /// Adds a file, and returns its path in the containers. Without a `file_name`, it gets one there.
+    /// Adds a file, and returns its path in the containers. If `file_name` is `None`, a name is derived from the option
+    /// and the version of the file.
     fn add_file(
         &mut self,
         option: &str,
         path: &Path,
         file_name: Option<&str>,
-        to_verify: bool,
-        to_merge: bool,
+        needed_by: NeededBy,
     ) -> Result<String, CliError> {
         if !std::fs::metadata(path).is_ok_and(|file| file.is_file()) {
             return Err(CliError::Usage(format!("{option} {} is not a file on this machine", escaped_path(path))));
         }
         let label = option.trim_start_matches('-').to_ascii_lowercase().replace('_', "-");
-        let label: String = label.chars().take(LABEL_LETTERS).collect();
+        let label: String = label.chars().take(LABEL_CHARS).collect();
         let path = absolute(path);
-        let version: String = file_version(Path::new(&path)).chars().take(VERSION_LETTERS).collect();
+        let version: String = file_version(Path::new(&path)).chars().take(VERSION_CHARS).collect();
         let name = format!("{label}-{version}");
         let file_name = file_name.unwrap_or(&name).to_owned();
-        let file = ContainerFile { name, file_name, path, to_verify, to_merge };
+        let file = ContainerFile { name, file_name, path, needed_by };
         let target = file.target();
         match self.files.iter().find(|known| known.file_name == file.file_name) {
             None => self.files.push(file),
             // The same option can name a file twice.
             Some(known) if known.name == file.name => {}
             Some(known) => {
-                let (one, other) = (escaped_path(Path::new(&known.path)), escaped_path(Path::new(&file.path)));
-                let message = format!("{one} and {other} would have the same name in a job; rename one of them");
+                let (first, second) = (escaped_path(Path::new(&known.path)), escaped_path(Path::new(&file.path)));
+                let message = format!("{first} and {second} would have the same name in a job; rename one of them");
                 return Err(CliError::Usage(message));
             }
         }
         Ok(target)
     }
 
-    /// Adds the files that a rule file extends. It finds them by their names in its folder.
+    /// Adds the files that a rule file extends. They keep their names, because the rule file looks them up in its own
+    /// directory.
     fn add_extended(&mut self, rules: &Path, limits: &Limits) -> Result<(), CliError> {
         let is_plain = |letter: u8| letter.is_ascii_alphanumeric() || b"._-".contains(&letter);
         for (name, path) in options::extended_files(rules, limits)? {
@@ -247,46 +268,48 @@ impl Definition {
                 );
                 return Err(CliError::Usage(message));
             }
-            self.add_file("extends", &path, Some(&name), true, true)?;
+            self.add_file("extends", &path, Some(&name), NeededBy::Both)?;
         }
         Ok(())
     }
 
-    fn add(&mut self, word: &Word, subfolder: Option<&str>) -> Result<(), CliError> {
-        let option = word.option.as_deref().unwrap_or("PATH");
-        let value = word.value.as_ref().map(|value| {
-            let text = value.to_str().map(str::to_owned);
-            text.ok_or_else(|| {
-                CliError::Usage(format!("{option} {} is not valid UTF-8", escaped_path(Path::new(value))))
-            })
-        });
-        let mut value = value.transpose()?;
+    /// Adds one argument of `audit`. The merging container gets every argument, and the verifying ones get most.
+    fn add(&mut self, argument: &AuditArgument, subdirectory: Option<&str>) -> Result<(), CliError> {
+        let option = argument.option.as_deref().unwrap_or("PATH");
+        let mut value = None;
+        if let Some(raw) = &argument.value {
+            let Some(text) = raw.to_str() else {
+                return Err(CliError::Usage(format!("{option} {} is not valid UTF-8", escaped_path(Path::new(raw)))));
+            };
+            value = Some(text.to_owned());
+        }
+
         let path = Path::new(value.as_deref().unwrap_or_default());
-        let (mut to_verify, to_merge) = (true, true);
-        match Use::of(word) {
-            Use::Refuse(reason) => return Err(CliError::Usage(format!("{option} cannot be used in a job; {reason}"))),
-            Use::Both => {}
-            Use::Merge => to_verify = false,
-            Use::Shared { is_written } => {
+        let mut to_verify = true;
+        match Handling::of(argument) {
+            Handling::Refuse(reason) => {
+                return Err(CliError::Usage(format!("{option} cannot be used in a job; {reason}")));
+            }
+            Handling::Both => {}
+            Handling::Merge => to_verify = false,
+            Handling::Shared { is_written } => {
                 let path = absolute(path);
-                *self.folders.entry(path.clone()).or_default() |= is_written;
-                value = Some(match subfolder.filter(|_| is_written) {
-                    Some(subfolder) => format!("{path}/{subfolder}"),
-                    None => path,
+                *self.directories.entry(path.clone()).or_default() |= is_written;
+                value = Some(match subdirectory {
+                    Some(subdirectory) if is_written => format!("{path}/{subdirectory}"),
+                    _ => path,
                 });
             }
-            Use::File { to_verify: is_for_verify, to_merge } => {
-                value = Some(self.add_file(option, path, None, is_for_verify, to_merge)?);
-                to_verify = is_for_verify;
+            Handling::File(needed_by) => {
+                value = Some(self.add_file(option, path, None, needed_by)?);
+                to_verify = needed_by.includes_verify();
             }
         }
-        let words = word.option.iter().chain(&value);
+        let words = argument.option.iter().chain(&value);
         if to_verify {
             self.verify.extend(words.clone().cloned());
         }
-        if to_merge {
-            self.merge.extend(words.cloned());
-        }
+        self.merge.extend(words.cloned());
         Ok(())
     }
 }

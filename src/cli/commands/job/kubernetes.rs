@@ -1,4 +1,5 @@
-//! The definition for Kubernetes: an Indexed Job that verifies, and a Job that judges.
+//! Generates the manifest for Kubernetes. An Indexed Job verifies the archives, and a second Job merges the results
+//! into a verdict.
 
 use std::collections::BTreeMap;
 
@@ -8,21 +9,22 @@ use veritar_core::shell_quoted;
 
 use super::JobArgs;
 use super::definition::{ContainerFile, Definition};
-use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::exit::{CliError, Exit};
 
-/// A pod that fails is started again so many times. An archive that ends its pod each time is given up before that.
+/// The number of times that a failed pod is restarted. An archive that kills its pod each time is given up before this
+/// limit is reached.
 const MAX_RESTARTS: usize = 30;
 
-/// How often the pod that judges is started again if it ends without a verdict.
+/// The number of times that the merging pod is restarted if it ends without a verdict.
 const MAX_MERGES: usize = 6;
 
-/// Hours until the results are judged even if some are missing.
+/// The number of hours after which the results are merged even if some are missing.
 const MAX_HOURS: u32 = 12;
 
-/// The longest name of a volume.
+/// The maximum length of the name of a volume.
 const MAX_VOLUME_NAME: usize = 63;
 
-/// The manifest as YAML, with the commands that create what it needs.
+/// Returns the manifest as YAML. Its leading comments say what must be created first.
 pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Definition) -> Result<String, CliError> {
     let JobArgs { name, workers, .. } = job;
     let claims = claims(definition)?;
@@ -30,24 +32,26 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
     // Kubernetes counts from 0.
     arguments.push(format!("--partition=$(JOB_COMPLETION_INDEX)/{workers}"));
     let verify = json!({
-        "completionMode": "Indexed",
-        "completions": workers,
-        "parallelism": workers,
-        "backoffLimitPerIndex": MAX_RESTARTS,
-        "activeDeadlineSeconds": MAX_HOURS * 3600,
-        // Invalid options stay invalid.
-        "podFailurePolicy": failing_at_once(&[2]),
-        "template": pod(job, definition, &claims, "verify", &arguments, |file| file.to_verify),
-    });
+            "completionMode": "Indexed",
+            "completions": workers,
+            "parallelism": workers,
+            "backoffLimitPerIndex": MAX_RESTARTS,
+            "activeDeadlineSeconds": MAX_HOURS * 3600,
+    // A restart cannot fix invalid options.
+    "podFailurePolicy": failing_at_once(&[Exit::Usage]),
+    "template": pod(job, definition, &claims, "verify", &arguments, |file| file.needed_by.includes_verify()),
+        });
+
     let mut arguments: Vec<String> = definition.merge.iter().map(|word| escaped(word)).collect();
     arguments.push(format!("--wait={MAX_HOURS}h"));
     let merge = json!({
         "backoffLimit": MAX_MERGES,
-        // An hour is left for the start and the report.
+        // The extra hour allows for starting the pod and writing the report.
         "activeDeadlineSeconds": (MAX_HOURS + 1) * 3600,
-        "podFailurePolicy": failing_at_once(&[1, 2, 3, 4]),
-        "template": pod(job, definition, &claims, "judge", &arguments, |file| file.to_merge),
+    "podFailurePolicy": failing_at_once(&[Exit::Fail, Exit::Usage, Exit::Inconclusive, Exit::InputOutput]),
+    "template": pod(job, definition, &claims, "judge", &arguments, |file| file.needed_by.includes_merge()),
     });
+
     let mut text = format!(
         "# {name} verifies the archives. {name}-verdict waits for the results and judges them: kubectl logs --follow job/{name}-verdict\n"
     );
@@ -62,6 +66,7 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
             "# First: kubectl create secret generic {name}{files} --dry-run=client --output=yaml | kubectl apply --filename -\n"
         ));
     }
+
     for (name, spec) in [(name.clone(), verify), (format!("{name}-verdict"), merge)] {
         let document = match schedule {
             None => json!({ "apiVersion": "batch/v1", "kind": "Job", "metadata": { "name": name }, "spec": spec }),
@@ -80,13 +85,14 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
     Ok(text)
 }
 
-/// Kubernetes replaces `$(NAME)` in arguments.
+/// Escapes `$(`, because Kubernetes expands `$(NAME)` in arguments.
 fn escaped(word: &str) -> String {
     word.replace("$(", "$$(")
 }
 
-/// Ends the Job with these exit codes. Pods that make room for others do not count.
-fn failing_at_once(codes: &[u8]) -> Value {
+/// Returns a policy that fails the Job at once on these exit codes. Evicted pods do not count as failures.
+fn failing_at_once(exits: &[Exit]) -> Value {
+    let codes: Vec<u8> = exits.iter().map(|exit| exit.number()).collect();
     json!({ "rules": [
         { "action": "FailJob", "onExitCodes": { "operator": "In", "values": codes } },
         { "action": "Ignore", "onPodConditions": [{ "type": "DisruptionTarget", "status": "True" }] },
@@ -107,21 +113,24 @@ fn pod(
         resources["requests"]["cpu"] = json!(cpus);
         resources["limits"]["cpu"] = json!(cpus);
     }
+
     let (mut mounts, mut volumes) = (Vec::new(), Vec::new());
-    for (volume, folder) in claims {
-        let is_written = definition.folders.get(*folder).is_some_and(|is_written| *is_written);
-        mounts.push(json!({ "name": volume, "mountPath": folder, "readOnly": !is_written }));
+    for (volume, directory) in claims {
+        let is_written = definition.directories.get(*directory).is_some_and(|is_written| *is_written);
+        mounts.push(json!({ "name": volume, "mountPath": directory, "readOnly": !is_written }));
         volumes
             .push(json!({ "name": volume, "persistentVolumeClaim": { "claimName": volume, "readOnly": !is_written } }));
     }
+
     let files = definition.files.iter().filter(|file| is_needed(file));
     let files: Vec<Value> = files.map(|file| json!({ "key": file.name, "path": file.file_name })).collect();
     if !files.is_empty() {
         mounts.push(json!({ "name": "files", "mountPath": JOB_FILES, "readOnly": true }));
-        // Octal 0440: `fsGroup` gives the user access.
+        // The files are readable by their group, which `fsGroup` sets to that of the user.
         volumes
             .push(json!({ "name": "files", "secret": { "secretName": name, "defaultMode": 0o440, "items": files } }));
     }
+
     let variables = definition.variables.iter().map(|(name, value)| json!({ "name": name, "value": escaped(value) }));
     let variables: Vec<Value> = variables.collect();
     let mut pod = json!({ "spec": {
@@ -155,20 +164,22 @@ fn pod(
     pod
 }
 
-/// The folders by the name of their PersistentVolumeClaim: `/mnt/backups` is `mnt-backups`.
+/// Maps the name of each PersistentVolumeClaim to its directory. For example, `/mnt/backups` uses the claim
+/// `mnt-backups`.
 fn claims(definition: &Definition) -> Result<BTreeMap<String, &str>, CliError> {
     let mut claims = BTreeMap::new();
-    for folder in definition.folders.keys() {
-        let name = folder.to_ascii_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
+    for directory in definition.directories.keys() {
+        let name = directory.to_ascii_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
         let name = name.trim_matches('-').to_owned();
         if name.is_empty() || name.len() > MAX_VOLUME_NAME {
             let message =
-                format!("{folder:?} gives no valid name for a volume; mount it at another place with a short name");
+                format!("{directory:?} gives no valid name for a volume; mount it at another place with a short name");
             return Err(CliError::Usage(message));
         }
-        if let Some(other) = claims.insert(name.clone(), folder.as_str()) {
-            let message =
-                format!("{other:?} and {folder:?} would both be the volume {name}; mount one of them at another place");
+        if let Some(other) = claims.insert(name.clone(), directory.as_str()) {
+            let message = format!(
+                "{other:?} and {directory:?} would both be the volume {name}; mount one of them at another place"
+            );
             return Err(CliError::Usage(message));
         }
     }

@@ -1,9 +1,9 @@
-//! `veritar job`: prints the definition with which a cluster runs an audit on its machines.
+//! `veritar job`: prints a job definition with which a Swarm or Kubernetes cluster runs an audit on several machines.
 //!
 //! ```text
 //! options of audit ──► AuditLine ──► Definition (commands, volumes, files) ──► swarm, kubernetes
 //! ```
-//! Schedule, secrets and retries are left to the cluster.
+//! Scheduling, secrets and retries are left to the cluster.
 
 mod definition;
 mod kubernetes;
@@ -22,7 +22,7 @@ use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use definition::Definition;
 
-/// Longer names would not fit into those of secrets and containers.
+/// The maximum length of a job name. Longer names would not fit into the names of secrets and containers.
 const MAX_NAME: usize = 32;
 
 #[derive(Debug, ClapArgs)]
@@ -35,9 +35,11 @@ pub(crate) struct Job {
 enum Cluster {
     /// Print a shell script that runs the audit as a job of a Docker Swarm, with the options of `audit`
     ///
-    /// Run it on a manager: `veritar job swarm … >audit.sh && bash audit.sh`. Its exit code is that of the audit, and 4 if the job cannot run.
+    /// Run it on a manager: `veritar job swarm … >audit.sh && bash audit.sh`. Its exit code is that of the audit, and 4
+    /// if the job cannot run.
     Swarm(JobArgs),
-    /// Print an Indexed Job for Kubernetes that verifies the archives, and a Job that judges them, with the options of `audit`
+    /// Print an Indexed Job for Kubernetes that verifies the archives, and a Job that judges them, with the options of
+    /// `audit`
     ///
     /// Apply it with `veritar job kubernetes … | kubectl apply --filename -`.
     Kubernetes(KubernetesArgs),
@@ -91,21 +93,22 @@ fn bytes(typed: &str) -> Result<u64, String> {
         .ok_or_else(|| "give a number of bytes, such as 512M or 2G".to_owned())
 }
 
-/// The options of `audit`, and how they were typed or set: containers have neither configuration files nor variables.
+/// The options of `audit`, both parsed and as individual arguments. Containers have neither the configuration files nor
+/// the environment of this machine, so every setting must become an argument.
 #[derive(Debug)]
 struct AuditLine {
     typed: Audit,
-    words: Vec<Word>,
+    words: Vec<AuditArgument>,
 }
 
-/// An option or path, as typed or from the environment.
+/// One option or path of `audit`, from the command line or the environment.
 #[derive(Debug)]
-struct Word {
-    /// The name of the field in [`Audit`] or the structs in it.
+struct AuditArgument {
+    /// The name of the field in [`Audit`] or in one of its flattened structs.
     id: String,
-    /// `None` for a path.
+    /// The name of the option with its dashes, or `None` for a path.
     option: Option<String>,
-    /// `None` for a flag.
+    /// The value, or `None` for a flag.
     value: Option<OsString>,
 }
 
@@ -131,7 +134,7 @@ impl FromArgMatches for AuditLine {
                 continue;
             }
             let option = argument.get_long().map(|name| format!("--{name}"));
-            let word = |value| Word { id: id.to_owned(), option: option.clone(), value };
+            let word = |value| AuditArgument { id: id.to_owned(), option: option.clone(), value };
             if argument.get_action().takes_values() {
                 words.extend(matches.get_raw(id).into_iter().flatten().map(|value| word(Some(value.to_owned()))));
             } else {
@@ -152,7 +155,7 @@ pub(crate) fn run(args: &Job) -> Result<Exit, CliError> {
     let mut out = output::buffered();
     let script = match &text {
         Ok(text) => text,
-        // A shell that reads the script from a pipe must not end with success.
+        // A shell that reads the script from a pipe would succeed on empty input, so it gets a script that fails.
         Err(_) if matches!(args.cluster, Cluster::Swarm(_)) => "exit 2\n",
         Err(_) => "",
     };

@@ -3,17 +3,31 @@
 const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const DAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
-/// The lowest and highest number of each field, and the names of its numbers.
-const FIELDS: [(usize, usize, &[&str]); 5] =
-    [(0, 59, &[]), (0, 23, &[]), (1, 31, &[]), (1, 12, &MONTHS), (0, 6, &DAYS)];
+/// The valid values of one field of a schedule.
+struct Field {
+    low: usize,
+    high: usize,
+    /// The names that can replace the numbers, starting with the one for `low`.
+    names: &'static [&'static str],
+}
 
+/// The fields of a schedule: minute, hour, day of the month, month and day of the week.
+const FIELDS: [Field; 5] = [
+    Field { low: 0, high: 59, names: &[] },
+    Field { low: 0, high: 23, names: &[] },
+    Field { low: 1, high: 31, names: &[] },
+    Field { low: 1, high: 12, names: &MONTHS },
+    Field { low: 0, high: 6, names: &DAYS },
+];
+
+/// The shorthands that can replace a whole schedule.
 const NAMES: [&str; 7] = ["@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly"];
 
 /// Returns the schedule if Kubernetes accepts it.
 pub(super) fn checked(typed: &str) -> Result<String, String> {
     let fields: Vec<&str> = typed.split_whitespace().collect();
     let is_valid = fields.len() == FIELDS.len()
-        && fields.iter().zip(FIELDS).all(|(field, range)| field.split(',').all(|part| is_part(part, range)));
+        && fields.iter().zip(FIELDS).all(|(text, field)| text.split(',').all(|part| is_valid_part(part, &field)));
     if is_valid || NAMES.contains(&typed) {
         return Ok(typed.to_owned());
     }
@@ -21,7 +35,8 @@ pub(super) fn checked(typed: &str) -> Result<String, String> {
 }
 
 /// Whether `part` is a number, a range or a star, with or without a step.
-fn is_part(part: &str, (low, high, names): (usize, usize, &[&str])) -> bool {
+fn is_valid_part(part: &str, field: &Field) -> bool {
+    let Field { low, high, names } = *field;
     let number = |text: &str| {
         let named = names.iter().position(|name| name.eq_ignore_ascii_case(text)).map(|at| at + low);
         named.or_else(|| text.parse().ok()).filter(|number| (low..=high).contains(number))

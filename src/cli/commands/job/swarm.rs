@@ -1,4 +1,5 @@
-//! The definition for Docker Swarm: a script for a manager. It runs two services: one verifies the archives, and one judges the results.
+//! Generates a shell script for a manager of Docker Swarm. The script runs two services: one verifies the archives, and
+//! the other merges the results into a verdict.
 
 use veritar_core::shell_quoted;
 
@@ -6,29 +7,37 @@ use super::JobArgs;
 use super::definition::{ContainerFile, Definition};
 use crate::cli::args::values::{PARTITION_FROM_ENVIRONMENT, PARTITION_VARIABLE};
 
-/// A task that fails is started again so many times. An archive that ends its task each time is given up before that.
+/// The number of times that a failed task is restarted. An archive that kills its task each time is given up before
+/// this limit is reached.
 const MAX_RESTARTS: usize = 30;
 
-/// The part that is the same for all jobs. It calls the functions that [`script`] adds.
+/// The part of the script that is the same for all jobs. It calls the shell functions that [`script`] defines.
 const STEPS: &str = include_str!("swarm.sh");
 
-/// The script that creates the secrets, runs the job and prints the verdict.
+/// Returns the script that creates the secrets, runs the job and prints the verdict.
 pub(super) fn script(job: &JobArgs, definition: &Definition) -> String {
     let JobArgs { name, workers, user, .. } = job;
     let secrets: Vec<String> = definition.files.iter().map(|file| secret(name, file)).collect();
-    let create = definition.files.iter().zip(&secrets);
-    let create = create.map(|(file, secret)| format!("  create_secret {secret} {}\n", shell_quoted(&file.path)));
-    let create: String = create.collect();
-    let verify = [
+    let mut create = String::new();
+    for (file, secret) in definition.files.iter().zip(&secrets) {
+        create.push_str(&format!("  create_secret {secret} {}\n", shell_quoted(&file.path)));
+    }
+
+    let verify_options = [
         format!("--replicas={workers} --max-concurrent={workers}"),
         format!("--restart-condition=on-failure --restart-delay=5s --restart-max-attempts={MAX_RESTARTS}"),
-        format!("--env='{}={{{{.Task.Slot}}}}/{workers}'", PARTITION_VARIABLE),
+        format!("--env='{PARTITION_VARIABLE}={{{{.Task.Slot}}}}/{workers}'"),
     ];
     let mut arguments = definition.verify.clone();
-    arguments.push(format!("--partition={}", PARTITION_FROM_ENVIRONMENT));
-    let verify = service(job, definition, name, &verify, &arguments, |file| file.to_verify);
-    let judge = ["--restart-condition=none".to_owned()];
-    let judge = service(job, definition, &format!("{name}-verdict"), &judge, &definition.merge, |file| file.to_merge);
+    arguments.push(format!("--partition={PARTITION_FROM_ENVIRONMENT}"));
+    let verify = service(job, definition, name, &verify_options, &arguments, |file| file.needed_by.includes_verify());
+
+    let merge_options = ["--restart-condition=none".to_owned()];
+    let merge_name = format!("{name}-verdict");
+    let merge = service(job, definition, &merge_name, &merge_options, &definition.merge, |file| {
+        file.needed_by.includes_merge()
+    });
+
     format!(
         "#!/bin/bash\n\
          # Verifies archives on the nodes of a swarm, and judges the results. Run it on a manager.\n\
@@ -39,18 +48,18 @@ pub(super) fn script(job: &JobArgs, definition: &Definition) -> String {
          secrets='{}'\n\
          create_secrets() {{\n  :\n{create}}}\n\
          verify() {{\n  {verify}\n}}\n\
-         judge() {{\n  {judge}\n}}\n\
+         judge() {{\n  {merge}\n}}\n\
          {STEPS}",
         secrets.join(" ")
     )
 }
 
-/// The name of the secret for a file.
+/// Returns the name of the Swarm secret that holds a file.
 fn secret(name: &str, file: &ContainerFile) -> String {
     format!("{name}-{}", file.name)
 }
 
-/// The command that creates a service whose tasks run once, and prints its identifier.
+/// Returns the shell command that creates a service whose tasks run once. The command prints the ID of the service.
 fn service(
     job: &JobArgs,
     definition: &Definition,
@@ -64,9 +73,9 @@ fn service(
     lines.extend_from_slice(options);
     lines.push(format!("--user={user} --read-only --cap-drop=ALL --limit-memory={memory}"));
     lines.extend(cpus.map(|cpus| format!("--limit-cpu={cpus}")));
-    lines.extend(definition.folders.iter().map(|(folder, is_written)| {
+    lines.extend(definition.directories.iter().map(|(directory, is_written)| {
         let readonly = if *is_written { "" } else { ",readonly" };
-        shell_quoted(&format!("--mount=type=bind,source={folder},target={folder}{readonly}"))
+        shell_quoted(&format!("--mount=type=bind,source={directory},target={directory}{readonly}"))
     }));
     lines.extend(definition.variables.iter().map(|(name, value)| shell_quoted(&format!("--env={name}={value}"))));
     for file in definition.files.iter().filter(|file| is_needed(file)) {

@@ -1,4 +1,7 @@
-//! `veritar list --file-offsets`: where in the file a member is, as exactly as its layers allow.
+//! `veritar list --file-offsets`: maps the offset of a member in the archive to an offset in the file on disk.
+//!
+//! The result is exact for a plain tar and approximate for gzip. For other compression or encryption, it is an upper
+//! bound.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::sync::Arc;
@@ -10,17 +13,20 @@ use veritar_io::ArchivePath;
 use veritar_report::{FilePosition, Precision};
 use veritar_verify::{Progress, ReadOptions};
 
-/// The largest block of zstd with its header. The decoder counts it as read only after its last byte of content.
+/// The size of the largest zstd block, including its header. The decoder counts a block as read only after it has
+/// produced all of its content.
 const ZSTD_BLOCK_BYTES: u64 = (128 << 10) + 3;
 
-/// Finds the offsets of members while the archive is read by a single thread: others would read ahead by chance.
+/// Finds the file offsets of members. The archive must be read by a single thread, because additional threads would
+/// read ahead unpredictably.
 pub(crate) struct FileLocator {
-    /// Whether offsets in the archive are not those in the file.
+    /// Whether the archive is compressed or encrypted, so that its offsets differ from those in the file.
     has_layers: bool,
-    /// Bytes of the file that may be decoded before they count as read.
+    /// The number of bytes that the decoder may have consumed beyond what `progress` reports.
     uncounted_bytes: u64,
     progress: Arc<Progress>,
     volumes: Option<VolumeLog>,
+    /// The file name of each volume.
     names: Vec<String>,
     gzip: Option<GzipFollower>,
 }
@@ -47,39 +53,57 @@ impl FileLocator {
         }
     }
 
-    /// Tells it that the members from here on are compressed.
+    /// Records that the following members are compressed.
     pub(crate) fn begin_layer(&mut self) {
-        // They may be in zstd.
-        (self.has_layers, self.uncounted_bytes) = (true, ZSTD_BLOCK_BYTES);
+        self.has_layers = true;
+        // The format is unknown here, so the worst case of zstd is assumed.
+        self.uncounted_bytes = ZSTD_BLOCK_BYTES;
     }
 
-    /// The position of the header that was just read, at `offset` in the archive.
+    /// Returns the position in the file of the header that was just read at `offset` in the archive.
     pub(crate) fn locate(&mut self, offset: u64) -> FilePosition<'_> {
-        let near = self.gzip.as_mut().map(|gzip| gzip.advance_to(offset)).transpose();
-        // It is damaged.
-        self.gzip.take_if(|_| near.is_err());
-        let (offset, precision) = match near {
+        let (offset, precision) = match self.follow_gzip(offset) {
             _ if !self.has_layers => (offset, Precision::Exact),
-            Ok(Some(Some(offset))) => (offset, Precision::Near),
-            _ => {
-                let bound = self.progress.read_bytes().saturating_add(self.uncounted_bytes);
-                (bound.min(self.progress.total_bytes().unwrap_or(u64::MAX)), Precision::AtMost)
-            }
+            Some(file_offset) => (file_offset, Precision::Near),
+            None => (self.upper_bound(), Precision::AtMost),
         };
+
         let Some(volumes) = &self.volumes else { return FilePosition { volume: None, offset, precision } };
         let precision = if volumes.is_decompressed() { Precision::Decompressed } else { precision };
-        // An upper bound is after the last byte that was read, and belongs to the volume of that byte.
-        let after = u64::from(precision == Precision::AtMost);
-        let (index, offset) = volumes.locate(offset.saturating_sub(after));
+        // An upper bound points just past the last byte that was read, and belongs to the volume of that byte.
+        let adjustment = u64::from(precision == Precision::AtMost);
+        let (index, offset) = volumes.locate(offset.saturating_sub(adjustment));
         FilePosition {
             volume: self.names.get(index).map(String::as_str),
-            offset: offset.saturating_add(after),
+            offset: offset.saturating_add(adjustment),
             precision,
+        }
+    }
+
+    /// Returns the offset in the gzip file at which `offset` bytes are decoded, if it can be determined.
+    fn follow_gzip(&mut self, offset: u64) -> Option<u64> {
+        match self.gzip.as_mut()?.advance_to(offset) {
+            Ok(file_offset) => file_offset,
+            Err(_) => {
+                // The stream is damaged, so later offsets cannot be determined either.
+                self.gzip = None;
+                None
+            }
+        }
+    }
+
+    /// Returns the highest offset in the file that the decoder can have reached.
+    fn upper_bound(&self) -> u64 {
+        let bound = self.progress.read_bytes().saturating_add(self.uncounted_bytes);
+        match self.progress.total_bytes() {
+            Some(file_bytes) => bound.min(file_bytes),
+            None => bound,
         }
     }
 }
 
-/// Decompresses the file a second time, and stops at each header. The layer itself decodes 256 KiB at once.
+/// Decompresses the file a second time, and stops at each header. The main decoder is too coarse for this, because it
+/// decodes 256 KiB at once.
 struct GzipFollower {
     decoder: MultiGzDecoder<CountingReader>,
     output_bytes: u64,
@@ -90,7 +114,8 @@ impl GzipFollower {
         Self { decoder: MultiGzDecoder::new(CountingReader { file: BufReader::new(file), bytes: 0 }), output_bytes: 0 }
     }
 
-    /// The offset of the input once `offset` bytes are decoded; `None` if more were decoded already.
+    /// Decodes up to `offset`, and returns the number of compressed bytes consumed. Returns `None` if the decoder is
+    /// already past `offset`, or the stream ends before it.
     fn advance_to(&mut self, offset: u64) -> io::Result<Option<u64>> {
         let Some(missing) = offset.checked_sub(self.output_bytes) else { return Ok(None) };
         self.output_bytes += io::copy(&mut self.decoder.by_ref().take(missing), &mut io::sink())?;
@@ -98,6 +123,7 @@ impl GzipFollower {
     }
 }
 
+/// Counts the bytes that the decoder consumes.
 struct CountingReader {
     file: BufReader<Box<dyn Read + Send>>,
     bytes: u64,

@@ -1,4 +1,5 @@
-//! `veritar list --frames`: the raw structure of a tar, for people who debug archives. Every byte is in exactly one line.
+//! `veritar list --frames`: shows the raw structure of a tar for debugging. Each header, payload or run of padding is a
+//! segment with its own line, and every byte belongs to exactly one segment.
 
 use std::io::{self, Write};
 
@@ -14,6 +15,11 @@ use crate::cli::read::inspect::inspect;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+// These are values of `Segment::kind`.
+const MEMBER_HEADER_SEGMENT: &str = "member header";
+const TRAILER_SEGMENT: &str = "trailer";
+const LOST_SEGMENT: &str = "lost";
+
 pub(crate) fn run(args: &List, files: &ArchiveFiles) -> Result<Exit, CliError> {
     let mut options = options::read_options(&args.reading, "none", "none")?;
     options.salvage = args.salvage;
@@ -26,16 +32,19 @@ pub(crate) fn run(args: &List, files: &ArchiveFiles) -> Result<Exit, CliError> {
         error: None,
     };
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
-    Ok(inspect(files.open(&options), &args.reading, &options, &mut secrets, new_writer, SegmentWriter::finish)?
-        .conclude()
-        .0)
+    let inspected =
+        inspect(files.open(&options), &args.reading, &options, &mut secrets, new_writer, SegmentWriter::finish)?;
+    let (exit, _) = inspected.conclude();
+    Ok(exit)
 }
 
+/// Writes one line for each segment.
 struct SegmentWriter {
     out: Box<dyn Write>,
     is_json: bool,
+    /// The path of the current member.
     path: Vec<u8>,
-    /// The last segment, which the next one may continue.
+    /// The most recent segment and the path to show with it. It is held back because the next segment may extend it.
     pending: Option<(Segment, Vec<u8>)>,
     error: Option<io::Error>,
 }
@@ -43,8 +52,10 @@ struct SegmentWriter {
 impl SegmentWriter {
     fn finish(mut self) -> Result<(), CliError> {
         self.write_pending();
-        let written = self.error.take().map_or_else(|| self.out.flush(), Err);
-        written.map_err(|error| CliError::output(&error))
+        if let Some(error) = self.error.take() {
+            return Err(CliError::output(&error));
+        }
+        self.out.flush().map_err(|error| CliError::output(&error))
     }
 
     fn write_pending(&mut self) {
@@ -69,16 +80,16 @@ impl Sink for SegmentWriter {
     }
 
     fn segment(&mut self, segment: &Segment) {
-        // Trailing and unparsable data arrives in pieces of any size: one line for all of it.
+        // Trailing and unparsable data arrives in pieces of arbitrary size, which are merged into one line.
         if let Some((pending, _)) = &mut self.pending
             && pending.kind == segment.kind
-            && matches!(segment.kind, "trailer" | "lost")
+            && matches!(segment.kind, TRAILER_SEGMENT | LOST_SEGMENT)
         {
             pending.bytes = pending.bytes.saturating_add(segment.bytes);
             return;
         }
         self.write_pending();
-        let path = if segment.kind == "member header" { self.path.clone() } else { Vec::new() };
+        let path = if segment.kind == MEMBER_HEADER_SEGMENT { self.path.clone() } else { Vec::new() };
         self.pending = Some((*segment, path));
     }
 }

@@ -1,4 +1,4 @@
-//! `veritar list --layers`: the compression and encryption around an archive, instead of its members.
+//! `veritar list --layers`: shows the layers of compression and encryption around an archive instead of its members.
 
 use std::io::Write as _;
 
@@ -11,7 +11,7 @@ use super::{List, ListFormat};
 use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::read::archive_files::ArchiveFiles;
-use crate::cli::read::inspect::{exit, inspect, report, worse};
+use crate::cli::read::inspect::{ArchiveCount, exit, inspect, report, worse};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -22,15 +22,18 @@ pub(crate) fn run(
 ) -> Result<Exit, CliError> {
     let mut options = options::read_options(&args.reading, "none", "none")?;
     options.salvage = args.salvage;
-    // The bytes of joined volumes are in no file, so each volume has its own digests.
-    let is_joined = files.paths().len() > 1;
-    options.archive_hashes = if is_joined { HashAlgorithms::NONE } else { hashes };
-    let (archive, digests) =
-        files.open_hashed(&options, (if is_joined { hashes } else { HashAlgorithms::NONE }, legacy));
+    // The joined volumes do not exist as one file, so each volume is hashed separately.
+    let has_volumes = files.paths().len() > 1;
+    options.archive_hashes = if has_volumes { HashAlgorithms::NONE } else { hashes };
+    let volume_hashes = if has_volumes { hashes } else { HashAlgorithms::NONE };
+    let (archive, digests) = files.open_hashed(&options, (volume_hashes, legacy));
+
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let inspected = inspect(archive, &args.reading, &options, &mut secrets, |_| SkipAll, Ok)?;
     let Some(archive) = inspected.archive else { return Ok(inspected.outer_exit) };
-    let (outcome, files) = (archive.outcome, digests.finish().collect::<Vec<_>>());
+    let outcome = archive.outcome;
+    let files: Vec<_> = digests.finish().collect();
+
     let written = if args.format == ListFormat::Json {
         let mut out = output::buffered();
         write_json_pretty(&mut out, &layers_document(&outcome, &files))
@@ -41,10 +44,11 @@ pub(crate) fn run(
         write_layers(&mut out, &outcome, &files).and_then(|()| out.flush())
     };
     written.map_err(|error| CliError::output(&error))?;
-    report(&outcome, false);
+    report(&outcome, ArchiveCount::One);
     Ok(worse(inspected.outer_exit, exit(outcome.all_findings())))
 }
 
+/// Ignores all members, because only the layers are of interest.
 struct SkipAll;
 
 impl Sink for SkipAll {

@@ -1,4 +1,4 @@
-//! The report of `veritar repair --format json`.
+//! Builds and writes the report of `veritar repair --format json`.
 
 use std::io::{self, Write};
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The list of members that is written next to a new archive.
+//! Writes FILE.members.txt, the sidecar file that states the condition of each member of a salvaged archive.
 
 use std::io::{self, Write};
 
@@ -7,8 +7,8 @@ use veritar_verify::NewArchive;
 
 /// Writes a line for each member: the condition of a file or the type of any other member, a tab, and its path.
 pub(super) fn write(out: &mut dyn Write, new: &NewArchive) -> io::Result<()> {
-    for place in &new.members {
-        let Some(member) = place.member() else {
+    for recovered in &new.members {
+        let Some(member) = recovered.member() else {
             writeln!(out, "gap")?;
             continue;
         };

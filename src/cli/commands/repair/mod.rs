@@ -29,7 +29,7 @@ use crate::cli::terminal::output;
 use partial_file::{PartialFile, PartialFiles};
 use result::{Ending, Finished, WrittenFile};
 
-/// The steps of a repair are shown for larger archives.
+/// Progress messages are shown only for archives above this size, or of unknown size.
 const QUICK_BYTES: u64 = 64 << 20;
 
 #[derive(Debug, Args)]
@@ -45,11 +45,12 @@ pub(crate) struct RepairArgs {
     /// The file to write, which must not exist. It is compressed and encrypted like the archive
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
-    /// Digest that the archive had, which proves a repair: sha256:HEX or blake3:HEX. Checksum files and a receipt beside it are always read
+    /// Digest that the archive had, which proves a repair: sha256:HEX or blake3:HEX. Checksum files and a receipt
+    /// beside it are always read
     #[arg(long, value_name = "ALGORITHM:HEX")]
     digest: Option<String>,
-    /// Listing of the archive by `list --format jsonl --hash sha256`, or checksums of its members. It proves members, and names missing
-    /// ones (repeatable)
+    /// Listing of the archive by `list --format jsonl --hash sha256`, or checksums of its members. It proves members,
+    /// and names missing ones (repeatable)
     #[arg(long, value_name = "FILE")]
     listing: Vec<PathBuf>,
     /// Format of the report
@@ -60,7 +61,7 @@ pub(crate) struct RepairArgs {
 }
 
 impl RepairArgs {
-    /// The list of members that is written with a new archive.
+    /// Returns the path of the member list that accompanies a salvaged archive.
     fn member_list(&self) -> PathBuf {
         self.to.with_added_extension("members.txt")
     }
@@ -80,7 +81,7 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
     let files = ArchiveFiles::new(&args.archive, &args.volumes)?;
     check_arguments(args, &files)?;
     let options = options::read_options(&args.reading, "none", "none")?;
-    let mut records = GivenRecords::new(args.digest.as_deref(), &[])?.of(&args.archive);
+    let mut records = GivenRecords::new(args.digest.as_deref(), &[])?.for_archive(&args.archive);
     if records.is_empty() {
         records = sidecar_records(&args.archive, &[], &FolderChecksums::default());
     }
@@ -146,7 +147,7 @@ fn check_arguments(args: &RepairArgs, files: &ArchiveFiles) -> Result<(), CliErr
     Err(CliError::Usage(problem))
 }
 
-/// Finds out before the work whether the directory is writable, and whether the names are short enough for it.
+/// Checks before the repair that the directory is writable, and that the file names are not too long for it.
 fn check_destination(args: &RepairArgs, partial_files: &PartialFiles) -> io::Result<()> {
     partial_files.create(&args.to)?;
     match args.member_list().symlink_metadata() {
@@ -155,6 +156,7 @@ fn check_destination(args: &RepairArgs, partial_files: &PartialFiles) -> io::Res
     }
 }
 
+/// Reads the repaired file again, and returns its errors.
 fn verify_new_file(
     file: &PartialFile,
     args: &RepairArgs,
@@ -164,11 +166,12 @@ fn verify_new_file(
     args.show_step("verifying the new file");
     let source = open_file(file.path()).map_err(|error| args.write_error(&error))?.source;
     let mut outcome = errors_in_file(Archive::from_source(&args.to.to_string_lossy(), source), options, secrets)?;
+    // A salvaged archive is marked as unproved on purpose, and the report already says so.
     outcome.findings.retain(|finding| finding.code != &code::SALVAGE_UNPROVED);
     Ok(outcome)
 }
 
-/// Gives the new file its name, together with the list of members of a new archive.
+/// Moves the new file to its final name. A salvaged archive is published together with its member list.
 fn publish(
     file: PartialFile,
     change: &RepairChange,

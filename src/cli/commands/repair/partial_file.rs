@@ -1,4 +1,4 @@
-//! The hidden files that a repair writes. They get their names together at the end, or else they are removed.
+//! Manages the hidden temporary files that a repair writes. At the end, they are either all renamed or all removed.
 
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use crate::cli::terminal::signals::Signals;
 /// How often the thread that cleans up looks for a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The paths of all partial files so far.
+/// The paths of all partial files that have been created so far.
 #[derive(Clone, Default)]
 pub(super) struct PartialFiles(Arc<Mutex<Vec<PathBuf>>>);
 
@@ -24,8 +24,8 @@ pub(super) struct PartialFiles(Arc<Mutex<Vec<PathBuf>>>);
 pub(super) struct PartialFile(NamedTempFile);
 
 impl PartialFiles {
-    /// After a signal, a thread removes the partial files and ends the process. The repair itself may be in a long
-    /// computation then.
+    /// Starts a thread that removes the partial files and ends the process when a signal arrives. The repair cannot do
+    /// that itself, because it may be in a long computation.
     pub(super) fn removed_on_signal() -> Result<Self, CliError> {
         let (files, signals) = (Self::default(), Signals::register()?);
         let watched = files.clone();
@@ -46,7 +46,7 @@ impl PartialFiles {
         // The lock is held until the end, so that no further file is created or published.
         let paths = self.lock();
         for path in paths.iter() {
-            // Most of them are gone already.
+            // Most of the files have already been removed, so errors are expected.
             let _ = fs::remove_file(path);
         }
         process::exit(Exit::Signal(signal).number().into())
@@ -65,7 +65,8 @@ impl PartialFiles {
         Ok(PartialFile(file))
     }
 
-    /// Gives each file its name, without replacing anything. After an error, none of them has its name.
+    /// Moves each file to its final name, without replacing anything. After an error, the files that were already moved
+    /// are removed.
     pub(super) fn publish(&self, files: Vec<(PartialFile, PathBuf)>) -> io::Result<()> {
         for (file, _) in &files {
             file.0.as_file().sync_all()?;
@@ -75,7 +76,9 @@ impl PartialFiles {
         let mut published: Vec<PathBuf> = Vec::new();
         for (file, name) in files {
             if let Err(error) = file.0.persist_noclobber(&name) {
-                published.iter().for_each(|name| drop(fs::remove_file(name)));
+                for name in &published {
+                    let _ = fs::remove_file(name);
+                }
                 return Err(error.error);
             }
             published.push(name);

@@ -1,4 +1,4 @@
-//! The result of `veritar repair`: its status, its exit code, and the sentence that all formats share.
+//! Derives the status, the exit code and the summary sentence of `veritar repair`, which all output formats share.
 
 use veritar_core::{Finding, code, counted};
 use veritar_envelope::Undone;
@@ -14,13 +14,13 @@ use crate::cli::terminal::exit::Exit;
 /// A repair that has ended.
 pub(super) struct Finished<'a> {
     pub(super) args: &'a RepairArgs,
-    /// The errors in the old file.
+    /// The errors in the original file.
     pub(super) damage: Vec<Finding>,
     pub(super) notes: Vec<String>,
     pub(super) ending: Ending,
 }
 
-/// The same as [`veritar_verify::Repaired`], after the new file was verified and published.
+/// Mirrors [`veritar_verify::Repaired`], after the new file has been verified and published.
 pub(super) enum Ending {
     Intact { is_checked: bool },
     Nothing,
@@ -31,7 +31,7 @@ pub(super) enum Ending {
 pub(super) struct WrittenFile {
     pub(super) change: RepairChange,
     pub(super) certainty: Certainty,
-    /// The verification of the new file, with only its errors as findings.
+    /// The result of verifying the new file. Its findings are only the errors.
     pub(super) outcome: Outcome,
 }
 
@@ -145,10 +145,14 @@ pub(super) fn members(new: &NewArchive) -> impl Iterator<Item = &RecoveredMember
     new.members.iter().filter_map(Recovered::member)
 }
 
-/// The members before and after each gap.
+/// Yields the members before and after each gap. A gap is a place where members may have been lost.
 pub(super) fn gaps(new: &NewArchive) -> impl Iterator<Item = [Option<&RecoveredMember>; 2]> {
-    let gaps = new.members.iter().enumerate().filter(|(_, place)| **place == Recovered::Gap);
-    gaps.map(|(index, _)| [new.members[..index].last(), new.members.get(index + 1)].map(|place| place?.member()))
+    let gaps = new.members.iter().enumerate().filter(|(_, recovered)| **recovered == Recovered::Gap);
+    gaps.map(|(index, _)| {
+        let before = new.members[..index].last().and_then(Recovered::member);
+        let after = new.members.get(index + 1).and_then(Recovered::member);
+        [before, after]
+    })
 }
 
 /// Whether the finding only says that no secret was given.

@@ -1,4 +1,4 @@
-//! The text report of `veritar repair`: one sentence on what was done, then the details and the next step.
+//! Writes the text report of `veritar repair`: one sentence about what was done, then the details and the next step.
 
 use std::io;
 use std::path::Path;
@@ -12,7 +12,7 @@ use veritar_verify::{Certainty, NewArchive, Recovered, RecoveredMember};
 
 use super::RepairArgs;
 use super::result::{Ending, Finished, WrittenFile, gaps, lacks_secret, members};
-use super::text::{Content, Text};
+use super::text::{RowContent, TextReport};
 
 const ALLOW_UNAUTHENTICATED: &str = "chunks that fail their authentication were left out; --allow-unauthenticated keeps \
                                      what is in them, which anyone could have changed";
@@ -30,7 +30,7 @@ pub(super) fn write(out: &mut dyn TextWriter, finished: &Finished<'_>) -> io::Re
         _ => finished.args.archive.name(),
     };
 
-    let mut text = Text::new(colour, word, &subject, &finished.summary());
+    let mut text = TextReport::new(colour, word, &subject, &finished.summary());
     match &finished.ending {
         Ending::Intact { is_checked } => add_intact(&mut text, finished, *is_checked),
         Ending::Nothing => add_nothing(&mut text, finished),
@@ -46,7 +46,7 @@ fn described(finding: &Finding) -> String {
     format!("{}{member}{offset}: {}", finding.code.id, escaped_message(&finding.message))
 }
 
-fn add_intact(text: &mut Text, finished: &Finished<'_>, is_checked: bool) {
+fn add_intact(text: &mut TextReport, finished: &Finished<'_>, is_checked: bool) {
     text.rows("error", finished.damage.iter().map(described));
     text.rows("note", finished.notes.iter().cloned());
     if !is_checked {
@@ -57,7 +57,7 @@ fn add_intact(text: &mut Text, finished: &Finished<'_>, is_checked: bool) {
     text.row("next", "`veritar verify` says whether it holds what a restore needs");
 }
 
-fn add_limited(text: &mut Text, finished: &Finished<'_>, limit: &Finding) {
+fn add_limited(text: &mut TextReport, finished: &Finished<'_>, limit: &Finding) {
     let other_errors = finished.damage.iter().filter(|finding| finding.code != &code::LIMIT_REACHED);
     text.rows("error", std::iter::once(limit).chain(other_errors).map(described));
     text.rows("note", finished.notes.iter().cloned());
@@ -66,7 +66,7 @@ fn add_limited(text: &mut Text, finished: &Finished<'_>, limit: &Finding) {
     text.row("next", next);
 }
 
-fn add_nothing(text: &mut Text, finished: &Finished<'_>) {
+fn add_nothing(text: &mut TextReport, finished: &Finished<'_>) {
     let (damage, args) = (&finished.damage, finished.args);
     text.rows("error", damage.iter().map(described));
     text.rows("note", finished.notes.iter().cloned());
@@ -82,24 +82,23 @@ fn add_nothing(text: &mut Text, finished: &Finished<'_>) {
     let is_encrypted = [".gpg", ".pgp", ".asc"].iter().any(|suffix| name.ends_with(suffix));
     if has(&code::OPENPGP_INTEGRITY) && !args.reading.allow_unauthenticated {
         text.row("next", ALLOW_UNAUTHENTICATED);
-    } else if has(&code::OPENPGP_PASSPHRASE_WRONG) || is_encrypted && !damage.iter().any(lacks_secret) {
+    } else if has(&code::OPENPGP_PASSPHRASE_WRONG) || (is_encrypted && !damage.iter().any(lacks_secret)) {
         let note = "the first 100 bytes of an encrypted archive hold its key; if they are damaged, only its receipt \
                     (NAME.manifest.json) or PAR2 files beside it bring them back";
         text.row("note", note);
     }
 }
 
-fn add_written(text: &mut Text, finished: &Finished<'_>, written: &WrittenFile) {
+fn add_written(text: &mut TextReport, finished: &Finished<'_>, written: &WrittenFile) {
     let args = finished.args;
     text.rows("damage", main_damage(&finished.damage, written).map(described).into_iter());
     if let Some(new) = written.new_archive() {
         text.rows("undone", new.undone.iter().map(Undone::description));
         add_members(text, new);
-        text.add("list", Content::Path(escaped_path(&args.member_list()).to_string()));
+        text.add("list", RowContent::Path(escaped_path(&args.member_list()).to_string()));
 
-        let has_chunks =
-            written.outcome.layers.iter().flat_map(|layer| &layer.details).any(|(name, _)| *name == "aead");
-        if has_chunks && new.members.iter().any(Recovered::is_loss) && !args.reading.allow_unauthenticated {
+        let uses_aead = written.outcome.layers.iter().flat_map(|layer| &layer.details).any(|(name, _)| *name == "aead");
+        if uses_aead && new.members.iter().any(Recovered::is_loss) && !args.reading.allow_unauthenticated {
             text.row("note", ALLOW_UNAUTHENTICATED);
         } else if new.is_encrypted && members(new).any(|member| member.condition != Condition::Proved) {
             let note = "what is not proved is not authenticated either: anyone with write access could have changed it";
@@ -127,16 +126,18 @@ fn add_written(text: &mut Text, finished: &Finished<'_>, written: &WrittenFile) 
     text.row("next", next_step(args, written));
 }
 
-/// The error that says most. A known cause explains the other errors, and a key that opened the archive was not wrong.
+/// Picks the most informative error. A `mangled` finding is preferred, because it names the cause of the other errors.
+/// Errors about missing or wrong secrets are skipped if they are misleading.
 fn main_damage<'a>(damage: &'a [Finding], written: &WrittenFile) -> Option<&'a Finding> {
     let has_key = written.new_archive().is_some_and(|new| new.is_encrypted);
     let is_misleading =
-        |finding: &Finding| lacks_secret(finding) || has_key && finding.code == &code::OPENPGP_PASSPHRASE_WRONG;
+        |finding: &Finding| lacks_secret(finding) || (has_key && finding.code == &code::OPENPGP_PASSPHRASE_WRONG);
     let relevant = damage.iter().filter(|finding| !is_misleading(finding));
     relevant.min_by_key(|finding| finding.code.area() != "mangled")
 }
 
-/// The command that restores from the new file. It depends on what the verification found inside the layers.
+/// Returns the command that restores from the new file. It depends on the format that the verification found inside the
+/// layers.
 fn next_step(args: &RepairArgs, written: &WrittenFile) -> String {
     let quoted = |path: &Path| escaped_message(&shell_quoted(&path.to_string_lossy()));
     let (keys, layers, errors) = (&args.reading.keys, &written.outcome.layers, &written.outcome.findings);
@@ -158,7 +159,7 @@ fn next_step(args: &RepairArgs, written: &WrittenFile) -> String {
     }
 }
 
-fn add_members(text: &mut Text, new: &NewArchive) {
+fn add_members(text: &mut TextReport, new: &NewArchive) {
     let files = |wanted: Condition| members(new).filter(move |file| file.kind.is_file() && file.condition == wanted);
     let rows = [
         (Condition::Proved, "confirmed by a checksum, or empty"),
@@ -176,10 +177,10 @@ fn add_members(text: &mut Text, new: &NewArchive) {
         }
     }
 
-    let renamed = members(new).filter(|member| member.original_path.is_some());
-    if let number @ 1.. = members(new).filter(|member| member.original_path.is_some()).count() {
-        text.row("renamed", format_args!("{}: a better copy has the original name", counted(number, "member")));
-        text.paths("", renamed.map(|member| escaped(&member.path).to_string()));
+    let renamed: Vec<_> = members(new).filter(|member| member.original_path.is_some()).collect();
+    if !renamed.is_empty() {
+        text.row("renamed", format_args!("{}: a better copy has the original name", counted(renamed.len(), "member")));
+        text.paths("", renamed.iter().map(|member| escaped(&member.path).to_string()));
     }
     text.paths("missing", new.missing.iter().map(|path| escaped(path).to_string()));
     text.rows("gaps", gaps(new).map(describe_gap));

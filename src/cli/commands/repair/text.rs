@@ -1,4 +1,4 @@
-//! The layout of the text report: a headline, and labelled rows below it.
+//! Lays out the text report of a repair as a headline with labelled rows below it.
 
 use std::io;
 
@@ -6,11 +6,11 @@ use anstyle::AnsiColor;
 use veritar_core::escaped;
 use veritar_report::TextWriter;
 
-/// Members and errors of one kind that are shown.
+/// The maximum number of members or errors of one kind that are shown.
 const MAX_SHOWN: usize = 10;
 
 /// A heading and the rows below it.
-pub(super) struct Text {
+pub(super) struct TextReport {
     subject: String,
     sentence: String,
     rows: Vec<Row>,
@@ -18,41 +18,43 @@ pub(super) struct Text {
 
 struct Row {
     label: String,
-    content: Content,
+    content: RowContent,
 }
 
-pub(super) enum Content {
+pub(super) enum RowContent {
+    /// Text that may be wrapped at the width of the terminal.
     Prose(String),
+    /// A path, which is never wrapped.
     Path(String),
 }
 
-impl Text {
+impl TextReport {
     pub(super) fn new(colour: AnsiColor, word: &str, name: &str, sentence: &str) -> Self {
         let style = colour.on_default().bold();
         let subject = format!("{style}{word}{style:#} {}: ", escaped(name.as_bytes()));
         Self { subject, sentence: sentence.to_owned(), rows: Vec::new() }
     }
 
-    pub(super) fn add(&mut self, label: &str, content: Content) {
+    pub(super) fn add(&mut self, label: &str, content: RowContent) {
         self.rows.push(Row { label: format!("  {label:9} "), content });
     }
 
     /// Adds a row of prose.
     pub(super) fn row(&mut self, label: &str, text: impl std::fmt::Display) {
-        self.add(label, Content::Prose(text.to_string()));
+        self.add(label, RowContent::Prose(text.to_string()));
     }
 
     /// Adds the first few of `lines` as prose.
     pub(super) fn rows(&mut self, label: &str, lines: impl Iterator<Item = String>) {
-        self.add_first(label, lines.map(Content::Prose));
+        self.add_first(label, lines.map(RowContent::Prose));
     }
 
     /// Adds the first few of `paths`, which are never wrapped.
     pub(super) fn paths(&mut self, label: &str, paths: impl Iterator<Item = String>) {
-        self.add_first(label, paths.map(Content::Path));
+        self.add_first(label, paths.map(RowContent::Path));
     }
 
-    fn add_first(&mut self, label: &str, contents: impl Iterator<Item = Content>) {
+    fn add_first(&mut self, label: &str, contents: impl Iterator<Item = RowContent>) {
         let mut count = 0;
         for content in contents {
             if count < MAX_SHOWN {
@@ -69,8 +71,8 @@ impl Text {
         out.headline(&self.subject, &self.sentence)?;
         for Row { label, content } in self.rows {
             match content {
-                Content::Prose(text) => out.prose(&label, &text)?,
-                Content::Path(path) => writeln!(out, "{label}{path}")?,
+                RowContent::Prose(text) => out.prose(&label, &text)?,
+                RowContent::Path(path) => writeln!(out, "{label}{path}")?,
             }
         }
         out.flush()

@@ -1,5 +1,7 @@
-//! Whether a cluster can be restored on this machine: it needs the address of the old manager, and must have nothing to lose, because the
-//! restore stops its engine and replaces its Swarm.
+//! Checks whether a cluster can be restored on this machine.
+//!
+//! The machine needs the IP address of the old manager. It must also have nothing to lose, because the restore stops
+//! its engine and replaces its Swarm.
 
 use std::io;
 use std::net::{IpAddr, UdpSocket};
@@ -20,7 +22,7 @@ pub(super) fn check(set: &BackupSet, records: &[ArchiveRecord]) -> Result<(), St
     let output = output.map_err(|error| format!("`docker` does not run ({error}); install the engine first"))?;
     let info: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     if !output.status.success() || info.get("DockerRootDir").is_none() {
-        // Newer clients print the reason as a part of the answer.
+        // Newer clients include the reason in their JSON output.
         let reason = info.pointer("/ServerErrors/0").and_then(Value::as_str).map(str::to_owned);
         let reason = reason.unwrap_or_else(|| String::from_utf8_lossy(&output.stderr).trim().to_owned());
         return Err(format!("the engine does not answer; start it first: {}", escaped_message(&reason)));
@@ -42,7 +44,8 @@ pub(super) fn check(set: &BackupSet, records: &[ArchiveRecord]) -> Result<(), St
     }
 }
 
-/// Nodes that join later, and this one after its next start, look for the manager where the Swarm knows it. Docker cannot change that.
+/// Checks that this machine has the IP address of the old manager. The Swarm keeps that address, and Docker cannot
+/// change it. Nodes that join later would use it, and so would this node after a restart.
 fn check_address(address: Option<&str>) -> Result<(), String> {
     let Some(address) = address.and_then(|address| address.parse::<IpAddr>().ok()) else { return Ok(()) };
     match UdpSocket::bind((address, 0)) {

@@ -3,13 +3,14 @@
 //! ```text
 //! archives ──► audit ──► steps ──► Plan in the work directory ──► question ──► bash ──► next step
 //! ```
-//! The plan knows which steps are done. So a restore that was stopped continues, without reading the archives again.
+//! The plan records which steps are done, so an interrupted restore can continue without reading the archives again.
 
 mod host;
 mod plan;
 mod terminal;
 
 use std::io;
+use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -29,8 +30,8 @@ use veritar_verify::document::ArchiveRecord;
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::PartName;
 use crate::cli::args::secrets::restore_options;
-use crate::cli::args::{JudgeArgs, ReadArgs, options};
-use crate::cli::read::audit_run::{self, AuditRun, Reading};
+use crate::cli::args::{CheckArgs, ReadArgs, options};
+use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
 use crate::cli::read::search;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -55,16 +56,17 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
-    pub(crate) judging: JudgeArgs,
+    pub(crate) checks: CheckArgs,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
 
 pub(crate) fn run(args: &RestoreArgs) -> Result<Exit, CliError> {
-    let folder = &args.work_dir;
-    let mut plan = match Plan::read(folder)? {
+    let directory = &args.work_dir;
+    let mut plan = match Plan::read(directory)? {
         Some(plan) if args.paths.is_empty() => {
-            let (done, count) = (plan.steps.iter().filter(|step| step.done.is_some()).count(), plan.steps.len());
+            let done = plan.steps.iter().filter(|step| step.done.is_some()).count();
+            let count = plan.steps.len();
             output::print_note(&format!(
                 "continuing the restore of {}; {done} of {count} steps are done",
                 plan.started
@@ -75,60 +77,64 @@ pub(crate) fn run(args: &RestoreArgs) -> Result<Exit, CliError> {
             return Err(CliError::Usage(format!(
                 "the restore of {} is not finished; continue it with `{}`, or delete {} to begin anew",
                 plan.started,
-                again(args),
-                escaped_path(folder)
+                continue_command(args),
+                escaped_path(directory)
             )));
         }
         None => match new_plan(args)? {
-            Ok(plan) => plan,
-            Err(exit) => return Ok(exit),
+            ControlFlow::Continue(plan) => plan,
+            ControlFlow::Break(exit) => return Ok(exit),
         },
     };
-    plan.link_secrets(folder, &args.reading.keys)?;
+
+    plan.link_secrets(directory, &args.reading.keys)?;
     plan.check_archives()?;
     while let Some(index) = plan.steps.iter().position(|step| step.done.is_none()) {
         let number = index + 1;
         let Some(step) = plan.steps.get_mut(index) else { break };
-        if let Some(exit) = perform(step, number, args)? {
-            // Perhaps one of them was not done after all.
+        if let ControlFlow::Break(exit) = perform(step, number, args)? {
+            // The failure may mean that a skipped step was needed after all, so those steps are offered again.
             if exit == Exit::Fail {
                 for step in plan.steps.iter_mut().filter(|step| step.is_skipped) {
-                    (step.done, step.is_skipped) = (None, false);
+                    step.done = None;
+                    step.is_skipped = false;
                 }
-                plan.write(folder)?;
+                plan.write(directory)?;
             }
-            output::print_note_verbatim(&format!("to continue: {}", again(args)));
+            output::print_note_verbatim(&format!("to continue: {}", continue_command(args)));
             return Ok(exit);
         }
         step.done = Some(Timestamp::now());
-        plan.write(folder)?;
+        plan.write(directory)?;
         plan.check_archives()?;
     }
-    plan.remove(folder);
+    plan.remove(directory);
     output::print_message("All steps are done.");
     Ok(Exit::Pass)
 }
 
-/// Audits the archives and plans the restore. `Err` is the exit code if there is nothing to restore, or the user declines.
-fn new_plan(args: &RestoreArgs) -> Result<Result<Plan, Exit>, CliError> {
+/// Audits the archives and plans the restore. Breaks with an exit code if there is nothing to restore, or the user
+/// declines.
+fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
     if args.paths.is_empty() {
         return Err(CliError::Usage("name the archives to restore, or the folder that they are in".to_owned()));
     }
-    let (judged, records) = judge(args)?;
-    let set = match &judged.sets[..] {
+    let (audited, records) = audit_archives(args)?;
+    let set = match &audited.sets[..] {
         [set] => set,
         sets => {
-            print_audit(&judged, &records);
+            print_audit(&audited, &records);
             if sets.is_empty() {
-                return Ok(Err(Exit::Inconclusive));
+                return Ok(ControlFlow::Break(Exit::Inconclusive));
             }
             let message = "there are backups of several clusters; choose one with --cluster ID, or name its archives";
             return Err(CliError::Usage(message.to_owned()));
         }
     };
+
     let plan = Plan::new(set, &records);
     if plan.steps.is_empty() {
-        print_audit(&judged, &records);
+        print_audit(&audited, &records);
         let (message, exit) = match set.verdict {
             Readiness::Undecided => {
                 ("no archive could be opened or judged; the errors above say what is missing", Exit::Inconclusive)
@@ -136,73 +142,76 @@ fn new_plan(args: &RestoreArgs) -> Result<Result<Plan, Exit>, CliError> {
             _ => ("no archive passed, so there is nothing to restore", Exit::Fail),
         };
         output::print_error(message);
-        return Ok(Err(exit));
+        return Ok(ControlFlow::Break(exit));
     }
+
     plan.check_secrets(&args.reading.keys)?;
     if let Err(reason) = host::check(set, &records) {
         output::print_error(&reason);
-        return Ok(Err(Exit::Fail));
+        return Ok(ControlFlow::Break(Exit::Fail));
     }
+
     output::print_report(|out| describe(out, set, &records, &plan));
     let losses = set.losses(&records);
     if args.yes && !losses.is_empty() {
         let state =
             if set.verdict == Readiness::Ready { "these are not the newest backups" } else { "the set is not ready" };
         output::print_error(&format!("{state}; decide without --yes whether to restore it"));
-        return Ok(Err(Exit::Fail));
+        return Ok(ControlFlow::Break(Exit::Fail));
     }
     if !args.yes && terminal::ask("Begin?")? != Answer::Yes {
-        return Ok(Err(Exit::Inconclusive));
+        return Ok(ControlFlow::Break(Exit::Inconclusive));
     }
     plan.create(&args.work_dir)?;
-    Ok(Ok(plan))
+    Ok(ControlFlow::Continue(plan))
 }
 
-/// Verifies the archives and judges them together.
-fn judge(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), CliError> {
-    let mut verifying = options::verify_options(&args.judging, &args.reading, None)?;
+/// Verifies the archives and audits them as a set.
+fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), CliError> {
+    let mut verifying = options::verify_options(&args.checks, &args.reading, None)?;
     verifying.read.blobs = true;
-    let mut expected = AuditOptions::at(Timestamp::now());
-    expected.parts = args.parts.iter().copied().map(PartKind::from).collect();
-    expected.clusters = args.cluster.iter().cloned().collect();
+    let mut audit_options = AuditOptions::at(Timestamp::now());
+    audit_options.parts = args.parts.iter().copied().map(PartKind::from).collect();
+    audit_options.clusters = args.cluster.iter().cloned().collect();
+
     let found = FoundArchives::default().at(&args.paths);
     if let Some((path, error)) = found.errors.first() {
         return Err(audit_run::unreadable(path, error));
     }
     search::warn_if_empty(&found);
-    // The commands run in another folder.
+    // The paths must be absolute, because the commands of the steps run in the work directory.
     let absolute = |path: ArchivePath| match path.file().and_then(|file| std::path::absolute(file).ok()) {
         Some(file) => ArchivePath::from(&*file),
         None => path,
     };
     let found = without_rejected(found.paths, &args.paths);
     let archives: Vec<ArchivePath> = found.into_iter().map(absolute).collect();
+
     let mut records = vec![ArchiveRecord::default(); archives.len()];
-    AuditRun::new(&args.reading, false, verifying, std::sync::Arc::default(), None)?.verify(
-        &archives,
-        &args.reading.effort,
-        None,
-        |index, reading| {
-            if let (Some(place), Reading::Verified(report)) = (records.get_mut(index), reading) {
-                *place = report;
-            }
-        },
-    );
+    let run = AuditRun::new(&args.reading, false, verifying, std::sync::Arc::default(), None)?;
+    run.verify(&archives, &args.reading.effort, None, |index, attempt| {
+        if let AuditAttempt::Verified(report) = attempt
+            && let Some(record) = records.get_mut(index)
+        {
+            *record = report;
+        }
+    });
     add_receipts(&mut records, &archives);
-    // What opened them now will do so again. gpg takes one passphrase, as it is in the file, and only keys that were imported.
+    // The steps decrypt with the same secrets that have just opened the archives. gpg might fail with them, because it
+    // takes only one passphrase, exactly as it is in the file, and only imported keys.
     let options = restore_options(&args.reading.keys);
     records.iter_mut().for_each(|record| record.opened_with = Some(options.clone()));
-    Ok((audit(&records, &expected), records))
+    Ok((audit(&records, &audit_options), records))
 }
 
-fn print_audit(judged: &Audit, records: &[ArchiveRecord]) {
+fn print_audit(audited: &Audit, records: &[ArchiveRecord]) {
     output::print_report(|out| {
-        write_audit(out, judged, records)?;
+        write_audit(out, audited, records)?;
         writeln!(out)
     });
 }
 
-/// Says which archives are restored, in how many steps, and what is lost.
+/// Describes which archives are restored, what is lost, and which steps follow.
 fn describe(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord], plan: &Plan) -> io::Result<()> {
     let cluster = set.cluster.as_deref().unwrap_or("without identifier");
     writeln!(out, "Restoring cluster {} {}", escaped(cluster.as_bytes()), set.origin(records))?;
@@ -229,56 +238,64 @@ fn describe(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]
     Ok(())
 }
 
-/// Runs a step. `Some` ends the restore for now.
-fn perform(step: &mut PlannedStep, number: usize, args: &RestoreArgs) -> Result<Option<Exit>, CliError> {
+/// Runs a step after asking for confirmation. Breaks with an exit code if the step fails or the user stops the restore.
+fn perform(step: &mut PlannedStep, number: usize, args: &RestoreArgs) -> Result<ControlFlow<Exit>, CliError> {
     output::print_report(|out| {
         writeln!(out)?;
         write_restore_step(out, number, &step.step)
     });
-    let Some(mut command) = step.step.command.clone() else { return Ok(None) };
+    let Some(mut command) = step.step.command.clone() else { return Ok(ControlFlow::Continue(())) };
+
     if !step.is_read_only && !args.yes {
         match terminal::ask("Run it? [y]es, [s]kip because it is done or not needed, or stop here:")? {
             Answer::Yes => {}
             Answer::Skip => {
                 step.is_skipped = true;
-                return Ok(None);
+                return Ok(ControlFlow::Continue(()));
             }
-            Answer::Stop => return Ok(Some(Exit::Inconclusive)),
+            Answer::Stop => return Ok(ControlFlow::Break(Exit::Inconclusive)),
         }
     }
+
     for (name, meaning) in &step.placeholders {
         let value = terminal::ask_value(&format!("{meaning}:"))?;
         command = command.replace(name, &shell_quoted(&value));
     }
-    command.insert_str(0, &own_program());
+    command.insert_str(0, &veritar_shell_function());
     let status = Command::new("bash").args(["-c", &command]).current_dir(&args.work_dir).status();
     let status = status.map_err(|error| CliError::InputOutput(format!("failed to run bash: {error}")))?;
     if status.success() {
-        return Ok(None);
+        return Ok(ControlFlow::Continue(()));
     }
     output::print_error(&format!(
         "step {number} failed ({status}); mend the cause, then `veritar restore` continues with it"
     ));
-    Ok(Some(Exit::Fail))
+    Ok(ControlFlow::Break(Exit::Fail))
 }
 
-/// The command that continues the restore.
-fn again(args: &RestoreArgs) -> String {
+/// Returns the command that continues the restore.
+fn continue_command(args: &RestoreArgs) -> String {
     let keys = &args.reading.keys;
-    let folder = [args.work_dir.clone()];
+    let directory = [args.work_dir.clone()];
     let options = [
-        ("--work-dir", &folder[..]),
+        ("--work-dir", &directory[..]),
         ("--passphrase-file", &keys.passphrase_file),
         ("--secret-key", &keys.secret_key),
         ("--unlock-key-file", &keys.unlock_key_file),
     ];
-    let options = options.into_iter().flat_map(|(option, paths)| paths.iter().map(move |path| (option, path)));
-    let options = options.map(|(option, path)| format!(" {option} {}", shell_quoted(&path.to_string_lossy())));
-    format!("veritar restore{}", options.collect::<String>())
+
+    let mut command = "veritar restore".to_owned();
+    for (option, paths) in options {
+        for path in paths {
+            command.push_str(&format!(" {option} {}", shell_quoted(&path.to_string_lossy())));
+        }
+    }
+    command
 }
 
-/// Makes `veritar` in a step this program, wherever it is installed. Its folder may have other programs that the step must not run.
-fn own_program() -> String {
-    let own = std::env::current_exe().ok().map(|program| shell_quoted(&program.to_string_lossy()));
-    own.map_or_else(String::new, |own| format!("veritar() {{ {own} \"$@\"; }}\n"))
+/// Returns a shell function that makes `veritar` in a step run this executable. Adding its directory to `PATH` instead
+/// could make the step run other programs from there.
+fn veritar_shell_function() -> String {
+    let Ok(program) = std::env::current_exe() else { return String::new() };
+    format!("veritar() {{ {} \"$@\"; }}\n", shell_quoted(&program.to_string_lossy()))
 }

@@ -1,4 +1,4 @@
-//! The steps of a restore and which are done, in a file of the work directory.
+//! Stores the steps of a restore, and which of them are done, in `plan.json` in the work directory.
 
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, symlink};
@@ -16,7 +16,7 @@ use crate::cli::args::secrets::{RESTORE_FILES, secret_names};
 use crate::cli::terminal::exit::CliError;
 
 const FILE: &str = "plan.json";
-/// Where the steps put archives from object stores.
+/// The subdirectory into which the steps download archives from object stores.
 const DOWNLOADS: &str = "archives";
 const MAX_BYTES: u64 = 16 << 20;
 
@@ -37,7 +37,8 @@ struct VerifiedFile {
 }
 
 impl VerifiedFile {
-    /// `None` if there is no such file: the archive is in a store.
+    /// Records the size and time of a file. Returns `None` if there is no such file, as for an archive in an object
+    /// store.
     fn at(path: &Path) -> Option<Self> {
         let file = std::fs::metadata(path).ok()?;
         let modified = file.modified().ok().and_then(|time| Timestamp::try_from(time).ok());
@@ -50,11 +51,11 @@ pub(super) struct PlannedStep {
     #[serde(flatten)]
     pub(super) step: RestoreStep,
     pub(super) is_read_only: bool,
-    /// Words in the command that stand for values to ask for, each with its meaning.
+    /// The placeholders in the command whose values the user must supply, each with its description.
     pub(super) placeholders: Vec<(String, String)>,
-    /// When it ended.
+    /// The time at which the step was completed or skipped.
     pub(super) done: Option<Timestamp>,
-    /// Whether the user said that it is done.
+    /// Whether the user skipped the step, because it was already done or not needed.
     pub(super) is_skipped: bool,
 }
 
@@ -68,7 +69,8 @@ impl Plan {
             is_skipped: false,
         };
         let mut steps: Vec<PlannedStep> = set.lossy_steps(records).into_iter().map(plan).collect();
-        // Archives on this machine were verified just now. Those from a store are downloaded first.
+        // A read-only first step verifies the archives, which has just been done. For archives in a store, the first
+        // step is a download instead.
         if let Some(verification) = steps.first_mut().filter(|step| step.is_read_only) {
             verification.done = Some(Timestamp::now());
         }
@@ -77,20 +79,21 @@ impl Plan {
         Self { schema: 1, started: Timestamp::now(), archives, steps }
     }
 
-    /// The plan of a restore that is not finished. Its commands will run as this user, so nobody else may have written them.
-    pub(super) fn read(folder: &Path) -> Result<Option<Self>, CliError> {
-        let path = folder.join(FILE);
+    /// Reads the plan of an unfinished restore. Its commands will run as this user, so the directory must not be
+    /// writable by anyone else.
+    pub(super) fn read(directory: &Path) -> Result<Option<Self>, CliError> {
+        let path = directory.join(FILE);
         let failed =
             |reason: String| CliError::InputOutput(format!("failed to use the plan {}: {reason}", escaped_path(&path)));
-        let state = match std::fs::symlink_metadata(folder) {
+        let metadata = match std::fs::symlink_metadata(directory) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            state => state.map_err(|error| failed(error.to_string()))?,
+            metadata => metadata.map_err(|error| failed(error.to_string()))?,
         };
-        let own = rustix::process::geteuid().as_raw();
-        if !state.is_dir() || state.uid() != own || state.mode() & 0o022 != 0 {
+        let user = rustix::process::geteuid().as_raw();
+        if !metadata.is_dir() || metadata.uid() != user || metadata.mode() & 0o022 != 0 {
             return Err(CliError::Usage(format!(
                 "other users can write to {}, so its commands cannot be trusted; choose another folder with --work-dir",
-                escaped_path(folder)
+                escaped_path(directory)
             )));
         }
         match read_up_to(&path, MAX_BYTES) {
@@ -111,31 +114,36 @@ impl Plan {
         }
     }
 
-    /// Writes the plan of a new restore into a new or empty folder: at the end, it is removed.
-    pub(super) fn create(&self, folder: &Path) -> Result<(), CliError> {
-        if std::fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some()) {
-            return Err(CliError::Usage(format!("{} is not empty; choose another --work-dir", escaped_path(folder))));
+    /// Writes the plan of a new restore. The directory must be new or empty, because it is removed at the end.
+    pub(super) fn create(&self, directory: &Path) -> Result<(), CliError> {
+        if std::fs::read_dir(directory).is_ok_and(|mut files| files.next().is_some()) {
+            return Err(CliError::Usage(format!(
+                "{} is not empty; choose another --work-dir",
+                escaped_path(directory)
+            )));
         }
-        let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
+        let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(directory);
         created.map_err(|error| {
-            CliError::InputOutput(format!("failed to create {}: {error}; set --work-dir", escaped_path(folder)))
+            CliError::InputOutput(format!("failed to create {}: {error}; set --work-dir", escaped_path(directory)))
         })?;
-        self.write(folder)
+        self.write(directory)
     }
 
-    /// Replaces the file, so that a crash leaves the old or the new state.
-    pub(super) fn write(&self, folder: &Path) -> Result<(), CliError> {
+    /// Replaces the file atomically, so that a crash leaves either the old or the new state.
+    pub(super) fn write(&self, directory: &Path) -> Result<(), CliError> {
         let write = || {
-            let mut file = tempfile::NamedTempFile::new_in(folder)?;
+            let mut file = tempfile::NamedTempFile::new_in(directory)?;
             serde_json::to_writer_pretty(&mut file, self)?;
             file.as_file().sync_all()?;
-            file.persist(folder.join(FILE))?;
+            file.persist(directory.join(FILE))?;
             io::Result::Ok(())
         };
-        write().map_err(|error| CliError::InputOutput(format!("failed to write to {}: {error}", escaped_path(folder))))
+        write()
+            .map_err(|error| CliError::InputOutput(format!("failed to write to {}: {error}", escaped_path(directory))))
     }
 
-    /// The files with secrets that the next commands need, and their names there.
+    /// Returns the secret files that the remaining commands need, grouped under the name by which the commands refer to
+    /// them.
     fn secrets<'a>(&self, typed: &'a SecretArgs) -> Result<Vec<(&'static str, &'a [PathBuf])>, CliError> {
         let options = [
             ("--passphrase-file", &typed.passphrase_file),
@@ -144,10 +152,10 @@ impl Plan {
         ];
         let mut secrets = Vec::new();
         for ((option, paths), name) in options.into_iter().zip(RESTORE_FILES) {
-            let use_of_it = format!("{option} {name}");
+            let argument = format!("{option} {name}");
             let mut commands =
                 self.steps.iter().filter(|step| step.done.is_none()).filter_map(|step| step.step.command.as_ref());
-            if !commands.any(|command| command.contains(&use_of_it)) {
+            if !commands.any(|command| command.contains(&argument)) {
                 continue;
             }
             if paths.is_empty() {
@@ -163,11 +171,11 @@ impl Plan {
         self.secrets(typed).map(|_| ())
     }
 
-    /// Makes the secrets known by the names that the commands use.
-    pub(super) fn link_secrets(&self, folder: &Path, typed: &SecretArgs) -> Result<(), CliError> {
+    /// Creates symbolic links to the secret files, under the names that the commands use.
+    pub(super) fn link_secrets(&self, directory: &Path, typed: &SecretArgs) -> Result<(), CliError> {
         for (name, paths) in self.secrets(typed)? {
             for (path, link) in paths.iter().zip(secret_names(name)) {
-                let link = folder.join(link);
+                let link = directory.join(link);
                 let put = || {
                     if link.is_symlink() {
                         std::fs::remove_file(&link)?;
@@ -182,14 +190,16 @@ impl Plan {
         Ok(())
     }
 
-    /// Removes the plan, the links to the secrets and the downloaded archives, and the folder if nothing else is in it.
-    pub(super) fn remove(&self, folder: &Path) {
-        let _ = std::fs::remove_dir_all(folder.join(DOWNLOADS));
+    /// Removes the plan, the links to the secrets and the downloaded archives, and the directory if nothing else is in
+    /// it.
+    pub(super) fn remove(&self, directory: &Path) {
+        let _ = std::fs::remove_dir_all(directory.join(DOWNLOADS));
         for name in RESTORE_FILES {
-            let links = secret_names(name).map(|name| folder.join(name)).take_while(|link| link.is_symlink());
-            links.for_each(|link| _ = std::fs::remove_file(link));
+            for link in secret_names(name).map(|name| directory.join(name)).take_while(|link| link.is_symlink()) {
+                let _ = std::fs::remove_file(link);
+            }
         }
-        let _ = std::fs::remove_file(folder.join(FILE));
-        let _ = std::fs::remove_dir(folder);
+        let _ = std::fs::remove_file(directory.join(FILE));
+        let _ = std::fs::remove_dir(directory);
     }
 }

@@ -1,4 +1,5 @@
-//! Questions to the user. Standard input is read byte by byte, because the commands of the steps read from it, too.
+//! Asks the user questions during a restore. Standard input is read byte by byte, because buffering would take input
+//! away from the commands of the steps.
 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
@@ -6,7 +7,7 @@ use std::os::fd::AsFd as _;
 
 use crate::cli::terminal::exit::CliError;
 
-/// Longer answers are no answers.
+/// The maximum length of an answer.
 const MAX_BYTES: usize = 4096;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,7 +17,7 @@ pub(super) enum Answer {
     Stop,
 }
 
-/// Asks for a decision. Everything but yes and skip stops.
+/// Asks for a decision. Any answer other than yes or skip stops the restore.
 pub(super) fn ask(question: &str) -> Result<Answer, CliError> {
     let answer = read(question).map_err(|error| CliError::InputOutput(format!("failed to read an answer: {error}")))?;
     Ok(match answer.unwrap_or_default().to_ascii_lowercase().as_str() {
@@ -26,14 +27,14 @@ pub(super) fn ask(question: &str) -> Result<Answer, CliError> {
     })
 }
 
-/// Asks for a value that no archive states.
+/// Asks for a value that the archives do not contain.
 pub(super) fn ask_value(question: &str) -> Result<String, CliError> {
     let answer = read(question).map_err(|error| CliError::InputOutput(format!("failed to read an answer: {error}")))?;
     let message = "a value is missing; run `veritar restore` in a terminal, which asks for it";
     answer.filter(|value| !value.is_empty()).ok_or_else(|| CliError::Usage(message.to_owned()))
 }
 
-/// The next line without blanks around it; `None` at the end of the input.
+/// Prints the question, and reads a line without the spaces around it. Returns `None` at the end of the input.
 fn read(question: &str) -> io::Result<Option<String>> {
     let mut stderr = io::stderr().lock();
     write!(stderr, "{question} ").and_then(|()| stderr.flush())?;

@@ -25,7 +25,8 @@ pub(crate) struct RulesTest {
     /// Rule set to test, by ID or file (repeatable); `auto` detects the product [default: auto]
     #[arg(long, value_name = "ID|FILE")]
     pub(crate) rules: Vec<String>,
-    /// Files with test cases: `[[case]]` with archive, verdict and, optionally, codes, at, passphrase-file, unlock-key-file
+    /// Files with test cases: `[[case]]` with archive, verdict and, optionally, codes, at, passphrase-file,
+    /// unlock-key-file
     #[arg(required = true, value_name = "CASES")]
     pub(crate) cases: Vec<PathBuf>,
 }
@@ -36,7 +37,7 @@ struct Case {
     /// The path as written in the file.
     name: String,
     verdict: String,
-    /// The codes of all errors and warnings. `None`: any.
+    /// The expected codes of all errors and warnings, or `None` if any are accepted.
     codes: Option<BTreeSet<String>>,
     passphrase_files: Vec<PathBuf>,
     unlock_key_files: Vec<PathBuf>,
@@ -50,15 +51,17 @@ pub(crate) fn run(args: &RulesTest) -> Result<Exit, CliError> {
     for path in &args.cases {
         cases.extend(read(path, &limits)?);
     }
+
     // All secrets are read before an archive is opened, to find missing files early.
     let secrets = cases.iter().map(|case| Secrets::of_files(&case.passphrase_files, &case.unlock_key_files));
     let secrets = secrets.collect::<Result<Vec<_>, _>>()?;
+
     let mut out = output::standard();
     let (mut passed, mut result) = (0_usize, Exit::Pass);
     for (case, mut secrets) in cases.iter().zip(secrets) {
         let exit = run_case(&mut out, case, &rules, selection, &mut secrets)?;
         passed += usize::from(exit == Exit::Pass);
-        // A wrong result comes before an archive that could not be read.
+        // An unexpected result takes precedence over an archive that could not be read.
         if result == Exit::Pass || exit == Exit::Fail {
             result = exit;
         }
@@ -101,7 +104,7 @@ fn run_case(
     Ok(exit)
 }
 
-/// The differences to the expected result, one per line.
+/// Describes each difference from the expected result in one line.
 fn differences(case: &Case, outcome: &Outcome) -> Vec<String> {
     let mut lines = Vec::new();
     let verdict = outcome.verdict.to_string();
@@ -135,7 +138,7 @@ fn read(path: &Path, limits: &Limits) -> Result<Vec<Case>, CliError> {
     parse(&shown, path.parent().unwrap_or(Path::new("")), &text).map_err(CliError::Rules)
 }
 
-fn parse(name: &str, folder: &Path, text: &str) -> Result<Vec<Case>, RuleErrors> {
+fn parse(name: &str, directory: &Path, text: &str) -> Result<Vec<Case>, RuleErrors> {
     let problems = Problems::default();
     let table = parse_toml(text, &problems);
     let mut root = TableReader::new(table.get_ref(), 0..0, "the file", &problems);
@@ -144,23 +147,24 @@ fn parse(name: &str, folder: &Path, text: &str) -> Result<Vec<Case>, RuleErrors>
     if tables.is_empty() {
         problems.missing(0..0, "the file has no [[case]]");
     }
-    let cases: Vec<Case> = tables.into_iter().filter_map(|table| case(table, folder, &problems)).collect();
+    let cases: Vec<Case> = tables.into_iter().filter_map(|table| case(table, directory, &problems)).collect();
     if problems.is_empty() { Ok(cases) } else { Err(problems.into_errors(name, text)) }
 }
 
-fn case(mut table: TableReader<'_>, folder: &Path, problems: &Problems) -> Option<Case> {
+fn case(mut table: TableReader<'_>, directory: &Path, problems: &Problems) -> Option<Case> {
     table.require("archive");
     table.require("verdict");
     let archive = table.string("archive");
     let verdict = table.string("verdict");
     let codes = table.strings("codes");
     let mut files = |key| -> Vec<PathBuf> {
-        table.strings(key).unwrap_or_default().into_iter().map(|file| folder.join(file.value)).collect()
+        table.strings(key).unwrap_or_default().into_iter().map(|file| directory.join(file.value)).collect()
     };
     let passphrase_files = files("passphrase-file");
     let unlock_key_files = files("unlock-key-file");
     let at = table.string("at");
     table.finish();
+
     if let Some(verdict) = verdict.as_ref().filter(|verdict| !VERDICTS.contains(&verdict.value.as_str())) {
         let help = format!("use one of {}", VERDICTS.join(", "));
         problems.invalid_with_help(&verdict.span, format!("unknown verdict `{}`", verdict.value), help);
@@ -177,7 +181,7 @@ fn case(mut table: TableReader<'_>, folder: &Path, problems: &Problems) -> Optio
     });
     let archive = archive?.value;
     Some(Case {
-        archive: folder.join(&archive),
+        archive: directory.join(&archive),
         name: archive,
         verdict: verdict?.value,
         codes: codes.map(|codes| codes.into_iter().map(|id| id.value).collect()),

@@ -1,5 +1,5 @@
-//! `veritar rules init`: drafts a rule file from archives that are known to be good. An archive that is damaged, incomplete or
-//! forged is refused.
+//! `veritar rules init`: drafts a rule file from archives that are known to be good. An archive that is damaged,
+//! incomplete or forged is refused.
 
 use std::ffi::OsStr;
 use std::io::Write as _;
@@ -21,7 +21,7 @@ use veritar_verify::{ArchiveReader, DigestHasher, HashAlgorithms, Progress, Read
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, options};
-use crate::cli::read::inspect;
+use crate::cli::read::inspect::{self, ArchiveCount};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
@@ -29,8 +29,8 @@ use crate::cli::terminal::progress::{Bar, BatchProgress};
 #[derive(Debug, ClapArgs)]
 #[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")))]
 pub(crate) struct RulesInit {
-    /// An archive that is known to be good; `-` is standard input. With several, such as those of the last days, what differs between
-    /// them is left open (repeatable)
+    /// An archive that is known to be good; `-` is standard input. With several, such as those of the last days, what
+    /// differs between them is left open (repeatable)
     #[arg(long, value_name = "ARCHIVE", required = true, value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) from: Vec<ArchivePath>,
     /// ID of the rule set [default: from the archive's name]
@@ -51,9 +51,10 @@ pub(crate) fn run(args: &RulesInit) -> Result<Exit, CliError> {
     if args.from.len() > MAX_DRAFT_ARCHIVES {
         return Err(CliError::Usage(format!("--from takes up to {MAX_DRAFT_ARCHIVES} archives")));
     }
-    let about = draft_info(args)?;
+    let naming = draft_info(args)?;
     let options = options::read_options(&args.reading, "none", "none")?;
     let mut secrets = Secrets::gather(&args.reading.keys, args.from.iter().any(ArchivePath::is_standard_input))?;
+
     let mut draft = Draft::new(&options.limits);
     let mut archives = Vec::new();
     for path in &args.from {
@@ -61,63 +62,72 @@ pub(crate) fn run(args: &RulesInit) -> Result<Exit, CliError> {
             draft.begin_next_archive();
         }
         match read(path, args, &options, &mut secrets, draft)? {
-            Ok((extended, archive)) => {
+            ControlFlow::Continue((extended, archive)) => {
                 draft = extended;
                 archives.push(archive);
             }
-            Err(exit) => return Ok(exit),
+            ControlFlow::Break(exit) => return Ok(exit),
         }
     }
-    let text = match draft.finish(&common(&archives, about)) {
+
+    let text = match draft.finish(&common(&archives, naming)) {
         Ok(text) => text,
-        Err(why) => return Ok(report_draft_error(&why)),
+        Err(error) => return Ok(report_draft_error(&error)),
     };
     let mut out = output::buffered();
     out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
     Ok(Exit::Pass)
 }
 
-/// Adds the members of the archive at `path` to `draft`. Returns what else a draft needs to know, or the exit code if the archive is not
-/// good.
+/// Adds the members of the archive at `path` to `draft`, and returns the draft with the facts about the whole archive.
+/// Breaks with an exit code if the archive is not known to be good.
 fn read(
     path: &ArchivePath,
     args: &RulesInit,
     options: &ReadOptions,
     secrets: &mut Secrets,
     draft: Draft,
-) -> Result<Result<(Draft, DraftInfo), Exit>, CliError> {
-    let several = args.from.len() > 1;
+) -> Result<ControlFlow<Exit, (Draft, DraftInfo)>, CliError> {
+    let count = if args.from.len() > 1 { ArchiveCount::Several } else { ArchiveCount::One };
     let options = ReadOptions { progress: Arc::<Progress>::default(), ..options.clone() };
     let archive = inspect::with_signatures(path, &options);
     let _bar = Bar::start(args.reading.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress));
     let new_drafter = |reader: &ArchiveReader| Drafter::new(&options, reader.depth(), draft);
     let inside = options::inside(&args.reading);
-    let inspected = inspect::read(archive, &inside, &options, secrets, new_drafter, Ok)?.report(several)?;
-    let Some(archive) = inspected.archive else { return Ok(Err(report_refusal(inspected.outer_exit))) };
+    let inspected = inspect::read(archive, &inside, &options, secrets, new_drafter, Ok)?.report(count)?;
+
+    let Some(archive) = inspected.archive else { return Ok(ControlFlow::Break(report_refusal(inspected.outer_exit))) };
     let (outcome, drafter) = archive.into_parts();
     if outcome.is_stopped() {
-        return Ok(Err(report_draft_error(&DraftError::TooLarge(options.limits.draft_bytes))));
+        return Ok(ControlFlow::Break(report_draft_error(&DraftError::TooLarge(options.limits.draft_bytes))));
     }
     let Some(Drafter { draft, extraction, evaluator, members, depth, .. }) = drafter else {
-        inspect::report(&outcome, several);
+        inspect::report(&outcome, count);
         let exit = inspect::worse(inspected.outer_exit, inspect::exit(outcome.all_findings()));
-        return Ok(Err(report_refusal(exit)));
+        return Ok(ControlFlow::Break(report_refusal(exit)));
     };
+
+    // Unsafe and duplicate paths do not prevent a draft. They only decide whether the draft forbids such paths.
     let (policies, others): (Vec<FindingGroup>, Vec<FindingGroup>) =
         extraction.finish(depth).into_iter().partition(|group| {
             matches!(group.topic, FindingTopic::UnsafePath | FindingTopic::AbsolutePath | FindingTopic::Duplicate)
         });
     let others: Vec<Finding> = others.into_iter().flat_map(FindingGroup::into_findings).collect();
-    let all = || outcome.all_findings().chain(&others);
-    let prefix = if several { format!("{}: ", escaped(outcome.archive.as_bytes())) } else { String::new() };
-    inspect::report_findings(all(), &prefix);
-    let exit = inspect::worse(inspected.outer_exit, inspect::exit(all()));
+    let all_findings = || outcome.all_findings().chain(&others);
+    let prefix = if count == ArchiveCount::Several {
+        format!("{}: ", escaped(outcome.archive.as_bytes()))
+    } else {
+        String::new()
+    };
+    inspect::report_findings(all_findings(), &prefix);
+    let exit = inspect::worse(inspected.outer_exit, inspect::exit(all_findings()));
     if exit != Exit::Pass {
-        return Ok(Err(report_refusal(exit)));
+        return Ok(ControlFlow::Break(report_refusal(exit)));
     }
     if !outcome.is_complete() {
-        return Ok(Err(report_refusal(Exit::Inconclusive)));
+        return Ok(ControlFlow::Break(report_refusal(Exit::Inconclusive)));
     }
+
     let facts = outcome.facts(members, file_name(args, path), None);
     let recognised = evaluator.finish(&facts).rule_sets;
     let info = DraftInfo {
@@ -130,11 +140,11 @@ fn read(
         safe_paths: !policies.iter().any(|group| group.topic != FindingTopic::Duplicate),
         ..DraftInfo::default()
     };
-    Ok(Ok((draft, info)))
+    Ok(ControlFlow::Continue((draft, info)))
 }
 
-/// What all archives have in common.
-fn common(archives: &[DraftInfo], about: DraftInfo) -> DraftInfo {
+/// Combines the facts that hold for all archives with the ID, title and product in `naming`.
+fn common(archives: &[DraftInfo], naming: DraftInfo) -> DraftInfo {
     let entries: Vec<u64> = archives.iter().map(|archive| archive.entries).collect();
     let all = |holds: fn(&DraftInfo) -> bool| archives.iter().all(holds);
     let recognised = archives.first().map(|first| first.recognised.clone()).unwrap_or_default();
@@ -147,7 +157,7 @@ fn common(archives: &[DraftInfo], about: DraftInfo) -> DraftInfo {
         no_trailing_data: all(|archive| archive.no_trailing_data),
         unique_paths: all(|archive| archive.unique_paths),
         safe_paths: all(|archive| archive.safe_paths),
-        ..about
+        ..naming
     }
 }
 
@@ -156,28 +166,28 @@ fn has_checks(id: &str) -> bool {
     find_built_in(id).is_some_and(|set| set.declines().is_none())
 }
 
-/// Says that nothing was drafted.
+/// Reports that no rules were drafted, and returns the exit code for that.
 fn report_refusal(exit: Exit) -> Exit {
-    // What is wrong with an archive around this one must not become a pass.
+    // The command has not done its job, so it must not pass even if no error was found.
     let exit = if exit == Exit::Pass { Exit::Inconclusive } else { exit };
     output::print_error("no rules are drafted: an archive is not known to be good");
     exit
 }
 
-/// Says why there is no draft of an archive that is good.
-fn report_draft_error(why: &DraftError) -> Exit {
-    let why = match why {
+/// Reports why no rules could be drafted from a good archive.
+fn report_draft_error(error: &DraftError) -> Exit {
+    let error = match error {
         DraftError::Empty => "the archive has no member".to_owned(),
         DraftError::TooLarge(limit) => {
             format!("the members need more than {limit} bytes to be remembered (--limit draft-bytes=N)")
         }
         DraftError::Invalid(errors) => format!("by a mistake of the program, {errors}"),
     };
-    output::print_error(&format!("no rules are drafted: {why}"));
+    output::print_error(&format!("no rules are drafted: {error}"));
     Exit::Inconclusive
 }
 
-/// The name of the file that is read from the archive at `from`, where it has one.
+/// Returns the file name of the archive at `from` or, with `--inside`, of the innermost archive.
 fn file_name(args: &RulesInit, from: &ArchivePath) -> Option<String> {
     let name = match args.reading.inside.last() {
         Some(member) => Path::new(member).file_name().and_then(OsStr::to_str),
@@ -186,7 +196,7 @@ fn file_name(args: &RulesInit, from: &ArchivePath) -> Option<String> {
     name.map(str::to_owned)
 }
 
-/// The identifier, title and product of the draft, from the options or the file name.
+/// Chooses the ID, title and product of the draft, from the options or else from the file name.
 fn draft_info(args: &RulesInit) -> Result<DraftInfo, CliError> {
     let names: Vec<String> = args.from.iter().filter_map(|from| file_name(args, from)).collect();
     let name = names.first().cloned().unwrap_or_default();
@@ -194,8 +204,8 @@ fn draft_info(args: &RulesInit) -> Result<DraftInfo, CliError> {
     let id = match &args.id {
         Some(id) => {
             let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte);
-            let starts = id.bytes().next().is_some_and(|byte| byte.is_ascii_alphanumeric());
-            if !starts || id.len() > ID_BYTES || !id.bytes().all(is_plain) {
+            let has_valid_start = id.bytes().next().is_some_and(|byte| byte.is_ascii_alphanumeric());
+            if !has_valid_start || id.len() > ID_BYTES || !id.bytes().all(is_plain) {
                 return Err(CliError::Usage(format!(
                     "--id takes up to {ID_BYTES} lower-case letters, digits, `-` and `.`, not {id:?}"
                 )));
@@ -220,23 +230,29 @@ fn draft_info(args: &RulesInit) -> Result<DraftInfo, CliError> {
     Ok(DraftInfo { id, title, product, source, ..DraftInfo::default() })
 }
 
-/// Characters of an identifier.
+/// The maximum length of the ID of a rule set.
 const ID_BYTES: usize = 64;
 
-/// What the names of all archives begin with, without suffixes. Dates and numbers at its end are left out if there are several.
+/// Returns the common prefix of the names, without their extensions. If the names differ, the partial date or number at
+/// the end of the prefix is removed.
 fn common_stem(names: &[String]) -> &str {
     let mut stems = names.iter().map(|name| stem(name));
     let first = stems.next().unwrap_or_default();
-    let common = stems.fold(first, |common, other| {
-        let end =
-            common.char_indices().zip(other.chars()).find(|((_, one), other)| one != other).map(|((at, _), _)| at);
-        common.get(..end.unwrap_or(common.len().min(other.len()))).unwrap_or_default()
-    });
+    let common = stems.fold(first, common_prefix);
     let name = common.trim_end_matches(|letter: char| !letter.is_alphabetic());
     if common.len() == first.len() || name.is_empty() { first } else { name }
 }
 
-/// A file name without the suffixes of archives and wrappers.
+fn common_prefix<'a>(first: &'a str, second: &str) -> &'a str {
+    for ((index, first_char), second_char) in first.char_indices().zip(second.chars()) {
+        if first_char != second_char {
+            return first.get(..index).unwrap_or_default();
+        }
+    }
+    first.get(..first.len().min(second.len())).unwrap_or_default()
+}
+
+/// Removes the extensions of archives, compression and encryption from a file name.
 fn stem(name: &str) -> &str {
     const SUFFIXES: [&str; 20] = [
         "tar", "tgz", "tbz", "tbz2", "txz", "tlz", "tzst", "taz", "gz", "bz2", "xz", "zst", "lz", "Z", "gpg", "pgp",
@@ -251,7 +267,7 @@ fn stem(name: &str) -> &str {
     stem
 }
 
-/// An identifier from a file name; dates and the like do not belong into it.
+/// Turns a file name into a valid ID that differs from those of the built-in rule sets.
 fn identifier(stem: &str) -> String {
     let mut id = String::new();
     for character in stem.chars().map(|character| character.to_ascii_lowercase()) {
@@ -280,7 +296,7 @@ struct Drafter {
     depth: Depth,
     members: u64,
     probes: ProbeRunner,
-    /// The probes that run, and the digests that they need.
+    /// The probes that run on the current member, each with the hasher that it needs.
     current: Vec<(Proposal, Option<DigestHasher>)>,
     /// Whether the member belongs to a further archive after the end-of-archive marker.
     is_after_end: bool,
@@ -307,7 +323,11 @@ impl Drafter {
 
     fn feed(&mut self, bytes: &[u8]) {
         self.probes.data(bytes);
-        self.current.iter_mut().filter_map(|(_, hasher)| hasher.as_mut()).for_each(|hasher| hasher.update(bytes));
+        for (_, hasher) in &mut self.current {
+            if let Some(hasher) = hasher {
+                hasher.update(bytes);
+            }
+        }
     }
 }
 
@@ -325,6 +345,7 @@ impl Sink for Drafter {
         if self.draft.is_too_large() {
             return MemberAction::Stop;
         }
+
         let Some(size) = entry.content_bytes() else { return MemberAction::Skip };
         let (path, limits, at) = (normalized(entry.path), &self.limits, self.restore_time);
         let probes: Vec<_> = proposals.iter().filter_map(|proposal| Some((*proposal, proposal.probe()?))).collect();

@@ -1,4 +1,4 @@
-//! `veritar rules`.
+//! `veritar rules`: lists, shows, checks, tests and drafts rule sets.
 
 mod cases;
 mod init;
@@ -81,9 +81,9 @@ fn check(out: &mut dyn Write, files: &[PathBuf]) -> Result<Exit, CliError> {
                 let (id, rules) = (set.id(), counted(set.rule_ids().count(), "rule"));
                 writeln!(out, "{name}: valid ({id}, {rules})").map_err(|error| CliError::output(&error))?;
             }
-            Err(trouble) => {
-                trouble.print();
-                exit = trouble.exit();
+            Err(error) => {
+                error.print();
+                exit = error.exit();
             }
         }
     }

@@ -11,14 +11,14 @@ use object_store::HeaderMap;
 
 use crate::source::BackgroundFold;
 
-/// The headers with checksums of S3, the quickest first.
+/// The checksum headers of S3 with their algorithms and display names, the fastest algorithm first.
 const S3_HEADERS: [(&str, CrcAlgorithm, &str); 3] = [
     ("x-amz-checksum-crc64nvme", CrcAlgorithm::Crc64Nvme, "CRC-64/NVME"),
     ("x-amz-checksum-crc32c", CrcAlgorithm::Crc32Iscsi, "CRC-32C"),
     ("x-amz-checksum-crc32", CrcAlgorithm::Crc32IsoHdlc, "CRC-32"),
 ];
 
-/// The checksum of a whole object.
+/// The checksum that a store keeps of a whole object, and the hasher that recomputes it during the download.
 pub(super) struct StoredChecksum {
     name: &'static str,
     expected: Vec<u8>,
@@ -32,25 +32,14 @@ enum Hasher {
 }
 
 impl StoredChecksum {
-    /// The checksum in an answer about the whole object.
+    /// Finds a checksum in the headers of a response about the whole object.
     pub(super) fn find(headers: &HeaderMap) -> Option<Self> {
-        let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-        let of_s3 = S3_HEADERS.into_iter().find_map(|(header, algorithm, name)| {
-            // That of an object in parts is a checksum of their checksums, and ends with their number.
-            let value = text(header)
-                .filter(|value| !value.contains('-') && text("x-amz-checksum-type") != Some("COMPOSITE"))?;
-            Some((name, value, Hasher::Crc(Box::new(Crc::new(algorithm)))))
-        });
-        let of_google = || {
-            let hashes = headers.get_all("x-goog-hash").iter().filter_map(|value| value.to_str().ok());
-            let value =
-                hashes.flat_map(|value| value.split(',')).find_map(|hash| hash.trim().strip_prefix("crc32c="))?;
-            Some(("CRC-32C", value, Hasher::Crc(Box::new(Crc::new(CrcAlgorithm::Crc32Iscsi)))))
-        };
-        let of_azure = || Some(("MD5", text("content-md5")?, Hasher::Md5(Md5::new())));
-        let (name, value, hasher) = of_s3.or_else(of_google).or_else(of_azure)?;
+        let (name, value, hasher) =
+            s3_checksum(headers).or_else(|| google_checksum(headers)).or_else(|| azure_checksum(headers))?;
         let expected = BASE64.decode(value).ok()?;
-        Some(Self { name, expected, hasher: BackgroundFold::new(hasher, Hasher::update, "store-checksum", 2) })
+        // Any number above 1 moves the hashing to a background thread.
+        let threads = 2;
+        Some(Self { name, expected, hasher: BackgroundFold::new(hasher, Hasher::update, "store-checksum", threads) })
     }
 
     pub(super) fn update(&mut self, bytes: &Bytes) {
@@ -60,6 +49,7 @@ impl StoredChecksum {
     /// Fails if the bytes differ from those that the store received.
     pub(super) fn check(self) -> io::Result<()> {
         let actual = self.hasher.finish()?.finish();
+        // The hasher pads a 32-bit CRC to eight bytes.
         if actual.ends_with(&self.expected) {
             return Ok(());
         }
@@ -69,6 +59,35 @@ impl StoredChecksum {
         );
         Err(io::Error::new(io::ErrorKind::InvalidData, message))
     }
+}
+
+/// The name of an algorithm, the checksum in Base64, and a new hasher for that algorithm.
+type HeaderChecksum<'a> = (&'static str, &'a str, Hasher);
+
+fn s3_checksum(headers: &HeaderMap) -> Option<HeaderChecksum<'_>> {
+    for (header, algorithm, name) in S3_HEADERS {
+        let Some(value) = header_text(headers, header) else { continue };
+        // A multipart upload may only have a checksum of the checksums of its parts, which ends with `-COUNT`.
+        let is_composite = value.contains('-') || header_text(headers, "x-amz-checksum-type") == Some("COMPOSITE");
+        if !is_composite {
+            return Some((name, value, Hasher::Crc(Box::new(Crc::new(algorithm)))));
+        }
+    }
+    None
+}
+
+fn google_checksum(headers: &HeaderMap) -> Option<HeaderChecksum<'_>> {
+    let hashes = headers.get_all("x-goog-hash").iter().filter_map(|value| value.to_str().ok());
+    let value = hashes.flat_map(|value| value.split(',')).find_map(|hash| hash.trim().strip_prefix("crc32c="))?;
+    Some(("CRC-32C", value, Hasher::Crc(Box::new(Crc::new(CrcAlgorithm::Crc32Iscsi)))))
+}
+
+fn azure_checksum(headers: &HeaderMap) -> Option<HeaderChecksum<'_>> {
+    Some(("MD5", header_text(headers, "content-md5")?, Hasher::Md5(Md5::new())))
+}
+
+fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name)?.to_str().ok()
 }
 
 impl Hasher {

@@ -1,4 +1,5 @@
-//! Connections to stores: timeouts, retries and certificates, and what the library does not do with requests and answers.
+//! The HTTP client for object stores. It sets timeouts, retries and certificates, and adjusts requests and responses
+//! where the `object_store` crate falls short.
 
 use std::io;
 use std::sync::OnceLock;
@@ -22,20 +23,20 @@ use super::key;
 use super::settings::variable;
 use super::url::Scheme;
 
-/// Without an answer for so long, a request is repeated.
+/// A request is retried if the server sends nothing for this long.
 const READ_TIMEOUT: Duration = Duration::from_mins(1);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How often a request is repeated.
+/// The maximum number of retries of a request.
 const RETRIES: usize = 8;
 
-/// The library chooses each pause at random, between the first one and `base` times the last. With these numbers, all retries together take 7 to
-/// 13 seconds.
+/// `object_store` chooses each pause at random, between the initial pause and `base` times the previous one. With these
+/// numbers, all retries together take 7 to 13 seconds.
 const BACKOFF: BackoffConfig =
     BackoffConfig { init_backoff: Duration::from_millis(250), max_backoff: Duration::from_secs(2), base: 4.0 };
 
-/// What the addresses of requests for lists contain, in S3 and Google Cloud Storage and in Azure.
-const LISTS: [&str; 2] = ["list-type=2", "comp=list"];
+/// The query parameters that mark a listing request. S3 and Google Cloud Storage use the first, and Azure the second.
+const LISTING_QUERIES: [&str; 2] = ["list-type=2", "comp=list"];
 
 pub(super) fn retries() -> RetryConfig {
     RetryConfig { backoff: BACKOFF, max_retries: RETRIES, retry_timeout: Duration::from_mins(3) }
@@ -63,28 +64,30 @@ pub(super) fn client_options() -> io::Result<ClientOptions> {
     Ok(OPTIONS.get_or_init(|| options).clone())
 }
 
-/// For requests that the library does not have.
+/// Creates a client for requests that `object_store` does not offer.
 pub(super) fn http_client() -> io::Result<HttpClient> {
     Connector(Scheme::S3).connect(&client_options()?).map_err(|error| explained(&error))
 }
 
-/// Adds the headers of each answer to its result, because they have the checksum of the object, and makes the keys in lists valid.
+/// Connects to an object store. Its client attaches the headers to each response, because they contain the checksum of
+/// the object, and encodes the keys in listings that `object_store` would reject.
 #[derive(Debug)]
 pub(super) struct Connector(pub(super) Scheme);
 
-/// Connections to web servers. Each file there is a store of its own to the library.
+/// The connection pool for web servers. It is global because `object_store` treats each file on a web server as a
+/// separate store.
 static WEB_CLIENT: OnceLock<HttpClient> = OnceLock::new();
 
-/// Uses the same connections for all files.
+/// Connects to web servers, and uses the same connection pool for all files.
 #[derive(Debug)]
 pub(super) struct WebConnector;
 
-/// The headers of an answer.
+/// The headers of a response. They are stored in its extensions, which `object_store` passes on to the caller.
 #[derive(Debug, Clone)]
-pub(super) struct AnswerHeaders(pub(super) HeaderMap);
+pub(super) struct ResponseHeaders(pub(super) HeaderMap);
 
-impl AnswerHeaders {
-    /// Whether a web server can send parts of the file.
+impl ResponseHeaders {
+    /// Whether the server supports range requests.
     pub(super) fn accept_ranges(&self) -> bool {
         self.0.get("accept-ranges").is_some_and(|value| value == "bytes")
     }
@@ -93,7 +96,7 @@ impl AnswerHeaders {
 #[derive(Debug)]
 struct Client {
     http: HttpClient,
-    /// The kind of store; `None` for a web server.
+    /// The kind of store, or `None` for a web server.
     store: Option<Scheme>,
 }
 
@@ -122,34 +125,55 @@ impl HttpConnector for WebConnector {
 #[async_trait]
 impl HttpService for Client {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        // Buckets that lock objects refuse uploads without it, and others notice damage on the way.
         if self.store == Some(Scheme::S3) && *request.method() == Method::PUT {
-            let (mut body, mut md5) = (request.body().clone(), Md5::new());
-            while let Some(frame) = body.frame().await {
-                frame?.data_ref().into_iter().for_each(|data| md5.update(data));
-            }
-            if let Ok(value) = HeaderValue::from_str(&BASE64.encode(md5.finalize())) {
-                request.headers_mut().insert("content-md5", value);
-            }
+            add_content_md5(&mut request).await?;
         }
-        // Without it, Google decompresses objects that were stored with `Content-Encoding: gzip`, and their size and checksum are those of others.
+        // Without this header, Google decompresses objects that were stored with `Content-Encoding: gzip`. The content
+        // would then no longer match the stored size and checksum.
         if self.store == Some(Scheme::Google) {
             request.headers_mut().insert("accept-encoding", HeaderValue::from_static("gzip"));
         }
-        let is_list = request.uri().query().is_some_and(|query| LISTS.iter().any(|list| query.contains(list)));
-        let mut answer = self.http.execute(request).await?;
-        if self.store.is_some() && is_list && answer.status().is_success() {
-            let (head, body) = answer.into_parts();
-            let xml = body.bytes().await?;
-            let has = |element: &str| memmem::find(&xml, element.as_bytes()).is_some();
-            if has("<IsTruncated>true") && !has("<NextContinuationToken>") {
-                return Err(HttpError::new(HttpErrorKind::Decode, IncompleteList));
-            }
-            let body = key::with_valid_keys(&xml).map_or_else(|| xml.into(), HttpResponseBody::from);
-            answer = HttpResponse::from_parts(head, body);
+
+        let is_list =
+            request.uri().query().is_some_and(|query| LISTING_QUERIES.iter().any(|list| query.contains(list)));
+        let mut response = self.http.execute(request).await?;
+        if self.store.is_some() && is_list && response.status().is_success() {
+            response = checked_listing(response).await?;
         }
-        let headers = AnswerHeaders(answer.headers().clone());
-        answer.extensions_mut().insert(headers);
-        Ok(answer)
+        let headers = ResponseHeaders(response.headers().clone());
+        response.extensions_mut().insert(headers);
+        Ok(response)
     }
+}
+
+/// Adds the `Content-MD5` header to an upload. Buckets with object lock require it, and other buckets use it to detect
+/// damage in transit.
+async fn add_content_md5(request: &mut HttpRequest) -> Result<(), HttpError> {
+    let mut body = request.body().clone();
+    let mut md5 = Md5::new();
+    while let Some(frame) = body.frame().await {
+        if let Some(data) = frame?.data_ref() {
+            md5.update(data);
+        }
+    }
+    if let Ok(value) = HeaderValue::from_str(&BASE64.encode(md5.finalize())) {
+        request.headers_mut().insert("content-md5", value);
+    }
+    Ok(())
+}
+
+/// Rejects a truncated listing that cannot be continued, and encodes the keys that `object_store` would reject.
+async fn checked_listing(response: HttpResponse) -> Result<HttpResponse, HttpError> {
+    let (head, body) = response.into_parts();
+    let xml = body.bytes().await?;
+    let contains = |element: &str| memmem::find(&xml, element.as_bytes()).is_some();
+    if contains("<IsTruncated>true") && !contains("<NextContinuationToken>") {
+        return Err(HttpError::new(HttpErrorKind::Decode, IncompleteList));
+    }
+
+    let body = match key::with_valid_keys(&xml) {
+        Some(rewritten) => HttpResponseBody::from(rewritten),
+        None => xml.into(),
+    };
+    Ok(HttpResponse::from_parts(head, body))
 }

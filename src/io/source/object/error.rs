@@ -1,17 +1,18 @@
-//! Explains the errors of stores: what the store says, and the next step. Addresses are left out, because they can contain signatures.
+//! Turns the errors of object stores into messages that give the reason and the next step. The messages never include
+//! URLs, because those can contain signatures.
 
 use std::error::Error;
 use std::io;
 
 use object_store::client::HttpError;
 
-/// Characters of an answer that are shown.
+/// The maximum number of characters that a message quotes from a response.
 const MAX_REASON_CHARS: usize = 200;
 
-/// How the library begins the description of an answer.
-const STATUS: &str = "Server returned non-2xx status code: ";
+/// The text with which `object_store` begins its description of an error response.
+const STATUS_PREFIX: &str = "Server returned non-2xx status code: ";
 
-/// What to do about errors with these codes of S3, Google Cloud Storage and Azure.
+/// Advice for the error codes of S3, Google Cloud Storage and Azure.
 const ADVICE: &[(&[&str], &str)] = &[
     (
         &["ExpiredToken", "ExpiredTokenException", "RequestExpired", "TokenRefreshRequired"],
@@ -35,17 +36,17 @@ const ADVICE: &[(&[&str], &str)] = &[
     (&["SlowDown", "ServerBusy", "InternalError", "ServiceUnavailable"], "try again later"),
 ];
 
-/// A list that ends early, with no way to ask for the rest. Its archives would be missing without a word.
+/// A truncated listing without a continuation token. If it were accepted, archives would be skipped silently.
 #[derive(Debug, thiserror::Error)]
 #[error("the store sent a part of the list, and no token for the rest; update the store, or verify smaller folders")]
 pub(super) struct IncompleteList;
 
-/// Whether there was no answer.
+/// Whether the request failed without any response from the server.
 pub(super) fn is_connection_error(error: &object_store::Error) -> bool {
-    chain(error).any(|cause| cause.is::<HttpError>())
+    causes(error).any(|cause| cause.is::<HttpError>())
 }
 
-/// The error for users.
+/// Converts an error of `object_store` into one with a message for users.
 pub(super) fn explained(error: &object_store::Error) -> io::Error {
     use object_store::Error as Store;
     let kind = match error {
@@ -54,34 +55,36 @@ pub(super) fn explained(error: &object_store::Error) -> io::Error {
         Store::AlreadyExists { .. } => io::ErrorKind::AlreadyExists,
         _ => io::ErrorKind::Other,
     };
-    // Only the last cause is free of addresses.
-    let cause = chain(error).last().map(ToString::to_string).unwrap_or_default();
-    if let Some(incomplete) = chain(error).find_map(|cause| cause.downcast_ref::<IncompleteList>()) {
+    // Only the innermost cause contains no URL.
+    let cause = causes(error).last().map(ToString::to_string).unwrap_or_default();
+    if let Some(incomplete) = causes(error).find_map(|cause| cause.downcast_ref::<IncompleteList>()) {
         return io::Error::other(incomplete.to_string());
     }
     if is_connection_error(error) {
         return io::Error::new(kind, format!("no answer from the store: {cause}; check the network and the address"));
     }
-    // An error of this module has passed through the library.
-    if let Some(own) = chain(error).find_map(|cause| cause.downcast_ref::<io::Error>()) {
-        return io::Error::new(own.kind(), own.to_string());
+    // One of our own errors, which `object_store` has wrapped, already has a suitable message.
+    if let Some(io_error) = causes(error).find_map(|cause| cause.downcast_ref::<io::Error>()) {
+        return io::Error::new(io_error.kind(), io_error.to_string());
     }
     refused(kind, &cause)
 }
 
-/// The error for settings that the library refuses. `prefix` begins the names of their variables.
+/// Describes settings that `object_store` rejects. `prefix` is the common start of their variable names, such as
+/// `AWS_`.
 pub(super) fn invalid_settings(error: &object_store::Error, prefix: &str) -> io::Error {
-    let cause = chain(error).last().map(ToString::to_string).unwrap_or_default();
+    let cause = causes(error).last().map(ToString::to_string).unwrap_or_default();
     let message =
         format!("the settings of the store are incomplete or invalid: {cause}; check the variables {prefix}…");
     io::Error::new(io::ErrorKind::InvalidInput, message)
 }
 
-/// The error for an answer to a request of our own.
+/// Describes an error response to a request that was sent without `object_store`.
 pub(super) fn explained_answer(kind: io::ErrorKind, status: impl std::fmt::Display, body: &str) -> io::Error {
-    refused(kind, &format!("{STATUS}{status}: {body}"))
+    refused(kind, &format!("{STATUS_PREFIX}{status}: {body}"))
 }
 
+/// Describes an error response by the code and message in its XML body, and adds advice for known codes.
 fn refused(kind: io::ErrorKind, cause: &str) -> io::Error {
     let Some(code) = element(cause, "Code") else {
         let message = match kind {
@@ -91,15 +94,15 @@ fn refused(kind: io::ErrorKind, cause: &str) -> io::Error {
         };
         return io::Error::new(kind, message);
     };
-    let said = element(cause, "Message").and_then(|text| text.lines().next()).unwrap_or_default();
-    let said: String = said.trim_end_matches('.').chars().take(MAX_REASON_CHARS).collect();
+    let store_message = element(cause, "Message").and_then(|text| text.lines().next()).unwrap_or_default();
+    let store_message: String = store_message.trim_end_matches('.').chars().take(MAX_REASON_CHARS).collect();
     let advice = ADVICE.iter().find(|(codes, _)| codes.contains(&code)).map(|(_, advice)| format!("; {advice}"));
-    io::Error::new(kind, format!("the store answered {code}: {said}{}", advice.unwrap_or_default()))
+    io::Error::new(kind, format!("the store answered {code}: {store_message}{}", advice.unwrap_or_default()))
 }
 
-/// Describes an answer without an error code of a store, for example from a proxy.
+/// Describes a response without the error code of a store, for example one from a proxy.
 fn reason(cause: &str) -> String {
-    if let Some(answer) = cause.strip_prefix(STATUS) {
+    if let Some(answer) = cause.strip_prefix(STATUS_PREFIX) {
         let status = answer.split(": ").next().unwrap_or_default();
         return format!("the server answered {status}; try again later, or check the address");
     }
@@ -107,12 +110,12 @@ fn reason(cause: &str) -> String {
     format!("unexpected answer from the server: {cause}; download the file, and verify it there")
 }
 
-/// An error, and what caused it.
-fn chain(error: &object_store::Error) -> impl Iterator<Item = &(dyn Error + 'static)> {
+/// Iterates over an error and its causes, from the outermost to the innermost.
+fn causes(error: &object_store::Error) -> impl Iterator<Item = &(dyn Error + 'static)> {
     std::iter::successors(Some(error as &(dyn Error + 'static)), |error| (*error).source())
 }
 
-/// The text of an XML element without attributes.
+/// Returns the text of the first XML element called `name`. The element must have no attributes.
 pub(super) fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     Some(rest.split_once("</")?.0)

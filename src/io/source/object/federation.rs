@@ -1,4 +1,5 @@
-//! Credentials of Google Cloud for programs that another provider identifies, such as jobs of GitHub Actions. The library has none.
+//! Implements the workload identity federation of Google Cloud, which `object_store` lacks. It gives credentials to
+//! programs that another provider identifies, such as jobs of GitHub Actions.
 //!
 //! ```text
 //! identity token of the provider ──► token of Google ──► token of a service account, if the file names one
@@ -29,50 +30,50 @@ const SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
 /// The longest lifetime of a token.
 const LIFETIME: Duration = Duration::from_mins(60);
 
-/// Requests that are under way need a token for a while.
+/// A token is renewed this long before it expires, so that requests in progress can finish.
 const RENEWED_BEFORE: Duration = Duration::from_mins(5);
 
-/// Characters of a reason that are shown.
+/// The maximum number of characters that a message quotes from a response.
 const MAX_REASON_CHARS: usize = 200;
 
 /// An account of another identity provider.
 pub(super) struct ExternalAccount {
-    file: File,
-    /// The last token, and when it expires.
-    known: Mutex<Option<(Arc<GcpCredential>, Instant)>>,
+    file: CredentialsFile,
+    /// The most recent token and its expiry time.
+    cached: Mutex<Option<(Arc<GcpCredential>, Instant)>>,
 }
 
-/// The fields of the file that are used.
+/// The fields that veritar uses from a credentials file of the type `external_account`.
 #[derive(Deserialize)]
-struct File {
+struct CredentialsFile {
     audience: String,
     subject_token_type: String,
     token_url: String,
     service_account_impersonation_url: Option<String>,
-    credential_source: Source,
+    credential_source: TokenSource,
 }
 
-/// Where the identity token is: in a file, or at an address.
+/// The location of the identity token, which is a file or a URL.
 #[derive(Deserialize)]
-struct Source {
+struct TokenSource {
     file: Option<PathBuf>,
     url: Option<String>,
     #[serde(default)]
     headers: BTreeMap<String, String>,
     #[serde(default)]
-    format: Format,
+    format: TokenFormat,
 }
 
 #[derive(Default, Deserialize)]
-struct Format {
-    /// Where the token is, if it is in a JSON document.
+struct TokenFormat {
+    /// The name of the field with the token, if the source is a JSON document.
     subject_token_field_name: Option<String>,
 }
 
 impl ExternalAccount {
     pub(super) fn parse(file: Value) -> Result<Self, String> {
-        // The message of the parser could show a secret.
-        let file: File =
+        // The parser's message is discarded, because it could quote a secret.
+        let file: CredentialsFile =
             serde_json::from_value(file).map_err(|_| "a field is missing or has another type".to_owned())?;
         let source = &file.credential_source;
         if source.file.is_none() && source.url.is_none() {
@@ -84,26 +85,26 @@ impl ExternalAccount {
         for address in addresses.into_iter().flatten() {
             check_url("a URL in the file", address).map_err(|error| error.to_string())?;
         }
-        Ok(Self { file, known: Mutex::new(None) })
+        Ok(Self { file, cached: Mutex::new(None) })
     }
 
-    /// The current token, or a new one.
+    /// Returns the cached token, or requests a new one if it is about to expire.
     pub(super) async fn credential(&self) -> io::Result<Arc<GcpCredential>> {
-        let mut known = self.known.lock().await;
-        if let Some((credential, end)) = &*known
-            && Instant::now() + RENEWED_BEFORE < *end
+        let mut cached = self.cached.lock().await;
+        if let Some((credential, expires)) = &*cached
+            && Instant::now() + RENEWED_BEFORE < *expires
         {
             return Ok(Arc::clone(credential));
         }
         let (bearer, lifetime) = self.new_token().await?;
         let credential = Arc::new(GcpCredential { bearer });
-        *known = Some((Arc::clone(&credential), Instant::now() + lifetime));
+        *cached = Some((Arc::clone(&credential), Instant::now() + lifetime));
         Ok(credential)
     }
 
-    /// A new token, and how long it is valid.
+    /// Requests a new token, and returns it with its lifetime.
     async fn new_token(&self) -> io::Result<(String, Duration)> {
-        let File { audience, subject_token_type, token_url, .. } = &self.file;
+        let CredentialsFile { audience, subject_token_type, token_url, .. } = &self.file;
         let exchange = [
             ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
             ("requested_token_type", "urn:ietf:params:oauth:token-type:access_token"),
@@ -112,25 +113,29 @@ impl ExternalAccount {
             ("subject_token_type", subject_token_type),
             ("subject_token", &self.identity_token().await?),
         ];
+        // The dummy URL only serves to encode the parameters as a form.
         let form = reqwest::Url::parse_with_params("http://form", exchange).map_err(io::Error::other)?;
         let form = (form.query().unwrap_or_default().to_owned(), "application/x-www-form-urlencoded");
-        let answer = send(Method::POST, token_url, &[], Some(form)).await?;
-        let token = field(&answer, "access_token", token_url)?;
+        let response = send(Method::POST, token_url, &[], Some(form)).await?;
+        let token = token_field(&response, "access_token", token_url)?;
         let Some(url) = &self.file.service_account_impersonation_url else {
-            let answer = serde_json::from_slice::<Value>(&answer).unwrap_or_default();
-            let seconds = answer.get("expires_in").and_then(Value::as_u64);
+            let response = serde_json::from_slice::<Value>(&response).unwrap_or_default();
+            let seconds = response.get("expires_in").and_then(Value::as_u64);
             return Ok((token, seconds.map_or(LIFETIME, Duration::from_secs).min(LIFETIME)));
         };
-        let wanted = json!({ "scope": [SCOPE], "lifetime": format!("{}s", LIFETIME.as_secs()) });
+
+        // Exchange the federated token for a token of the service account.
+        let request_body = json!({ "scope": [SCOPE], "lifetime": format!("{}s", LIFETIME.as_secs()) });
         let authorization = [(AUTHORIZATION, format!("Bearer {token}"))];
-        let answer = send(Method::POST, url, &authorization, Some((wanted.to_string(), "application/json"))).await?;
-        Ok((field(&answer, "accessToken", url)?, LIFETIME))
+        let response =
+            send(Method::POST, url, &authorization, Some((request_body.to_string(), "application/json"))).await?;
+        Ok((token_field(&response, "accessToken", url)?, LIFETIME))
     }
 
-    /// The token by which the other provider identifies this program.
+    /// Fetches the token with which the other provider identifies this program.
     async fn identity_token(&self) -> io::Result<String> {
-        let Source { file, url, headers, format } = &self.file.credential_source;
-        let (answer, place) = match (file, url) {
+        let TokenSource { file, url, headers, format } = &self.file.credential_source;
+        let (response, origin) = match (file, url) {
             (Some(path), _) => {
                 let failed =
                     |error| io::Error::other(format!("failed to read the identity token {}: {error}", path.display()));
@@ -144,14 +149,14 @@ impl ExternalAccount {
             }
         };
         match &format.subject_token_field_name {
-            Some(name) => field(&answer, name, place),
-            None => Ok(String::from_utf8_lossy(&answer).trim().to_owned()),
+            Some(name) => token_field(&response, name, origin),
+            None => Ok(String::from_utf8_lossy(&response).trim().to_owned()),
         }
     }
 }
 
-/// Sends a request, perhaps with a body of a content type, and returns the body of the answer. Errors name only the host, because an address
-/// can contain secrets.
+/// Sends a request and returns the body of the response. `body` is the content with its MIME type. Errors name only the
+/// host, because a URL can contain secrets.
 async fn send(
     method: Method,
     url: &str,
@@ -162,7 +167,10 @@ async fn send(
         let message = format!("{} gave no token for Google Cloud: {reason}", host(url));
         io::Error::new(io::ErrorKind::PermissionDenied, message)
     };
-    let (body, content_type) = body.map_or((String::new(), None), |(body, kind)| (body, Some(kind)));
+    let (body, content_type) = match body {
+        Some((body, content_type)) => (body, Some(content_type)),
+        None => (String::new(), None),
+    };
     let mut request = HttpRequest::new(body.into());
     *request.method_mut() = method;
     *request.uri_mut() = url.parse().map_err(|_| failed("its address is invalid"))?;
@@ -173,25 +181,27 @@ async fn send(
         let value = HeaderValue::from_str(value).map_err(|_| failed("a header in the file is invalid"))?;
         request.headers_mut().insert(name, value);
     }
-    let answer = http_client()?.execute(request).await.map_err(|_| failed("no answer; check the network"))?;
-    let status = answer.status();
-    let body = answer.into_body().bytes().await.map_err(|_| failed("the answer was cut off"))?;
+
+    let response = http_client()?.execute(request).await.map_err(|_| failed("no answer; check the network"))?;
+    let status = response.status();
+    let body = response.into_body().bytes().await.map_err(|_| failed("the answer was cut off"))?;
     if status.is_success() {
         return Ok(body.to_vec());
     }
-    let reason = serde_json::from_slice::<Value>(&body).ok().and_then(|answer| {
-        let text = answer.get("error_description").or_else(|| answer.get("error")?.get("message"))?;
+
+    let reason = serde_json::from_slice::<Value>(&body).ok().and_then(|response| {
+        let text = response.get("error_description").or_else(|| response.get("error")?.get("message"))?;
         Some(text.as_str()?.chars().take(MAX_REASON_CHARS).collect::<String>())
     });
     let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
     Err(failed(&format!("it answered {status}{reason}; check the identity pool and its permissions")))
 }
 
-/// A token in a JSON document.
-fn field(document: &[u8], name: &str, place: &str) -> io::Result<String> {
+/// Extracts the token from the field `name` of a JSON document. `origin` names the document in errors.
+fn token_field(document: &[u8], name: &str, origin: &str) -> io::Result<String> {
     let document = serde_json::from_slice::<Value>(document).ok();
     let token = document.and_then(|document| document.get(name)?.as_str().map(str::to_owned));
-    token.ok_or_else(|| io::Error::other(format!("the answer of {} has no {name} with a token", host(place))))
+    token.ok_or_else(|| io::Error::other(format!("the answer of {} has no {name} with a token", host(origin))))
 }
 
 fn host(url: &str) -> &str {
@@ -209,7 +219,7 @@ impl CredentialProvider for ExternalAccount {
     }
 }
 
-/// The headers can contain a secret.
+/// Shows no fields, because the headers can contain a secret.
 impl fmt::Debug for ExternalAccount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ExternalAccount").finish_non_exhaustive()

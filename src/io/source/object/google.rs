@@ -1,4 +1,4 @@
-//! Settings for Google Cloud Storage, from the variables and files of Google's own tools.
+//! Configures Google Cloud Storage from the environment variables and files of Google's own tools.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use super::url::Scheme;
 
 pub(super) const ADVICE: &str = "set GOOGLE_APPLICATION_CREDENTIALS, or run `gcloud auth application-default login`";
 
-/// Where `gcloud auth application-default login` writes its file, in the home directory.
+/// The file that `gcloud auth application-default login` writes, relative to the home directory.
 const DEFAULT_FILE: &str = ".config/gcloud/application_default_credentials.json";
 
-/// Variables with other credentials than the file.
+/// The variables that take precedence over the credentials file.
 const OTHER_CREDENTIALS: [&str; 6] = [
     "SERVICE_ACCOUNT",
     "GOOGLE_SERVICE_ACCOUNT",
@@ -29,10 +29,10 @@ const OTHER_CREDENTIALS: [&str; 6] = [
     "GOOGLE_SKIP_SIGNATURE",
 ];
 
-/// The bucket.
+/// Builds the client for a bucket.
 pub(super) async fn store(bucket: &str) -> io::Result<GoogleCloudStorage> {
-    let of_library = variable("SERVICE_ACCOUNT").map(|path| (Key::ServiceAccount, path));
-    let settings = of_library.into_iter().chain(variables("GOOGLE_"));
+    let service_account = variable("SERVICE_ACCOUNT").map(|path| (Key::ServiceAccount, path));
+    let settings = service_account.into_iter().chain(variables("GOOGLE_"));
     let builder =
         settings.fold(GoogleCloudStorageBuilder::new(), |builder, (key, value)| builder.with_config(key, value));
     let mut builder = builder
@@ -40,7 +40,7 @@ pub(super) async fn store(bucket: &str) -> io::Result<GoogleCloudStorage> {
         .with_retry(retries())
         .with_client_options(client_options()?)
         .with_http_connector(Connector(Scheme::Google));
-    // The variable of Google's own libraries.
+    // Google's own libraries use this variable to select an emulator.
     if let Some(host) = variable("STORAGE_EMULATOR_HOST") {
         let address = if host.contains("://") { host } else { format!("http://{host}") };
         check_url("STORAGE_EMULATOR_HOST", &address)?;
@@ -48,14 +48,15 @@ pub(super) async fn store(bucket: &str) -> io::Result<GoogleCloudStorage> {
     } else if !OTHER_CREDENTIALS.into_iter().any(is_set)
         && let Some(account) = external_account()?
     {
-        // Fails with the reason, which the library would leave out.
+        // The first token is requested here, because `object_store` would hide the reason for a failure.
         account.credential().await?;
         builder = builder.with_credentials(Arc::new(account));
     }
     builder.build().map_err(|error| invalid_settings(&error, "GOOGLE_"))
 }
 
-/// The account of another identity provider, if the file with credentials describes one. The library reads the other kinds of files.
+/// Returns the account of another identity provider, if the credentials file describes one. `object_store` reads the
+/// other kinds of credentials files itself.
 fn external_account() -> io::Result<Option<ExternalAccount>> {
     let path = match variable("GOOGLE_APPLICATION_CREDENTIALS") {
         Some(path) => PathBuf::from(path),
@@ -68,7 +69,7 @@ fn external_account() -> io::Result<Option<ExternalAccount>> {
         io::Error::other(format!("failed to read the credentials {}: {reason}", path.display()))
     };
     let text = std::fs::read(&path).map_err(|error| failed(&error))?;
-    // The message of the parser could show a key.
+    // The parser's message is discarded, because it could quote a key.
     let file: Value = serde_json::from_slice(&text).map_err(|_| failed(&"it is not JSON; download it again"))?;
     match file.get("type").and_then(Value::as_str).unwrap_or_default() {
         "service_account" | "authorized_user" => Ok(None),

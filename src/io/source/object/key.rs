@@ -1,4 +1,7 @@
-//! Keys that the library cannot request, such as `a//b.tar`. One of them in a list, and it refuses the whole answer.
+//! Works around keys that the `object_store` crate cannot represent, such as `a//b.tar`.
+//!
+//! If a listing contains one such key, `object_store` rejects the whole response. The HTTP client therefore encodes
+//! these keys before `object_store` parses the listing, and they are decoded afterwards.
 //!
 //! ```text
 //! answer of the store ──► with_valid_keys ──► library ──► decoded
@@ -12,42 +15,54 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use object_store::path::Path;
 use quick_xml::escape::unescape;
 
-/// Begins an encoded key. Unicode reserves this character for private use.
+/// The prefix of an encoded key. Unicode reserves this character for private use.
 const MARK: char = '\u{f7e7}';
 
-/// The elements of an answer that the library parses as a path.
+/// The XML elements of a listing that `object_store` parses as paths.
 const ELEMENTS: [&str; 3] = ["Key", "Name", "Prefix"];
 
-/// The path by which the library requests the object with this key. `None` if it would request another one, or refuses the key.
+/// Converts a key to a path of `object_store`. Returns `None` if that crate rejects the key, or would normalise it to a
+/// different key.
 pub(super) fn path(key: &str) -> Option<Path> {
     Path::parse(key).ok().filter(|path| path.as_ref() == key)
 }
 
-/// Encodes the keys in a list of objects for which there is no [`path`]. `None` if there are none.
+/// Rewrites an XML listing so that every key has a [`path`]. Returns `None` if no key had to be encoded.
 pub(super) fn with_valid_keys(xml: &[u8]) -> Option<String> {
-    let encoded = |piece: &str| {
-        let (element, text) = piece.split_once('>').filter(|(element, _)| ELEMENTS.contains(element))?;
-        let key = unescape(text).ok()?;
-        // The prefix of a folder ends with a slash.
-        let is_valid = if element == "Prefix" { Path::parse(&key).is_ok() } else { path(&key).is_some() };
-        // Nobody can give an object a key that would be decoded to that of another one.
-        (!is_valid || key.starts_with(MARK))
-            .then(|| format!("{element}>{MARK}{}", URL_SAFE_NO_PAD.encode(key.as_bytes())))
-    };
+    let xml = std::str::from_utf8(xml).ok()?;
     let mut is_changed = false;
-    // In XML, this sign only begins a tag.
-    let pieces = std::str::from_utf8(xml).ok()?.split('<').map(|piece| match encoded(piece) {
-        Some(encoded) => {
-            is_changed = true;
-            Cow::Owned(encoded)
+    let mut pieces = Vec::new();
+    // In XML, `<` occurs only at the start of a tag, so each piece has the form `tag>text`.
+    for piece in xml.split('<') {
+        match encode_invalid_key(piece) {
+            Some(encoded) => {
+                is_changed = true;
+                pieces.push(Cow::Owned(encoded));
+            }
+            None => pieces.push(Cow::Borrowed(piece)),
         }
-        None => Cow::Borrowed(piece),
-    });
-    let pieces: Vec<Cow<'_, str>> = pieces.collect();
-    is_changed.then(|| pieces.join("<"))
+    }
+    if is_changed { Some(pieces.join("<")) } else { None }
 }
 
-/// The key of an object in a list.
+/// Encodes the text in `tag>text` if it is a key that needs encoding.
+fn encode_invalid_key(piece: &str) -> Option<String> {
+    let (element, text) = piece.split_once('>')?;
+    if !ELEMENTS.contains(&element) {
+        return None;
+    }
+    let key = unescape(text).ok()?;
+
+    // The prefix of a directory ends with a slash, which `path` would reject.
+    let is_valid = if element == "Prefix" { Path::parse(&key).is_ok() } else { path(&key).is_some() };
+    // A key that starts with the mark is always encoded. Otherwise, it could be decoded to the key of another object.
+    if is_valid && !key.starts_with(MARK) {
+        return None;
+    }
+    Some(format!("{element}>{MARK}{}", URL_SAFE_NO_PAD.encode(key.as_bytes())))
+}
+
+/// Returns the original key of a listed object, which undoes [`with_valid_keys`].
 pub(super) fn decoded(path: &Path) -> String {
     let encoded = path.as_ref().strip_prefix(MARK);
     let key = encoded.and_then(|encoded| String::from_utf8(URL_SAFE_NO_PAD.decode(encoded).ok()?).ok());

@@ -1,4 +1,7 @@
-//! Object locks of S3, which MinIO, Ceph and others have, too. The library has no requests for them, but signs ours.
+//! Implements S3 Object Lock, which protects an object from deletion until a given date. MinIO, Ceph and other stores
+//! also support it.
+//!
+//! The `object_store` crate has no such requests, so this module builds them and uses that crate only to sign them.
 
 use std::io;
 use std::time::Duration;
@@ -9,18 +12,19 @@ use object_store::path::Path;
 use object_store::signer::{Method, SignedUrlOptions, Signer as _};
 use object_store::{Error, GetOptions};
 
-use super::client::{AnswerHeaders, http_client};
+use super::client::{ResponseHeaders, http_client};
 use super::error::{element, explained, explained_answer};
 use super::settings::Access;
 use super::store::wait;
 use super::url::{ObjectUrl, Scheme};
 use super::{ObjectLock, ObjectLockMode, key, s3};
 
-/// How long a signature is valid: for one request.
+/// The lifetime of a signed URL, which is used for only one request.
 const SIGNATURE_LIFETIME: Duration = Duration::from_mins(5);
 
-/// Attempts, if the store does not answer or is busy, and the time between them.
+/// The number of attempts if the store does not answer or is busy.
 const ATTEMPTS: usize = 4;
+/// The time between two attempts.
 const PAUSE: Duration = Duration::from_secs(2);
 
 const DAY: Duration = Duration::from_hours(24);
@@ -29,87 +33,96 @@ impl ObjectUrl {
     /// Fails unless the bucket can lock objects.
     ///
     /// # Errors
-    /// Object lock is not enabled, this is not S3, the credentials do not allow the question, or the store did not answer.
+    /// Object lock is not enabled, the store is not S3, the credentials do not allow the request, or the store did not
+    /// answer.
     pub fn check_object_lock(&self) -> io::Result<()> {
-        self.lock_of_bucket().map(drop)
+        self.default_lock().map(drop)
     }
 
-    /// Fails unless the bucket can lock objects like this. Its own lock, which each new object gets, may refuse a weaker one.
+    /// Fails unless the bucket accepts `lock`. If the bucket has a default lock in a stronger mode, that lock cannot be
+    /// extended in a weaker mode.
     ///
     /// # Errors
-    /// As above, or the bucket has such a lock.
+    /// The errors of [`Self::check_object_lock`], or the default lock of the bucket conflicts with `lock`.
     pub fn check_accepts_lock(&self, lock: ObjectLock) -> io::Result<()> {
-        let Some(own) = self.lock_of_bucket()?.filter(|own| own.mode > lock.mode && own.duration < lock.duration)
-        else {
+        let Some(default) = self.default_lock()? else { return Ok(()) };
+        if default.mode <= lock.mode || default.duration >= lock.duration {
             return Ok(());
-        };
+        }
+
         let days = |duration: Duration| duration.as_secs().div_ceil(DAY.as_secs());
-        let (mode, own_mode, own_days) = (lock.mode.as_str(), own.mode.as_str(), days(own.duration));
+        let (mode, default_mode, default_days) = (lock.mode.as_str(), default.mode.as_str(), days(default.duration));
         let message = format!(
-            "the bucket locks new objects itself ({own_mode}, {own_days} days), and cannot change that to {mode} for longer; \
-             use --object-lock {own_mode}:{}d, or {mode}:{own_days}d",
+            "the bucket locks new objects itself ({default_mode}, {default_days} days), and cannot change that to {mode} for longer; \
+             use --object-lock {default_mode}:{}d, or {mode}:{default_days}d",
             days(lock.duration)
         );
         Err(io::Error::new(io::ErrorKind::Unsupported, message))
     }
 
-    /// The lock that the bucket gives each new object.
-    fn lock_of_bucket(&self) -> io::Result<Option<ObjectLock>> {
-        let answer = wait(self.request(Method::GET, &Path::ROOT, "object-lock", String::new()))?;
-        // A store without locks may take this for another question, and the lock for the new content of the object.
-        if element(&answer, "ObjectLockEnabled") != Some("Enabled") {
+    /// Returns the lock that the bucket gives each new object, if any. Fails if the bucket does not support locks.
+    fn default_lock(&self) -> io::Result<Option<ObjectLock>> {
+        let response = wait(self.request(Method::GET, &Path::ROOT, "object-lock", String::new()))?;
+        // A store without locks may ignore the query parameter and answer a different request. It would then also
+        // mistake a lock request for new content of the object.
+        if element(&response, "ObjectLockEnabled") != Some("Enabled") {
             return Err(io::Error::new(io::ErrorKind::Unsupported, "the store does not know object locks"));
         }
-        let days = |name: &str| element(&answer, name)?.trim().parse::<u32>().ok();
+        let days = |name: &str| element(&response, name)?.trim().parse::<u32>().ok();
         let days = days("Days").or_else(|| days("Years").map(|years| years.saturating_mul(365)));
-        let mode = element(&answer, "Mode").and_then(mode);
+        let mode = element(&response, "Mode").and_then(mode);
         Ok(mode.zip(days).map(|(mode, days)| ObjectLock { mode, duration: DAY.saturating_mul(days) }))
     }
 
-    /// Protects the object from being deleted. Returns until when; a longer lock stays as it is.
+    /// Protects the object from deletion, and returns the time at which the lock ends. A longer lock is left unchanged.
     ///
     /// # Errors
-    /// The store refused it, or did not answer.
+    /// The store refused the lock, or did not answer.
     pub fn lock(&self, lock: ObjectLock) -> io::Result<Timestamp> {
         let path = key::path(&self.key).ok_or(io::ErrorKind::InvalidInput)?;
         let end = Timestamp::now().checked_add(lock.duration).map_err(io::Error::other)?;
-        // Stores count in seconds.
+        // Stores keep the time in whole seconds.
         let end = Timestamp::from_second(end.as_second()).map_err(io::Error::other)?;
-        let known = wait(self.retention(&path))?;
-        if let Some(known) = known.filter(|known| known.covers(lock.mode, end)) {
-            return Ok(known.end);
+
+        let current = wait(self.retention(&path))?;
+        if let Some(current) = current.filter(|current| current.covers(lock.mode, end)) {
+            return Ok(current.end);
         }
-        let end = known.map_or(end, |known| known.end.max(end));
+
+        let end = current.map_or(end, |current| current.end.max(end));
         let request = format!(
             "<Retention xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Mode>{}</Mode><RetainUntilDate>{end}</RetainUntilDate></Retention>",
             lock.mode.as_str().to_ascii_uppercase(),
         );
         wait(self.request(Method::PUT, &path, "retention", request))?;
-        match wait(self.retention(&path))?.filter(|known| known.covers(lock.mode, end)) {
-            Some(known) => Ok(known.end),
+
+        // Read the lock back to confirm that the store has applied it.
+        match wait(self.retention(&path))?.filter(|current| current.covers(lock.mode, end)) {
+            Some(current) => Ok(current.end),
             None => Err(io::Error::other("the store accepted the lock, but the object has none")),
         }
     }
 
-    /// The lock that the object has.
+    /// Requests the current lock of the object.
     async fn retention(&self, path: &Path) -> io::Result<Option<Retention>> {
         let (store, _) = self.connect(Access::WriteOrList).await?;
         let head = GetOptions { head: true, ..GetOptions::default() };
-        let answer = store.get_opts(path, head).await.map_err(|error| explained(&error))?;
-        Ok(answer.extensions.get::<AnswerHeaders>().and_then(Retention::in_headers))
+        let response = store.get_opts(path, head).await.map_err(|error| explained(&error))?;
+        Ok(response.extensions.get::<ResponseHeaders>().and_then(Retention::in_headers))
     }
 
-    /// Sends a request for the part of an object or bucket that `query` names, and returns the answer.
+    /// Sends a signed request for the subresource `query` of an object or bucket, and returns the body of the response.
     async fn request(&self, method: Method, path: &Path, query: &str, body: String) -> io::Result<String> {
         if self.scheme != Scheme::S3 {
             let message = "only s3:// has object locks; set a retention policy for the bucket instead";
             return Err(io::Error::new(io::ErrorKind::Unsupported, message));
         }
-        // Fails early if there are no credentials.
+        // Connecting first gives a clear error if there are no credentials.
         self.connect(Access::WriteOrList).await?;
         let store = s3::store(&self.container, Access::WriteOrList)?;
         let client = http_client()?;
         let options = SignedUrlOptions::new().with_query([(query, "")]);
+
         let mut attempt = 1;
         loop {
             let url = store.signed_url_opts(method.clone(), path, SIGNATURE_LIFETIME, &options).await;
@@ -118,9 +131,9 @@ impl ObjectUrl {
             *request.method_mut() = method.clone();
             *request.uri_mut() = url.as_str().parse().map_err(io::Error::other)?;
             let (can_repeat, error) = match client.execute(request).await {
-                Ok(answer) => {
-                    let status = answer.status();
-                    let body = answer.into_body().bytes().await.unwrap_or_default();
+                Ok(response) => {
+                    let status = response.status();
+                    let body = response.into_body().bytes().await.unwrap_or_default();
                     let body = String::from_utf8_lossy(&body).into_owned();
                     if status.is_success() {
                         return Ok(body);
@@ -143,7 +156,7 @@ impl ObjectUrl {
     }
 }
 
-/// The lock that an object has.
+/// The lock of an existing object. S3 calls this its retention.
 #[derive(Clone, Copy)]
 struct Retention {
     mode: ObjectLockMode,
@@ -151,21 +164,23 @@ struct Retention {
 }
 
 impl Retention {
-    fn in_headers(AnswerHeaders(headers): &AnswerHeaders) -> Option<Self> {
+    fn in_headers(ResponseHeaders(headers): &ResponseHeaders) -> Option<Self> {
         let text = |name| headers.get(name)?.to_str().ok();
         let mode = mode(text("x-amz-object-lock-mode")?)?;
         Some(Self { mode, end: text("x-amz-object-lock-retain-until-date")?.parse().ok()? })
     }
 
+    /// Whether this lock already gives the protection of `mode` until `end`.
     fn covers(self, mode: ObjectLockMode, end: Timestamp) -> bool {
-        // The lock of the bucket began with the upload, and a stronger one cannot be replaced by a weaker one.
+        // The default lock of the bucket began at the upload, so it ends slightly earlier. A stronger lock cannot be
+        // extended in a weaker mode, so it is accepted if it ends up to a day early.
         let slack = if self.mode > mode { DAY } else { Duration::ZERO };
         self.mode >= mode && self.end.saturating_add(slack).is_ok_and(|latest| latest >= end)
     }
 }
 
-/// The mode with this name, in any case.
+/// Parses the name of a mode, ignoring case.
 fn mode(name: &str) -> Option<ObjectLockMode> {
     let modes = [ObjectLockMode::Governance, ObjectLockMode::Compliance];
-    modes.into_iter().find(|known| known.as_str().eq_ignore_ascii_case(name.trim()))
+    modes.into_iter().find(|mode| mode.as_str().eq_ignore_ascii_case(name.trim()))
 }

@@ -1,11 +1,12 @@
-//! Objects in S3, Google Cloud Storage and Azure Blob Storage, and files on web servers.
+//! Reads and writes objects in S3, Google Cloud Storage and Azure Blob Storage, and reads files on web servers.
 //!
 //! ```text
 //! s3, azure, google ──► settings ──► store ──► stream ──► BufferedSource
 //! environment, files    one client   requests  ranges ahead of the reader
 //! ```
 //!
-//! The functions of this module wait for their result. Requests run in threads of their own.
+//! The requests are made with the `object_store` crate and run on background threads. The public functions block until
+//! their result is available.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -53,23 +54,24 @@ pub use url::ObjectUrl;
 #[cfg(not(feature = "object-store"))]
 pub use unavailable::{Object, ObjectUrl, Upload};
 
-/// What a program does with warnings about the settings of stores.
+/// The function that shows warnings about the settings of stores. If the program sets none, the warnings are dropped.
 pub static STORE_WARNINGS: OnceLock<fn(&str)> = OnceLock::new();
 
-/// What a store says about an object.
+/// The metadata that a store reports for an object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct ObjectInfo {
-    /// Its size.
+    /// The size of the object.
     pub bytes: u64,
-    /// When it was written, in seconds since 1970.
+    /// The time of the last write, in seconds since 1970.
     pub modified: Option<i64>,
-    /// Changes whenever the object is replaced by another one.
+    /// An identifier, usually the ETag, that changes whenever the object is replaced.
     pub version: Option<String>,
 }
 
 impl ObjectInfo {
-    /// The text by which stored results of audits identify this state of the object. Changing it invalidates them.
+    /// Returns the text by which stored audit results identify this version of the object. Changing the format
+    /// invalidates those results.
     #[doc(hidden)]
     #[must_use]
     pub fn version_text(&self) -> String {
@@ -85,21 +87,21 @@ impl ObjectInfo {
 pub struct ObjectLock {
     /// Who can remove the lock.
     pub mode: ObjectLockMode,
-    /// For how long.
+    /// How long the lock lasts.
     pub duration: Duration,
 }
 
-/// Who can remove an object lock, from the weaker to the stronger.
+/// Determines who can remove an object lock. The weaker mode sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ObjectLockMode {
-    /// Users with a special permission.
+    /// Users with a special permission can remove the lock.
     Governance,
-    /// Nobody.
+    /// Nobody can remove the lock.
     Compliance,
 }
 
 impl ObjectLockMode {
-    /// Its name.
+    /// Returns the name of the mode in lower case.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -109,7 +111,7 @@ impl ObjectLockMode {
     }
 }
 
-/// Splits a URL after its scheme; `None` for the path of a file.
+/// Splits a URL into its scheme and the text after `://`. Returns `None` for the path of a file.
 fn split_scheme(text: &str) -> Option<(&str, &str)> {
     let (scheme, rest) = text.split_once("://")?;
     let is_scheme = |byte: u8| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte);

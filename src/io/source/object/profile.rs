@@ -6,23 +6,23 @@ use std::{env, io};
 
 use super::settings::{variable, warn};
 
-/// Settings that the AWS command line gets keys with, in ways that only it supports.
+/// Settings with which the AWS command line obtains keys indirectly. veritar supports none of them.
 const INDIRECT_KEYS: [&str; 5] = ["role_arn", "login_session", "sso_session", "sso_start_url", "credential_process"];
 
-/// A profile.
+/// One profile, with the content of both files in which its settings can be.
 pub(super) struct Profile {
     name: String,
-    /// Whether the user chose it.
+    /// Whether the user selected the profile with an environment variable.
     pub(super) is_named: bool,
     credentials: Sections,
     config: Sections,
 }
 
-/// The settings of each section. One within another is `s3.endpoint_url`.
+/// The settings of each section. A nested setting has a dotted name, such as `s3.endpoint_url`.
 type Sections = BTreeMap<String, BTreeMap<String, String>>;
 
 impl Profile {
-    /// The profile that `AWS_PROFILE` or `AWS_DEFAULT_PROFILE` names, or the default one if there is any.
+    /// Reads the profile that `AWS_PROFILE` or `AWS_DEFAULT_PROFILE` names, or else the default profile if it exists.
     pub(super) fn read() -> io::Result<Option<Self>> {
         let named = ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"].into_iter().find_map(|name| Some((name, variable(name)?)));
         let (chosen_by, name) = named.unwrap_or_else(|| ("", "default".to_owned()));
@@ -48,7 +48,7 @@ impl Profile {
         }
     }
 
-    /// The name of its section in `config`.
+    /// Returns the name of the profile's section in `~/.aws/config`.
     fn section(&self) -> String {
         format!("profile {}", self.name)
     }
@@ -58,14 +58,15 @@ impl Profile {
         sections.into_iter().find_map(|(file, section)| file.get(section)?.get(key).cloned())
     }
 
-    /// The address of S3, which the profile can also set in a section for several services.
+    /// Returns the endpoint of S3. A `services` section takes precedence over the profile's own settings.
     pub(super) fn endpoint(&self) -> Option<String> {
-        let of_services =
+        let from_services_section =
             || self.config.get(&format!("services {}", self.get("services")?))?.get("s3.endpoint_url").cloned();
-        of_services().or_else(|| self.get("s3.endpoint_url")).or_else(|| self.get("endpoint_url"))
+        from_services_section().or_else(|| self.get("s3.endpoint_url")).or_else(|| self.get("endpoint_url"))
     }
 
-    /// Fails if only the AWS command line can get the keys. It would use keys beside a role to assume that.
+    /// Fails if only the AWS command line can obtain the keys. If the profile has both keys and a role, the AWS command
+    /// line would assume the role, so this warns that veritar does not.
     pub(super) fn check_has_keys(&self) -> io::Result<()> {
         let Some(key) = INDIRECT_KEYS.into_iter().find(|key| self.get(key).is_some()) else { return Ok(()) };
         let name = &self.name;
@@ -82,7 +83,7 @@ impl Profile {
     }
 }
 
-/// The file that a variable names, or the one in `~/.aws`. A missing file is empty.
+/// Reads the file that `variable` names, or else `~/.aws/NAME`. A missing file is treated as empty.
 fn file(variable: &str, name: &str) -> io::Result<Sections> {
     let path = match env::var_os(variable).filter(|path| !path.is_empty()) {
         Some(path) => PathBuf::from(path),
@@ -105,15 +106,17 @@ fn file(variable: &str, name: &str) -> io::Result<Sections> {
     Ok(sections)
 }
 
-/// Parses a file. Also returns the number of the first line that sets nothing, or as an error that of one with half a section name.
+/// Parses a file in the INI format of AWS, and also returns the number of the first line that sets nothing. The error
+/// is the number of a line with an unclosed section name.
 fn sections(text: &str) -> Result<(Sections, Option<usize>), usize> {
-    let (mut sections, mut section, mut parent) = (Sections::new(), "default".to_owned(), String::new());
+    let mut sections = Sections::new();
+    let mut section = "default".to_owned();
+    // The key under which indented settings are nested, or empty if there is none.
+    let mut parent = String::new();
     let mut ignored = None;
     for (index, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
         let is_nested = line.starts_with([' ', '\t']) && !parent.is_empty();
-        let line =
-            [" #", " ;", "\t#", "\t;"].into_iter().fold(line, |line, sign| line.split(sign).next().unwrap_or(line));
-        let line = line.trim();
+        let line = without_trailing_comment(line).trim();
         if line.is_empty() || line.starts_with(['#', ';']) {
             continue;
         }
@@ -124,15 +127,15 @@ fn sections(text: &str) -> Result<(Sections, Option<usize>), usize> {
             parent.clear();
             continue;
         }
-        let Some(sign) = line.find(['=', ':']) else {
+        let Some(separator) = line.find(['=', ':']) else {
             ignored = ignored.or(Some(index + 1));
             continue;
         };
-        let (key, value) = line.split_at(sign);
+        let (key, value) = line.split_at(separator);
         let (key, value) = (key.trim().to_ascii_lowercase(), value.get(1..).unwrap_or_default().trim());
         let key = if is_nested { format!("{parent}.{key}") } else { key };
         if !is_nested {
-            // Settings of a service follow its name, which has no value.
+            // A key without a value, such as `s3 =`, starts a group of nested settings.
             parent = if value.is_empty() { key.clone() } else { String::new() };
         }
         if !value.is_empty() {
@@ -140,6 +143,16 @@ fn sections(text: &str) -> Result<(Sections, Option<usize>), usize> {
         }
     }
     Ok((sections, ignored))
+}
+
+/// Removes a comment at the end of a line. `#` and `;` start such a comment only after a space or tab.
+fn without_trailing_comment(mut line: &str) -> &str {
+    for marker in [" #", " ;", "\t#", "\t;"] {
+        if let Some((before, _)) = line.split_once(marker) {
+            line = before;
+        }
+    }
+    line
 }
 
 #[cfg(test)]
@@ -176,7 +189,7 @@ mod tests {
         for config in [
             "",
             "[profile dev]\nrole_arn = arn:aws:iam::1:role/backup\nsource_profile = dev",
-            // Some programs store the keys of a session beside it.
+            // Some programs store the keys of a session in addition to the session's name.
             "[profile dev]\nsso_session = main",
         ] {
             assert!(profile(config, keys).check_has_keys().is_ok(), "{config}");

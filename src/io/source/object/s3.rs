@@ -1,4 +1,4 @@
-//! Settings for S3 and stores like it, from environment variables and profiles of the AWS command line.
+//! Configures S3 and compatible stores from environment variables and the profiles of the AWS command line.
 
 use std::io;
 
@@ -13,38 +13,44 @@ use super::url::Scheme;
 
 pub(super) const ADVICE: &str = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE";
 
-/// Regions with a domain of their own, by the start of their names. The library only knows `amazonaws.com`.
+/// The prefixes of regions that have their own domain. `object_store` knows only `amazonaws.com`.
 const DOMAINS: [(&str, &str); 2] = [("cn-", "amazonaws.com.cn"), ("eusc-", "amazonaws.eu")];
 
-/// The bucket, with its own type.
+/// Builds the client for a bucket. The concrete type is needed to sign requests for object locks.
 pub(super) fn store(bucket: &str, access: Access) -> io::Result<AmazonS3> {
     let mut options = client_options()?;
     if access == Access::Read {
-        // Without it, answers have no checksum.
+        // Without this header, responses contain no checksum.
         let mut headers = HeaderMap::new();
         headers.insert("x-amz-checksum-mode", HeaderValue::from_static("ENABLED"));
         options = options.with_default_headers(headers);
     }
+
     let mut retry = retries();
     if let Some(attempts) = variable("AWS_MAX_ATTEMPTS").and_then(|attempts| attempts.parse::<usize>().ok()) {
         retry.max_retries = attempts.saturating_sub(1);
     }
+
     for name in ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT"] {
-        variable(name).map_or(Ok(()), |address| check_url(name, &address))?;
+        if let Some(address) = variable(name) {
+            check_url(name, &address)?;
+        }
     }
-    let with = |builder: AmazonS3Builder, (key, value)| builder.with_config(key, value);
-    // A token without its key is left over from other credentials.
+
+    let with_setting = |builder: AmazonS3Builder, (key, value)| builder.with_config(key, value);
+    // A session token without an access key is left over from other credentials, so it is ignored.
     let variables = variables("AWS_").filter(|(key, _)| *key != Key::Token || is_set("AWS_ACCESS_KEY_ID"));
-    let builder = variables.chain(profile_settings()?).fold(AmazonS3Builder::new(), with);
-    let builder = domain_settings(&builder, bucket).into_iter().fold(builder, with);
+    let builder = variables.chain(profile_settings()?).fold(AmazonS3Builder::new(), with_setting);
+    let builder = domain_settings(&builder, bucket).into_iter().fold(builder, with_setting);
     if is_true("AWS_EC2_METADATA_DISABLED") && !is_true("AWS_SKIP_SIGNATURE") && needs_instance_role(&builder) {
         return Err(no_credentials(ADVICE));
     }
+
     let builder = builder.with_bucket_name(bucket).with_retry(retry).with_client_options(options);
     builder.with_http_connector(Connector(Scheme::S3)).build().map_err(|error| invalid_settings(&error, "AWS_"))
 }
 
-/// Whether only the service inside machines of Amazon could give credentials.
+/// Whether the instance metadata service of EC2 is the only remaining source of credentials.
 fn needs_instance_role(builder: &AmazonS3Builder) -> bool {
     let has = |keys: &[Key]| keys.iter().all(|key| builder.get_config_value(key).is_some());
     !has(&[Key::AccessKeyId])
@@ -53,7 +59,7 @@ fn needs_instance_role(builder: &AmazonS3Builder) -> bool {
         && !has(&[Key::ContainerCredentialsFullUri, Key::ContainerAuthorizationTokenFile])
 }
 
-/// The settings of the profile that no variable sets.
+/// Returns the settings of the AWS profile, except those that environment variables override.
 fn profile_settings() -> io::Result<Vec<(Key, String)>> {
     let is_any_set = |variables: &[&str]| variables.iter().any(|variable| is_set(variable));
     let Some(profile) = Profile::read()? else { return Ok(Vec::new()) };
@@ -67,10 +73,11 @@ fn profile_settings() -> io::Result<Vec<(Key, String)>> {
         check_url("endpoint_url in the AWS profile", &endpoint)?;
         settings.push((Key::Endpoint, Some(endpoint)));
     }
-    let of_container =
+
+    let container_variables =
         ["AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"];
-    // A container always has its variables. So whoever names a profile wants that.
-    let is_used = profile.is_named || !is_any_set(&of_container);
+    // A container always has these variables set, so a profile that the user names takes precedence over them.
+    let is_used = profile.is_named || !is_any_set(&container_variables);
     if is_used && !is_set("AWS_ACCESS_KEY_ID") && !is_true("AWS_SKIP_SIGNATURE") {
         profile.check_has_keys()?;
         settings.push((Key::AccessKeyId, profile.get("aws_access_key_id")));
@@ -80,14 +87,14 @@ fn profile_settings() -> io::Result<Vec<(Key, String)>> {
     Ok(settings.into_iter().filter_map(|(key, value)| Some((key, value?))).collect())
 }
 
-/// The addresses of services in regions with a domain of their own, unless they are set.
+/// Returns the endpoints of S3 and STS for a region with its own domain, unless they are already set.
 fn domain_settings(builder: &AmazonS3Builder, bucket: &str) -> Vec<(Key, String)> {
     let region = builder.get_config_value(&Key::Region).unwrap_or_default();
     let Some((_, domain)) = DOMAINS.into_iter().find(|(start, _)| region.starts_with(start)) else { return Vec::new() };
     let is_unset = |keys: &[Key]| keys.iter().all(|key| builder.get_config_value(key).is_none());
     let mut settings = Vec::new();
     if is_unset(&[Key::Endpoint, Key::S3Endpoint]) {
-        // The library adds the bucket in the other case.
+        // For path-style requests, `object_store` adds the bucket to the URL itself.
         let bucket = if is_true("AWS_VIRTUAL_HOSTED_STYLE_REQUEST") { format!("{bucket}.") } else { String::new() };
         settings.push((Key::Endpoint, format!("https://{bucket}s3.{region}.{domain}")));
     }
@@ -105,16 +112,16 @@ mod tests {
     #[test]
     fn regions_in_china_have_their_own_domain() {
         let endpoints = |settings: &[(Key, &str)]| -> Vec<String> {
-            let with = |builder: AmazonS3Builder, (key, value): &(Key, &str)| builder.with_config(*key, *value);
-            let builder = settings.iter().fold(AmazonS3Builder::new(), with);
+            let with_setting = |builder: AmazonS3Builder, (key, value): &(Key, &str)| builder.with_config(*key, *value);
+            let builder = settings.iter().fold(AmazonS3Builder::new(), with_setting);
             domain_settings(&builder, "backups").into_iter().map(|(_, value)| value).collect()
         };
         assert_eq!(
             endpoints(&[(Key::Region, "cn-north-1")]),
             ["https://s3.cn-north-1.amazonaws.com.cn", "https://sts.cn-north-1.amazonaws.com.cn"]
         );
-        let own = [(Key::Region, "cn-north-1"), (Key::Endpoint, "http://minio:9000")];
-        assert_eq!(endpoints(&own), ["https://sts.cn-north-1.amazonaws.com.cn"]);
+        let custom_endpoint = [(Key::Region, "cn-north-1"), (Key::Endpoint, "http://minio:9000")];
+        assert_eq!(endpoints(&custom_endpoint), ["https://sts.cn-north-1.amazonaws.com.cn"]);
         assert!(endpoints(&[(Key::Region, "eu-central-1")]).is_empty());
     }
 }

@@ -1,5 +1,5 @@
-//! Connects to stores with the credentials and settings that the tools of each cloud use: environment variables, files, and the
-//! services inside their machines.
+//! Connects to stores with the same credentials and settings as the tools of each cloud. These come from environment
+//! variables, files, and the metadata service of a cloud machine.
 
 use std::collections::BTreeSet;
 use std::str::FromStr;
@@ -15,26 +15,27 @@ use super::error::explained;
 use super::url::Scheme;
 use super::{STORE_WARNINGS, azure, google, s3};
 
-/// Services that give credentials to the programs of a machine answer within milliseconds. Elsewhere, there is none.
+/// A metadata service answers within milliseconds. A longer wait means that this machine has none.
 const CREDENTIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a connection is for.
+/// The purpose of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Access {
-    /// Also asks for the checksums of objects.
+    /// Reads objects, and asks the store to include their checksums.
     Read,
-    /// The library does not sign the header for checksums in these requests, so that S3 would refuse them.
+    /// Writes or lists objects without asking for checksums. `object_store` does not sign the checksum header in these
+    /// requests, so S3 would refuse them.
     WriteOrList,
 }
 
-/// The store with this bucket or container.
+/// Connects to a bucket or container, and checks that there are credentials for it.
 pub(super) async fn bucket(scheme: Scheme, name: &str, access: Access) -> io::Result<Arc<dyn ObjectStore>> {
     match scheme {
         Scheme::S3 => {
             let store = s3::store(name, access)?;
             if !is_true("AWS_SKIP_SIGNATURE") {
                 let credential = check_credentials(&**store.credentials(), s3::ADVICE).await?;
-                // The library panics if they cannot be in a header.
+                // `object_store` panics if the credentials are not valid in an HTTP header.
                 let mut sent = [Some(&credential.key_id), credential.token.as_ref()].into_iter().flatten();
                 if sent.any(|text| HeaderValue::from_str(text).is_err()) {
                     let message = "the credentials contain a line break or another invalid character; remove it";
@@ -61,13 +62,14 @@ pub(super) async fn bucket(scheme: Scheme, name: &str, access: Access) -> io::Re
     }
 }
 
-/// The file at a web address.
+/// Creates a store that consists of the single file at a web address.
 pub(super) fn web_file(address: &str) -> io::Result<Arc<dyn ObjectStore>> {
     let builder = HttpBuilder::new().with_url(address).with_retry(retries()).with_client_options(client_options()?);
     Ok(Arc::new(builder.with_http_connector(WebConnector).build().map_err(|error| explained(&error))?))
 }
 
-/// Fails with `advice` if there are no credentials. The first request would only say that it was denied.
+/// Fails with `advice` if there are no credentials. Without this check, the user would only learn that access was
+/// denied.
 async fn check_credentials<T>(provider: &dyn CredentialProvider<Credential = T>, advice: &str) -> io::Result<Arc<T>> {
     match tokio::time::timeout(CREDENTIAL_TIMEOUT, provider.get_credential()).await {
         Ok(Ok(credential)) => Ok(credential),
@@ -79,7 +81,7 @@ pub(super) fn no_credentials(advice: &str) -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, format!("there are no credentials for it; {advice}"))
 }
 
-/// Fails if `address` is invalid, because the library would panic.
+/// Fails if `address` is not a valid HTTP URL, because `object_store` would panic.
 pub(super) fn check_url(setting: &str, address: &str) -> io::Result<()> {
     let is_valid =
         reqwest::Url::parse(address).is_ok_and(|url| ["https", "http"].contains(&url.scheme()) && url.has_host());
@@ -90,7 +92,8 @@ pub(super) fn check_url(setting: &str, address: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// The variables that begin with `prefix` and are settings of the library. Its own function also takes empty ones.
+/// Returns the variables that begin with `prefix` and are settings of `object_store`. Unlike `from_env` of that crate,
+/// this skips empty variables.
 pub(super) fn variables<Key: FromStr>(prefix: &str) -> impl Iterator<Item = (Key, String)> {
     env::vars_os().filter_map(move |(name, value)| {
         let name = name.to_str().filter(|name| name.starts_with(prefix))?.to_ascii_lowercase();
@@ -99,17 +102,19 @@ pub(super) fn variables<Key: FromStr>(prefix: &str) -> impl Iterator<Item = (Key
     })
 }
 
-/// Passes a warning on. It is about all connections, so once is enough.
+/// Shows a warning through [`STORE_WARNINGS`]. Each message is shown only once, because it applies to all connections.
 pub(super) fn warn(message: String) {
     static GIVEN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let mut given = GIVEN.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(show) = STORE_WARNINGS.get().filter(|_| !given.contains(&message)) {
+    if let Some(show) = STORE_WARNINGS.get()
+        && !given.contains(&message)
+    {
         show(&message);
         given.insert(message);
     }
 }
 
-/// The value of a variable. One that is set to nothing is not set.
+/// Returns the value of an environment variable. An empty variable is treated as unset.
 pub(super) fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }
@@ -118,7 +123,7 @@ pub(super) fn is_set(name: &str) -> bool {
     variable(name).is_some()
 }
 
-/// Whether a variable is set, and not to `false`.
+/// Whether a variable is set to anything other than `false` or one of its synonyms.
 pub(super) fn is_true(name: &str) -> bool {
     variable(name).is_some_and(|value| !["0", "false", "off", "no", "n"].contains(&&*value.to_ascii_lowercase()))
 }

@@ -1,4 +1,4 @@
-//! Requests to stores. These functions wait for the answer; the requests run in threads of their own.
+//! Reads, lists, writes and removes objects. The functions block while the requests run on background threads.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -17,7 +17,7 @@ use tokio::runtime::Runtime;
 use veritar_core::to_usize;
 
 use super::checksum::StoredChecksum;
-use super::client::AnswerHeaders;
+use super::client::ResponseHeaders;
 use super::error::{explained, is_connection_error};
 use super::settings::{self, Access};
 use super::stream::ObjectStream;
@@ -25,9 +25,10 @@ use super::url::{ObjectUrl, Scheme};
 use super::{ObjectInfo, key, upload};
 use crate::source::{BufferedSource, CHUNK_BYTES, OpenFile};
 
-/// Runs all requests. One thread would decrypt less than a fast network brings.
+/// The runtime for all requests. It has two threads, because one cannot decrypt TLS as fast as a fast network delivers
+/// it.
 static RUNTIME: LazyLock<Result<Runtime, String>> = LazyLock::new(|| {
-    // If a program that uses this library has chosen a provider already, it stays.
+    // If the program that uses this library has already installed a provider, this call leaves it in place.
     let _ = crate::tls::tls_provider().install_default();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     builder.worker_threads(2).thread_name("object-store").enable_all().build().map_err(|error| error.to_string())
@@ -37,24 +38,24 @@ pub(super) fn runtime() -> io::Result<&'static Runtime> {
     RUNTIME.as_ref().map_err(|error| io::Error::other(format!("failed to start threads for requests: {error}")))
 }
 
-/// Objects up to this size are received with the answer that describes them.
+/// Objects up to this size are fetched with a single GET request, without a HEAD request first.
 const SMALL_OBJECT_BYTES: u64 = CHUNK_BYTES as u64;
 
-/// Up to this size, the start of an object is requested as a part.
+/// `read_up_to` uses a range request for limits up to this size.
 const MAX_START_BYTES: u64 = 64 << 10;
 
-/// Waits for an answer.
-pub(super) fn wait<T>(answer: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    runtime()?.block_on(answer)
+/// Blocks until a request has finished.
+pub(super) fn wait<T>(response: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    runtime()?.block_on(response)
 }
 
 type Stores = BTreeMap<(Scheme, String, Access), Arc<dyn ObjectStore>>;
 
-/// Buckets that were used, with their credentials and connections.
+/// The clients of the buckets used so far, so that their credentials and connections are reused.
 static STORES: Mutex<Stores> = Mutex::new(Stores::new());
 
 impl ObjectUrl {
-    /// The store, and the path in it.
+    /// Returns the client for the store, and the path of this URL within the store.
     pub(super) async fn connect(&self, access: Access) -> io::Result<(Arc<dyn ObjectStore>, Path)> {
         if self.is_web() {
             return Ok((settings::web_file(&self.web_address())?, Path::ROOT));
@@ -62,8 +63,8 @@ impl ObjectUrl {
         let path = if self.is_folder() { Path::parse(&self.key).ok() } else { key::path(&self.key) };
         let path = path.ok_or_else(invalid_key)?;
         let bucket = (self.scheme, self.container.clone(), access);
-        let known = STORES.lock().unwrap_or_else(PoisonError::into_inner).get(&bucket).cloned();
-        if let Some(store) = known {
+        let cached = STORES.lock().unwrap_or_else(PoisonError::into_inner).get(&bucket).cloned();
+        if let Some(store) = cached {
             return Ok((store, path));
         }
         let store = settings::bucket(self.scheme, &self.container, access).await?;
@@ -71,7 +72,7 @@ impl ObjectUrl {
         Ok((store, path))
     }
 
-    /// Asks the store for the object.
+    /// Requests the metadata of the object, which can then be opened.
     ///
     /// # Errors
     /// There is no such object, or the store did not answer.
@@ -79,22 +80,23 @@ impl ObjectUrl {
         wait(async {
             let (store, path) = self.connect_to_object().await?;
             let head = GetOptions { head: true, ..GetOptions::default() };
-            let answer = match store.get_opts(&path, head).await {
-                // An answer to HEAD does not say why it failed, and a signed address may allow only GET.
+            let response = match store.get_opts(&path, head).await {
+                // A response to HEAD does not say why it failed, and a signed URL may allow only GET.
                 Err(error) if !matches!(error, Error::NotFound { .. }) && !is_connection_error(&error) => {
                     store.get_opts(&path, GetOptions::default()).await
                 }
-                answer => answer,
+                response => response,
             };
-            let answer = answer.map_err(|error| explained(&error))?;
-            let headers = answer.extensions.get::<AnswerHeaders>();
-            let has_ranges = !self.is_web() || headers.is_some_and(AnswerHeaders::accept_ranges);
-            let checksum = checksum_in(&answer);
-            Ok(Object { store, path, meta: answer.meta, has_ranges, checksum, content: None })
+            let response = response.map_err(|error| explained(&error))?;
+            let headers = response.extensions.get::<ResponseHeaders>();
+            let has_ranges = !self.is_web() || headers.is_some_and(ResponseHeaders::accept_ranges);
+            let checksum = checksum_in(&response);
+            Ok(Object { store, path, meta: response.meta, has_ranges, checksum, content: None })
         })
     }
 
-    /// The same for an object that had `bytes` bytes in a list. If it is small, one request brings its content, too.
+    /// Like [`Self::object`], for an object whose size is known from a listing. If the object is small, one request
+    /// fetches both its metadata and its content.
     ///
     /// # Errors
     /// There is no such object, or the store did not answer.
@@ -102,50 +104,57 @@ impl ObjectUrl {
         if self.is_web() || bytes > SMALL_OBJECT_BYTES {
             return self.object();
         }
-        let small = wait(async {
+        let small_object = wait(async {
             let (store, path) = self.connect_to_object().await?;
-            let answer = match store.get_opts(&path, GetOptions::default()).await {
+            let response = match store.get_opts(&path, GetOptions::default()).await {
                 Err(error) if matches!(error, Error::NotFound { .. }) || is_connection_error(&error) => {
                     return Err(explained(&error));
                 }
-                answer => answer.ok().filter(|answer| answer.meta.size <= SMALL_OBJECT_BYTES),
+                response => response.ok().filter(|response| response.meta.size <= SMALL_OBJECT_BYTES),
             };
-            let Some(answer) = answer else { return Ok(None) };
-            let (meta, checksum) = (answer.meta.clone(), checksum_in(&answer));
-            let content = answer.bytes().await.ok().filter(|content| content.len() as u64 == meta.size);
-            let object = |content| Object { store, path, meta, has_ranges: true, checksum, content: Some(content) };
-            Ok(content.map(object))
-        });
-        // It was replaced by a larger one, the answer ended early, or the other way explains why it was refused.
-        small?.map_or_else(|| self.object(), Ok)
+            let Some(response) = response else { return Ok(None) };
+            let (meta, checksum) = (response.meta.clone(), checksum_in(&response));
+            let content = response.bytes().await.ok().filter(|content| content.len() as u64 == meta.size);
+            let Some(content) = content else { return Ok(None) };
+            Ok(Some(Object { store, path, meta, has_ranges: true, checksum, content: Some(content) }))
+        })?;
+
+        match small_object {
+            Some(object) => Ok(object),
+            // The object has grown, the response was truncated, or the request was refused. The normal request handles
+            // the first two cases and explains the third.
+            None => self.object(),
+        }
     }
 
-    /// The store, and the path of an object in it that is read.
+    /// Like [`Self::connect`], for reading an object. Fails for the URL of a directory.
     async fn connect_to_object(&self) -> io::Result<(Arc<dyn ObjectStore>, Path)> {
-        // Without the slash at its end, the key would be that of another object.
+        // `object_store` would remove the trailing slash, and thereby request a different object.
         if self.is_folder() { Err(invalid_key()) } else { self.connect(Access::Read).await }
     }
 
-    /// The first `limit` bytes of the object.
+    /// Reads at most `limit` bytes from the start of the object.
     ///
     /// # Errors
     /// There is no such object, or it could not be read.
     pub fn read_up_to(&self, limit: u64) -> io::Result<Vec<u8>> {
-        // The rest of a large object would be sent in vain.
-        let is_start = limit <= MAX_START_BYTES && !self.is_web();
-        let range = is_start.then_some(GetRange::Bounded(0..limit));
+        // Without a range, the store would start to send the rest of a large object.
+        let uses_range = limit <= MAX_START_BYTES && !self.is_web();
+        let range = uses_range.then_some(GetRange::Bounded(0..limit));
         let limit = to_usize(limit);
         wait(async {
             let (store, path) = self.connect_to_object().await?;
-            let answer = match store.get_opts(&path, GetOptions { range, ..GetOptions::default() }).await {
-                // An empty object has no parts.
-                Err(error) if is_start && !matches!(error, Error::NotFound { .. }) && !is_connection_error(&error) => {
+            let response = match store.get_opts(&path, GetOptions { range, ..GetOptions::default() }).await {
+                // A range request fails for an empty object, so the request is repeated without a range.
+                Err(error)
+                    if uses_range && !matches!(error, Error::NotFound { .. }) && !is_connection_error(&error) =>
+                {
                     store.get_opts(&path, GetOptions::default()).await
                 }
-                answer => answer,
+                response => response,
             };
-            let answer = answer.map_err(|error| explained(&error))?;
-            let (mut content, mut bytes) = (answer.into_stream(), Vec::new());
+            let response = response.map_err(|error| explained(&error))?;
+            let (mut content, mut bytes) = (response.into_stream(), Vec::new());
             while bytes.len() < limit
                 && let Some(chunk) = content.try_next().await.map_err(|error| explained(&error))?
             {
@@ -156,49 +165,53 @@ impl ObjectUrl {
         })
     }
 
-    /// The objects in this folder, at any depth. The store sends them in pages, which are requested as they are needed.
+    /// Lists the objects in this directory at any depth. The store sends them in pages, which are requested as needed.
     ///
     /// # Errors
     /// There are no credentials for the store.
     pub fn list(&self) -> io::Result<impl Iterator<Item = io::Result<(Self, ObjectInfo)>> + use<>> {
         let (store, prefix) = wait(self.connect(Access::WriteOrList))?;
-        let (mut objects, folder) = (store.list(Some(&prefix)), self.clone());
+        let (mut objects, directory) = (store.list(Some(&prefix)), self.clone());
         Ok(std::iter::from_fn(move || {
             let next = wait(async { objects.try_next().await.map_err(|error| explained(&error)) });
-            next.map(|meta| meta.map(|meta| (folder.with_key(key::decoded(&meta.location)), info(&meta)))).transpose()
+            match next {
+                Ok(Some(meta)) => Some(Ok((directory.with_key(key::decoded(&meta.location)), info(&meta)))),
+                Ok(None) => None,
+                Err(error) => Some(Err(error)),
+            }
         }))
     }
 
-    /// The objects that are directly in the same folder, by name.
+    /// Lists the name and metadata of each object in the directory that contains this object.
     ///
     /// # Errors
-    /// The store refused the list, or did not answer.
+    /// The store refused the listing, or did not answer.
     pub fn files_in_folder(&self) -> io::Result<Vec<(String, ObjectInfo)>> {
-        let Some(folder) = self.with_file_name("") else { return Ok(Vec::new()) };
+        let Some(directory) = self.with_file_name("") else { return Ok(Vec::new()) };
         wait(async {
-            let (store, prefix) = folder.connect(Access::WriteOrList).await?;
+            let (store, prefix) = directory.connect(Access::WriteOrList).await?;
             let found = store.list_with_delimiter(Some(&prefix)).await.map_err(|error| explained(&error))?;
             let file = |object: &ObjectMeta| {
-                let name = key::decoded(&object.location).strip_prefix(&folder.key)?.to_owned();
-                // Some programs write an empty object for the folder.
+                let name = key::decoded(&object.location).strip_prefix(&directory.key)?.to_owned();
+                // Some programs create an empty object that stands for the directory itself.
                 (!name.is_empty()).then(|| (name, info(object)))
             };
             Ok(found.objects.iter().filter_map(file).collect())
         })
     }
 
-    /// Writes the object, and replaces one that is there.
+    /// Writes the object, and replaces any existing one.
     ///
     /// # Errors
-    /// The store refused it, or did not answer.
+    /// The store refused the write, or did not answer.
     pub fn put(&self, bytes: Vec<u8>) -> io::Result<()> {
         self.put_with(bytes, PutMode::Overwrite).map_err(|error| explained(&error))
     }
 
-    /// Writes the object if there is none. Returns whether it was written.
+    /// Writes the object unless it already exists. Returns whether it was written.
     ///
     /// # Errors
-    /// The store refused it, or did not answer.
+    /// The store refused the write, or did not answer.
     pub fn put_new(&self, bytes: Vec<u8>) -> io::Result<bool> {
         match self.put_with(bytes, PutMode::Create) {
             Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(false),
@@ -218,7 +231,7 @@ impl ObjectUrl {
     /// Removes the object.
     ///
     /// # Errors
-    /// The store refused it, or did not answer.
+    /// The store refused the request, or did not answer.
     pub fn remove(&self) -> io::Result<()> {
         wait(async {
             let (store, path) = self.connect(Access::WriteOrList).await?;
@@ -226,10 +239,11 @@ impl ObjectUrl {
         })
     }
 
-    /// Starts to write an object. It can be larger than expected up to 280 GiB, and beyond that by a tenth.
+    /// Starts a multipart upload. The object may grow to 280 GiB or to a tenth more than `expected_bytes`, whichever is
+    /// larger.
     ///
     /// # Errors
-    /// The store refused it, or did not answer.
+    /// The store refused the upload, or did not answer.
     pub fn upload(&self, expected_bytes: u64) -> io::Result<upload::Upload> {
         wait(async {
             let (store, path) = self.connect(Access::WriteOrList).await?;
@@ -238,21 +252,21 @@ impl ObjectUrl {
     }
 }
 
-/// An object that was found.
+/// An existing object whose metadata has been fetched.
 #[derive(Debug)]
 pub struct Object {
     store: Arc<dyn ObjectStore>,
     path: Path,
     meta: ObjectMeta,
-    /// Whether the server can send parts of it.
+    /// Whether the server supports range requests.
     pub(super) has_ranges: bool,
     checksum: Option<StoredChecksum>,
-    /// Everything, if it is small.
+    /// The complete content, if the object is small enough to have been fetched with its metadata.
     pub(super) content: Option<Bytes>,
 }
 
 impl Object {
-    /// Its size and time.
+    /// Returns the size, modification time and version.
     #[must_use]
     pub fn info(&self) -> ObjectInfo {
         info(&self.meta)
@@ -262,7 +276,7 @@ impl Object {
         self.meta.size
     }
 
-    /// Opens it for reading from start to end.
+    /// Opens the object for sequential reading.
     #[doc(hidden)]
     #[must_use]
     pub fn open(mut self) -> OpenFile {
@@ -271,7 +285,7 @@ impl Object {
         OpenFile { source: Box::new(BufferedSource::new(ObjectStream::new(self, checksum))), bytes }
     }
 
-    /// Requests a part of the object, which must be the same as when it was found.
+    /// Requests a range of the object. Fails if the object has changed since its metadata was fetched.
     pub(super) async fn get(&self, range: Range<u64>) -> io::Result<BoxStream<'static, Result<Bytes, Error>>> {
         let options = GetOptions {
             // Weak tags never match (RFC 9110, section 13.1.1).
@@ -279,18 +293,18 @@ impl Object {
             range: self.has_ranges.then_some(GetRange::Bounded(range)),
             ..GetOptions::default()
         };
-        let answer = match self.store.get_opts(&self.path, options).await {
+        let response = match self.store.get_opts(&self.path, options).await {
             Err(Error::Precondition { .. } | Error::NotFound { .. }) => return Err(replaced()),
-            answer => answer.map_err(|error| explained(&error))?,
+            response => response.map_err(|error| explained(&error))?,
         };
-        // Some servers ignore the condition.
+        // Some servers ignore `If-Match`, so the metadata is compared as well.
         let state = |meta: &ObjectMeta| (meta.size, meta.last_modified, meta.e_tag.clone());
-        if state(&answer.meta) == state(&self.meta) { Ok(answer.into_stream()) } else { Err(replaced()) }
+        if state(&response.meta) == state(&self.meta) { Ok(response.into_stream()) } else { Err(replaced()) }
     }
 
     /// Fails if the object was replaced or removed since it was found.
     pub(super) fn check_unchanged(&self) -> io::Result<()> {
-        // One answer has brought everything from a server without ranges, and a small object from any server.
+        // If the content arrived in a single response, it cannot be a mix of two versions.
         if self.meta.size == 0 || !self.has_ranges || self.content.is_some() {
             return Ok(());
         }
@@ -299,18 +313,18 @@ impl Object {
 }
 
 fn info(meta: &ObjectMeta) -> ObjectInfo {
-    // In the lists of some stores, the tag has no quotation marks.
+    // Some stores omit the quotation marks around the ETag in listings.
     let tag = meta.e_tag.as_deref().map(|tag| tag.trim_matches('"'));
     ObjectInfo {
         bytes: meta.size,
-        // Web servers may state no time.
+        // Web servers may send no modification time.
         modified: Some(meta.last_modified.timestamp()).filter(|time| *time > 0),
         version: tag.or(meta.version.as_deref()).map(str::to_owned),
     }
 }
 
-fn checksum_in(answer: &GetResult) -> Option<StoredChecksum> {
-    let AnswerHeaders(headers) = answer.extensions.get()?;
+fn checksum_in(response: &GetResult) -> Option<StoredChecksum> {
+    let ResponseHeaders(headers) = response.extensions.get()?;
     StoredChecksum::find(headers)
 }
 

@@ -1,6 +1,8 @@
-//! Reads an object in ranges, several at a time and ahead of the reader, and jumps over what the reader skips.
+//! Streams an object with several concurrent range requests ahead of the reader. Large parts that the reader skips are
+//! not downloaded.
 //!
-//! Each range is received as fast as the network brings it, so that no server closes the connection of a slow reader.
+//! Each range is buffered as fast as the network delivers it, so that the server does not close the connection of a
+//! slow reader.
 
 use std::collections::VecDeque;
 use std::io;
@@ -18,42 +20,43 @@ use super::error::explained;
 use super::store::{Object, runtime};
 use crate::source::{BufferPool, CHUNK_BYTES, ChunkStream, ReadAt};
 
-/// The first range of an object: small ones take one request.
+/// The size of the first range, which lets small objects be read with one request.
 const FIRST_RANGE_BYTES: u64 = 256 << 10;
 
-/// The first range after a jump. Most of the time, only a header of 512 bytes is needed.
+/// The size of the first range after a jump. Usually, only a header of 512 bytes is needed there.
 const MIN_RANGE_BYTES: u64 = 16 << 10;
 
-/// The largest range. At 100 MB/s, which is what one connection to S3 brings, it takes longer than the start of a request.
+/// The size of the largest range. At 100 MB/s, the speed of one connection to S3, its transfer takes longer than
+/// starting a request.
 const MAX_RANGE_BYTES: u64 = 8 << 20;
 
 /// How many ranges are requested at a time.
 const RANGES_AHEAD: u64 = 4;
 
-/// Less than this is read and not jumped over: the start of a new request takes as long.
+/// Shorter distances are read instead of skipped, because starting a new request takes just as long.
 const MIN_JUMP_BYTES: u64 = 1 << 20;
 
-/// Answers that end early, each of which is continued.
-const MAX_SHORT_ANSWERS: usize = 10;
+/// The maximum number of requests for one range. A response that ends early is resumed with a new request.
+const MAX_REQUESTS_PER_RANGE: usize = 10;
 
-/// The content of an object.
+/// Yields the content of an object in chunks.
 pub(super) struct ObjectStream {
     object: Arc<Object>,
     pool: BufferPool,
-    /// Bytes passed on or skipped.
+    /// The number of bytes delivered or skipped so far.
     position: u64,
-    /// Bytes read without a jump. The more there are, the more is requested ahead.
-    run_bytes: u64,
-    /// End of the last range.
+    /// The number of bytes read since the last jump. The read-ahead grows with it.
+    sequential_bytes: u64,
+    /// The offset at which the last requested range ends.
     requested: u64,
     ranges: VecDeque<PendingRange>,
-    /// Compared at the end, unless something was skipped.
+    /// The checksum to compare at the end. It is dropped when a part of the object is skipped.
     checksum: Option<StoredChecksum>,
 }
 
-/// A range that a task receives.
+/// A range that a background task is downloading.
 struct PendingRange {
-    /// Bytes that were not passed on yet.
+    /// The number of bytes that have not been delivered to the reader yet.
     bytes: u64,
     chunks: Receiver<io::Result<Bytes>>,
     task: JoinHandle<()>,
@@ -72,20 +75,21 @@ impl ObjectStream {
             object: Arc::new(object),
             pool: BufferPool::new(CHUNK_BYTES),
             position: 0,
-            run_bytes: FIRST_RANGE_BYTES,
+            sequential_bytes: FIRST_RANGE_BYTES,
             requested,
             ranges: VecDeque::new(),
             checksum,
         }
     }
 
+    /// Starts requests for further ranges until the read-ahead window is full.
     fn request_ahead(&mut self) -> io::Result<()> {
         let total = self.object.bytes();
         let range_bytes = match self.object.has_ranges {
-            true => self.run_bytes.clamp(MIN_RANGE_BYTES, MAX_RANGE_BYTES),
+            true => self.sequential_bytes.clamp(MIN_RANGE_BYTES, MAX_RANGE_BYTES),
             false => total,
         };
-        let ahead_bytes = self.run_bytes.min(MAX_RANGE_BYTES).saturating_mul(RANGES_AHEAD);
+        let ahead_bytes = self.sequential_bytes.min(MAX_RANGE_BYTES).saturating_mul(RANGES_AHEAD);
         while self.requested < total
             && (self.ranges.is_empty() || self.requested + range_bytes <= self.position + ahead_bytes)
         {
@@ -99,7 +103,10 @@ impl ObjectStream {
 
 impl ChunkStream for ObjectStream {
     fn next(&mut self) -> io::Result<Option<Bytes>> {
-        if let Some(content) = self.object.content.clone().filter(|content| self.position == 0 && !content.is_empty()) {
+        if let Some(content) = self.object.content.clone()
+            && self.position == 0
+            && !content.is_empty()
+        {
             self.position = content.len() as u64;
             if let Some(checksum) = &mut self.checksum {
                 checksum.update(&content);
@@ -119,7 +126,7 @@ impl ChunkStream for ObjectStream {
             let count = bytes.len() as u64;
             range.bytes = range.bytes.saturating_sub(count);
             self.position += count;
-            self.run_bytes += count;
+            self.sequential_bytes += count;
             if let Some(checksum) = &mut self.checksum {
                 checksum.update(&bytes);
             }
@@ -134,7 +141,9 @@ impl ChunkStream for ObjectStream {
         }
         let skipped = target - self.position;
         self.ranges.clear();
-        (self.position, self.requested, self.run_bytes) = (target, target, 0);
+        self.position = target;
+        self.requested = target;
+        self.sequential_bytes = 0;
         self.checksum = None;
         Ok(skipped)
     }
@@ -145,9 +154,10 @@ impl ChunkStream for ObjectStream {
 
     fn check_unchanged(&mut self) -> io::Result<()> {
         self.object.check_unchanged()?;
-        match self.checksum.take().filter(|_| self.position == self.object.bytes()) {
-            Some(checksum) => checksum.check(),
-            None => Ok(()),
+        let is_fully_read = self.position == self.object.bytes();
+        match self.checksum.take() {
+            Some(checksum) if is_fully_read => checksum.check(),
+            _ => Ok(()),
         }
     }
 }
@@ -178,7 +188,7 @@ impl ReadAt for Arc<Object> {
 
 impl PendingRange {
     fn start(object: &Arc<Object>, pool: &BufferPool, range: Range<u64>) -> io::Result<Self> {
-        // Holds the largest range. A server that cannot send ranges waits for the reader.
+        // The channel can hold the largest range. Only a server without range requests may have to wait for the reader.
         let chunks = to_usize(MAX_RANGE_BYTES) / CHUNK_BYTES;
         let (sender, receiver) = channel(chunks);
         let (object, pool, bytes) = (Arc::clone(object), pool.clone(), range.end - range.start);
@@ -192,7 +202,8 @@ impl PendingRange {
     }
 }
 
-/// Receives a range, and passes it on in chunks of equal size. An answer that ends early is continued where it ended.
+/// Downloads a range, and sends it to `chunks` in pieces of equal size. A response that ends early is resumed where it
+/// ended.
 async fn receive(
     object: &Object,
     pool: &BufferPool,
@@ -200,9 +211,9 @@ async fn receive(
     chunks: &Sender<io::Result<Bytes>>,
 ) -> io::Result<()> {
     let mut buffer = pool.buffer();
-    for _ in 0..MAX_SHORT_ANSWERS {
-        let mut answer = object.get(range.clone()).await?;
-        while let Some(bytes) = answer.try_next().await.map_err(|error| explained(&error))? {
+    for _ in 0..MAX_REQUESTS_PER_RANGE {
+        let mut response = object.get(range.clone()).await?;
+        while let Some(bytes) = response.try_next().await.map_err(|error| explained(&error))? {
             range.start += bytes.len() as u64;
             if range.start > range.end {
                 return Err(io::Error::other(

@@ -1,4 +1,5 @@
-//! Stands in for object stores in builds without them: no [`ObjectUrl`] can exist, so nothing needs to handle one.
+//! Replaces the object store types in builds without the feature `object-store`. The types have no values, so other
+//! crates compile unchanged and their code for objects is unreachable.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -7,11 +8,11 @@ use std::io::{self, Write};
 use super::{ObjectInfo, ObjectLock, split_scheme};
 use crate::source::{OpenFile, ReadAt};
 
-/// Where an object is. This build has no object stores, so there is no value.
+/// The URL of an object. This build has no object stores, so the type has no values.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ObjectUrl(Infallible);
 
-/// An object that was found.
+/// An existing object. This type has no values either.
 #[derive(Debug)]
 pub struct Object(Infallible);
 
@@ -19,7 +20,7 @@ pub struct Object(Infallible);
 #[derive(Debug)]
 pub struct Upload(Infallible);
 
-/// Methods that nobody can call, because there is no value.
+/// Defines methods that can never be called, because their type has no values.
 macro_rules! uncallable {
     ($of:ty, $($name:ident($($argument:ty),*) -> $result:ty;)+) => {
         #[expect(missing_docs, reason = "documented with the feature `object-store`")]
@@ -62,21 +63,21 @@ uncallable! { Upload,
 }
 
 impl ObjectUrl {
-    /// The reason why a URL cannot be read. `None` for the path of a file.
+    /// Returns an error for any URL, and `None` for the path of a file.
     pub fn parse(text: &str) -> Option<Result<Self, String>> {
         let message =
             "this build of veritar cannot read URLs; install a package, or build it with `--features object-store`";
         split_scheme(text).map(|_| Err(message.to_owned()))
     }
 
-    /// The same.
+    /// Behaves like [`Self::parse`].
     pub fn parse_folder(text: &str) -> Option<Result<Self, String>> {
         Self::parse(text)
     }
 }
 
 impl Object {
-    /// Nobody can call it, either.
+    /// Can never be called, because the type has no values.
     #[doc(hidden)]
     pub fn open(self) -> OpenFile {
         match self.0 {}

@@ -1,4 +1,4 @@
-//! Writes an object of any size in parts. It exists only once it is finished.
+//! Writes an object of any size with a multipart upload. The object becomes visible only when the upload is finished.
 
 use std::io::{self, Write};
 
@@ -11,10 +11,10 @@ use super::store::wait;
 /// The usual size of a part.
 const PART_BYTES: u64 = 32 << 20;
 
-/// Parts of an object. S3 allows a tenth more, because archives may be larger than expected.
+/// The number of parts to plan for. S3 allows 10,000, which leaves room for an archive that is larger than expected.
 const MAX_PARTS: u64 = 9_000;
 
-/// Parts that are sent at a time.
+/// The number of parts that are uploaded concurrently.
 const PARTS_AHEAD: usize = 3;
 
 /// An object that is being written. If this is dropped before it is finished, the parts are removed.
@@ -29,10 +29,10 @@ impl Upload {
         Ok(Self(Some(WriteMultipart::new_with_chunk_size(upload, part_bytes))))
     }
 
-    /// Completes the object, and replaces one that is there.
+    /// Completes the upload, and replaces any existing object.
     ///
     /// # Errors
-    /// A part could not be written. All are removed.
+    /// A part could not be written. In that case, all parts are removed.
     pub fn finish(mut self) -> io::Result<()> {
         let Some(upload) = self.0.take() else { return Ok(()) };
         wait(async { upload.finish().await.map(drop).map_err(|error| explained(&error)) })
@@ -49,7 +49,7 @@ impl Write for Upload {
         })
     }
 
-    /// Parts have a fixed size, so that nothing can be flushed before the end.
+    /// Does nothing, because only parts of the full size can be sent before the end.
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
@@ -58,7 +58,7 @@ impl Write for Upload {
 impl Drop for Upload {
     fn drop(&mut self) {
         if let Some(upload) = self.0.take() {
-            // A store that cannot be reached now removes the parts by its own rules.
+            // If the store cannot be reached, its lifecycle rules have to remove the parts.
             let _ = wait(async { upload.abort().await.map_err(|error| explained(&error)) });
         }
     }

@@ -35,24 +35,25 @@ impl Scheme {
     }
 }
 
-/// Where an object is; or a folder of objects, if it ends with a slash.
+/// The URL of an object or, if it ends with a slash, of a directory of objects.
 ///
-/// The text is shown without what may be secret: the user of a web address, and its query, which can be a signature.
+/// `Display` and `Debug` omit the parts of a web address that may be secret: the user and password, and the query,
+/// which can contain a signature.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ObjectUrl {
     pub(super) scheme: Scheme,
-    /// Bucket, container, or host with port.
+    /// The bucket, the Azure container, or the host and port.
     pub(super) container: String,
-    /// Without a slash at its start. That of a web address is encoded.
+    /// The key without a leading slash. For a web address, this is the percent-encoded path.
     pub(super) key: String,
-    /// User and password of a web address, with the `@` behind them.
+    /// The user and password of a web address, including the trailing `@`.
     user: String,
-    /// Query of a web address, with its question mark.
+    /// The query of a web address, including the leading question mark.
     query: String,
 }
 
 impl ObjectUrl {
-    /// Parses a URL; `None` if `text` is the path of a file.
+    /// Parses a URL. Returns `None` if `text` is the path of a file.
     #[must_use]
     pub fn parse(text: &str) -> Option<Result<Self, String>> {
         let (name, rest) = split_scheme(text)?;
@@ -62,7 +63,8 @@ impl ObjectUrl {
         })
     }
 
-    /// Parses the URL of a folder for backups, which web servers do not have; `None` if `text` is a path.
+    /// Parses the URL of a directory for backups. Web addresses are rejected, because they cannot be listed. Returns
+    /// `None` if `text` is a local path.
     #[must_use]
     pub fn parse_folder(text: &str) -> Option<Result<Self, String>> {
         let (name, _) = split_scheme(text)?;
@@ -74,17 +76,18 @@ impl ObjectUrl {
     }
 
     fn new(scheme: Scheme, rest: &str) -> Result<Self, String> {
-        // The keys of objects may contain question marks.
+        // Only web addresses have a fragment, a query or a user. The key of an object may contain `#` and `?`.
         let rest = if scheme.is_web() { rest.split('#').next().unwrap_or_default() } else { rest };
-        let (rest, query) = match rest.find('?').filter(|_| scheme.is_web()) {
-            Some(at) => rest.split_at(at),
-            None => (rest, ""),
+        let (rest, query) = match rest.find('?') {
+            Some(at) if scheme.is_web() => rest.split_at(at),
+            _ => (rest, ""),
         };
         let (container, key) = rest.split_once('/').unwrap_or((rest, ""));
-        let (user, container) = match container.rfind('@').filter(|_| scheme.is_web()) {
-            Some(at) => container.split_at(at.saturating_add(1)),
-            None => ("", container),
+        let (user, container) = match container.rfind('@') {
+            Some(at) if scheme.is_web() => container.split_at(at.saturating_add(1)),
+            _ => ("", container),
         };
+
         if container.is_empty() {
             let wanted = if scheme.is_web() { "host" } else { "bucket" };
             return Err(format!("the URL has no {wanted}"));
@@ -96,56 +99,60 @@ impl ObjectUrl {
         Ok(Self { scheme, container, key, user, query })
     }
 
-    /// The last part of the path; empty for a folder.
+    /// Returns the last component of the key, which is empty for a directory.
     #[must_use]
     pub fn file_name(&self) -> &str {
         last_name_str(&self.key)
     }
 
-    /// Whether it stands for all objects whose keys begin with it.
+    /// Whether the URL is a directory, which stands for all objects whose keys begin with its key.
     #[must_use]
     pub fn is_folder(&self) -> bool {
         !self.scheme.is_web() && self.file_name().is_empty()
     }
 
-    /// Whether it is on a web server, which has no list of its files.
+    /// Whether the URL refers to a web server, whose files cannot be listed.
     #[must_use]
     pub fn is_web(&self) -> bool {
         self.scheme.is_web()
     }
 
-    /// The same as a folder.
+    /// Returns this URL as a directory, by appending a slash if necessary.
     #[must_use]
     pub fn folder(&self) -> Self {
         let slash = if self.is_folder() { "" } else { "/" };
         Self { key: format!("{}{slash}", self.key), ..self.clone() }
     }
 
-    /// The object `name` in the same folder. `None` if the URL has a query, because a signature is valid for one object only.
+    /// Returns the URL of the object `name` in the same directory. Returns `None` if the URL has a query, because a
+    /// signature is valid for only one object.
     #[must_use]
     pub fn with_file_name(&self, name: &str) -> Option<Self> {
-        let folder = self.key.strip_suffix(self.file_name()).unwrap_or_default();
-        self.query.is_empty().then(|| Self { key: format!("{folder}{name}"), ..self.clone() })
+        let directory = self.key.strip_suffix(self.file_name()).unwrap_or_default();
+        self.query.is_empty().then(|| Self { key: format!("{directory}{name}"), ..self.clone() })
     }
 
-    /// Its path in `folder`; `None` if it is not there.
+    /// Returns the path relative to `directory`, or `None` if the object is not below it.
     #[must_use]
-    pub fn below(&self, folder: &Self) -> Option<&str> {
-        self.key.strip_prefix(&folder.key).filter(|_| self.container == folder.container)
+    pub fn below(&self, directory: &Self) -> Option<&str> {
+        if self.container != directory.container {
+            return None;
+        }
+        self.key.strip_prefix(&directory.key)
     }
 
-    /// Bucket and key as the absolute path of a file.
+    /// Returns the bucket and key in the form of an absolute path, `/BUCKET/KEY`.
     #[must_use]
     pub fn path(&self) -> String {
         format!("/{}/{}", self.container, self.key)
     }
 
-    /// An object in the same bucket.
+    /// Returns the URL of another object in the same bucket.
     pub(super) fn with_key(&self, key: String) -> Self {
         Self { key, ..self.clone() }
     }
 
-    /// The complete address on a web server.
+    /// Returns the complete web address, including its secret parts.
     pub(super) fn web_address(&self) -> String {
         let Self { scheme, container, key, user, query } = self;
         format!("{}://{user}{container}/{key}{query}", scheme.as_str())
@@ -158,7 +165,7 @@ impl fmt::Display for ObjectUrl {
     }
 }
 
-/// The same text as `Display`, so that no log has the secrets.
+/// Prints the same text as `Display`, so that secrets never reach a log.
 impl fmt::Debug for ObjectUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -174,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn paths_are_no_urls() {
+    fn paths_are_not_urls() {
         for path in ["backup.tar", "/backups/a://b", "s3:/bucket/key", "://x", "-", "./s3://x"] {
             assert!(ObjectUrl::parse(path).is_none(), "{path}");
         }
@@ -185,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn backups_have_folders_in_stores_only() {
+    fn backup_directories_must_be_in_stores() {
         assert_eq!(ObjectUrl::parse_folder("S3://bucket/a"), Some(Ok(url("s3://bucket/a/"))));
         assert_eq!(ObjectUrl::parse_folder("/backups"), None);
         for text in ["ftp://host/folder", "https://host/folder/", "http://host/"] {
@@ -212,12 +219,12 @@ mod tests {
         assert_eq!((archive.file_name(), archive.is_folder()), ("a b?.tar", false));
         assert_eq!(archive.with_file_name("SHA256SUMS").unwrap().to_string(), "s3://bucket/2026-12/SHA256SUMS");
         assert_eq!(archive.path(), "/bucket/2026-12/a b?.tar");
-        for (text, folder) in
+        for (text, directory) in
             [("gs://bucket", "gs://bucket/"), ("gs://bucket/", "gs://bucket/"), ("az://b/x", "az://b/x/")]
         {
-            assert_eq!(url(text).folder(), url(folder), "{text}");
-            assert!(url(folder).is_folder());
-            assert_eq!(url(folder).with_file_name("y").unwrap().to_string(), format!("{folder}y"));
+            assert_eq!(url(text).folder(), url(directory), "{text}");
+            assert!(url(directory).is_folder());
+            assert_eq!(url(directory).with_file_name("y").unwrap().to_string(), format!("{directory}y"));
         }
     }
 }

@@ -1,0 +1,339 @@
+//! Writes the lines of `veritar list` in the order of the members.
+//!
+//! A line cannot be written as soon as its header is read: its digests are computed on other threads, and findings
+//! about the member may still follow. Lines and findings therefore wait in queues until the member is complete.
+
+use std::collections::VecDeque;
+use std::io::{self, Write};
+use std::ops::ControlFlow;
+
+use veritar_archive::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink};
+use veritar_core::{Charset, CharsetGuesser, Condition, Depth, Entry, Finding, to_usize};
+use veritar_io::{Chunk, zeros};
+use veritar_report::{DecodedNames, EntryResult, Extras, ListingLine, ListingWriter};
+use veritar_rule::{ExtractionCheck, FindingGroup};
+use veritar_verify::{Assessment, Digests, Error, HashedContent, HashingPanicked, LegacyMemberHasher, MemberHasher};
+
+use super::file_offsets::FileLocator;
+use crate::cli::read::charset;
+use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
+
+/// If the queued findings have more text than this, reading pauses until the pending lines are written.
+const MAX_FINDINGS_BYTES: usize = 1 << 20;
+
+/// The value of [`Segment::kind`] for the content of a member.
+const PAYLOAD_SEGMENT: &str = "payload";
+
+/// Writes the line of each member once that member and all earlier ones are complete.
+pub(super) struct Lister {
+    out: Box<dyn Write>,
+    format: Box<dyn ListingWriter>,
+    /// Computes SHA-256 and BLAKE3, and holds each line until its digests are ready.
+    hasher: Option<MemberHasher<ListingLine>>,
+    /// Computes MD5 and SHA-1.
+    pub(super) legacy: Option<LegacyMemberHasher>,
+    /// Whether lines have [`Extras`], which come from `charset` and `locator`.
+    pub(super) has_extras: bool,
+    pub(super) charset: Option<Charset>,
+    pub(super) locator: Option<FileLocator>,
+    /// Collects names for a hint about their character set.
+    pub(super) guesser: Option<Box<CharsetGuesser>>,
+    /// Whether to list only the members that have findings, each followed by its findings (`--anomalies`).
+    only_findings: bool,
+    /// Checks what an extraction would do. Only `--anomalies` needs this.
+    pub(super) extraction: Option<ExtractionCheck>,
+    pub(super) depth: Depth,
+    /// The conditions of the members, if a damaged archive is salvaged.
+    pub(super) assessment: Option<Assessment>,
+    /// The line of the current member if there is no `hasher`. Findings about it may follow until the next member
+    /// begins.
+    held_line: Option<ListingLine>,
+    /// The notes about members whose lines have not been written yet.
+    notes: VecDeque<MemberNote>,
+    /// The total length of the text in `notes`.
+    findings_bytes: usize,
+    members_seen: u64,
+    /// The number of members that have been written or filtered out, which is the index of the next one to write.
+    members_written: u64,
+    /// The first error, which stops the listing.
+    pub(super) error: Option<io::Error>,
+}
+
+/// Information about a member that waits until the member's line is written.
+struct MemberNote {
+    /// The index of the member in the archive.
+    member: u64,
+    kind: NoteKind,
+}
+
+enum NoteKind {
+    /// A finding about the member. `text` is written below the member's line, and may be empty.
+    Finding { code: &'static str, text: Vec<u8> },
+    /// The condition of a part of the salvaged content. The line shows the worst condition of all parts.
+    Condition(Condition),
+}
+
+impl Lister {
+    pub(super) fn new(
+        out: Box<dyn Write>,
+        format: Box<dyn ListingWriter>,
+        hasher: Option<MemberHasher<ListingLine>>,
+        only_findings: bool,
+    ) -> Self {
+        Self {
+            out,
+            format,
+            hasher,
+            legacy: None,
+            has_extras: false,
+            charset: None,
+            locator: None,
+            guesser: None,
+            only_findings,
+            extraction: None,
+            depth: Depth::default(),
+            assessment: None,
+            held_line: None,
+            notes: VecDeque::new(),
+            findings_bytes: 0,
+            members_seen: 0,
+            members_written: 0,
+            error: None,
+        }
+    }
+
+    /// Writes the header of the format, such as the first row of a CSV file.
+    pub(super) fn write_header(&mut self) {
+        self.error = self.format.begin(&mut *self.out).err();
+    }
+
+    /// Writes the line of the next member, followed by its findings.
+    fn write(&mut self, line: ListingLine, digests: Option<Digests>) {
+        let mut result = EntryResult { digests, ..EntryResult::default() };
+        if let Some(legacy) = &mut self.legacy {
+            result.legacy = legacy.take(self.members_written);
+        }
+
+        let mut findings_text = Vec::new();
+        while let Some(note) = self.notes.pop_front_if(|note| note.member == self.members_written) {
+            match note.kind {
+                NoteKind::Finding { code, text } => {
+                    result.anomalies.push(code);
+                    self.findings_bytes = self.findings_bytes.saturating_sub(text.len());
+                    findings_text.extend(text);
+                }
+                NoteKind::Condition(condition) => result.condition = result.condition.max(Some(condition)),
+            }
+        }
+        self.members_written += 1;
+
+        if self.only_findings && result.anomalies.is_empty() {
+            return;
+        }
+        let written =
+            self.format.write(&mut *self.out, &line, &result).and_then(|()| self.out.write_all(&findings_text));
+        if let Err(error) = written {
+            self.error.get_or_insert(error);
+        }
+        self.format.reuse(line);
+    }
+
+    /// Writes the remaining lines, and returns the findings about extraction.
+    pub(super) fn finish(mut self) -> Result<Vec<Finding>, CliError> {
+        if let Some(line) = self.held_line.take() {
+            self.write(line, None);
+        }
+        self.write_hashed().map_err(Error::from)?;
+        if let Some(error) = self.error.take() {
+            return Err(CliError::output(&error));
+        }
+        self.out.flush().map_err(|error| CliError::output(&error))?;
+
+        if let Some(charset) = self.guesser.and_then(|guesser| guesser.guess()) {
+            let name = charset.name();
+            output::print_note(&format!("some names are not UTF-8; as a guess, `--charset {name}` decodes them"));
+        }
+        let groups = self.extraction.map(|check| check.finish(self.depth)).unwrap_or_default();
+        Ok(groups.into_iter().flat_map(FindingGroup::into_findings).collect())
+    }
+
+    /// Formats the part of a line that is known from the member's header.
+    fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
+        if let Some(guesser) = &mut self.guesser {
+            charset::add_names(guesser, entry);
+        }
+        if !self.has_extras {
+            return self.format.line(entry);
+        }
+        let decoded = self.charset.and_then(|charset| DecodedNames::of(entry, charset));
+        let file = self.locator.as_mut().map(|locator| locator.locate(entry.offset));
+        self.format.line_with(entry, &Extras { decoded, file })
+    }
+
+    /// Waits for all members that are being hashed, and writes their lines.
+    fn write_hashed(&mut self) -> Result<(), HashingPanicked> {
+        if let Some(mut hasher) = self.hasher.take() {
+            while let Some((line, digests)) = hasher.wait()? {
+                self.write(line, digests);
+            }
+            self.hasher = Some(hasher);
+        }
+        Ok(())
+    }
+}
+
+impl Sink for Lister {
+    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        if self.error.is_some() {
+            return MemberAction::Stop;
+        }
+        // Everything about the previous member is known now.
+        if let Some(line) = self.held_line.take() {
+            self.write(line, None);
+        }
+        if self.findings_bytes > MAX_FINDINGS_BYTES
+            && let Err(error) = self.write_hashed()
+        {
+            self.error = Some(io::Error::other(error));
+            return MemberAction::Stop;
+        }
+
+        self.members_seen += 1;
+        if let Some(check) = &mut self.extraction {
+            check.entry(entry);
+        }
+        let line = self.line(entry);
+        let mut action = MemberAction::Skip;
+        if let Some(legacy) = &mut self.legacy
+            && entry.content_bytes().is_some()
+        {
+            legacy.begin(self.members_seen - 1);
+            action = MemberAction::Read;
+        }
+
+        // The hasher is taken out temporarily, because `write` borrows all of `self`.
+        let Some(mut hasher) = self.hasher.take() else {
+            self.held_line = Some(line);
+            return action;
+        };
+        while let Some((line, digests)) = hasher.ready() {
+            self.write(line, digests);
+        }
+        let content = entry.content_bytes();
+        let weight = line.weight();
+        hasher.begin(line, weight, content.map(HashedContent::new));
+        self.hasher = Some(hasher);
+        if content.is_some() { MemberAction::Read } else { MemberAction::Skip }
+    }
+
+    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        if let Some(hasher) = &mut self.hasher {
+            hasher.data(&chunk.bytes);
+        }
+        if let Some(legacy) = &mut self.legacy {
+            legacy.data(&chunk.bytes);
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
+        if let Some(hasher) = &mut self.hasher {
+            hasher.hole(bytes);
+        }
+        if let Some(legacy) = &mut self.legacy {
+            zeros(bytes).for_each(|piece| legacy.data(&piece));
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        if let Some(hasher) = &mut self.hasher {
+            hasher.end(is_complete);
+        }
+        if let Some(legacy) = &mut self.legacy {
+            legacy.end(is_complete);
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn finding(&mut self, finding: &Finding) {
+        if finding.location.entry.is_none() {
+            return;
+        }
+        let mut text = Vec::new();
+        // A single member can have any number of findings. Beyond this limit, only their codes are kept.
+        if self.only_findings && self.findings_bytes <= 2 * MAX_FINDINGS_BYTES {
+            // Writing to memory cannot fail.
+            let _ = self.format.finding(&mut text, finding);
+        }
+        self.findings_bytes = self.findings_bytes.saturating_add(text.len());
+        let member = self.members_seen.saturating_sub(1);
+        self.notes.push_back(MemberNote { member, kind: NoteKind::Finding { code: finding.code.id, text } });
+    }
+
+    fn segment(&mut self, segment: &Segment) {
+        if let Some(locator) = &mut self.locator
+            && segment.kind == COMPRESSED_SEGMENT
+        {
+            locator.begin_layer();
+        }
+        if let Some(assessment) = &self.assessment
+            && segment.kind == PAYLOAD_SEGMENT
+        {
+            let member = self.members_seen.saturating_sub(1);
+            let assessed = assessment.members.get(to_usize(member));
+            let condition = assessed.map_or(Condition::Unproved, |assessed| assessed.condition);
+            self.notes.push_back(MemberNote { member, kind: NoteKind::Condition(condition) });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use veritar_archive::WorkerPool;
+    use veritar_core::EntryKind;
+    use veritar_core::Location;
+    use veritar_core::code;
+    use veritar_report::ListingFormat;
+    use veritar_verify::HashAlgorithms;
+
+    fn entry(kind: EntryKind, stored_size: u64) -> Entry<'static> {
+        Entry { size: stored_size, stored_size, mode: 0o600, ..Entry::new(b"path", kind) }
+    }
+
+    #[test]
+    fn findings_that_wait_for_a_digest_are_bounded() {
+        const MESSAGE_BYTES: usize = 4 << 10;
+        let members = MemberHasher::new(HashAlgorithms::SHA256, WorkerPool::new(2));
+        let format = ListingFormat::Text.writer(HashAlgorithms::SHA256);
+        let mut lister = Lister::new(Box::new(io::sink()), format, Some(members), true);
+        // One small file does not fill a batch of the hasher, so all later lines wait for its digest.
+        lister.entry(&entry(EntryKind::File, 1));
+        let _ = lister.data(&Chunk { offset: 0, bytes: bytes::Bytes::from_static(b"x") });
+        let _ = lister.end(true);
+        let finding = |number| {
+            let location = Location::at(Depth::default(), number).of_entry(b"path");
+            Finding::new(&code::TAR_PADDING, location, "m".repeat(MESSAGE_BYTES))
+        };
+        // The test first adds many members with one finding each, and then many findings to one member.
+        let max = 2 * MAX_FINDINGS_BYTES + 2 * MESSAGE_BYTES;
+        for number in 0..1000 {
+            lister.entry(&entry(EntryKind::Directory, 0));
+            lister.finding(&finding(number));
+            let _ = lister.end(true);
+            assert!(
+                lister.findings_bytes <= MAX_FINDINGS_BYTES + 2 * MESSAGE_BYTES,
+                "{} bytes are pending",
+                lister.findings_bytes
+            );
+        }
+        for number in 0..1000 {
+            lister.finding(&finding(number));
+            assert!(lister.findings_bytes <= max, "{} bytes are pending", lister.findings_bytes);
+        }
+        assert!(lister.findings_bytes > MAX_FINDINGS_BYTES, "the test does not reach the limit");
+        assert!(lister.finish().is_ok());
+    }
+}
