@@ -174,22 +174,29 @@ pub(crate) fn rules(
         Some(set) => Ok(Arc::clone(set)),
         None => rule_set(name, limits),
     };
-    if names.is_empty() || names.iter().any(|name| name == "auto") {
-        let others: Vec<&String> = names.iter().filter(|name| *name != "auto").collect();
-        let (fallback, selection) = match others.as_slice() {
-            [] => (None, RuleSelection::Auto),
-            [fallback] => (Some(find(fallback)?), RuleSelection::AutoOrLast),
-            _ => {
-                let message = "--rules auto takes one more rule set, for archives that no other recognises";
-                return Err(CliError::Usage(message.to_owned()));
-            }
-        };
-        let mut sets = built_in();
-        sets.retain(|set| !user_sets.iter().any(|user_set| user_set.id() == set.id()));
-        sets.extend(user_sets.iter().cloned().chain(fallback));
-        return Ok((sets, selection));
+    let is_auto = names.is_empty() || names.iter().any(|name| name == "auto");
+    if !is_auto {
+        let named_sets = names.iter().map(find).collect::<Result<_, _>>()?;
+        return Ok((named_sets, RuleSelection::Named));
     }
-    Ok((names.iter().map(find).collect::<Result<_, _>>()?, RuleSelection::Named))
+
+    // A name in addition to `auto` is the fallback for archives that no rule set recognises.
+    let fallback_names: Vec<&String> = names.iter().filter(|name| *name != "auto").collect();
+    let (fallback, selection) = match fallback_names.as_slice() {
+        [] => (None, RuleSelection::Auto),
+        [name] => (Some(find(name)?), RuleSelection::AutoOrLast),
+        _ => {
+            let message = "--rules auto takes one more rule set, for archives that no other recognises";
+            return Err(CliError::Usage(message.to_owned()));
+        }
+    };
+
+    let mut sets = built_in();
+    sets.retain(|set| !user_sets.iter().any(|user_set| user_set.id() == set.id()));
+    sets.extend(user_sets.iter().cloned());
+    // `AutoOrLast` expects the fallback at the end of the list.
+    sets.extend(fallback);
+    Ok((sets, selection))
 }
 
 /// Reads all `.toml` files in `directories`. If two rule sets have the same ID, the first one is used.
@@ -235,8 +242,8 @@ pub(crate) fn rule_file(path: &Path, limits: &Limits) -> Result<RuleSet, CliErro
     read_with_bases(path, limits, MAX_EXTENDS_DEPTH, &RefCell::default())
 }
 
-/// Returns the files that a rule file extends, directly or indirectly. Each comes with the name by which it is referred
-/// to.
+/// Returns the files that a rule file extends, directly or indirectly. Each item is the name as it is written in the
+/// extending file, and the path that this name resolves to.
 pub(crate) fn extended_files(path: &Path, limits: &Limits) -> Result<Vec<(String, PathBuf)>, CliError> {
     let files = RefCell::default();
     read_with_bases(path, limits, MAX_EXTENDS_DEPTH, &files)?;

@@ -47,6 +47,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
 
     let rehearsals = Rehearsals::read(&args.rehearsals)?;
     let mut found = search::prepare(&args.search, &args.paths, &verifying.rules)?;
+    // Only a run that verifies archives or waits for results takes long enough to need a clean stop on a signal.
     let is_long_running = role == Role::Alone || args.wait.is_some();
     let signals = if results.is_some() && is_long_running { Some(Signals::register_for_reading()?) } else { None };
     if let (Some(limit), Some(results), Some(signals)) = (args.wait, &results, &signals) {
@@ -77,10 +78,15 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         summarize(record)
     };
     let unpack_error = |error| CliError::InputOutput(format!("failed to unpack a result: {error}; please report this"));
-    let records = verified.into_iter().map(|record| packed.push(record).map(summary));
-    let mut records = records.collect::<io::Result<Vec<_>>>().map_err(unpack_error)?;
+    let mut records = Vec::new();
+    for packed_record in verified {
+        let record = packed.push(packed_record).map_err(unpack_error)?;
+        records.push(summary(record));
+    }
     add_receipts(&mut records, &found.paths);
-    records.extend(results.iter().flat_map(|results| results.of_deleted(&args.paths, &found)).map(summary));
+    if let Some(results) = &results {
+        records.extend(results.of_deleted(&args.paths, &found).map(summary));
+    }
     // gpg accepts only one passphrase file. If there are several, the restore steps must decrypt with veritar instead.
     if args.reading.keys.passphrase_file.len() > 1 {
         let options = restore_options(&args.reading.keys);
@@ -102,8 +108,10 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     Ok(reports.finish(verdict, is_silent, errors, |out, format, key| document.write(out, format, key)))
 }
 
-/// Rejects the options that need the archives themselves. A signed statement may cover only what this run has checked,
-/// and the certificates in a report were checked for the date of that report.
+/// Rejects the options that cannot be used when the audit reads JSON reports instead of archives.
+///
+/// `--sign-key` is rejected because a signed statement may cover only what this run has checked. `--at` is rejected
+/// because the certificates in a report have already been checked for another date.
 fn check_use_of_json_reports(args: &AuditArgs, reports: &Reports<'_>) -> Result<(), CliError> {
     let option = if reports.has_key() {
         "--sign-key"
@@ -256,10 +264,8 @@ impl AuditReport<'_> {
                 write_evidence(out, key, claim, verdict == Readiness::Ready)
             }
             _ => {
-                write_json_pretty(
-                    out,
-                    &audit_document(self.audit, self.records, true).with_whole_records(self.packed),
-                )?;
+                let document = audit_document(self.audit, self.records, true).with_whole_records(self.packed);
+                write_json_pretty(out, &document)?;
                 out.write_all(b"\n")
             }
         }

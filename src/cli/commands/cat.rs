@@ -58,21 +58,24 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_writer, MemberWriter::finish)?;
     let name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
     let (exit, written) = inspected.conclude();
-    let Some(MemberWriter { matches, is_file, hard_link, .. }) = written else { return Ok(exit) };
+    let Some(writer) = written else { return Ok(exit) };
 
     // Messages show the name as it was typed, so its backslashes are not escaped again.
     let path = str::from_utf8(member).map_or_else(|_| escaped(member).to_string(), escaped_message);
-    let problem = match (matches, is_file) {
-        (0, _) => format!("{} has no member {path}; `veritar list` shows all", escaped(name.as_bytes())),
-        (_, false) => {
-            let advice = hard_link.map(|target| format!("; it is a hard link to {}, which has it", escaped(&target)));
-            format!("{path} is not a regular file and has no content{}", advice.unwrap_or_default())
-        }
-        (1, true) => return Ok(exit),
-        (count, true) => {
+    if writer.is_file {
+        let count = writer.matches;
+        if count > 1 {
             output::print_warning(&format!("{path} is in the archive {count} times; the first one was written"));
-            return Ok(exit);
         }
+        return Ok(exit);
+    }
+
+    let problem = if writer.matches == 0 {
+        format!("{} has no member {path}; `veritar list` shows all", escaped(name.as_bytes()))
+    } else {
+        let advice =
+            writer.hard_link.map(|target| format!("; it is a hard link to {}, which has it", escaped(&target)));
+        format!("{path} is not a regular file and has no content{}", advice.unwrap_or_default())
     };
     output::print_error(&problem);
     Ok(if exit == Exit::Pass { Exit::Fail } else { exit })
@@ -88,7 +91,8 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let archive = if let [only] = files.paths() { Archive::of(only) } else { files.open(options) };
     let reader = ArchiveReader::open(archive, options, &mut secrets)?;
-    let outcome = match reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged()) {
+    let salvaged = reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged());
+    let outcome = match salvaged {
         Some(archive) => {
             let assessment = assess_members(archive, &ExpectedMembers::default(), options)?;
             let mut out = output::buffered();
@@ -135,7 +139,8 @@ impl MemberName {
                 is_literal
             })?;
         } else {
-            // A pipe cannot be searched first. The name is taken literally unless `list` would print it this way.
+            // A pipe cannot be searched first. The name counts as escaped only if `list` would print the decoded path
+            // exactly as the user typed it.
             is_literal = escaped(&decoded).to_string().as_bytes() != typed;
         }
         if !is_literal {
@@ -164,7 +169,9 @@ fn comparable(path: &[u8]) -> Vec<u8> {
 struct MemberWriter<W> {
     out: W,
     name: MemberName,
+    /// The number of members with the wanted name.
     matches: u64,
+    /// Whether such a member was found, and the first one is a regular file.
     is_file: bool,
     /// The target, if the member is a hard link.
     hard_link: Option<Vec<u8>>,

@@ -21,9 +21,10 @@ pub(crate) enum ConfigCommand {
     Show,
 }
 
-pub(crate) fn run(command: &ConfigCommand, named: Option<&Path>) -> Result<Exit, CliError> {
+/// Runs the command. `config_file` is the value of `--config`.
+pub(crate) fn run(command: &ConfigCommand, config_file: Option<&Path>) -> Result<Exit, CliError> {
     let ConfigCommand::Show = command;
-    let settings = config::Config::read(named)?;
+    let settings = config::Config::read(config_file)?;
     config::check_environment()?;
     let mut out = output::standard();
     config::show(&mut out, &settings).and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;

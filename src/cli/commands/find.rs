@@ -81,13 +81,16 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
     let mut free_bytes = max_bytes;
     let mut is_too_large = false;
     for_each_archive(paths, threads, &args.reading.effort, None, search, |path, reading| {
-        let reported =
-            reading.and_then(|(reading, found)| Ok((reading.report(ArchiveCount::Several)?.result(), found)));
+        let reported = reading.and_then(|(unreported, found)| {
+            let inspected = unreported.report(ArchiveCount::Several)?;
+            Ok((inspected, found))
+        });
         match reported {
-            Ok(((archive_exit, is_read), found)) => {
+            Ok((inspected, found)) => {
+                let (archive_exit, sink_result) = inspected.result();
                 exit = inspect::worse(exit, archive_exit);
                 // The members of an archive that could not be read or is forged are discarded.
-                if is_read.is_some() {
+                if sink_result.is_some() {
                     charset::report_guess(found.charset, &path.name());
                     is_too_large = found.is_too_large || free_bytes < found.bytes;
                     free_bytes = free_bytes.saturating_sub(found.bytes);
@@ -143,20 +146,20 @@ fn sorted(mut archives: Vec<(ArchivePath, ArchiveMembers)>) -> Vec<FoundMember> 
         // The time of the file breaks ties, because two backups without changes have the same newest member.
         (time_in_name(file_name).or_else(newest), path.modified())
     });
-    let members = archives.into_iter().flat_map(|(path, found)| {
+    let mut members = Vec::new();
+    for (path, found) in archives {
         let archive = path.name();
-        found.members.into_iter().map(move |(member, decoded)| FoundMember {
-            archive: archive.clone(),
-            member,
-            decoded,
-        })
-    });
-    let mut members: Vec<FoundMember> = members.collect();
+        for (member, decoded) in found.members {
+            members.push(FoundMember { archive: archive.clone(), member, decoded });
+        }
+    }
+    // The sort is stable, so members with the same path stay in the order of their archives.
     members.sort_by(|left, right| left.member.path.cmp(&right.member.path));
     // If an archive has several members with the same path, only the last is kept, as in an extraction.
     members.dedup_by(|later, earlier| {
         let is_replaced = later.archive == earlier.archive && later.member.path == earlier.member.path;
         if is_replaced {
+            // `dedup_by` removes `later`, so the two change places.
             std::mem::swap(later, earlier);
         }
         is_replaced

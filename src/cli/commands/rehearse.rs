@@ -219,7 +219,8 @@ fn name_without_counter(archive: &ArchivePath) -> String {
 fn newest_of_each_series(archives: &[ArchivePath]) -> Vec<ArchivePath> {
     let mut newest = Vec::new();
     for series in in_series(archives, name_without_counter) {
-        if let [.., _, last] = series.as_slice()
+        if series.len() > 1
+            && let Some(last) = series.last()
             && last.is_undated
         {
             output::print_warning(&format!(
@@ -228,8 +229,13 @@ fn newest_of_each_series(archives: &[ArchivePath]) -> Vec<ArchivePath> {
                 series.len()
             ));
         }
-        let first_intact = series.iter().rposition(|member| !member.is_damaged).unwrap_or_default();
-        newest.extend(series.get(first_intact..).unwrap_or_default().iter().rev().map(|member| member.archive.clone()));
+        // The series is sorted from oldest to newest.
+        for candidate in series.iter().rev() {
+            newest.push(candidate.archive.clone());
+            if !candidate.is_damaged {
+                break;
+            }
+        }
     }
     newest
 }
@@ -271,6 +277,7 @@ fn rehearse_all(
     verified.sort_by_key(|(_, verified)| {
         let outcome = verified.outcomes.as_ref().ok().and_then(|outcomes| outcomes.last());
         let part = outcome.and_then(|outcome| PartKind::of_product(&outcome.rules.first()?.product));
+        // Archives that are not a part of a cluster come last.
         (part.is_none(), part)
     });
 
@@ -281,8 +288,8 @@ fn rehearse_all(
         archives.iter().flatten().filter(|archive| archive.outcome.verdict == Verdict::Pass).copied().collect();
 
     let mut rehearsals = Vec::new();
-    // The metadata of DTR is restored together with the images. That result replaces the rehearsal of the metadata
-    // alone.
+    // Rehearsing an archive of images also restores the DTR metadata that belongs to it. That combined result replaces
+    // the result of rehearsing the metadata alone.
     let mut metadata_rehearsal = None;
     for archive in archives {
         if options.stop.load(Ordering::Relaxed) {
@@ -393,6 +400,7 @@ fn finish(
         errors.extend(file.write(text).err());
     }
     errors.iter().for_each(CliError::print);
+    // An error in writing does not hide a failed verdict.
     Ok(if errors.is_empty() || exit == Exit::Fail { exit } else { Exit::InputOutput })
 }
 

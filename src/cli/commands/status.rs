@@ -81,6 +81,7 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
         errors.extend(written.err());
     }
     errors.iter().for_each(CliError::print);
+    // An error in writing does not hide a failed verdict.
     Ok(if errors.is_empty() || exit == Exit::Fail { exit } else { Exit::InputOutput })
 }
 

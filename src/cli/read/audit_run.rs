@@ -25,8 +25,7 @@ use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 use veritar_verify::Exclusions;
 
-/// The shortest and longest interval at which the results of other runs are polled. In between, it is a tenth of the
-/// time waited so far.
+/// The results of other runs are polled at a tenth of the time waited so far, within these bounds.
 const WAIT_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
 /// The interval at which a wait checks for signals.
@@ -46,7 +45,8 @@ pub(crate) enum AuditAttempt {
     Known(ArchiveRecord),
     /// Another run is verifying the archive.
     Elsewhere,
-    /// Verifying the archive has killed a process this many times, so it must be verified later and alone.
+    /// Earlier processes died while they verified the archive, so it must be verified later and alone. The value is the
+    /// number of those attempts.
     Later(u32),
 }
 
@@ -257,6 +257,8 @@ pub(crate) fn run_partition(
     if !args.reading.effort.quiet {
         write_partition_summary(&summary, seen.len()).map_err(|error| CliError::output(&error))?;
     }
+    // In a job, unreadable archives are left to the merge. Otherwise, the cluster would restart the failed container
+    // again and again.
     let is_complete = args.in_job || (errors.is_empty() && summary.count(Overall::Error) == 0);
     Ok(if is_complete { Exit::Pass } else { Exit::InputOutput })
 }

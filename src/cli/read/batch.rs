@@ -124,7 +124,8 @@ pub(crate) fn for_each_archive<T: Send + 'static>(
             work(path, 1, &archive_progress)
         } else {
             // A pipe does not take the lock, because it can block forever and would hold up the archives before it.
-            let _alone = (path.can_be_read_again() || path.is_folder()).then(|| processors.write());
+            let is_pipe = !path.can_be_read_again() && !path.is_folder();
+            let _exclusive = if is_pipe { None } else { Some(processors.write()) };
             work(path, threads, &archive_progress)
         };
         progress.end(&archive_progress);
@@ -136,8 +137,9 @@ pub(crate) fn for_each_archive<T: Send + 'static>(
         _ => ControlFlow::Continue(()),
     };
     let is_stopped = || signals.is_some_and(|signals| signals.received().is_some());
-    if count <= 1 && signals.is_none() {
-        let _ = (0..count).try_for_each(|index| receive(index, work(index)));
+    // A single archive needs no worker thread, unless this thread must watch for signals.
+    if count == 1 && signals.is_none() {
+        let _ = receive(0, work(0));
         return;
     }
     for_each_in_order(count, workers, work, receive, is_stopped);

@@ -41,8 +41,8 @@ pub(crate) struct Unreported<T> {
     innermost: Option<Result<Settled<T>, CliError>>,
 }
 
-/// Reads `archive`, or the one inside it that `--inside` names. `new_sink` makes the sink that receives its members,
-/// and `finish` completes it after the last.
+/// Reads `archive`, or the nested archive that `--inside` names. `new_sink` creates the sink that receives the members.
+/// After the last member, `finish` turns the sink into the result.
 pub(crate) fn inspect<S: Sink, T>(
     archive: Archive,
     typed: &args::ReadArgs,
@@ -103,7 +103,8 @@ impl<T> Unreported<T> {
             }
             report(&outcome, ArchiveCount::Several);
             outer_exit = worse(outer_exit, exit(outcome.all_findings()));
-            if !content.is_some_and(|content| content.is_member_read) {
+            let is_inner_archive_read = content.is_some_and(|content| content.is_member_read);
+            if !is_inner_archive_read {
                 return Ok(Inspected { outer_exit, archive: None, count });
             }
         }
@@ -112,7 +113,8 @@ impl<T> Unreported<T> {
 }
 
 impl<T> Inspected<T> {
-    /// Reports the findings about the archive. Returns the exit code for all archives, and the value if there is one.
+    /// Reports the findings about the archive. Returns the exit code for the archive and its outer archives, and
+    /// the result of the sink unless the archive could not be read or is forged.
     pub(crate) fn conclude(self) -> (Exit, Option<T>) {
         if let Some(archive) = &self.archive {
             warn_if_untrusted(&archive.outcome);
@@ -139,12 +141,15 @@ pub(crate) fn warn_if_untrusted(outcome: &ReadOutcome) {
 
 /// Reports errors and warnings on standard error, with the name of the archive if there are several.
 pub(crate) fn report(outcome: &ReadOutcome, count: ArchiveCount) {
-    let name = if count == ArchiveCount::Several {
-        format!("{}: ", escaped(outcome.archive.as_bytes()))
-    } else {
-        String::new()
-    };
-    report_findings(outcome.all_findings(), &name);
+    report_findings(outcome.all_findings(), &message_prefix(outcome, count));
+}
+
+/// Returns the text that begins each message about an archive: its name if there are several, and otherwise nothing.
+pub(crate) fn message_prefix(outcome: &ReadOutcome, count: ArchiveCount) -> String {
+    match count {
+        ArchiveCount::One => String::new(),
+        ArchiveCount::Several => format!("{}: ", escaped(outcome.archive.as_bytes())),
+    }
 }
 
 pub(crate) fn report_findings<'a>(findings: impl Iterator<Item = &'a Finding>, prefix: &str) {

@@ -102,7 +102,7 @@ impl<'a, F: ValueEnum> ReportFile<'a, F> {
             Destination::Stream if self.path == Path::new("/dev/stdout") => report.copy_to(&mut output::raw()),
             Destination::Stream => report.copy_to(&mut OpenOptions::new().append(true).open(&self.path)?),
             Destination::New => {
-                // The mode is set explicitly, so that a strict umask cannot lock that user out.
+                // The mode is set explicitly, so that a strict umask cannot lock out the node exporter.
                 let permissions = self.is_read_by_other_users().then(|| Permissions::from_mode(0o644));
                 publish(report, &self.path, permissions, OnExisting::Fail)
             }
@@ -153,7 +153,9 @@ impl Destination {
         if is_same(metadata_of(io::stdout())) || is_same(metadata_of(io::stderr())) {
             return Err("which standard output or standard error is redirected to".to_owned());
         }
-        match File::open(path).and_then(|file| Ok(metadata.len() == 0 || is_report(&mut BufReader::new(file))?)) {
+        let is_replaceable = File::open(path)
+            .and_then(|file| if metadata.len() == 0 { Ok(true) } else { is_report(&mut BufReader::new(file)) });
+        match is_replaceable {
             Ok(true) => {}
             Ok(false) => return Err("which is not a report by veritar".to_owned()),
             Err(error) => return Err(format!("which may not be a report, because it cannot be read ({error})")),

@@ -86,6 +86,7 @@ impl<'a> RunLog<'a> {
         if self.reports.format == VerdictFormat::Jsonl {
             self.reports.print(|out| out.write_all(&line()?));
         }
+        // A single archive is normally printed in detail by `finish`. With `--quiet`, it gets the short form here.
         if self.prints_text(verdict) && (self.quiet || self.single.is_none()) {
             self.reports.print(|out| write_archive_lines(out, &report, verbose));
         }
@@ -109,7 +110,8 @@ impl<'a> RunLog<'a> {
     pub(crate) fn finish(mut self, unverified_count: usize, exit: impl FnOnce(Overall) -> Exit) -> Exit {
         self.summary.unverified = unverified_count;
         let overall = self.summary.overall();
-        let prints_text = self.prints_text(overall) && !(self.quiet && self.single.is_some());
+        let is_printed_by_add = self.quiet && self.single.is_some();
+        let prints_text = self.prints_text(overall) && !is_printed_by_add;
         let Self { mut reports, verbose, started, summary, single, mut spooled, unchecked, .. } = self;
         let write_ending = |out: &mut dyn TextWriter| match &single {
             Some(single) => write_text(out, single, verbose),

@@ -1,8 +1,8 @@
 //! Detects whether standard output was closed or read-only when the program started.
 //!
-//! Before `main`, the standard library replaces a closed descriptor with `/dev/null`, and it ignores errors of a
-//! read-only one. The verdict would be lost without an error. Only a function that the loader runs earlier can detect
-//! this.
+//! The standard library hides both cases, so a verdict would be lost without an error. It replaces a closed descriptor
+//! with `/dev/null` before `main` starts, and it ignores the error from writing to a read-only descriptor. The check
+//! therefore runs in a function that the loader calls even earlier.
 #![expect(unsafe_code, reason = "the loader finds the function by the section it is in")]
 
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,7 +1,7 @@
 //! Disables core dumps, which would contain passphrases and keys.
 //!
-//! Setting `RLIMIT_CORE` instead would be inherited by child processes. As a side effect, other processes of the same
-//! user can no longer read this one's memory and environment.
+//! The process is marked as not dumpable, because the alternative, `RLIMIT_CORE`, would be inherited by child
+//! processes. The mark also keeps other processes of the same user from reading this one's memory and environment.
 
 /// Disables core dumps for this process.
 #[cfg(target_os = "linux")]

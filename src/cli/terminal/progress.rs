@@ -1,7 +1,7 @@
 //! Shows a progress bar on the terminal while archives are read.
 
 use std::io;
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -100,29 +100,34 @@ impl Bar {
         // Nothing is ever sent. Dropping the sender disconnects the channel, which ends the thread.
         let (keep_alive, dropped) = channel::<()>();
         let (progress, name) = (Arc::clone(progress), name.to_owned());
-        let show = move || {
-            if dropped.recv_timeout(DELAY) != Err(RecvTimeoutError::Timeout) {
-                return;
-            }
-            while !progress.is_walking() {
-                if dropped.recv_timeout(REFRESH_INTERVAL) != Err(RecvTimeoutError::Timeout) {
-                    return;
-                }
-            }
-
-            let bar = bar(progress.total_bytes(), &name);
-            shown_bar::set(Some(bar.clone()));
-            while dropped.recv_timeout(REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                progress.show(&bar);
-            }
-            bar.finish_and_clear();
-            shown_bar::set(None);
-        };
-        // If no thread can be started, the work continues without a bar.
-        Self(
-            std::thread::Builder::new().name("progress".to_owned()).spawn(show).ok().map(|thread| (keep_alive, thread)),
-        )
+        let show = move || show_until_dropped(&progress, &name, &dropped);
+        match std::thread::Builder::new().name("progress".to_owned()).spawn(show) {
+            Ok(thread) => Self(Some((keep_alive, thread))),
+            // If no thread can be started, the work continues without a bar.
+            Err(_) => Self(None),
+        }
     }
+}
+
+/// Draws the bar until the sender of `dropped` is dropped.
+fn show_until_dropped(progress: &BatchProgress, name: &str, dropped: &Receiver<()>) {
+    let is_dropped_within = |time| dropped.recv_timeout(time) != Err(RecvTimeoutError::Timeout);
+    if is_dropped_within(DELAY) {
+        return;
+    }
+    while !progress.is_walking() {
+        if is_dropped_within(REFRESH_INTERVAL) {
+            return;
+        }
+    }
+
+    let bar = bar(progress.total_bytes(), name);
+    shown_bar::set(Some(bar.clone()));
+    while !is_dropped_within(REFRESH_INTERVAL) {
+        progress.show(&bar);
+    }
+    bar.finish_and_clear();
+    shown_bar::set(None);
 }
 
 impl Drop for Bar {

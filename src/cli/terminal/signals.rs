@@ -42,7 +42,8 @@ impl Signals {
         let signals = Self { stop: Arc::default(), last: Arc::default() };
         let register = || -> io::Result<()> {
             for signal in [SIGHUP, SIGINT, SIGTERM] {
-                // Handlers run in this order, so the first signal does not end the process itself.
+                // The shutdown handler ends the process only if the stop flag is already set. It runs before the
+                // handler that sets the flag, so it reacts only to a second signal.
                 flag::register_conditional_shutdown(signal, 128 + signal, Arc::clone(&signals.stop))?;
                 flag::register_usize(signal, Arc::clone(&signals.last), usize::try_from(signal).unwrap_or_default())?;
                 flag::register(signal, Arc::clone(&signals.stop))?;

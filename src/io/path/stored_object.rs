@@ -156,8 +156,11 @@ impl StoredObject {
 
     /// Returns the names of all objects in the directory that contains this object.
     pub(super) fn names_in_folder(&self) -> io::Result<Vec<String>> {
-        let Some((listing, directory)) = self.listing.as_ref().zip(self.url.with_file_name("")) else {
-            return Ok(self.url.files_in_folder()?.into_iter().map(|(name, _)| name).collect());
+        let directory = self.url.with_file_name("");
+        let (Some(listing), Some(directory)) = (&self.listing, directory) else {
+            // No cached listing can answer this, so the store is asked.
+            let files = self.url.files_in_folder()?;
+            return Ok(files.into_iter().map(|(name, _)| name).collect());
         };
         let prefix = directory.path();
         let mut names = Vec::new();

@@ -24,6 +24,7 @@ const SLOTS: usize = 64;
 const FAULT_AROUND_BYTES: usize = 64 << 10;
 
 /// The address range of one guarded map, readable from a signal handler.
+#[derive(Debug)]
 struct Slot {
     is_taken: AtomicBool,
     /// A sequence lock that is odd while `start` and `end` are being changed. The handler trusts the range only if the
@@ -35,6 +36,12 @@ struct Slot {
 }
 
 impl Slot {
+    /// Takes a free slot of the table, if there is one.
+    fn claim() -> Option<&'static Self> {
+        SLOT_TABLE
+            .iter()
+            .find(|slot| slot.is_taken.compare_exchange(false, true, Ordering::AcqRel, Ordering::Relaxed).is_ok())
+    }
     fn set(&self, start: usize, end: usize) {
         self.generation.fetch_add(1, Ordering::SeqCst);
         self.start.store(start, Ordering::SeqCst);
@@ -67,30 +74,26 @@ static PAGE_BYTES: AtomicUsize = AtomicUsize::new(4096);
 #[derive(Debug)]
 pub(super) struct GuardedMap {
     map: Mmap,
-    slot: usize,
+    slot: &'static Slot,
 }
 
 impl GuardedMap {
     /// Maps the first `bytes` of `file`. Returns `None` if the system refuses or too many files are mapped.
     pub(super) fn new(file: &File, bytes: usize) -> Option<Self> {
         install_handler().ok()?;
-        let slot = SLOT_TABLE.iter().position(|slot| {
-            slot.is_taken.compare_exchange(false, true, Ordering::AcqRel, Ordering::Relaxed).is_ok()
-        })?;
+        let slot = Slot::claim()?;
         // SAFETY: the map is read-only and its users see plain bytes. Another process may change these while they are
         // read; no parser here relies on reading the same byte twice, and the caller checks the file's size and time at
         // the end.
         let map = unsafe { memmap2::MmapOptions::new().len(bytes).map(file) };
-        let (Ok(map), Some(entry)) = (map, SLOT_TABLE.get(slot)) else {
-            if let Some(entry) = SLOT_TABLE.get(slot) {
-                entry.is_taken.store(false, Ordering::Release);
-            }
+        let Ok(map) = map else {
+            slot.is_taken.store(false, Ordering::Release);
             return None;
         };
         let page = PAGE_BYTES.load(Ordering::Relaxed);
         let start = map.as_ptr() as usize;
-        entry.is_truncated.store(false, Ordering::Relaxed);
-        entry.set(start, start.saturating_add(map.len()).next_multiple_of(page));
+        slot.is_truncated.store(false, Ordering::Relaxed);
+        slot.set(start, start.saturating_add(map.len()).next_multiple_of(page));
         // This is only a hint. If the system refuses it, reading still works.
         let _ = map.advise(Advice::Sequential);
         Some(Self { map, slot })
@@ -102,12 +105,19 @@ impl GuardedMap {
     /// here.
     pub(super) fn prefetch(&self, range: Range<usize>) -> bool {
         #[cfg(target_os = "linux")]
-        return range.step_by(FAULT_AROUND_BYTES).all(|at| match self.map.advise_range(Advice::PopulateRead, at, 1) {
-            Ok(()) => true,
-            Err(error) => error.kind() != io::ErrorKind::InvalidInput,
-        });
+        {
+            for offset in range.step_by(FAULT_AROUND_BYTES) {
+                let advised = self.map.advise_range(Advice::PopulateRead, offset, 1);
+                // A kernel that does not know this advice answers with EINVAL. Other errors affect only one page.
+                if advised.is_err_and(|error| error.kind() == io::ErrorKind::InvalidInput) {
+                    return false;
+                }
+            }
+            true
+        }
+        // Other systems cannot prefetch, so only an empty range succeeds.
         #[cfg(not(target_os = "linux"))]
-        return range.is_empty();
+        range.is_empty()
     }
 
     /// Releases the pages of a range. Touching them again maps them again.
@@ -119,7 +129,7 @@ impl GuardedMap {
 
     /// Whether a page beyond the end of the file was touched.
     pub(super) fn was_truncated(&self) -> bool {
-        SLOT_TABLE.get(self.slot).is_some_and(|slot| slot.is_truncated.load(Ordering::Acquire))
+        self.slot.is_truncated.load(Ordering::Acquire)
     }
 }
 
@@ -131,15 +141,14 @@ impl AsRef<[u8]> for GuardedMap {
 
 impl Drop for GuardedMap {
     fn drop(&mut self) {
-        if let Some(slot) = SLOT_TABLE.get(self.slot) {
-            slot.set(0, 0);
-            slot.is_taken.store(false, Ordering::Release);
-        }
+        self.slot.set(0, 0);
+        self.slot.is_taken.store(false, Ordering::Release);
     }
 }
 
-/// Prefetches the first `BYTES` of `bytes` into the cache, or nothing if there are fewer. A constant length halves the
-/// cost of the loop.
+/// Asks the processor to load the first `BYTES` bytes into its cache. Does nothing if the slice is shorter.
+///
+/// The length is a const parameter, because the loop takes half as long when the compiler knows it.
 pub fn prefetch<const BYTES: usize>(bytes: &[u8]) {
     let Some(ahead) = bytes.first_chunk::<BYTES>() else { return };
     let (cache_lines, _) = ahead.as_chunks::<CACHE_LINE_BYTES>();

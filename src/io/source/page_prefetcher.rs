@@ -47,7 +47,8 @@ fn run(map: &GuardedMap, bytes: usize, positions: &Receiver<usize>) {
         // Only the most recent position matters.
         let position = positions.try_iter().last().unwrap_or(position);
         prefetched = position.saturating_add(NEAR_BYTES).max(prefetched);
-        let end = position.saturating_add(FAR_BYTES).min(prefetched.saturating_add(STEP_BYTES)).min(bytes);
+        let window_end = position.saturating_add(FAR_BYTES);
+        let end = window_end.min(prefetched.saturating_add(STEP_BYTES)).min(bytes);
         if prefetched < end {
             if !map.prefetch(prefetched..end) {
                 return;

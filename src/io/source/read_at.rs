@@ -100,7 +100,8 @@ fn read_sectors(offset: u64, buffer: &mut [u8], read: &dyn Fn(u64, &mut [u8]) ->
     }
 
     // Split near the middle, at a sector boundary.
-    let middle = first_sector_bytes + (buffer.len() - first_sector_bytes) / 2 / SECTOR_BYTES * SECTOR_BYTES;
+    let further_sectors = (buffer.len() - first_sector_bytes) / SECTOR_BYTES;
+    let middle = first_sector_bytes + further_sectors / 2 * SECTOR_BYTES;
     let (first, second) = buffer.split_at_mut(middle);
     read_sectors(offset, first, read)?;
     read_sectors(offset + to_u64(middle), second, read)

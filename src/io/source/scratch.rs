@@ -16,6 +16,7 @@ const MAX_MEMORY_BYTES: usize = 64 << 20;
 /// Collects written bytes, and returns them as one contiguous buffer.
 #[derive(Default)]
 pub struct Scratch {
+    /// The bytes that follow those in `file`, or all bytes if there is no file.
     memory: Vec<u8>,
     file: Option<File>,
     bytes: u64,
@@ -43,6 +44,7 @@ impl Scratch {
 
 impl Write for Scratch {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        // At most one chunk is accepted at a time, so that a large write cannot exceed the memory limit.
         let bytes = bytes.get(..CHUNK_BYTES).unwrap_or(bytes);
         if self.memory.len().saturating_add(bytes.len()) > MAX_MEMORY_BYTES {
             let file = match &mut self.file {

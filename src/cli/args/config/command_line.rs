@@ -32,11 +32,11 @@ impl<P: Parser> TypedArgs<P> {
 
     /// Whether the command has options that configuration files can set.
     pub(crate) fn takes_settings(&self) -> bool {
-        self.command().0.get_arguments().any(|option| setting_name(option).is_some())
+        self.subcommand().definition.get_arguments().any(|option| setting_name(option).is_some())
     }
 
-    /// Returns the definition and matches of the innermost subcommand, and the index at which its own arguments begin.
-    fn command(&self) -> (&Command, &ArgMatches, usize) {
+    /// Finds the innermost subcommand, such as `swarm` in `veritar backup swarm`.
+    fn subcommand(&self) -> TypedSubcommand<'_> {
         let has_value = |word: &OsString| {
             let mut options = self.definition.get_arguments().filter(|option| option.get_action().takes_values());
             options.any(|option| option.get_long().is_some_and(|name| *word == *format!("--{name}")))
@@ -47,14 +47,22 @@ impl<P: Parser> TypedArgs<P> {
         while let Some((name, inner)) = matches.subcommand() {
             // Only global options and their values can come before the name of a subcommand.
             while let Some(word) = self.arguments.get(position).filter(|word| *word != name) {
-                position += 1 + usize::from(has_value(word));
+                position += if has_value(word) { 2 } else { 1 };
             }
             position += 1;
             matches = inner;
             command = command.find_subcommand(name).unwrap_or(command);
         }
-        (command, matches, position)
+        TypedSubcommand { definition: command, matches, position }
     }
+}
+
+/// A subcommand on the command line.
+struct TypedSubcommand<'a> {
+    definition: &'a Command,
+    matches: &'a ArgMatches,
+    /// The index in the command line at which the arguments of the subcommand begin.
+    position: usize,
 }
 
 fn has_empty_variables() -> bool {
@@ -72,11 +80,11 @@ fn without_empty_variables(command: Command) -> Command {
 impl Config {
     /// Parses the command line again with the settings, unless there are none for its command.
     pub(crate) fn complete<P: Parser>(&self, mut typed: TypedArgs<P>) -> Result<P, CliError> {
-        let (command, matches, position) = typed.command();
-        let settings: Vec<OsString> = command
-            .get_arguments()
-            .flat_map(|option| self.arguments_for(option, matches).into_iter().flatten())
-            .collect();
+        let TypedSubcommand { definition, matches, position } = typed.subcommand();
+        let mut settings: Vec<OsString> = Vec::new();
+        for option in definition.get_arguments() {
+            settings.extend(self.arguments_for(option, matches).unwrap_or_default());
+        }
         if settings.is_empty() {
             return Ok(typed.args);
         }
@@ -129,10 +137,14 @@ impl Config {
     }
 }
 
-/// Returns the name of `option` if configuration files can set it. An option that has the name of a setting but no
-/// environment variable, such as `list --hash`, means something else.
+/// Returns the name of `option` if configuration files can set it.
 fn setting_name(option: &Arg) -> Option<&str> {
     let name = option.get_long()?;
-    let has_variable = || option.get_env().is_some() && KEYS.iter().any(|key| key.name == name);
-    (matches!(name, "limit" | "severity" | "rules-path") || has_variable()).then_some(name)
+    // The variables of these options hold lists, which veritar splits itself, so clap does not know them.
+    if matches!(name, "limit" | "severity" | "rules-path") {
+        return Some(name);
+    }
+    // An option without an environment variable, such as `list --hash`, only shares its name with the setting.
+    let is_setting = option.get_env().is_some() && KEYS.iter().any(|key| key.name == name);
+    is_setting.then_some(name)
 }

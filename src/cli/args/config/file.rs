@@ -25,12 +25,7 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<ConfigFile, RuleErrors> {
 fn read(mut table: TableReader<'_>, directory: &Path, problems: &Problems) -> ConfigFile {
     let mut file = ConfigFile::default();
     for key in KEYS {
-        let given = match &key.kind {
-            ValueKind::Number(_) => table.number(key.name).map(|number| vec![number.map(|number| number.to_string())]),
-            kind if kind.is_list() => table.strings(key.name),
-            _ => table.string(key.name).map(|text| vec![text]),
-        };
-        let Some(given) = given else { continue };
+        let Some(given) = values_as_text(&mut table, key) else { continue };
         let values = given.into_iter().filter_map(|value| checked(key, value, directory, problems)).collect();
         file.values.insert(key.name, values);
     }
@@ -42,6 +37,18 @@ fn read(mut table: TableReader<'_>, directory: &Path, problems: &Problems) -> Co
     }
     table.finish();
     file
+}
+
+/// Reads the values of `key` as a list of strings, which is the form that they have on the command line.
+fn values_as_text(table: &mut TableReader<'_>, key: &Key) -> Option<Vec<Spanned<String>>> {
+    if key.kind.is_list() {
+        return table.strings(key.name);
+    }
+    let text = match key.kind {
+        ValueKind::Number(_) => table.number(key.name)?.map(|number| number.to_string()),
+        _ => table.string(key.name)?,
+    };
+    Some(vec![text])
 }
 
 /// Validates one value and resolves a relative path. An invalid value is added to `problems`.

@@ -49,14 +49,8 @@ fn write_keys(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
             (ValueKind::Number(_), Some(number)) => number.clone(),
             // Digests of the archive file default to those of the members.
             (ValueKind::Digests, None) => {
-                let hash_key = KEYS.iter().find(|key| key.name == "hash");
-                let (hashes, _) = hash_key.map(|key| effective(config, key)).unwrap_or_default();
-                write_row(
-                    out,
-                    key.name,
-                    &quoted(hashes.first().map_or("sha256", String::as_str))?,
-                    "default: same as hash",
-                )?;
+                let text = quoted(&member_digests(config))?;
+                write_row(out, key.name, &text, "default: same as hash")?;
                 continue;
             }
             (kind, Some(first)) if !kind.is_list() => quoted(first)?,
@@ -68,6 +62,13 @@ fn write_keys(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
         write_row(out, key.name, &value, &origin_text)?;
     }
     Ok(())
+}
+
+/// Returns the effective value of the key `hash`.
+fn member_digests(config: &Config) -> String {
+    let key = KEYS.iter().find(|key| key.name == "hash");
+    let (values, _) = key.map(|key| effective(config, key)).unwrap_or_default();
+    values.into_iter().next().unwrap_or_else(|| "sha256".to_owned())
 }
 
 fn write_severities(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {

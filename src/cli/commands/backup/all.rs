@@ -1,8 +1,7 @@
 //! `veritar backup all`: runs several backups from a plan, in the order in which they are restored.
 //!
-//! A plan is a TOML file with a table for each backup and a `[common]` table. Its keys are option names, which the
-//! parser of the command line reads, so plan and command line have the same options. The whole plan is checked before
-//! the first backup starts.
+//! A plan is a TOML file with a table for each backup and a `[common]` table. The keys are the names of command-line
+//! options, and the same parser reads both. The whole plan is checked before the first backup starts.
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -89,15 +88,8 @@ struct PlannedBackup {
 
 pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliError> {
     let notifier = Arc::new(Notifier::new(&args.notify)?);
-    let backups = Config::read(config).and_then(|config| prepare(args, &config)).inspect_err(|error| {
-        if !args.dry_run {
-            let end = RunEnd::not_started(error, json(&[], &[], error.exit(), Some(error.message())));
-            notifier.finish(&end);
-            if let Some(plan_notifier) = notifier_of_invalid_plan(&args.plan) {
-                plan_notifier.finish(&end);
-            }
-        }
-    })?;
+    let prepared = Config::read(config).and_then(|config| prepare(args, &config));
+    let backups = prepared.inspect_err(|error| report_invalid_plan(args, &notifier, error))?;
     if args.test_notify {
         return test_notifications(&notifier, &backups);
     }
@@ -147,19 +139,36 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     Ok(end.exit)
 }
 
+/// Sends notifications that no backup was started, unless this is a dry run.
+fn report_invalid_plan(args: &AllArgs, notifier: &Notifier, error: &CliError) {
+    if args.dry_run {
+        return;
+    }
+    let end = RunEnd::not_started(error, json(&[], &[], error.exit(), Some(error.message())));
+    notifier.finish(&end);
+    if let Some(plan_notifier) = notifier_of_invalid_plan(&args.plan) {
+        plan_notifier.finish(&end);
+    }
+}
+
 /// Builds a notifier from the `[common]` table of a plan that is otherwise invalid, so that the error can still be
 /// reported.
 fn notifier_of_invalid_plan(plan: &Path) -> Option<Notifier> {
     let text = files::read_text("plan", plan, MAX_PLAN_BYTES).ok()?;
     let (tree, _) = DeTable::parse_recoverable(&text);
-    let common = tree.get_ref().iter().find(|(name, _)| name.get_ref() == COMMON_TABLE)?.1;
+    let (_, common) = tree.get_ref().iter().find(|(name, _)| name.get_ref() == COMMON_TABLE)?;
     let DeValue::Table(common) = common.get_ref() else { return None };
-    let text = |key: &str| match common.iter().find(|(name, _)| name.get_ref() == key)?.1.get_ref() {
-        DeValue::String(text) => Some(text.to_string()),
-        _ => None,
+    let string = |key: &str| {
+        let (_, value) = common.iter().find(|(name, _)| name.get_ref() == key)?;
+        value.get_ref().as_str().map(str::to_owned)
     };
-    let (notify, ping, ping_file) = (text("notify"), text("ping"), text("ping-file").map(PathBuf::from));
-    Notifier::new(&NotifyArgs { notify, notify_on: NotifyOn::Failure, ping, ping_file }).ok()
+    let args = NotifyArgs {
+        notify: string("notify"),
+        notify_on: NotifyOn::Failure,
+        ping: string("ping"),
+        ping_file: string("ping-file").map(PathBuf::from),
+    };
+    Notifier::new(&args).ok()
 }
 
 fn test_notifications(run_notifier: &Arc<Notifier>, backups: &[PlannedBackup]) -> Result<Exit, CliError> {

@@ -68,7 +68,7 @@ pub(super) struct Notifier {
     command: Option<(OsString, Vec<OsString>)>,
     on: NotifyOn,
     ping: Option<PingUrl>,
-    /// A warning for the receipt if that program does not exist.
+    /// A warning for the receipt if the program of `--notify` does not exist.
     pub(super) problem: Option<String>,
     /// The thread that reports the first alarm of the run.
     alarm: Mutex<Option<JoinHandle<()>>>,
@@ -236,6 +236,7 @@ fn can_run(program: &OsString) -> bool {
 /// Builds the notification command. It inherits neither veritar's environment variables nor its file descriptors,
 /// because they can contain secrets. Its output goes to standard error.
 fn notify_command(program: &OsString, args: &[OsString]) -> Command {
+    // Descriptors 0 to 2 are the standard streams, which are set below.
     close_fds::set_fds_cloexec_threadsafe(3, &[]);
     let mut command = Command::new(program);
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"VERITAR_")) {

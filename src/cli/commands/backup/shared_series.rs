@@ -24,7 +24,7 @@ pub(super) struct SharedSeries {
     pub(super) warning: Option<String>,
 }
 
-/// Two entries with equal keys write to one series.
+/// Identifies the series that an entry writes to.
 #[derive(PartialEq, Eq)]
 struct SeriesKey<'a> {
     target: PathBuf,
@@ -37,25 +37,36 @@ struct SeriesKey<'a> {
 /// For each entry, returns how it is told apart from the others, or `None` if no other entry shares its series.
 pub(super) fn find_shared_series(entries: &[PlanEntry]) -> Vec<Option<SharedSeries>> {
     let keys: Vec<Option<SeriesKey<'_>>> = entries.iter().map(PlanEntry::series_key).collect();
-    let shared_series = |(position, entry): (usize, &PlanEntry)| {
-        let key = keys.get(position)?.as_ref()?;
-        let is_rival = |other: &usize| *other != position && keys.get(*other).and_then(Option::as_ref) == Some(key);
-        let rivals: Vec<usize> = (0..entries.len()).filter(is_rival).collect();
-        let is_first = position < *rivals.first()?;
+    (0..entries.len()).map(|position| shared_series(entries, &keys, position)).collect()
+}
 
-        // The title stays the same when the entry is edited, so the digest is added only if the titles are equal.
-        let mut plan_entry = entry.title();
-        if rivals.iter().filter_map(|rival| entries.get(*rival)).any(|rival| rival.title() == plan_entry) {
-            plan_entry = format!("{plan_entry} {}", entry.digest());
+/// Compares the entry at `position` with all others. `keys` holds the series key of each entry.
+fn shared_series(entries: &[PlanEntry], keys: &[Option<SeriesKey<'_>>], position: usize) -> Option<SharedSeries> {
+    let entry = entries.get(position)?;
+    let key = keys.get(position)?.as_ref()?;
+
+    let mut is_shared = false;
+    let mut has_earlier_entry = false;
+    let mut is_title_shared = false;
+    for (other_position, (other, other_key)) in entries.iter().zip(keys).enumerate() {
+        if other_position != position && other_key.as_ref() == Some(key) {
+            is_shared = true;
+            has_earlier_entry |= other_position < position;
+            is_title_shared |= other.title() == entry.title();
         }
-        let warning = format!(
-            "several backups of the plan belong to the series {}; each keeps its own archives, but `veritar status` \
-             shows them as one; give each its own name or series",
-            escaped_message(key.name)
-        );
-        Some(SharedSeries { plan_entry, warning: (!is_first).then_some(warning) })
-    };
-    entries.iter().enumerate().map(shared_series).collect()
+    }
+    if !is_shared {
+        return None;
+    }
+
+    // The title alone is the better identifier, because the digest changes when the user edits the entry.
+    let plan_entry = if is_title_shared { format!("{} {}", entry.title(), entry.digest()) } else { entry.title() };
+    let warning = format!(
+        "several backups of the plan belong to the series {}; each keeps its own archives, but `veritar status` \
+         shows them as one; give each its own name or series",
+        escaped_message(key.name)
+    );
+    Some(SharedSeries { plan_entry, warning: has_earlier_entry.then_some(warning) })
 }
 
 impl PlanEntry {
@@ -74,7 +85,7 @@ impl PlanEntry {
         }
     }
 
-    /// Returns `None` if the product names the series after what it backs up.
+    /// Returns `None` if the plan does not name the series. The name then comes from the product when the backup runs.
     fn series_key(&self) -> Option<SeriesKey<'_>> {
         let common = self.command.common();
         let target = common.to.folder().and_then(|directory| directory.canonicalize().ok());

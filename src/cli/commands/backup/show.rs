@@ -60,9 +60,9 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
     }
     if let Some(published) = &result.published {
         writeln!(out, "  {:<9} {}", "receipt", escaped_path(&published.receipt))?;
-        let is_written =
+        let is_par2_written =
             !result.errors.iter().any(|error| matches!(error, BackupError::Parity(_)) || error.is_stopped());
-        if is_written && let Some(par2) = &result.receipt.redundancy {
+        if is_par2_written && let Some(par2) = &result.receipt.redundancy {
             let (replaced, blocks, size) = (par2.recovery_blocks, par2.blocks, human_bytes(par2.block_bytes));
             writeln!(out, "  {:<9} {}%: can replace {replaced} of {blocks} blocks of {size}", "par2", par2.percent)?;
         }
@@ -87,7 +87,8 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
         writeln!(out, "warning: {}", escaped_message(warning))?;
     }
     // If no archive was published, the summary already contains the first error.
-    for error in result.errors.iter().skip(usize::from(result.published.is_none())) {
+    let errors_in_summary = usize::from(result.published.is_none());
+    for error in result.errors.iter().skip(errors_in_summary) {
         writeln!(out, "error: {}", escaped_message(&error.to_string()))?;
     }
     // An interrupted run leaves a truncated archive, whose findings would say nothing new.
@@ -101,10 +102,15 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
 }
 
 fn overall(result: &BackupResult) -> Overall {
-    match (&result.published, result.errors.is_empty(), result.outcome.as_ref().map(|outcome| outcome.verdict)) {
-        (Some(_), true, _) => Overall::Pass,
-        (None, true, Some(Verdict::Fail)) => Overall::Fail,
-        (None, true, Some(Verdict::Inconclusive)) => Overall::Inconclusive,
+    if !result.errors.is_empty() {
+        return Overall::Error;
+    }
+    if result.published.is_some() {
+        return Overall::Pass;
+    }
+    match result.outcome.as_ref().map(|outcome| outcome.verdict) {
+        Some(Verdict::Fail) => Overall::Fail,
+        Some(Verdict::Inconclusive) => Overall::Inconclusive,
         _ => Overall::Error,
     }
 }

@@ -71,7 +71,7 @@ pub(super) struct Definition {
 /// A file that is given to containers. It may be secret.
 #[derive(Debug)]
 pub(super) struct ContainerFile {
-    /// A name that changes whenever the file does, which invalidates the results that were obtained with the old file.
+    /// A name that changes whenever the file changes. Results that were obtained with the old file are then not reused.
     pub(super) name: String,
     /// The name inside the containers. It equals `name`, unless a rule file refers to this file by its original name.
     pub(super) file_name: String,
@@ -122,7 +122,7 @@ enum Handling {
 impl Handling {
     fn of(argument: &AuditArgument) -> Self {
         if let Some(shown) = url(argument) {
-            // The displayed URL omits only secrets, so it differs from the typed one exactly if there are any.
+            // `shown` is the URL without its secrets. If it differs from the typed URL, that one contains a secret.
             let has_secret = shown.is_ok_and(|shown| argument.value.as_deref() != Some(OsStr::new(&shown)));
             let reason = "its URL has a password or signature, which everyone who may see the job could read";
             return if has_secret { Self::Refuse(reason) } else { Self::Both };
@@ -133,7 +133,8 @@ impl Handling {
             }
             "paths" => Self::Shared { is_written: false },
             "results" => Self::Shared { is_written: true },
-            // The merging container gets the options too, because results are valid only for the same options.
+            // Only the verifying containers need these files. The merging container still gets the options that name
+            // them, because it accepts only results that were obtained with the same options.
             "passphrase_file" | "unlock_key_file" | "secret_key" => Self::File(NeededBy::Verify),
             "certificate" => Self::File(NeededBy::Both),
             "rules" if !is_rule_file(argument) => Self::Both,

@@ -11,8 +11,8 @@ use super::JobArgs;
 use super::definition::{ContainerFile, Definition};
 use crate::cli::terminal::exit::{CliError, Exit};
 
-/// The number of times that a failed pod is restarted. An archive that kills its pod each time is given up before this
-/// limit is reached.
+/// The number of times that a failed pod is restarted. If one archive crashes the pod again and again, the audit
+/// gives up on that archive before this limit is reached.
 const MAX_RESTARTS: usize = 30;
 
 /// The number of times that the merging pod is restarted if it ends without a verdict.

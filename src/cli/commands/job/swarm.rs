@@ -7,8 +7,8 @@ use super::JobArgs;
 use super::definition::{ContainerFile, Definition};
 use crate::cli::args::values::{PARTITION_FROM_ENVIRONMENT, PARTITION_VARIABLE};
 
-/// The number of times that a failed task is restarted. An archive that kills its task each time is given up before
-/// this limit is reached.
+/// The number of times that a failed task is restarted. If one archive crashes the task again and again, the audit
+/// gives up on that archive before this limit is reached.
 const MAX_RESTARTS: usize = 30;
 
 /// The part of the script that is the same for all jobs. It calls the shell functions that [`script`] defines.

@@ -39,7 +39,7 @@ impl FileLocator {
         options: &ReadOptions,
     ) -> Self {
         let gzip = match paths {
-            // After damage, the salvaged content has other offsets.
+            // A second decoder cannot follow `--salvage`, because salvaging skips damaged data and shifts the offsets.
             [path] if formats == [Format::Gzip] && path.can_be_read_again() && !options.salvage => path.reader().ok(),
             _ => None,
         };
@@ -62,10 +62,13 @@ impl FileLocator {
 
     /// Returns the position in the file of the header that was just read at `offset` in the archive.
     pub(crate) fn locate(&mut self, offset: u64) -> FilePosition<'_> {
-        let (offset, precision) = match self.follow_gzip(offset) {
-            _ if !self.has_layers => (offset, Precision::Exact),
-            Some(file_offset) => (file_offset, Precision::Near),
-            None => (self.upper_bound(), Precision::AtMost),
+        let gzip_offset = self.follow_gzip(offset);
+        let (offset, precision) = if !self.has_layers {
+            (offset, Precision::Exact)
+        } else if let Some(gzip_offset) = gzip_offset {
+            (gzip_offset, Precision::Near)
+        } else {
+            (self.upper_bound(), Precision::AtMost)
         };
 
         let Some(volumes) = &self.volumes else { return FilePosition { volume: None, offset, precision } };

@@ -31,7 +31,7 @@ pub(super) enum Ending {
 pub(super) struct WrittenFile {
     pub(super) change: RepairChange,
     pub(super) certainty: Certainty,
-    /// The result of verifying the new file. Its findings are only the errors.
+    /// The result of verifying the new file. Warnings and informational findings have been removed.
     pub(super) outcome: Outcome,
 }
 

@@ -132,8 +132,8 @@ fn main_damage<'a>(damage: &'a [Finding], written: &WrittenFile) -> Option<&'a F
     let has_key = written.new_archive().is_some_and(|new| new.is_encrypted);
     let is_misleading =
         |finding: &Finding| lacks_secret(finding) || (has_key && finding.code == &code::OPENPGP_PASSPHRASE_WRONG);
-    let relevant = damage.iter().filter(|finding| !is_misleading(finding));
-    relevant.min_by_key(|finding| finding.code.area() != "mangled")
+    let relevant = || damage.iter().filter(|finding| !is_misleading(finding));
+    relevant().find(|finding| finding.code.area() == "mangled").or_else(|| relevant().next())
 }
 
 /// Returns the command that restores from the new file. It depends on the format that the verification found inside the

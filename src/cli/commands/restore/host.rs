@@ -14,6 +14,7 @@ use veritar_verify::document::ArchiveRecord;
 
 /// Checks this machine and its engine. The error says what is missing, or what a restore would destroy.
 pub(super) fn check(set: &BackupSet, records: &[ArchiveRecord]) -> Result<(), String> {
+    // Parts are ordered as they are restored, so this comparison matches Swarm and UCP.
     let replaces_cluster = set.to_restore.iter().any(|part| part.kind <= PartKind::Ucp);
     if !replaces_cluster {
         return Ok(());

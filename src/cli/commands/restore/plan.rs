@@ -69,8 +69,8 @@ impl Plan {
             is_skipped: false,
         };
         let mut steps: Vec<PlannedStep> = set.lossy_steps(records).into_iter().map(plan).collect();
-        // A read-only first step verifies the archives, which has just been done. For archives in a store, the first
-        // step is a download instead.
+        // If the first step is read-only, it verifies the archives. This run has just done that, so the step is marked
+        // as done. For archives in an object store, the first step is a download, which must still run.
         if let Some(verification) = steps.first_mut().filter(|step| step.is_read_only) {
             verification.done = Some(Timestamp::now());
         }
@@ -90,7 +90,8 @@ impl Plan {
             metadata => metadata.map_err(|error| failed(error.to_string()))?,
         };
         let user = rustix::process::geteuid().as_raw();
-        if !metadata.is_dir() || metadata.uid() != user || metadata.mode() & 0o022 != 0 {
+        let is_writable_by_others = metadata.mode() & 0o022 != 0;
+        if !metadata.is_dir() || metadata.uid() != user || is_writable_by_others {
             return Err(CliError::Usage(format!(
                 "other users can write to {}, so its commands cannot be trusted; choose another folder with --work-dir",
                 escaped_path(directory)

@@ -107,20 +107,10 @@ fn read(
         return Ok(ControlFlow::Break(report_refusal(exit)));
     };
 
-    // Unsafe and duplicate paths do not prevent a draft. They only decide whether the draft forbids such paths.
-    let (policies, others): (Vec<FindingGroup>, Vec<FindingGroup>) =
-        extraction.finish(depth).into_iter().partition(|group| {
-            matches!(group.topic, FindingTopic::UnsafePath | FindingTopic::AbsolutePath | FindingTopic::Duplicate)
-        });
-    let others: Vec<Finding> = others.into_iter().flat_map(FindingGroup::into_findings).collect();
-    let all_findings = || outcome.all_findings().chain(&others);
-    let prefix = if count == ArchiveCount::Several {
-        format!("{}: ", escaped(outcome.archive.as_bytes()))
-    } else {
-        String::new()
-    };
-    inspect::report_findings(all_findings(), &prefix);
-    let exit = inspect::worse(inspected.outer_exit, inspect::exit(all_findings()));
+    let extraction = ExtractionFindings::new(extraction.finish(depth));
+    let findings = || outcome.all_findings().chain(&extraction.others);
+    inspect::report_findings(findings(), &inspect::message_prefix(&outcome, count));
+    let exit = inspect::worse(inspected.outer_exit, inspect::exit(findings()));
     if exit != Exit::Pass {
         return Ok(ControlFlow::Break(report_refusal(exit)));
     }
@@ -136,11 +126,36 @@ fn read(
         encrypted: facts.encrypted,
         has_end_marker: facts.end_marker == EndMarker::Complete,
         no_trailing_data: facts.trailing_bytes == 0,
-        unique_paths: !policies.iter().any(|group| group.topic == FindingTopic::Duplicate),
-        safe_paths: !policies.iter().any(|group| group.topic != FindingTopic::Duplicate),
+        unique_paths: !extraction.has_duplicate_paths,
+        safe_paths: !extraction.has_unsafe_paths,
         ..DraftInfo::default()
     };
     Ok(ControlFlow::Continue((draft, info)))
+}
+
+/// The problems that extracting an archive would cause.
+///
+/// Unsafe and duplicate paths do not prevent a draft. They only decide whether the draft forbids such paths.
+#[derive(Default)]
+struct ExtractionFindings {
+    has_unsafe_paths: bool,
+    has_duplicate_paths: bool,
+    /// The findings about all other topics, which are reported to the user.
+    others: Vec<Finding>,
+}
+
+impl ExtractionFindings {
+    fn new(groups: Vec<FindingGroup>) -> Self {
+        let mut findings = Self::default();
+        for group in groups {
+            match group.topic {
+                FindingTopic::UnsafePath | FindingTopic::AbsolutePath => findings.has_unsafe_paths = true,
+                FindingTopic::Duplicate => findings.has_duplicate_paths = true,
+                _ => findings.others.extend(group.into_findings()),
+            }
+        }
+        findings
+    }
 }
 
 /// Combines the facts that hold for all archives with the ID, title and product in `naming`.
@@ -199,35 +214,43 @@ fn file_name(args: &RulesInit, from: &ArchivePath) -> Option<String> {
 /// Chooses the ID, title and product of the draft, from the options or else from the file name.
 fn draft_info(args: &RulesInit) -> Result<DraftInfo, CliError> {
     let names: Vec<String> = args.from.iter().filter_map(|from| file_name(args, from)).collect();
-    let name = names.first().cloned().unwrap_or_default();
-    let stem = common_stem(&names);
+    let first_name = names.first().cloned().unwrap_or_default();
     let id = match &args.id {
         Some(id) => {
-            let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte);
-            let has_valid_start = id.bytes().next().is_some_and(|byte| byte.is_ascii_alphanumeric());
-            if !has_valid_start || id.len() > ID_BYTES || !id.bytes().all(is_plain) {
-                return Err(CliError::Usage(format!(
-                    "--id takes up to {ID_BYTES} lower-case letters, digits, `-` and `.`, not {id:?}"
-                )));
-            }
+            check_id(id)?;
             id.clone()
         }
-        None => identifier(stem),
+        None => identifier(common_stem(&names)),
     };
     for (option, given) in [("--title", &args.title), ("--product", &args.product)] {
         if given.as_ref().is_some_and(|text| text.trim().is_empty()) {
             return Err(CliError::Usage(format!("{option} is empty")));
         }
     }
-    let word: String = id.chars().take_while(char::is_ascii_alphabetic).collect();
-    let product = args.product.clone().unwrap_or(if word.is_empty() { "backup".to_owned() } else { word });
-    let shown = if name.is_empty() { "standard input".to_owned() } else { escaped(name.as_bytes()).to_string() };
+    let first_word: String = id.chars().take_while(char::is_ascii_alphabetic).collect();
+    let default_product = if first_word.is_empty() { "backup".to_owned() } else { first_word };
+    let product = args.product.clone().unwrap_or(default_product);
+
+    let shown =
+        if first_name.is_empty() { "standard input".to_owned() } else { escaped(first_name.as_bytes()).to_string() };
     let title = args.title.clone().unwrap_or_else(|| format!("backups like {shown}"));
     let source = match args.from.len() {
         1 => shown,
         count => format!("{count} archives, the first of which is {shown}"),
     };
     Ok(DraftInfo { id, title, product, source, ..DraftInfo::default() })
+}
+
+/// Validates the value of `--id`.
+fn check_id(id: &str) -> Result<(), CliError> {
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte);
+    let has_valid_start = id.bytes().next().is_some_and(|byte| byte.is_ascii_alphanumeric());
+    if !has_valid_start || id.len() > ID_BYTES || !id.bytes().all(is_allowed) {
+        return Err(CliError::Usage(format!(
+            "--id takes up to {ID_BYTES} lower-case letters, digits, `-` and `.`, not {id:?}"
+        )));
+    }
+    Ok(())
 }
 
 /// The maximum length of the ID of a rule set.
@@ -239,8 +262,12 @@ fn common_stem(names: &[String]) -> &str {
     let mut stems = names.iter().map(|name| stem(name));
     let first = stems.next().unwrap_or_default();
     let common = stems.fold(first, common_prefix);
-    let name = common.trim_end_matches(|letter: char| !letter.is_alphabetic());
-    if common.len() == first.len() || name.is_empty() { first } else { name }
+    if common == first {
+        return first;
+    }
+    // For example, `shop-2026-03-01` and `shop-2026-03-02` share `shop-2026-03-0`, which becomes `shop`.
+    let without_date = common.trim_end_matches(|letter: char| !letter.is_alphabetic());
+    if without_date.is_empty() { first } else { without_date }
 }
 
 fn common_prefix<'a>(first: &'a str, second: &str) -> &'a str {
@@ -321,6 +348,25 @@ impl Drafter {
         }
     }
 
+    /// Starts the probes that the draft proposes for a member with `size` bytes of content.
+    fn begin_probes(&mut self, path: &[u8], size: u64, proposals: &[Proposal]) {
+        let mut probes = Vec::new();
+        for proposal in proposals {
+            let Some((kind, settings)) = proposal.probe() else { continue };
+            // Some formats end with a digest of the bytes before it, so those bytes must be hashed.
+            let hasher = kind.digest.map(|scope: DigestScope| {
+                let hashed_bytes = size.saturating_sub(scope.trailer_bytes());
+                DigestHasher::with_prefix(HashAlgorithms::NONE, hashed_bytes)
+            });
+            self.current.push((*proposal, hasher));
+            probes.push((kind, settings));
+        }
+
+        let (limits, restore_time) = (&self.limits, self.restore_time);
+        let input = |settings| ProbeInput { path, size, settings, limits, restore_time };
+        self.probes.begin(probes.iter().map(|(kind, settings)| (*kind, input(settings))));
+    }
+
     fn feed(&mut self, bytes: &[u8]) {
         self.probes.data(bytes);
         for (_, hasher) in &mut self.current {
@@ -347,15 +393,7 @@ impl Sink for Drafter {
         }
 
         let Some(size) = entry.content_bytes() else { return MemberAction::Skip };
-        let (path, limits, at) = (normalized(entry.path), &self.limits, self.restore_time);
-        let probes: Vec<_> = proposals.iter().filter_map(|proposal| Some((*proposal, proposal.probe()?))).collect();
-        self.probes.begin(probes.iter().map(|(_, (kind, settings))| {
-            (*kind, ProbeInput { path: &path, size, settings, limits, restore_time: at })
-        }));
-        let hasher = |scope: DigestScope| {
-            DigestHasher::with_prefix(HashAlgorithms::NONE, size.saturating_sub(scope.trailer_bytes()))
-        };
-        self.current.extend(probes.into_iter().map(|(proposal, (kind, _))| (proposal, kind.digest.map(hasher))));
+        self.begin_probes(&normalized(entry.path), size, proposals);
         MemberAction::Read
     }
 
@@ -378,11 +416,14 @@ impl Sink for Drafter {
         if self.is_after_end {
             return ControlFlow::Continue(());
         }
-        for (mut result, (proposal, hasher)) in self.probes.end(is_complete).into_iter().zip(self.current.drain(..)) {
-            if let Some(expected) = result.expected_digest.take()
-                && hasher.and_then(|hasher| hasher.finish().sha256_before_trailer) != Some(expected.sha256)
-            {
-                result.push_fault(expected.on_mismatch);
+        let results = self.probes.end(is_complete);
+        for (mut result, (proposal, hasher)) in results.into_iter().zip(self.current.drain(..)) {
+            // A probe only extracts the digest that a member stores. The comparison is left to its caller.
+            if let Some(expected) = result.expected_digest.take() {
+                let actual = hasher.and_then(|hasher| hasher.finish().sha256_before_trailer);
+                if actual != Some(expected.sha256) {
+                    result.push_fault(expected.on_mismatch);
+                }
             }
             self.draft.add_probe_result(proposal, &result);
         }

@@ -69,8 +69,10 @@ pub(super) fn http_client() -> io::Result<HttpClient> {
     Connector(Scheme::S3).connect(&client_options()?).map_err(|error| explained(&error))
 }
 
-/// Connects to an object store. Its client attaches the headers to each response, because they contain the checksum of
-/// the object, and encodes the keys in listings that `object_store` would reject.
+/// Creates the HTTP client for an object store.
+///
+/// The client keeps the [`ResponseHeaders`], because they contain the checksum of an object. In listings, it encodes
+/// the keys that `object_store` would reject.
 #[derive(Debug)]
 pub(super) struct Connector(pub(super) Scheme);
 

@@ -104,6 +104,15 @@ impl ExternalAccount {
 
     /// Requests a new token, and returns it with its lifetime.
     async fn new_token(&self) -> io::Result<(String, Duration)> {
+        let (token, lifetime) = self.federated_token().await?;
+        match &self.file.service_account_impersonation_url {
+            Some(url) => Ok((service_account_token(url, &token).await?, LIFETIME)),
+            None => Ok((token, lifetime)),
+        }
+    }
+
+    /// Exchanges the identity token for a token of Google, and returns that token with its lifetime.
+    async fn federated_token(&self) -> io::Result<(String, Duration)> {
         let CredentialsFile { audience, subject_token_type, token_url, .. } = &self.file;
         let exchange = [
             ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
@@ -114,22 +123,14 @@ impl ExternalAccount {
             ("subject_token", &self.identity_token().await?),
         ];
         // The dummy URL only serves to encode the parameters as a form.
-        let form = reqwest::Url::parse_with_params("http://form", exchange).map_err(io::Error::other)?;
-        let form = (form.query().unwrap_or_default().to_owned(), "application/x-www-form-urlencoded");
-        let response = send(Method::POST, token_url, &[], Some(form)).await?;
-        let token = token_field(&response, "access_token", token_url)?;
-        let Some(url) = &self.file.service_account_impersonation_url else {
-            let response = serde_json::from_slice::<Value>(&response).unwrap_or_default();
-            let seconds = response.get("expires_in").and_then(Value::as_u64);
-            return Ok((token, seconds.map_or(LIFETIME, Duration::from_secs).min(LIFETIME)));
-        };
+        let dummy_url = reqwest::Url::parse_with_params("http://form", exchange).map_err(io::Error::other)?;
+        let form = dummy_url.query().unwrap_or_default().to_owned();
+        let response = send(Method::POST, token_url, &[], Some((form, "application/x-www-form-urlencoded"))).await?;
 
-        // Exchange the federated token for a token of the service account.
-        let request_body = json!({ "scope": [SCOPE], "lifetime": format!("{}s", LIFETIME.as_secs()) });
-        let authorization = [(AUTHORIZATION, format!("Bearer {token}"))];
-        let response =
-            send(Method::POST, url, &authorization, Some((request_body.to_string(), "application/json"))).await?;
-        Ok((token_field(&response, "accessToken", url)?, LIFETIME))
+        let token = token_field(&response, "access_token", token_url)?;
+        let document = serde_json::from_slice::<Value>(&response).unwrap_or_default();
+        let seconds = document.get("expires_in").and_then(Value::as_u64);
+        Ok((token, seconds.map_or(LIFETIME, Duration::from_secs).min(LIFETIME)))
     }
 
     /// Fetches the token with which the other provider identifies this program.
@@ -153,6 +154,14 @@ impl ExternalAccount {
             None => Ok(String::from_utf8_lossy(&response).trim().to_owned()),
         }
     }
+}
+
+/// Exchanges a federated token for a token of the service account at `url`, which is valid for [`LIFETIME`].
+async fn service_account_token(url: &str, federated_token: &str) -> io::Result<String> {
+    let body = json!({ "scope": [SCOPE], "lifetime": format!("{}s", LIFETIME.as_secs()) });
+    let authorization = [(AUTHORIZATION, format!("Bearer {federated_token}"))];
+    let response = send(Method::POST, url, &authorization, Some((body.to_string(), "application/json"))).await?;
+    token_field(&response, "accessToken", url)
 }
 
 /// Sends a request and returns the body of the response. `body` is the content with its MIME type. Errors name only the

@@ -31,10 +31,13 @@ const OTHER_CREDENTIALS: [&str; 6] = [
 
 /// Builds the client for a bucket.
 pub(super) async fn store(bucket: &str) -> io::Result<GoogleCloudStorage> {
-    let service_account = variable("SERVICE_ACCOUNT").map(|path| (Key::ServiceAccount, path));
-    let settings = service_account.into_iter().chain(variables("GOOGLE_"));
-    let builder =
-        settings.fold(GoogleCloudStorageBuilder::new(), |builder, (key, value)| builder.with_config(key, value));
+    let mut builder = GoogleCloudStorageBuilder::new();
+    if let Some(path) = variable("SERVICE_ACCOUNT") {
+        builder = builder.with_config(Key::ServiceAccount, path);
+    }
+    for (key, value) in variables("GOOGLE_") {
+        builder = builder.with_config(key, value);
+    }
     let mut builder = builder
         .with_bucket_name(bucket)
         .with_retry(retries())

@@ -39,8 +39,8 @@ impl ObjectUrl {
         self.default_lock().map(drop)
     }
 
-    /// Fails unless the bucket accepts `lock`. If the bucket has a default lock in a stronger mode, that lock cannot be
-    /// extended in a weaker mode.
+    /// Fails unless the bucket accepts `lock`. A bucket may give each new object a default lock. If that lock has a
+    /// stronger mode than `lock`, then `lock` cannot extend it, and so must not last longer.
     ///
     /// # Errors
     /// The errors of [`Self::check_object_lock`], or the default lock of the bucket conflicts with `lock`.
@@ -63,8 +63,8 @@ impl ObjectUrl {
     /// Returns the lock that the bucket gives each new object, if any. Fails if the bucket does not support locks.
     fn default_lock(&self) -> io::Result<Option<ObjectLock>> {
         let response = wait(self.request(Method::GET, &Path::ROOT, "object-lock", String::new()))?;
-        // A store without locks may ignore the query parameter and answer a different request. It would then also
-        // mistake a lock request for new content of the object.
+        // A store without locks may ignore the query parameter and still answer with success. Such a store would treat
+        // the PUT request for a lock as an upload and overwrite the object, so an explicit confirmation is required.
         if element(&response, "ObjectLockEnabled") != Some("Enabled") {
             return Err(io::Error::new(io::ErrorKind::Unsupported, "the store does not know object locks"));
         }
@@ -172,8 +172,8 @@ impl Retention {
 
     /// Whether this lock already gives the protection of `mode` until `end`.
     fn covers(self, mode: ObjectLockMode, end: Timestamp) -> bool {
-        // The default lock of the bucket began at the upload, so it ends slightly earlier. A stronger lock cannot be
-        // extended in a weaker mode, so it is accepted if it ends up to a day early.
+        // A lock in a stronger mode cannot be extended in a weaker one. It is usually the default lock of the bucket,
+        // which began at the upload and so ends slightly before `end`. It may therefore end up to a day early.
         let slack = if self.mode > mode { DAY } else { Duration::ZERO };
         self.mode >= mode && self.end.saturating_add(slack).is_ok_and(|latest| latest >= end)
     }

@@ -24,9 +24,9 @@ type Sections = BTreeMap<String, BTreeMap<String, String>>;
 impl Profile {
     /// Reads the profile that `AWS_PROFILE` or `AWS_DEFAULT_PROFILE` names, or else the default profile if it exists.
     pub(super) fn read() -> io::Result<Option<Self>> {
-        let named = ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"].into_iter().find_map(|name| Some((name, variable(name)?)));
-        let (chosen_by, name) = named.unwrap_or_else(|| ("", "default".to_owned()));
-        let is_named = !chosen_by.is_empty();
+        let naming_variable = ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"].into_iter().find(|name| variable(name).is_some());
+        let name = naming_variable.and_then(variable).unwrap_or_else(|| "default".to_owned());
+        let is_named = naming_variable.is_some();
         let profile = Self {
             name,
             is_named,
@@ -36,16 +36,16 @@ impl Profile {
         let exists = [&profile.credentials, &profile.config]
             .iter()
             .any(|file| file.contains_key(&profile.name) || file.contains_key(&profile.section()));
-        match (exists, is_named) {
-            (true, _) => Ok(Some(profile)),
-            (false, false) => Ok(None),
-            (false, true) => {
-                let name = &profile.name;
-                Err(io::Error::other(format!(
-                    "{chosen_by} is {name}, but ~/.aws/credentials and ~/.aws/config have no such profile"
-                )))
-            }
+        if exists {
+            return Ok(Some(profile));
         }
+
+        // Only a profile that the user has named must exist.
+        let Some(chosen_by) = naming_variable else { return Ok(None) };
+        let name = &profile.name;
+        Err(io::Error::other(format!(
+            "{chosen_by} is {name}, but ~/.aws/credentials and ~/.aws/config have no such profile"
+        )))
     }
 
     /// Returns the name of the profile's section in `~/.aws/config`.
@@ -97,23 +97,34 @@ fn file(variable: &str, name: &str) -> io::Result<Sections> {
         text => text.map_err(|error| io::Error::other(format!("failed to read {}: {error}", path.display())))?,
     };
     // A line could contain a key, so only its number is shown.
-    let (sections, ignored) = sections(&text).map_err(|line| {
+    let ParsedFile { sections, first_ignored_line } = parse(&text).map_err(|UnclosedSection { line }| {
         io::Error::other(format!("line {line} of {} is not valid in a file of AWS profiles", path.display()))
     })?;
-    if let Some(line) = ignored {
+    if let Some(line) = first_ignored_line {
         warn(format!("line {line} of {} is ignored: it sets nothing", path.display()));
     }
     Ok(sections)
 }
 
-/// Parses a file in the INI format of AWS, and also returns the number of the first line that sets nothing. The error
-/// is the number of a line with an unclosed section name.
-fn sections(text: &str) -> Result<(Sections, Option<usize>), usize> {
+struct ParsedFile {
+    sections: Sections,
+    /// The number of the first line that is neither a setting, a section name nor a comment.
+    first_ignored_line: Option<usize>,
+}
+
+/// A section name lacks its closing bracket.
+#[derive(Debug, PartialEq, Eq)]
+struct UnclosedSection {
+    line: usize,
+}
+
+/// Parses a file in the INI format of AWS.
+fn parse(text: &str) -> Result<ParsedFile, UnclosedSection> {
     let mut sections = Sections::new();
     let mut section = "default".to_owned();
     // The key under which indented settings are nested, or empty if there is none.
     let mut parent = String::new();
-    let mut ignored = None;
+    let mut first_ignored_line = None;
     for (index, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
         let is_nested = line.starts_with([' ', '\t']) && !parent.is_empty();
         let line = without_trailing_comment(line).trim();
@@ -121,14 +132,14 @@ fn sections(text: &str) -> Result<(Sections, Option<usize>), usize> {
             continue;
         }
         if let Some(name) = line.strip_prefix('[') {
-            let name = name.strip_suffix(']').ok_or(index + 1)?;
+            let name = name.strip_suffix(']').ok_or(UnclosedSection { line: index + 1 })?;
             section = name.replace('"', "").split_whitespace().collect::<Vec<_>>().join(" ");
             sections.entry(section.clone()).or_default();
             parent.clear();
             continue;
         }
         let Some(separator) = line.find(['=', ':']) else {
-            ignored = ignored.or(Some(index + 1));
+            first_ignored_line.get_or_insert(index + 1);
             continue;
         };
         let (key, value) = line.split_at(separator);
@@ -142,7 +153,7 @@ fn sections(text: &str) -> Result<(Sections, Option<usize>), usize> {
             sections.entry(section.clone()).or_default().insert(key, value.to_owned());
         }
     }
-    Ok((sections, ignored))
+    Ok(ParsedFile { sections, first_ignored_line })
 }
 
 /// Removes a comment at the end of a line. `#` and `;` start such a comment only after a space or tab.
@@ -160,7 +171,7 @@ mod tests {
     use super::*;
 
     fn profile(config: &str, credentials: &str) -> Profile {
-        let [config, credentials] = [config, credentials].map(|text| sections(text).unwrap().0);
+        let [config, credentials] = [config, credentials].map(|text| parse(text).unwrap().sections);
         Profile { name: "dev".to_owned(), is_named: true, credentials, config }
     }
 
@@ -178,9 +189,10 @@ mod tests {
             profile("[dev]\ns3 =\n\tendpoint_url = http://minio:9000", "").endpoint().unwrap(),
             "http://minio:9000"
         );
-        assert_eq!(sections("\n[dev"), Err(2));
-        let (dev, ignored) = sections("[dev]\nstray\nregion = eu-west-1\n").unwrap();
-        assert_eq!((ignored, &*dev["dev"]["region"]), (Some(2), "eu-west-1"));
+        assert_eq!(parse("\n[dev").err(), Some(UnclosedSection { line: 2 }));
+        let parsed = parse("[dev]\nstray\nregion = eu-west-1\n").unwrap();
+        assert_eq!(parsed.first_ignored_line, Some(2));
+        assert_eq!(parsed.sections["dev"]["region"], "eu-west-1");
     }
 
     #[test]

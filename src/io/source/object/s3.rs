@@ -37,11 +37,19 @@ pub(super) fn store(bucket: &str, access: Access) -> io::Result<AmazonS3> {
         }
     }
 
-    let with_setting = |builder: AmazonS3Builder, (key, value)| builder.with_config(key, value);
-    // A session token without an access key is left over from other credentials, so it is ignored.
-    let variables = variables("AWS_").filter(|(key, _)| *key != Key::Token || is_set("AWS_ACCESS_KEY_ID"));
-    let builder = variables.chain(profile_settings()?).fold(AmazonS3Builder::new(), with_setting);
-    let builder = domain_settings(&builder, bucket).into_iter().fold(builder, with_setting);
+    let mut builder = AmazonS3Builder::new();
+    for (key, value) in variables::<Key>("AWS_") {
+        // A session token without an access key is left over from other credentials, so it is ignored.
+        if key != Key::Token || is_set("AWS_ACCESS_KEY_ID") {
+            builder = builder.with_config(key, value);
+        }
+    }
+    for (key, value) in profile_settings()? {
+        builder = builder.with_config(key, value);
+    }
+    for (key, value) in domain_settings(&builder, bucket) {
+        builder = builder.with_config(key, value);
+    }
     if is_true("AWS_EC2_METADATA_DISABLED") && !is_true("AWS_SKIP_SIGNATURE") && needs_instance_role(&builder) {
         return Err(no_credentials(ADVICE));
     }
@@ -76,9 +84,10 @@ fn profile_settings() -> io::Result<Vec<(Key, String)>> {
 
     let container_variables =
         ["AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"];
-    // A container always has these variables set, so a profile that the user names takes precedence over them.
-    let is_used = profile.is_named || !is_any_set(&container_variables);
-    if is_used && !is_set("AWS_ACCESS_KEY_ID") && !is_true("AWS_SKIP_SIGNATURE") {
+    // A container platform sets these variables without being asked. They therefore override only the default profile,
+    // and not a profile that the user has named.
+    let uses_profile = profile.is_named || !is_any_set(&container_variables);
+    if uses_profile && !is_set("AWS_ACCESS_KEY_ID") && !is_true("AWS_SKIP_SIGNATURE") {
         profile.check_has_keys()?;
         settings.push((Key::AccessKeyId, profile.get("aws_access_key_id")));
         settings.push((Key::SecretAccessKey, profile.get("aws_secret_access_key")));

@@ -36,8 +36,8 @@ pub(super) async fn bucket(scheme: Scheme, name: &str, access: Access) -> io::Re
             if !is_true("AWS_SKIP_SIGNATURE") {
                 let credential = check_credentials(&**store.credentials(), s3::ADVICE).await?;
                 // `object_store` panics if the credentials are not valid in an HTTP header.
-                let mut sent = [Some(&credential.key_id), credential.token.as_ref()].into_iter().flatten();
-                if sent.any(|text| HeaderValue::from_str(text).is_err()) {
+                let mut header_values = [Some(&credential.key_id), credential.token.as_ref()].into_iter().flatten();
+                if header_values.any(|text| HeaderValue::from_str(text).is_err()) {
                     let message = "the credentials contain a line break or another invalid character; remove it";
                     return Err(io::Error::new(io::ErrorKind::PermissionDenied, message));
                 }

@@ -82,9 +82,7 @@ impl ObjectUrl {
             let head = GetOptions { head: true, ..GetOptions::default() };
             let response = match store.get_opts(&path, head).await {
                 // A response to HEAD does not say why it failed, and a signed URL may allow only GET.
-                Err(error) if !matches!(error, Error::NotFound { .. }) && !is_connection_error(&error) => {
-                    store.get_opts(&path, GetOptions::default()).await
-                }
+                Err(error) if may_succeed_differently(&error) => store.get_opts(&path, GetOptions::default()).await,
                 response => response,
             };
             let response = response.map_err(|error| explained(&error))?;
@@ -107,7 +105,7 @@ impl ObjectUrl {
         let small_object = wait(async {
             let (store, path) = self.connect_to_object().await?;
             let response = match store.get_opts(&path, GetOptions::default()).await {
-                Err(error) if matches!(error, Error::NotFound { .. }) || is_connection_error(&error) => {
+                Err(error) if !may_succeed_differently(&error) => {
                     return Err(explained(&error));
                 }
                 response => response.ok().filter(|response| response.meta.size <= SMALL_OBJECT_BYTES),
@@ -146,9 +144,7 @@ impl ObjectUrl {
             let (store, path) = self.connect_to_object().await?;
             let response = match store.get_opts(&path, GetOptions { range, ..GetOptions::default() }).await {
                 // A range request fails for an empty object, so the request is repeated without a range.
-                Err(error)
-                    if uses_range && !matches!(error, Error::NotFound { .. }) && !is_connection_error(&error) =>
-                {
+                Err(error) if uses_range && may_succeed_differently(&error) => {
                     store.get_opts(&path, GetOptions::default()).await
                 }
                 response => response,
@@ -310,6 +306,12 @@ impl Object {
         }
         wait(async { self.get(0..1).await.map(drop) })
     }
+}
+
+/// Whether another kind of request for the same object may succeed. None can if the object is missing or the server
+/// does not answer.
+fn may_succeed_differently(error: &Error) -> bool {
+    !matches!(error, Error::NotFound { .. }) && !is_connection_error(error)
 }
 
 fn info(meta: &ObjectMeta) -> ObjectInfo {

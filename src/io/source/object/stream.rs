@@ -90,9 +90,11 @@ impl ObjectStream {
             false => total,
         };
         let ahead_bytes = self.sequential_bytes.min(MAX_RANGE_BYTES).saturating_mul(RANGES_AHEAD);
-        while self.requested < total
-            && (self.ranges.is_empty() || self.requested + range_bytes <= self.position + ahead_bytes)
-        {
+        while self.requested < total {
+            // One range is always requested, even if it is larger than the window.
+            if !self.ranges.is_empty() && self.requested + range_bytes > self.position + ahead_bytes {
+                break;
+            }
             let range = self.requested..total.min(self.requested + range_bytes);
             self.requested = range.end;
             self.ranges.push_back(PendingRange::start(&self.object, &self.pool, range)?);
@@ -103,6 +105,7 @@ impl ObjectStream {
 
 impl ChunkStream for ObjectStream {
     fn next(&mut self) -> io::Result<Option<Bytes>> {
+        // A small object was fetched together with its metadata, and is delivered as one chunk.
         if let Some(content) = self.object.content.clone()
             && self.position == 0
             && !content.is_empty()
@@ -136,7 +139,8 @@ impl ChunkStream for ObjectStream {
 
     fn skip(&mut self, count: u64) -> io::Result<u64> {
         let target = self.position.saturating_add(count).min(self.object.bytes());
-        if target <= self.requested || target - self.position < MIN_JUMP_BYTES || !self.object.has_ranges {
+        let is_already_requested = target <= self.requested;
+        if is_already_requested || target - self.position < MIN_JUMP_BYTES || !self.object.has_ranges {
             return Ok(0);
         }
         let skipped = target - self.position;
@@ -174,10 +178,17 @@ impl ReadAt for Arc<Object> {
             ));
         }
         let pool = BufferPool::new(CHUNK_BYTES.min(buffer.len()));
-        let (end, mut rest) = (offset + buffer.len() as u64, buffer);
-        let request = |start: u64| PendingRange::start(self, &pool, start..end.min(start + MAX_RANGE_BYTES));
-        let starts = (offset..end).step_by(to_usize(MAX_RANGE_BYTES));
-        for mut range in starts.map(request).collect::<io::Result<Vec<_>>>()? {
+        let end = offset + buffer.len() as u64;
+
+        // All ranges are started first, so that they are downloaded concurrently.
+        let mut ranges = Vec::new();
+        for start in (offset..end).step_by(to_usize(MAX_RANGE_BYTES)) {
+            ranges.push(PendingRange::start(self, &pool, start..end.min(start + MAX_RANGE_BYTES))?);
+        }
+
+        // Each write advances `rest` past the bytes that it has filled.
+        let mut rest = buffer;
+        for mut range in ranges {
             while let Some(bytes) = range.chunks.blocking_recv().transpose()? {
                 io::Write::write_all(&mut rest, &bytes)?;
             }
