@@ -1,13 +1,14 @@
-//! Stops decompression bombs: limits the output as a total, and in proportion to the input.
+//! Stops decompression bombs by limiting both the total output and its ratio to the input.
 //!
-//! Each decompressor has an allowance for output in excess of the ratio. Further input restores it, but never adds more,
-//! so that incompressible data at the beginning does not hide a bomb after it. Zeros use up little of it: they
-//! need no memory and little time, and healthy archives contain disk images and databases full of them.
+//! Each decompressor has an allowance for output in excess of the ratio. Input that expands less refills the allowance,
+//! but only to its initial size, so that incompressible data at the beginning cannot hide a bomb after it. Zeros use up
+//! little of the allowance, because they need no memory and little time, and healthy archives contain disk images and
+//! databases that are full of them.
 
 use veritar_core::{Limits, Meter, to_u64};
 
-/// Zeros count this many times less than other output. They take a second per gigabyte; keys and certificates, which
-/// must be checked, take up to half a minute.
+/// The cost of zeros is divided by this number. A gigabyte of zeros takes a second, whereas a gigabyte of keys and
+/// certificates takes up to half a minute to check.
 const ZEROS_DIVISOR: u64 = 32;
 
 /// Counts the input and output of one decompressor.
@@ -34,7 +35,8 @@ impl BombGuard {
         }
     }
 
-    /// Whether the whole allowance is left, and `output_bytes` of deflate, a few megabytes, cannot reach a limit.
+    /// Whether the next `output_bytes` of a deflate stream are certain not to reach a limit. This assumes that they are
+    /// only a few megabytes, and relies on deflate expanding by little more than 1,000 to 1.
     pub(crate) fn is_far_from_limits(&self, output_bytes: u64) -> bool {
         let has_allowance =
             self.max_ratio >= 1_000 && self.allowance == self.max_allowance && self.allowance >= 1 << 20;
@@ -42,7 +44,7 @@ impl BombGuard {
             && (self.max_output_bytes == 0 || self.total_output.saturating_add(output_bytes) <= self.max_output_bytes)
     }
 
-    /// Adds `input` bytes read and the `output` written.
+    /// Records that `input` bytes were decoded to `output`, and checks the limits.
     ///
     /// # Errors
     /// A limit is exceeded; the message says which, and how to raise it.
@@ -80,9 +82,9 @@ impl BombGuard {
     }
 }
 
-/// Whether all bytes are the same: mostly zeros, or what an erased device returns.
+/// Whether all bytes are equal. They are usually zeros, or the value that an erased device returns.
 fn is_uniform(bytes: &[u8]) -> bool {
-    // Compared with itself, one byte further: a call of `memcmp` that ends at the first difference.
+    // Comparing the slice with itself shifted by one byte compiles to a `memcmp`, which stops at the first difference.
     bytes.get(1..).is_some_and(|rest| bytes.get(..rest.len()) == Some(rest))
 }
 
@@ -128,7 +130,7 @@ mod tests {
         assert_eq!(steps(&limits(), &text(MIB)), Some(65));
         assert_eq!(steps(&limits(), &vec![0; MIB]), Some(64 * 32 + 1));
         assert_eq!(steps(&limits(), &vec![0xFF; MIB]), Some(64 * 32 + 1));
-        // The ratio of zeros in zstd: input does not make up for the smaller cost of zeros.
+        // zstd compresses zeros at this ratio. The limit is still reached, although zeros cost less.
         assert!(steps_until_stopped(&mut BombGuard::new(&limits()), 32, &vec![0; MIB], 4_000).is_some());
         assert_eq!(steps(&limits().adjusted(|limits| limits.ratio = 0), &text(MIB)), None);
     }

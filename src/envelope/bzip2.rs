@@ -1,7 +1,7 @@
-//! bzip2: every stream with the CRCs of its blocks, and any data after the last one.
+//! Decompresses bzip2. A file consists of one or more streams, whose blocks each have a CRC.
 //!
-//! The format has no specification but the source of bzip2 1.0.8. The library does not distinguish a CRC mismatch from
-//! data that cannot be decoded, so the finding names both.
+//! The only specification is the source of bzip2 1.0.8. The library does not distinguish a CRC mismatch from data that
+//! cannot be decoded, so the finding names both.
 
 use std::io;
 
@@ -24,13 +24,16 @@ const STREAM: MemberFormat = MemberFormat {
     trailing: &code::COMPRESSED_TRAILING,
 };
 
-/// `BZh`, the block size, and the magic of a block or of the end.
+/// A stream is recognised by this many bytes: `BZh`, the block size, and the magic number of a block or of the end.
 const HEAD_BYTES: usize = 10;
 
-/// What follows the header of an empty stream: the end magic and a CRC of zero.
+/// The bytes after the header of an empty stream: the end magic and a CRC of zero.
 const EMPTY_STREAM_END: [u8; 10] = [0x17, 0x72, 0x45, 0x38, 0x50, 0x90, 0, 0, 0, 0];
 
-/// Opens a bzip2 layer on `inner`; `depth` is the new layer's.
+/// The length of an empty stream with its four-byte header.
+const EMPTY_STREAM_BYTES: usize = 14;
+
+/// Opens a bzip2 layer that reads from `inner`. `depth` is the depth of the new layer.
 pub fn open_bzip2(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     codec::open(Bzip2 { decoder: None, block_size: 0 }, Format::Bzip2, inner, depth, limits)
 }
@@ -62,9 +65,10 @@ impl Bzip2 {
             let level = head.get(3).copied().unwrap_or_default();
             self.block_size = self.block_size.max(level.saturating_sub(b'0'));
             context.begin_member(&STREAM);
-            if context.peek(14)?.get(4..) == Some(&EMPTY_STREAM_END) {
-                // A decoder allocates megabytes, and a hostile file can hold a million empty streams.
-                context.skip(14)?;
+            if context.peek(EMPTY_STREAM_BYTES)?.get(4..) == Some(&EMPTY_STREAM_END) {
+                // Empty streams get no decoder, because each allocates megabytes and a hostile file can hold a million
+                // of them.
+                context.skip(EMPTY_STREAM_BYTES)?;
             } else {
                 self.decoder = Some(Decompress::new(false));
             }

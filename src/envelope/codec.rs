@@ -1,8 +1,10 @@
-//! The framework of all decompressors.
+//! Contains the parts that all decompressors share.
 //!
-//! A format implements [`Codec::step`], which decodes the next piece of it. [`Decompressor`] calls it until a buffer is
-//! full, checks the limits and makes the report; [`DecoderContext`] holds the input, the findings and the end of the
-//! stream.
+//! Each format implements [`Codec::step`], which decodes the next piece of input. [`Decompressor`] calls it until a
+//! buffer is full, checks the limits and builds the report. [`DecoderContext`] holds the input and the findings, and
+//! records whether the stream has ended.
+//!
+//! In this file, a *member* is an independent part of a compressed file: a gzip member, an xz stream or a zstd frame.
 
 use std::io;
 
@@ -18,17 +20,18 @@ use crate::mangled;
 use crate::sniff::sniff;
 use veritar_core::{is_record_padding, is_usual_record_padding};
 
-/// Input windows end at multiples of this offset, however the input was cut into chunks. A decoder that holds back some
-/// bytes then holds back the same ones every time, and its output does not depend on the chunks.
+/// Input is given to a decoder in windows that end at multiples of this offset, regardless of how it was split into
+/// chunks. A decoder that holds back some bytes then holds back the same ones every time, so its output does not depend
+/// on the chunks.
 pub(crate) const WINDOW_BYTES: usize = 64 << 10;
 
 /// Trailing data is searched for a log line within this many bytes.
 const LOG_LINE_BYTES: usize = 256;
 
-/// Bytes quoted of other trailing data.
+/// If trailing data is not a log line, the finding quotes this many of its bytes.
 const QUOTED_BYTES: usize = 16;
 
-/// Fewer zeros after the last member are always taken for padding. It is the record size of tar.
+/// Up to this many zeros after the last member always count as padding. This is the default record size of tar.
 pub(crate) const MAX_SHORT_PADDING_BYTES: u64 = 10_240;
 
 /// The start of the cpio formats that Linux reads as an initramfs.
@@ -44,9 +47,9 @@ pub(crate) trait Codec: Send {
     fn details(&self, context: &DecoderContext) -> Vec<(&'static str, String)>;
 }
 
-/// The independent parts of a compressed file (members, streams or frames), and what may follow the last one.
+/// The name and the finding codes that a format uses for its members, and for data after the last one.
 pub(crate) struct MemberFormat {
-    /// "gzip member", "xz stream".
+    /// The name of a member in messages, such as "gzip member" or "xz stream".
     pub(crate) name: &'static str,
     /// The code for more than one member.
     pub(crate) several: &'static Code,
@@ -57,7 +60,7 @@ pub(crate) struct MemberFormat {
     pub(crate) trailing: &'static Code,
 }
 
-/// Opens a layer of `format` on `inner`; `depth` is the new layer's.
+/// Opens a layer of `format` that reads from `inner`. `depth` is the depth of the new layer.
 pub(crate) fn open<C: Codec + 'static>(
     codec: C,
     format: Format,
@@ -141,8 +144,8 @@ pub(crate) struct DecoderContext {
     findings: CappedFindings,
     integrity: Integrity,
     member_count: u64,
-    /// Whether the content begins like an initramfs. That is a sequence of archives, each of which is plain or has its own
-    /// compression.
+    /// Whether the content begins like an initramfs, which is a sequence of cpio archives that are each compressed
+    /// separately or not at all.
     is_initramfs: bool,
     /// The offset of the next part of an initramfs. From there on, the input is passed on unchanged.
     copied_from: Option<u64>,
@@ -155,7 +158,7 @@ impl DecoderContext {
         self.inner.position()
     }
 
-    /// The next `length` bytes exactly; fewer only at the end of the input.
+    /// Returns the next `length` bytes without consuming them, or fewer at the end of the input.
     pub(crate) fn peek(&mut self, length: usize) -> io::Result<&[u8]> {
         let bytes = self.inner.peek(length)?;
         Ok(bytes.get(..length).unwrap_or(bytes))
@@ -171,13 +174,13 @@ impl DecoderContext {
         self.bomb_guard.is_far_from_limits(output_bytes)
     }
 
-    /// The next bytes, as many as are buffered. Only for decoders that never read past their own data.
+    /// Returns all input that is currently buffered. Only decoders that never read past their own data may use this.
     pub(crate) fn buffered(&mut self) -> io::Result<&[u8]> {
         self.inner.peek(1)
     }
 
-    /// The bytes after the next `lookahead`, which the decoder has seen already, up to the end of the window (see
-    /// [`WINDOW_BYTES`]). Empty only at the end of the input.
+    /// Returns the input up to the end of the current window (see [`WINDOW_BYTES`]), without the first `lookahead`
+    /// bytes, which the decoder has already seen. The result is only empty at the end of the input.
     pub(crate) fn window(&mut self, lookahead: usize) -> io::Result<&[u8]> {
         let window_bytes = to_u64(WINDOW_BYTES);
         let start = self.position().saturating_add(to_u64(lookahead)).checked_rem(window_bytes).unwrap_or(0);
@@ -185,12 +188,12 @@ impl DecoderContext {
         Ok(self.peek(length.saturating_add(lookahead))?.get(lookahead..).unwrap_or_default())
     }
 
-    /// Skips `length` bytes; false if the input ends before.
+    /// Skips `length` bytes. Returns false if the input ends first.
     pub(crate) fn skip(&mut self, length: usize) -> io::Result<bool> {
         self.skip_u64(to_u64(length))
     }
 
-    /// Skips `length` bytes; false if the input ends before.
+    /// Does the same as [`Self::skip`] for a 64-bit length.
     pub(crate) fn skip_u64(&mut self, length: u64) -> io::Result<bool> {
         Ok(self.inner.skip(length)? == length)
     }
@@ -207,7 +210,7 @@ impl DecoderContext {
         }
     }
 
-    /// Counts a member that begins at the current position, and reports the second.
+    /// Counts a member that begins at the current position. The second member of a file is reported in a finding.
     pub(crate) fn begin_member(&mut self, format: &MemberFormat) {
         self.member_count = self.member_count.saturating_add(1);
         if self.member_count == 2 {
@@ -276,8 +279,8 @@ impl DecoderContext {
         self.is_initramfs
     }
 
-    /// Warns about the `zeros` between two parts, which end at the current position, unless they are at most `harmless` or
-    /// fill a record.
+    /// Warns about the `zeros` between two parts, which end at the current position. There is no warning for up to
+    /// `harmless` zeros, or for zeros that pad the file to a usual record size.
     pub(crate) fn warn_about_zeros(&mut self, zeros: u64, harmless: u64, place: &str) {
         let end = self.position();
         if zeros > harmless && !is_usual_record_padding(end, zeros) {
@@ -334,10 +337,10 @@ impl DecoderContext {
             return Ok(());
         }
 
-        let start = mangled::quoted_log_line(head).map_or_else(
-            || format!("starting with \"{}\"", escaped(head.get(..QUOTED_BYTES).unwrap_or(head))),
-            |line| format!("log text starting with {line}"),
-        );
+        let start = match mangled::quoted_log_line(head) {
+            Some(line) => format!("log text starting with {line}"),
+            None => format!("starting with \"{}\"", escaped(head.get(..QUOTED_BYTES).unwrap_or(head))),
+        };
         self.inner.skip(u64::MAX)?;
         let length = self.position().saturating_sub(offset);
         let message = format!("{length} bytes of trailing data after the last {}, {start}", format.name);

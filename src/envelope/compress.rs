@@ -1,8 +1,9 @@
-//! compress (.Z): LZW with codes of 9 to 16 bits.
+//! Decompresses the .Z files of the compress program. They use LZW, in which each code of 9 to 16 bits stands for a
+//! string in a table that grows while decoding. In *block mode*, a special code clears that table.
 //!
-//! The format has no length, no end marker and no checksum, so its integrity is never better than "absent". Reported
-//! are codes that are not in the table, a truncated code, and leftover bits that are not zero. The format has no
-//! specification; the tests compare this decoder with the compress program.
+//! The format has no length, no end marker and no checksum, so its integrity is never better than "absent". The decoder
+//! reports codes that are not in the table, a truncated code, and leftover bits that are not zero. There is no
+//! specification, so the tests compare this decoder with the compress program.
 
 use std::io;
 
@@ -13,7 +14,7 @@ use crate::codec::{self, Codec, DecoderContext};
 use crate::layer::Layer;
 use crate::layer_report::{Format, Integrity};
 
-/// Width of the first codes.
+/// The width of the first codes.
 const MIN_CODE_BITS: u32 = 9;
 
 /// Allowed values of the largest code width. No program can read what `compress -b 9` writes.
@@ -22,13 +23,13 @@ const MAX_CODE_BITS: std::ops::RangeInclusive<u32> = 10..=16;
 /// The code that clears the table, in block mode.
 const CLEAR: u16 = 256;
 
-/// Opens a compress layer on `inner`; `depth` is the new layer's.
+/// Opens a compress layer that reads from `inner`. `depth` is the depth of the new layer.
 pub fn open_compress(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     codec::open(Compress { lzw: None }, Format::Compress, inner, depth, limits)
 }
 
 struct Compress {
-    /// `None` before the header.
+    /// The decoder, which is created once the header has been read.
     lzw: Option<LzwDecoder>,
 }
 
@@ -69,6 +70,7 @@ fn read_header(context: &mut DecoderContext) -> io::Result<Option<LzwDecoder>> {
         context.fail_truncated("the header")?;
         return Ok(None);
     };
+    // The low five bits hold the largest code width, the next two are reserved, and the highest selects block mode.
     let max_code_bits = u32::from(flags & 0x1F);
     if flags & 0x60 != 0 || !MAX_CODE_BITS.contains(&max_code_bits) {
         let message =
@@ -89,7 +91,7 @@ struct DecodeStep {
     error: Option<String>,
 }
 
-/// The string of one code: another code's string, and one more byte.
+/// The string that a code stands for. It consists of the string of the code `prefix`, followed by the byte `last`.
 #[derive(Clone, Copy, Default)]
 struct TableEntry {
     length: u32,
@@ -104,18 +106,19 @@ struct LzwDecoder {
     /// The current code width.
     code_bits: u32,
     table: Vec<TableEntry>,
-    /// Used entries of the table, in block mode with that of [`CLEAR`].
+    /// The number of table entries in use. In block mode, this includes the entry for [`CLEAR`].
     table_length: usize,
-    /// Whether any code was read: the first cannot be [`CLEAR`].
+    /// Whether any code has been read. The first code must not be [`CLEAR`].
     has_started: bool,
     previous: Option<TableEntry>,
     previous_code: u16,
-    /// Input bits not used yet, the next in the lowest place.
+    /// The input bits that have not been used yet. The next one is the least significant.
     bit_buffer: u64,
     buffered_bits: u32,
     /// Bits used since the code width last changed.
     used_bits: u64,
-    /// Bits to skip: codes are written in groups of eight, and a group is padded before the width changes.
+    /// The padding bits that remain to be skipped. Codes are written in groups of eight, and a group is padded before
+    /// the width changes.
     skip_bits: u64,
     /// Decoded bytes that did not fit into the output, in reverse order.
     pending: Vec<u8>,
@@ -184,7 +187,7 @@ impl LzwDecoder {
         self.used_bits = 0;
     }
 
-    /// The next code; `None` if the input ends before or inside it.
+    /// Reads the next code. Returns `None` if the input ends before the code is complete.
     fn next_code(&mut self, input: &mut std::slice::Iter<'_, u8>) -> Option<u16> {
         loop {
             while self.buffered_bits <= 56
@@ -215,8 +218,8 @@ impl LzwDecoder {
         Some(code)
     }
 
-    /// The table entry of `code`, after adding the entry that follows from the previous code and this one. `None` if
-    /// the code is invalid.
+    /// The table entry of `code`, after adding the entry that follows from the previous code and this one. Returns
+    /// `None` if the code is invalid.
     fn look_up(&mut self, code: u16) -> Option<TableEntry> {
         let index = usize::from(code);
         if let Some(previous) = self.previous {
@@ -240,7 +243,7 @@ impl LzwDecoder {
         Some(entry)
     }
 
-    /// Writes the string of `entry`, last byte first, and keeps in `pending` what does not fit.
+    /// Writes the string of `entry`, working backwards from its last byte. Bytes that do not fit are kept in `pending`.
     fn write_string(&mut self, entry: TableEntry, output: &mut [u8], written: &mut usize) {
         let length = to_usize(entry.length);
         let end = written.saturating_add(length);

@@ -5,9 +5,11 @@
 
 use veritar_core::to_usize;
 
-/// The length of a stored block, if `header` can be the byte with its type, its length, and the complement of that.
+/// Returns the length of a stored (uncompressed) block if `header` can be the header of one: a byte with the block
+/// type, the length, and the one's complement of the length.
 ///
-/// Zeros fill the byte after the type, so the block is taken to begin at the last possible place, [`STORED_START_BIT`].
+/// Zeros pad the first byte after the type, so the exact start is unknown. The block is assumed to begin at the last
+/// possible bit, [`STORED_START_BIT`].
 #[inline]
 pub(crate) fn stored_block_length(header: [u8; 5]) -> Option<u16> {
     let [kind, low, high, not_low, not_high] = header;
@@ -18,14 +20,17 @@ pub(crate) fn stored_block_length(header: [u8; 5]) -> Option<u16> {
 /// The bit in the first byte of a stored block's header that says whether it is the last block.
 pub(crate) const STORED_START_BIT: u32 = 5;
 
-/// The places in `bits` where a block with codes of its own can begin. The result and the places to test, `wanted`, are
-/// masks of the lowest 16 bits.
+/// Finds the bit positions in `bits` where a dynamic block, which defines its own Huffman codes, can begin. `wanted`
+/// has a bit set for each of the first 16 positions that should be tested, and the result has one for each that passed.
 #[inline]
 pub(crate) fn dynamic_block_starts(bits: u128, wanted: u16) -> u64 {
     // This tests for all places at once that the type is 2, and that the numbers of codes are not 30 or 31.
     let low = u64::try_from(bits & u128::from(u64::MAX)).unwrap_or_default();
     let four_ones = low & low >> 1 & low >> 2 & low >> 3;
-    let mut places = !low >> 1 & low >> 2 & !four_ones >> 4 & !four_ones >> 9 & u64::from(wanted);
+    let has_dynamic_type = (!low >> 1) & (low >> 2);
+    let has_valid_counts = (!four_ones >> 4) & (!four_ones >> 9);
+    let mut places = has_dynamic_type & has_valid_counts & u64::from(wanted);
+
     let mut found = 0;
     while places != 0 {
         let place = places.trailing_zeros();
@@ -40,7 +45,8 @@ pub(crate) fn dynamic_block_starts(bits: u128, wanted: u16) -> u64 {
 /// Whether the code for code lengths in this header uses all sequences of bits, as zlib demands.
 #[inline]
 fn has_complete_code(header: u128) -> bool {
-    /// For four lengths of 3 bits: how many of the 128 sequences of 7 bits they use.
+    /// Maps four code lengths of three bits each to the number of 7-bit sequences that their codes cover. A complete
+    /// code covers all 128.
     #[expect(clippy::indexing_slicing, reason = "evaluated by the compiler")]
     static USED: [u16; 4096] = {
         let (mut used, mut lengths) = ([0; 4096], 1);
@@ -50,6 +56,7 @@ fn has_complete_code(header: u128) -> bool {
         }
         used
     };
+    // Bits 13 to 16 hold the number of lengths minus four, and the lengths follow from bit 17 on.
     let count = (header >> 13 & 15).wrapping_add(4);
     let lengths = u64::try_from(header >> 17 & u128::from(!(u64::MAX << count.wrapping_mul(3)))).unwrap_or_default();
     let used = |shift: &u32| USED.get(to_usize(lengths >> shift & 0xFFF)).copied();

@@ -1,4 +1,5 @@
-//! What frames of lz4 and zstd have in common: some are to be skipped, and a checksum is optional.
+//! Counts the frames of lz4 and zstd. Both formats have *skippable frames*, which hold metadata instead of content, and
+//! both make the checksum of a frame optional.
 
 use std::io;
 
@@ -7,7 +8,7 @@ use veritar_core::code;
 use crate::codec::DecoderContext;
 use crate::layer_report::Integrity;
 
-/// Frames by kind.
+/// The numbers of skippable frames, and of frames with and without a checksum.
 #[derive(Default)]
 pub(crate) struct FrameCounts {
     skippable: u64,
@@ -16,7 +17,7 @@ pub(crate) struct FrameCounts {
 }
 
 impl FrameCounts {
-    /// Skips the frame that begins here with the magic of a skippable one.
+    /// Skips the skippable frame at the current position.
     pub(crate) fn skip_frame(&mut self, context: &mut DecoderContext) -> io::Result<()> {
         let offset = context.position();
         let Some([_, _, _, _, size @ ..]) = context.peek(8)?.first_chunk::<8>().copied() else {
@@ -35,7 +36,8 @@ impl FrameCounts {
         self.checked = self.checked.saturating_add(1);
     }
 
-    /// Counts a frame with content but no checksum, which ends at `offset`. The first is reported by `message`.
+    /// Counts a frame that ends at `offset` and has content but no checksum. Only the first such frame is reported,
+    /// with the text from `message`.
     pub(crate) fn add_unchecked(
         &mut self,
         context: &mut DecoderContext,
@@ -52,16 +54,18 @@ impl FrameCounts {
         if self.unchecked > 0 { Integrity::Absent } else { Integrity::Verified }
     }
 
-    /// The parameters of the layer: these counts, with those of the format between them.
+    /// Lists the parameters for the layer's report: the numbers of frames, then `format_details`, then the checksum.
     pub(crate) fn details(
         &self,
         context: &DecoderContext,
-        of_format: impl IntoIterator<Item = (&'static str, String)>,
+        format_details: impl IntoIterator<Item = (&'static str, String)>,
         algorithm: &str,
     ) -> Vec<(&'static str, String)> {
         let mut details = vec![("frames", context.member_count().to_string())];
-        details.extend((self.skippable > 0).then(|| ("skippable", self.skippable.to_string())));
-        details.extend(of_format);
+        if self.skippable > 0 {
+            details.push(("skippable", self.skippable.to_string()));
+        }
+        details.extend(format_details);
         let check = match (self.checked, self.unchecked) {
             (_, 0) => algorithm,
             (0, _) => "none",

@@ -1,4 +1,5 @@
-//! gzip (RFC 1952): every member with its header, CRC-32 and length, and any data after the last one.
+//! Decompresses gzip (RFC 1952). A file consists of one or more *members*, each with a header, deflate data, and a
+//! trailer that holds the CRC-32 and the length of the content.
 
 use std::io;
 
@@ -13,7 +14,7 @@ use crate::layer::Layer;
 use crate::layer_report::{Format, Integrity};
 use crate::parallel_inflate::ParallelInflater;
 
-/// Bytes shown of the file name in a header: NAME_MAX on Linux.
+/// The report shows at most this many bytes of the file name in a header. It equals NAME_MAX on Linux.
 const MAX_NAME_BYTES: usize = 255;
 
 /// Padding is only a note, because the gzip program ignores it.
@@ -25,12 +26,13 @@ const MEMBER: MemberFormat = MemberFormat {
     trailing: &code::GZIP_TRAILING,
 };
 
-/// Opens a gzip layer on `inner`; `depth` is the new layer's.
+/// Opens a gzip layer that reads from `inner`. `depth` is the depth of the new layer.
 pub fn open_gzip(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     open_with(Inflater::new(), inner, depth, limits)
 }
 
-/// The same as [`open_gzip`], with `threads` threads that decode ahead. `trace` puts a layer between them and the decoder.
+/// Opens a gzip layer in which `threads` threads decode ahead. `trace` wraps the input after the read-ahead, so that it
+/// sees the bytes as the decoder consumes them.
 pub(crate) fn open_in_parallel(
     inner: Box<dyn Layer>,
     trace: impl FnOnce(Box<dyn Layer>) -> Box<dyn Layer>,
@@ -60,7 +62,7 @@ fn open_with(
 /// The length of the header at the start of `input`, if there is one.
 #[must_use]
 pub fn gzip_header_bytes(input: &[u8]) -> Option<usize> {
-    match Header::parse(input) {
+    match GzipHeader::parse(input) {
         ParsedHeader::Complete(header) => Some(header.bytes),
         ParsedHeader::Incomplete | ParsedHeader::Invalid(_) => None,
     }
@@ -78,7 +80,7 @@ struct Gzip<D> {
     max_header_bytes: usize,
     state: State,
     inflater: D,
-    /// Fields of the first header.
+    /// The fields of the first header, for the report.
     details: Vec<(&'static str, String)>,
 }
 
@@ -108,7 +110,7 @@ impl<D: DeflateDecoder> Gzip<D> {
             let offset = context.position();
             let head = context.peek(wanted)?;
             let length = head.len();
-            match Header::parse(head) {
+            match GzipHeader::parse(head) {
                 ParsedHeader::Complete(header) => {
                     self.begin_member(context, &header);
                     context.skip(header.bytes)?;
@@ -133,7 +135,7 @@ impl<D: DeflateDecoder> Gzip<D> {
         }
     }
 
-    fn begin_member(&mut self, context: &mut DecoderContext, header: &Header) {
+    fn begin_member(&mut self, context: &mut DecoderContext, header: &GzipHeader) {
         context.begin_member(&MEMBER);
         if context.member_count() == 1 {
             if let Some(name) = &header.name {
@@ -201,24 +203,24 @@ impl<D: DeflateDecoder> Gzip<D> {
     }
 }
 
-struct Header {
+struct GzipHeader {
     bytes: usize,
     mtime: u32,
     name: Option<Vec<u8>>,
 }
 
 enum ParsedHeader {
-    Complete(Header),
+    Complete(GzipHeader),
     Incomplete,
     Invalid(&'static str),
 }
 
-impl Header {
+impl GzipHeader {
     fn parse(head: &[u8]) -> ParsedHeader {
         Self::parse_fields(head).unwrap_or(ParsedHeader::Incomplete)
     }
 
-    /// `None` if the header is longer than `head`.
+    /// Parses the header, or returns `None` if it is longer than `head`.
     fn parse_fields(head: &[u8]) -> Option<ParsedHeader> {
         const FHCRC: u8 = 0x02;
         const FEXTRA: u8 = 0x04;
@@ -239,17 +241,14 @@ impl Header {
             let length = u16::from_le_bytes(bytes_at(head, offset)?);
             offset = offset.checked_add(2)?.checked_add(usize::from(length))?;
         }
-        let mut text_field = |is_present: bool| -> Option<Option<Vec<u8>>> {
-            if !is_present {
-                return Some(None);
-            }
-            let rest = head.get(offset..)?;
-            let length = rest.iter().position(|byte| *byte == 0)?;
-            offset = offset.checked_add(length)?.checked_add(1)?;
-            Some(rest.get(..length).map(<[u8]>::to_vec))
-        };
-        let name = text_field(flags & FNAME != 0)?;
-        text_field(flags & FCOMMENT != 0)?;
+        let mut name = None;
+        if flags & FNAME != 0 {
+            name = Some(read_text_field(head, &mut offset)?.to_vec());
+        }
+        if flags & FCOMMENT != 0 {
+            read_text_field(head, &mut offset)?;
+        }
+
         if flags & FHCRC != 0 {
             let expected = u16::from_le_bytes(bytes_at(head, offset)?);
             let mut crc = Crc::new();
@@ -259,10 +258,20 @@ impl Header {
             }
             offset = offset.checked_add(2)?;
         }
+
+        // The extra field was skipped without being read, so it may still extend beyond `head`.
         head.get(..offset)?;
         let mtime = u32::from_le_bytes([t0, t1, t2, t3]);
-        Some(ParsedHeader::Complete(Header { bytes: offset, mtime, name }))
+        Some(ParsedHeader::Complete(GzipHeader { bytes: offset, mtime, name }))
     }
+}
+
+/// Reads the NUL-terminated field at `offset`, and advances `offset` past it. Returns `None` if `head` ends first.
+fn read_text_field<'a>(head: &'a [u8], offset: &mut usize) -> Option<&'a [u8]> {
+    let rest = head.get(*offset..)?;
+    let length = rest.iter().position(|byte| *byte == 0)?;
+    *offset = offset.checked_add(length)?.checked_add(1)?;
+    rest.get(..length)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Edge cases of gzip, each with its input whole and byte by byte.
+//! Tests edge cases of gzip. Each input is read twice: in one piece, and byte by byte.
 
 use std::io::Write as _;
 
@@ -13,7 +13,7 @@ fn empty_member(crc: u32) -> Vec<u8> {
     [head.as_slice(), &crc.to_le_bytes(), &[0; 4]].concat()
 }
 
-/// Decompresses `bytes`; returns the length of the content, and the report.
+/// Decompresses `bytes`, and returns the length of the content, and the report.
 fn read(bytes: &[u8], limits: &Limits) -> (usize, LayerReport) {
     let read = |source: Box<dyn Source>| {
         let mut layer = open_gzip(Box::new(source), Depth::default(), limits);

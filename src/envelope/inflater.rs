@@ -1,4 +1,4 @@
-//! Decodes deflate for gzip and zip, with the length and CRC-32 of the result.
+//! Decodes deflate for gzip and zip, and computes the length and the CRC-32 of the result.
 
 use std::io;
 
@@ -13,20 +13,20 @@ pub(crate) struct Inflater {
     crc: Crc,
 }
 
-/// What a step of decoding found.
+/// The result of one step of decoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Inflated {
     More,
-    /// The last bytes of the data.
+    /// The deflate stream is complete.
     End,
-    /// The input ends before the data.
+    /// The input ends inside the deflate stream.
     Truncated,
     Corrupt,
 }
 
 /// Decodes the deflate data of one member after another.
 pub(crate) trait DeflateDecoder: Send {
-    /// Prepares for new data.
+    /// Prepares the decoder for the next deflate stream.
     fn reset(&mut self);
 
     /// Decodes buffered input into the free part of `output`.

@@ -9,7 +9,7 @@ use crate::layer_report::LayerReport;
 
 /// A source that decodes another one and reports on it when closed.
 pub trait Layer: Source {
-    /// Reads the rest of this layer and of those beneath it, and returns the reports of all, outermost first.
+    /// Reads the rest of this layer and of the layers that it reads from. Returns all their reports, outermost first.
     ///
     /// # Errors
     /// The input could not be read, or changed while it was read.
@@ -18,16 +18,18 @@ pub trait Layer: Source {
 
 /// The result of opening a layer on a source.
 pub enum OpenedLayer {
-    /// Its content can be read.
+    /// The content of the layer can be read.
     Readable(Box<dyn Layer>),
-    /// It has no readable content: a secret or a feature is missing, or its beginning is damaged. Everything beneath
-    /// was read and closed; the reports are outermost first, the layer's own last.
+    /// The layer has no readable content, because a secret or a feature is missing or its beginning is damaged. The
+    /// outer layers have been read and closed. The reports are ordered outermost first, so this layer's report is the
+    /// last.
     Unreadable(Vec<LayerReport>),
 }
 
 /// A stream that decodes the layer beneath it. A [`BufferedSource`] makes it a [`Layer`].
 pub trait Decoder: ChunkStream {
-    /// Closes what is beneath, once this stream has ended, and appends its own report.
+    /// Closes the input layer after this stream has ended, and appends this layer's report to those of the outer
+    /// layers.
     ///
     /// # Errors
     /// The input could not be read, or changed while it was read.

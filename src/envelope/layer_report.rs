@@ -1,4 +1,4 @@
-//! What a layer reports about itself once it is closed.
+//! Defines the report that a layer returns when it is closed.
 
 use std::fmt;
 
@@ -20,9 +20,9 @@ pub enum Format {
     Zip,
     Tar,
     Cpio,
-    /// A single file that is no archive, such as a snapshot of etcd.
+    /// A single file that is not an archive, such as a snapshot of etcd.
     File,
-    /// A folder whose files are read like those of an archive.
+    /// A directory whose files are read like the members of an archive.
     Folder,
 }
 
@@ -91,7 +91,7 @@ impl Integrity {
 pub struct LayerReport {
     /// The layer's format.
     pub format: Format,
-    /// The layer's depth. Offsets in its findings count in its input.
+    /// The layer's depth. The offsets in its findings refer to the layer's input.
     pub depth: Depth,
     /// The result of its integrity check.
     pub integrity: Integrity,
@@ -100,18 +100,18 @@ pub struct LayerReport {
     /// Whether only the holder of a secret could have made its check value. If such a check fails, nothing from inside
     /// the layer may be trusted or reported.
     pub authenticated: bool,
-    /// Bytes read.
+    /// The number of input bytes that the layer read.
     pub input_bytes: u64,
-    /// Bytes of content.
+    /// The number of bytes that the layer decoded.
     pub output_bytes: u64,
-    /// Parameters to show, as name and value in a fixed order: cipher, key derivation, member name.
+    /// The parameters to show, such as the cipher or the stored file name, as names and values in a fixed order.
     pub details: Vec<(&'static str, String)>,
     /// The layer's findings.
     pub findings: Vec<Finding>,
 }
 
 impl LayerReport {
-    /// An empty report, `Unchecked`.
+    /// Creates an empty report whose integrity is `Unchecked`.
     #[must_use]
     pub fn new(format: Format, depth: Depth) -> Self {
         Self {
@@ -127,12 +127,15 @@ impl LayerReport {
         }
     }
 
-    /// Size of its input and output; `None` if it could not be opened or failed its authentication.
+    /// The sizes of the layer's input and output, or `None` if it could not be opened or failed its authentication.
     #[must_use]
     pub fn sizes(&self) -> Option<(u64, u64)> {
         let is_forged = self.authenticated && self.integrity == Integrity::Failed;
-        let is_closed = self.output_bytes == 0 && self.integrity == Integrity::Unchecked;
-        (!is_forged && !is_closed).then_some((self.input_bytes, self.output_bytes))
+        let was_never_opened = self.output_bytes == 0 && self.integrity == Integrity::Unchecked;
+        if is_forged || was_never_opened {
+            return None;
+        }
+        Some((self.input_bytes, self.output_bytes))
     }
 
     /// Output size in percent of the input size.

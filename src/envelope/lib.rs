@@ -2,13 +2,14 @@
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
-//! [`open_layers`] detects each layer by its first bytes and returns a [`LayerStack`]. Its innermost [`Layer`] is a source of
-//! the decoded bytes. Damage is not an error: it ends the stream early, and [`Layer::close`] describes it in a [`LayerReport`].
-//! Nothing that was read from a layer is verified until the layer has been closed.
+//! [`open_layers`] detects each layer by its first bytes and returns a [`LayerStack`]. Its innermost [`Layer`] is a
+//! source of the decoded bytes. Damage is not an error: it ends the stream early, and [`Layer::close`] describes it in
+//! a [`LayerReport`]. Nothing that was read from a layer is verified until the layer has been closed.
 //!
-//! [`open_salvaged`] decodes as much as possible of a damaged archive, and [`diagnose`] recognises archives that a terminal or a
-//! text conversion has changed. This crate knows nothing about the members of an archive. The one exception is the salvaging of
-//! deflate, which uses the fixed fields of tar headers to recover lost bytes.
+//! [`open_salvaged`] decodes as much as possible of a damaged archive, and [`diagnose`] recognises archives that a
+//! terminal or a text conversion has changed. This crate does not parse the members of an archive. As a deliberate
+//! exception, salvaging uses the fixed fields of tar headers to recover lost bytes of deflate. Salvaging and diagnosis
+//! also look for the tar magic, to tell where bytes were lost or inserted.
 //!
 //! # Example
 //!
@@ -38,26 +39,28 @@
 //!
 //! # Design
 //!
-//! **Compression.** veritar parses the framing, checksums and trailers itself, so that reports can state them and limits apply
-//! before memory is allocated. Libraries decode one block, stream or frame at a time. Deflate is decoded by zlib-rs. Intel's
-//! ISA-L needs about a tenth less processor time, but it accepts streams that gzip rejects, and its output before damage depends
-//! on how the input is split into chunks.
+//! **Compression.** veritar parses the framing, checksums and trailers itself, so that reports can state them and
+//! limits apply before memory is allocated. Libraries decode one block, stream or frame at a time. Deflate is decoded
+//! by zlib-rs. Intel's ISA-L needs about a tenth less processor time, but it accepts streams that gzip rejects, and its
+//! output before damage depends on how the input is split into chunks.
 //!
-//! **OpenPGP.** sequoia handles keys, AEAD and signatures. veritar parses the packets itself, because sequoia refuses GnuPG's
-//! packet 20 and first partial chunks of less than 512 bytes. It also has its own bulk CFB decryption, which is three to four times
-//! as fast. If the passphrase check at the start of a message fails, veritar decrypts the end of the message separately. A valid
-//! MDC packet there proves that the passphrase is right and that the message is damaged.
+//! **OpenPGP.** sequoia handles keys, AEAD and signatures. veritar parses the packets itself, because sequoia refuses
+//! GnuPG's packet 20 and first partial chunks of less than 512 bytes. It also has its own bulk CFB decryption, which is
+//! three to four times as fast. If the passphrase check at the start of a message fails, veritar decrypts the end of
+//! the message separately. A valid MDC packet there proves that the passphrase is right and that the message is
+//! damaged.
 //!
-//! **Limits.** After a limit has stopped a layer, the truncation errors inside that layer are dropped. The verdict is then
-//! *inconclusive* instead of *fail*.
+//! **Limits.** After a limit has stopped a layer, the truncation errors inside that layer are dropped. The verdict is
+//! then *inconclusive* instead of *fail*.
 //!
-//! **Salvage.** Each layer is first decoded to its end, so that a damaged layer can be searched for every place where decoding
-//! can resume. Every input byte is decoded, is padding or foreign text, or leaves a gap. The content carries its [`Proof`] from
-//! layer to layer. Salvaged content never leads to a verdict.
+//! **Salvage.** Each layer is first decoded to its end, so that a damaged layer can be searched for every place where
+//! decoding can resume. Every input byte is decoded, is padding or foreign text, or leaves a gap. The content carries
+//! its [`Proof`] from layer to layer. Salvaged content never leads to a verdict.
 //!
-//! **Threads.** With more than one thread, each layer runs on its own thread behind a queue of eight chunks. From six threads on,
-//! workers guess the content of gzip sections without knowing the preceding window. One decoder still goes through the whole file,
-//! and adopts a guess when it reaches the first block of that guess. All errors and limits come from this decoder.
+//! **Threads.** With more than one thread, each layer runs on its own thread behind a queue of eight chunks. From six
+//! threads on, workers guess the content of gzip sections without knowing the preceding window. One decoder still goes
+//! through the whole file, and adopts a guess when it reaches the first block of that guess. All errors and limits come
+//! from this decoder.
 #![deny(clippy::as_conversions, clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::panic)]
 
 mod bomb_guard;

@@ -1,7 +1,8 @@
-//! lz4: frames, and the older format that `lz4 -l` and kernel images use.
+//! Decompresses lz4. A file consists of *frames*, each with a header, blocks, an end mark and optional checksums. The
+//! *legacy* format, which `lz4 -l` and kernel images use, has only a magic number and blocks.
 //!
-//! Framing and checksums are checked here, so that limits apply before a block is allocated and the output does not depend on
-//! the input's chunks. The library decodes one block at a time. Dictionaries are not supported.
+//! Framing and checksums are checked here, so that limits apply before a block is allocated and the output does not
+//! depend on the input's chunks. The library decodes one block at a time. Dictionaries are not supported.
 //!
 //! The formats are described in `doc/lz4_Frame_format.md` of lz4.
 
@@ -34,13 +35,13 @@ const MAX_HEADER_BYTES: usize = 19;
 /// How far a block can refer back to the content before it.
 const WINDOW_BYTES: usize = 64 << 10;
 
-/// Blocks of the old format decompress to this size, except the last one.
-const OLD_BLOCK_BYTES: usize = 8 << 20;
+/// Every block of the legacy format except the last one decompresses to this size.
+const LEGACY_BLOCK_BYTES: usize = 8 << 20;
 
-/// The largest compressed block of the old format. A greater size is the magic of another frame.
-const MAX_OLD_STORED_BYTES: usize = OLD_BLOCK_BYTES + OLD_BLOCK_BYTES / 255 + 16;
+/// The largest compressed block of the legacy format. A greater value is the magic number of another frame.
+const MAX_LEGACY_STORED_BYTES: usize = LEGACY_BLOCK_BYTES + LEGACY_BLOCK_BYTES / 255 + 16;
 
-/// Opens an lz4 layer on `inner`; `depth` is the new layer's.
+/// Opens an lz4 layer that reads from `inner`. `depth` is the depth of the new layer.
 pub fn open_lz4(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     let lz4 = Lz4 {
         max_window_bytes: limits.decoder_memory,
@@ -56,14 +57,14 @@ pub fn open_lz4(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn
 
 enum State {
     BetweenFrames,
-    AwaitingBlock(Frame),
-    /// In a decompressed block, after this many bytes of it.
-    InBlock(Frame, usize),
+    AwaitingBlock(Lz4Frame),
+    /// A block has been decompressed, and this many of its bytes have been written to the output.
+    InBlock(Lz4Frame, usize),
 }
 
-/// A frame and its header.
-struct Frame {
-    is_old: bool,
+/// The parameters from the header of a frame, and the progress in decoding it.
+struct Lz4Frame {
+    is_legacy: bool,
     /// Whether blocks refer to earlier ones.
     is_linked: bool,
     has_block_checksums: bool,
@@ -78,7 +79,8 @@ struct Frame {
 struct Lz4 {
     max_window_bytes: u64,
     state: State,
-    /// The end of the earlier blocks, up to [`WINDOW_BYTES`], and the current block.
+    /// Holds `history_bytes` of earlier content (at most [`WINDOW_BYTES`]), followed by the `block_bytes` of the
+    /// current block.
     buffer: Vec<u8>,
     history_bytes: usize,
     block_bytes: usize,
@@ -108,7 +110,7 @@ impl Lz4 {
         let head = context.peek(MAX_HEADER_BYTES)?;
         match head {
             [] => context.end(self.frames.integrity()),
-            [0x04, 0x22, 0x4D, 0x18, rest @ ..] => match Frame::parse(rest) {
+            [0x04, 0x22, 0x4D, 0x18, rest @ ..] => match Lz4Frame::parse(rest) {
                 Some(Ok((frame, bytes))) => return self.begin_frame(frame, bytes, context),
                 Some(Err(HeaderError::Unsupported(reason))) => {
                     context.stop(&code::WRAPPER_UNSUPPORTED, offset, reason.to_owned());
@@ -118,14 +120,14 @@ impl Lz4 {
                 }
                 None => context.fail_truncated("an lz4 frame header")?,
             },
-            [0x02, 0x21, 0x4C, 0x18, ..] => return self.begin_frame(Frame::old(), 4, context),
+            [0x02, 0x21, 0x4C, 0x18, ..] => return self.begin_frame(Lz4Frame::legacy(), 4, context),
             [0x50..=0x5F, 0x2A, 0x4D, 0x18, ..] => self.frames.skip_frame(context)?,
             _ => context.end_with_trailing_data(&FRAME, self.frames.integrity())?,
         }
         Ok(State::BetweenFrames)
     }
 
-    fn begin_frame(&mut self, frame: Frame, header_bytes: usize, context: &mut DecoderContext) -> io::Result<State> {
+    fn begin_frame(&mut self, frame: Lz4Frame, header_bytes: usize, context: &mut DecoderContext) -> io::Result<State> {
         context.begin_member(&FRAME);
         let buffer_bytes = frame.max_block_bytes.saturating_add(WINDOW_BYTES);
         if context.stop_at_window_limit(to_u64(buffer_bytes), self.max_window_bytes) {
@@ -138,35 +140,34 @@ impl Lz4 {
         Ok(State::AwaitingBlock(frame))
     }
 
-    fn read_block(&mut self, frame: Frame, context: &mut DecoderContext) -> io::Result<State> {
+    fn read_block(&mut self, frame: Lz4Frame, context: &mut DecoderContext) -> io::Result<State> {
         let (offset, number) = (context.position(), context.member_count());
         let truncated = |context: &mut DecoderContext| {
             let part = format!("lz4 frame {number}, after {} decompressed bytes", frame.written);
             context.fail_truncated(&part).map(|()| State::BetweenFrames)
         };
         let header = context.peek(4)?;
-        // The old format has no end mark. No block has the size 0, so zeros are padding.
-        if frame.is_old && header.iter().all(|byte| *byte == 0) {
+        // The legacy format has no end mark. No block has the size 0, so zeros are padding.
+        if frame.is_legacy && header.iter().all(|byte| *byte == 0) {
             return Ok(self.end_frame(&frame, offset, context));
         }
         let Some(size) = header.first_chunk().copied().map(u32::from_le_bytes) else { return truncated(context) };
-        let (is_stored, size) = match frame.is_old {
-            true => (false, to_usize(size)),
-            false => (size >> 31 != 0, to_usize(size & 0x7FFF_FFFF)),
-        };
-        if frame.is_old && size > MAX_OLD_STORED_BYTES {
+        // Except in the legacy format, the highest bit marks a block that is stored without compression.
+        let is_stored = !frame.is_legacy && size >> 31 != 0;
+        let size = to_usize(if frame.is_legacy { size } else { size & 0x7FFF_FFFF });
+        if frame.is_legacy && size > MAX_LEGACY_STORED_BYTES {
             return Ok(self.end_frame(&frame, offset, context));
         }
-        if !frame.is_old && size == 0 && !is_stored {
+        if !frame.is_legacy && size == 0 && !is_stored {
             context.skip(4)?;
             return self.read_content_checksum(frame, offset, context);
         }
-        let invalid = |context: &mut DecoderContext, what: &str| {
-            let message = format!("{what} in lz4 frame {number}, after {} decompressed bytes", frame.written);
+        let invalid = |context: &mut DecoderContext, problem: &str| {
+            let message = format!("{problem} in lz4 frame {number}, after {} decompressed bytes", frame.written);
             context.fail(&code::COMPRESSED_CORRUPT, offset, message);
             Ok(State::BetweenFrames)
         };
-        if !frame.is_old && size > frame.max_block_bytes {
+        if !frame.is_legacy && size > frame.max_block_bytes {
             return invalid(context, "invalid block size");
         }
         let checksum_bytes = if frame.has_block_checksums { 4 } else { 0 };
@@ -197,7 +198,7 @@ impl Lz4 {
     }
 
     /// Copies the next bytes of a decompressed block to `output`.
-    fn write_block(&mut self, mut frame: Frame, served: usize, output: &mut PooledBuffer) -> State {
+    fn write_block(&mut self, mut frame: Lz4Frame, served: usize, output: &mut PooledBuffer) -> State {
         let block_end = self.history_bytes.saturating_add(self.block_bytes);
         let rest = self.buffer.get(self.history_bytes.saturating_add(served)..block_end).unwrap_or_default();
         let free = output.free();
@@ -221,8 +222,13 @@ impl Lz4 {
         State::AwaitingBlock(frame)
     }
 
-    /// Checks the content after the end mark at `offset`.
-    fn read_content_checksum(&mut self, frame: Frame, offset: u64, context: &mut DecoderContext) -> io::Result<State> {
+    /// Reads and compares the checksum of the content, which follows the end mark at `offset`.
+    fn read_content_checksum(
+        &mut self,
+        frame: Lz4Frame,
+        offset: u64,
+        context: &mut DecoderContext,
+    ) -> io::Result<State> {
         let Some(checksum) = &frame.checksum else { return Ok(self.end_frame(&frame, offset, context)) };
         let actual = checksum.finish_32();
         let Some(expected) = context.peek(4)?.first_chunk().copied().map(u32::from_le_bytes) else {
@@ -242,7 +248,7 @@ impl Lz4 {
     }
 
     /// Checks the content size, and notes whether there was a checksum.
-    fn end_frame(&mut self, frame: &Frame, offset: u64, context: &mut DecoderContext) -> State {
+    fn end_frame(&mut self, frame: &Lz4Frame, offset: u64, context: &mut DecoderContext) -> State {
         let number = context.member_count();
         if let Some(expected) = frame.content_size.filter(|size| *size != frame.written) {
             let message = format!(
@@ -254,7 +260,7 @@ impl Lz4 {
         if frame.checksum.is_some() || frame.has_block_checksums {
             self.frames.add_checked();
         } else if frame.written > 0 {
-            let format = if frame.is_old { "; its old format has none" } else { "" };
+            let format = if frame.is_legacy { "; its old format has none" } else { "" };
             self.frames.add_unchecked(context, offset, || format!("lz4 frame {number} has no checksum{format}"));
         }
         State::BetweenFrames
@@ -266,34 +272,37 @@ enum HeaderError {
     Unsupported(&'static str),
 }
 
-impl Frame {
-    /// A frame of the old format, which has only a magic.
-    fn old() -> Self {
+impl Lz4Frame {
+    /// A frame of the legacy format, whose header is only a magic number.
+    fn legacy() -> Self {
         Self {
-            is_old: true,
+            is_legacy: true,
             is_linked: false,
             has_block_checksums: false,
             content_size: None,
-            max_block_bytes: OLD_BLOCK_BYTES,
+            max_block_bytes: LEGACY_BLOCK_BYTES,
             checksum: None,
             written: 0,
         }
     }
 
-    /// Parses the header after the magic, and returns the frame and the length of both. `None` if the header is longer than
-    /// `head`.
+    /// Parses the header after the magic number. Returns the frame and the length of the header including the magic
+    /// number, or `None` if the header is longer than `head`.
     fn parse(head: &[u8]) -> Option<Result<(Self, usize), HeaderError>> {
         let (&flags, &block) = (head.first()?, head.get(1)?);
         let (has_size, has_dictionary) = (flags & 8 != 0, flags & 1 != 0);
         let size_bytes = if has_size { 8 } else { 0 };
         let descriptor_bytes = if has_dictionary { 6 } else { 2_usize }.saturating_add(size_bytes);
         let descriptor = head.get(..descriptor_bytes)?;
-        // The second byte of the hash.
+        // The checksum of the header is the second byte of its hash.
         let [_, expected, ..] = XxHash32::oneshot(0, descriptor).to_le_bytes();
         if *head.get(descriptor_bytes)? != expected {
             return Some(Err(HeaderError::Corrupt));
         }
-        if flags >> 6 != 1 || flags & 2 != 0 || block & 0x8F != 0 || block >> 4 < 4 {
+        let version = flags >> 6;
+        let has_reserved_bits = flags & 2 != 0 || block & 0x8F != 0;
+        let size_code = block >> 4;
+        if version != 1 || has_reserved_bits || size_code < 4 {
             return Some(Err(HeaderError::Unsupported("unknown version or reserved bits in an lz4 frame header")));
         }
         if has_dictionary {
@@ -301,12 +310,12 @@ impl Frame {
         }
         let content_size = bytes_at(descriptor, 2).map(u64::from_le_bytes);
         let frame = Self {
-            is_old: false,
+            is_legacy: false,
             is_linked: flags & 0x20 == 0,
             has_block_checksums: flags & 0x10 != 0,
-            content_size: content_size.filter(|_| has_size),
-            // 64 KiB, 256 KiB, 1 MiB or 4 MiB.
-            max_block_bytes: 1_usize.checked_shl(u32::from(block >> 4).saturating_mul(2).saturating_add(8))?,
+            content_size: if has_size { content_size } else { None },
+            // The codes 4 to 7 stand for 64 KiB, 256 KiB, 1 MiB and 4 MiB.
+            max_block_bytes: 1_usize.checked_shl(u32::from(size_code).saturating_mul(2).saturating_add(8))?,
             checksum: (flags & 4 != 0).then(|| XxHash32::with_seed(0)),
             written: 0,
         };

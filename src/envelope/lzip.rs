@@ -1,4 +1,5 @@
-//! lzip: every member with its CRC-32, data size and member size, and any data after the last one.
+//! Decompresses lzip. A file consists of one or more *members*, each with a header, an LZMA stream, and a trailer that
+//! holds the CRC-32, the size of the content and the size of the member.
 //!
 //! The format is specified in the lzip manual, chapter "File format". Members of version 0 have no member size.
 
@@ -28,11 +29,11 @@ pub(crate) const HEADER_BYTES: usize = 6;
 /// The LZMA properties of every lzip member: lc 3, lp 0, pb 2.
 pub(crate) const PROPERTIES: u8 = 93;
 
-/// The decoder may read up to 40 bytes past the end of its data and reports the number only then. So many bytes stay
-/// unconsumed in the input.
+/// The decoder may read up to 40 bytes past the end of its data, and only says how many once it has finished. This many
+/// bytes therefore stay unconsumed in the input.
 const LOOKAHEAD_BYTES: usize = 64;
 
-/// Opens an lzip layer on `inner`; `depth` is the new layer's.
+/// Opens an lzip layer that reads from `inner`. `depth` is the depth of the new layer.
 pub fn open_lzip(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     let lzip = Lzip { max_window_bytes: limits.decoder_memory, state: State::BetweenMembers, window_bytes: 0 };
     codec::open(lzip, Format::Lzip, inner, depth, limits)
@@ -40,8 +41,8 @@ pub fn open_lzip(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dy
 
 enum State {
     BetweenMembers,
-    InData(Box<Member>),
-    AwaitingTrailer(Box<Member>),
+    InData(Box<LzipMember>),
+    AwaitingTrailer(Box<LzipMember>),
 }
 
 struct Lzip {
@@ -51,7 +52,7 @@ struct Lzip {
     window_bytes: u64,
 }
 
-struct Member {
+struct LzipMember {
     version: u8,
     decoder: LzmaStream,
     crc: Crc,
@@ -97,7 +98,7 @@ impl Lzip {
                     return Ok(State::BetweenMembers);
                 };
                 context.skip(HEADER_BYTES)?;
-                let member = Member { version, decoder, crc: Crc::new(), offset, lookahead: 0 };
+                let member = LzipMember { version, decoder, crc: Crc::new(), offset, lookahead: 0 };
                 return Ok(State::InData(Box::new(member)));
             }
             [b'L', b'Z', b'I', b'P', version, _] => {
@@ -118,7 +119,11 @@ pub(crate) fn dictionary_size(code: u8) -> Option<u32> {
     (4 << 10..=512 << 20).contains(&size).then_some(size)
 }
 
-fn read_data(mut member: Box<Member>, context: &mut DecoderContext, output: &mut PooledBuffer) -> io::Result<State> {
+fn read_data(
+    mut member: Box<LzipMember>,
+    context: &mut DecoderContext,
+    output: &mut PooledBuffer,
+) -> io::Result<State> {
     let window = context.window(member.lookahead)?;
     let is_at_end = window.is_empty();
     let (read_before, written_before) = (member.decoder.total_in(), member.decoder.total_out());
@@ -157,7 +162,7 @@ fn read_data(mut member: Box<Member>, context: &mut DecoderContext, output: &mut
     Ok(State::BetweenMembers)
 }
 
-fn read_trailer(member: &Member, context: &mut DecoderContext) -> io::Result<State> {
+fn read_trailer(member: &LzipMember, context: &mut DecoderContext) -> io::Result<State> {
     let offset = context.position();
     let trailer_bytes = if member.version == 0 { 12 } else { 20 };
     let trailer = context.peek(trailer_bytes)?;

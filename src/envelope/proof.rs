@@ -4,11 +4,11 @@ use std::ops::Range;
 
 use veritar_core::Condition;
 
-/// The number of separate ranges that are kept of one kind of damage. Further ones are joined to the last, which
+/// The maximum number of separate ranges for each kind of damage. Further ranges are merged into the last one, which
 /// overstates the damage but bounds the memory.
 const MAX_DAMAGED_RANGES: usize = 1 << 20;
 
-/// Ranges in order, without overlaps.
+/// A sorted list of ranges that do not overlap.
 #[derive(Debug, Clone, Default)]
 struct Ranges(Vec<Range<u64>>);
 
@@ -48,7 +48,8 @@ impl Ranges {
     }
 }
 
-/// The evidence for each byte of a stream. A byte that is in none of the ranges is unproved.
+/// The evidence for each byte of a stream. A byte is *proved* if a checksum confirms it, and *suspect* if it was
+/// decoded from damaged input. A byte that is in none of the ranges is unproved.
 #[derive(Debug, Clone, Default)]
 pub struct Proof {
     proved: Ranges,
@@ -119,9 +120,9 @@ impl Proof {
             (&mut self.lost, &other.lost, MAX_DAMAGED_RANGES),
             (&mut self.gaps, &other.gaps, MAX_DAMAGED_RANGES),
         ];
-        for (own, others, max_count) in kinds {
-            for part in others.within(range) {
-                own.add(moved(part.start)..moved(part.end), max_count);
+        for (target, source, max_count) in kinds {
+            for part in source.within(range) {
+                target.add(moved(part.start)..moved(part.end), max_count);
             }
         }
     }

@@ -1,4 +1,7 @@
-//! Collects the content of a damaged layer, together with the evidence for each byte.
+//! Collects the content of a damaged layer, together with a [`Proof`] that says which bytes can be trusted.
+//!
+//! A *gap* is a place where an unknown number of bytes is missing. A *frame* is a unit of the input that can be decoded
+//! independently, such as a gzip member.
 
 use std::io::{self, Write as _};
 use std::ops::Range;
@@ -17,9 +20,9 @@ use crate::temporary_space::{Reservation, TemporarySpace};
 pub struct Salvaged {
     /// The bytes, in memory or mapped from a file.
     pub bytes: Bytes,
-    /// The evidence for them.
+    /// Says which of the bytes are proved, suspect or lost.
     pub proof: Proof,
-    /// The space that content which is derived from this is charged to.
+    /// The temporary space that is charged for any content derived from these bytes.
     pub(crate) space: TemporarySpace,
 }
 
@@ -30,7 +33,7 @@ impl From<Bytes> for Salvaged {
 }
 
 impl Salvaged {
-    /// A file that is about to be salvaged, with the damage that is already known.
+    /// Wraps a file that is about to be salvaged. `proof` describes the damage that is already known.
     #[must_use]
     pub fn of_file(bytes: Bytes, proof: Proof, limits: &Limits) -> Self {
         Self { space: TemporarySpace::for_file(bytes.len(), limits), bytes, proof }
@@ -60,7 +63,7 @@ impl Salvaged {
         self.proof.first_damage(&(to_u64(range.start)..to_u64(range.end)))
     }
 
-    /// The condition of bytes that a decoder without a checksum makes of `range`.
+    /// The condition of content that was decoded from `range` and has no checksum of its own.
     pub(crate) fn decoded_condition(&self, range: Range<usize>) -> Condition {
         if self.first_damage(range).is_some() { Condition::Suspect } else { Condition::Unproved }
     }
@@ -70,7 +73,7 @@ impl Salvaged {
         self.proof.has_gap(&(to_u64(offset)..to_u64(offset).saturating_add(1)))
     }
 
-    /// The same content with nothing proved.
+    /// Withdraws all proofs, and keeps what is known about damage.
     pub(crate) fn unproved(mut self) -> Self {
         self.proof.clear_proved();
         self
@@ -116,7 +119,8 @@ impl Collector {
         Self { is_decoded: true, ..Self::for_copy(input) }
     }
 
-    /// A collector for content that is not larger than `input`, or whose decoder applies the limits of a layer itself.
+    /// A collector that does not check the size limits of a layer. Use it if the content is no larger than `input`, or
+    /// if its decoder applies those limits itself.
     pub(crate) fn for_copy(input: &Salvaged) -> Self {
         let reservation = Reservation::new(&input.space);
         Self { scratch: Scratch::default(), proof: Proof::default(), reservation, is_decoded: false, accounted: 0 }
@@ -174,9 +178,9 @@ impl Collector {
         self.mark(start..self.bytes(), condition);
     }
 
-    /// Marks the content from `offset` on, which was decoded byte for byte from `range` of `input`, as suspect wherever
-    /// that input is damaged.
-    pub(crate) fn mark_like(&mut self, input: &Salvaged, range: Range<usize>, offset: u64) {
+    /// Transfers the damage in `range` of `input` to the content as suspect bytes. The content from `offset` on must
+    /// correspond to that range byte for byte.
+    pub(crate) fn inherit_damage(&mut self, input: &Salvaged, range: Range<usize>, offset: u64) {
         let moved = |position: u64| position.saturating_sub(to_u64(range.start)).saturating_add(offset);
         let mut at = range.start;
         while let Some(damage) = input.first_damage(at..range.end) {
@@ -185,7 +189,8 @@ impl Collector {
         }
     }
 
-    /// Begins a frame at `start` of `input`. There is a gap, unless it directly follows the input that is accounted for.
+    /// Records that a frame begins at `start` of `input`. This adds a gap unless the frame directly follows the input
+    /// that is accounted for.
     pub(crate) fn begin_frame(&mut self, input: &Salvaged, start: usize) {
         if start != self.accounted || input.has_gap_at(start) {
             self.add_gap();

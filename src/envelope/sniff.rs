@@ -14,7 +14,7 @@ pub fn sniff(head: &[u8]) -> Option<Format> {
         [0x28, 0xB5, 0x2F, 0xFD, ..] | [0x50..=0x5F, 0x2A, 0x4D, 0x18, ..] => Some(Format::Zstd),
         [0xFD, b'7', b'z', b'X', b'Z', 0x00, ..] => Some(Format::Xz),
         [b'L', b'Z', b'I', b'P', 0 | 1, ..] => Some(Format::Lzip),
-        // A block, or the end of an empty stream.
+        // The header is followed by the magic number of a block, or by the end magic if the stream is empty.
         [b'B', b'Z', b'h', b'1'..=b'9', 0x31, 0x41, 0x59, 0x26, 0x53, 0x59, ..]
         | [b'B', b'Z', b'h', b'1'..=b'9', 0x17, 0x72, 0x45, 0x38, 0x50, 0x90, ..] => Some(Format::Bzip2),
         [b'P', b'K', 3, 4, ..] if zip::holds_database(head) => Some(Format::Zip),
@@ -22,28 +22,30 @@ pub fn sniff(head: &[u8]) -> Option<Format> {
     }
 }
 
-/// Whether `head` starts an lz4 frame, or one of the old format.
+/// Whether `head` starts an lz4 frame in the current or the legacy format.
 fn is_lz4(head: &[u8]) -> bool {
     match head {
-        // The version and the size of blocks.
+        // The version and the block size after the magic number must be valid.
         [0x04, 0x22, 0x4D, 0x18, 0x40..=0x7F, 0x40..=0x7F, ..] => true,
-        // The upper byte of a block's length.
+        // In the legacy format, the highest byte of the first block's length must be zero.
         [0x02, 0x21, 0x4C, 0x18] | [0x02, 0x21, 0x4C, 0x18, _, _, _, 0, ..] => true,
         _ => false,
     }
 }
 
-/// What follows a skippable frame, which may come first in lz4 and zstd.
+/// Returns the bytes after a leading skippable frame. lz4 and zstd share such frames, so only the next frame shows the
+/// format.
 fn after_skippable_frame(head: &[u8]) -> &[u8] {
     let [0x50..=0x5F, 0x2A, 0x4D, 0x18, s0, s1, s2, s3, rest @ ..] = head else { return &[] };
     let size = to_usize(u32::from_le_bytes([*s0, *s1, *s2, *s3]));
     rest.get(size..).unwrap_or_default()
 }
 
-/// Whether `head` starts a bbolt database, such as a snapshot of etcd: the magic and the version of its first meta page.
+/// Whether `head` starts a bbolt database, such as a snapshot of etcd: the magic and the version of its first meta
+/// page.
 ///
-/// Other kinds of databases are detected by the reader of archives. This one is needed here, because a zip file counts as a
-/// layer only if it holds such a database.
+/// Other kinds of databases are detected by the reader of archives. This one is needed here, because a zip file counts
+/// as a layer only if it holds such a database.
 pub fn is_bbolt(head: &[u8]) -> bool {
     head.get(16..24) == Some(b"\xED\xDA\x0C\xED\x02\0\0\0")
 }

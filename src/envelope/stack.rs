@@ -14,7 +14,7 @@ use crate::threaded::on_own_thread;
 use crate::trust::TrustPolicy;
 use crate::{bzip2, compress, gzip, lz4, lzip, openpgp, parallel_inflate, xz, zip, zstd};
 
-/// Bytes used to detect a format: text may precede an armored message.
+/// A format is detected from this many bytes. So many are needed because text may precede an armored message.
 const HEAD_BYTES: usize = 4096;
 
 /// An archive with all its layers open.
@@ -37,7 +37,7 @@ pub enum Unwrapped {
     Unreadable(Vec<LayerReport>),
 }
 
-/// Opens the layers of `source`, at most `Limits::layers`. With several `threads`, each layer runs on its own.
+/// Opens the layers of `source`, up to `Limits::layers`. With several `threads`, each layer runs on its own thread.
 ///
 /// # Errors
 /// The input could not be read, or a secret could not be fetched.
@@ -45,29 +45,29 @@ pub fn open_layers(
     source: Box<dyn Source>,
     limits: &Limits,
     trust: &TrustPolicy,
-    unlock: &mut dyn SecretProvider,
+    secrets: &mut dyn SecretProvider,
     threads: usize,
 ) -> io::Result<Unwrapped> {
-    open_all(source, limits, trust, unlock, threads, false)
+    open_all(source, limits, trust, secrets, threads, false)
 }
 
-/// The same as [`open_layers`], with the same result. If there are enough `threads`, the first gzip layer uses several, which takes more
-/// memory and processor time.
+/// Gives the same result as [`open_layers`]. If there are enough `threads`, the first gzip layer is decoded on several
+/// of them, which takes more memory and processor time.
 pub fn open_in_parallel(
     source: Box<dyn Source>,
     limits: &Limits,
     trust: &TrustPolicy,
-    unlock: &mut dyn SecretProvider,
+    secrets: &mut dyn SecretProvider,
     threads: usize,
 ) -> io::Result<Unwrapped> {
-    open_all(source, limits, trust, unlock, threads, threads >= parallel_inflate::MIN_THREADS)
+    open_all(source, limits, trust, secrets, threads, threads >= parallel_inflate::MIN_THREADS)
 }
 
 fn open_all(
     source: Box<dyn Source>,
     limits: &Limits,
     trust: &TrustPolicy,
-    unlock: &mut dyn SecretProvider,
+    secrets: &mut dyn SecretProvider,
     threads: usize,
     is_gzip_parallel: bool,
 ) -> io::Result<Unwrapped> {
@@ -93,7 +93,7 @@ fn open_all(
         let opened = if format == Format::Gzip && is_gzip_parallel && !formats.contains(&format) {
             OpenedLayer::Readable(gzip::open_in_parallel(layer, traced, depth, limits, threads))
         } else {
-            open_layer(format, traced(layer), depth, limits, trust, unlock, threads)?
+            open_layer(format, traced(layer), depth, limits, trust, secrets, threads)?
         };
         match opened {
             OpenedLayer::Readable(inner) => layer = Box::new(DiagnosedLayer::new(inner, trace)),
@@ -127,7 +127,7 @@ pub fn open_layer(
     depth: Depth,
     limits: &Limits,
     trust: &TrustPolicy,
-    unlock: &mut dyn SecretProvider,
+    secrets: &mut dyn SecretProvider,
     threads: usize,
 ) -> io::Result<OpenedLayer> {
     Ok(match format {
@@ -138,7 +138,7 @@ pub fn open_layer(
         Format::Lzip => OpenedLayer::Readable(lzip::open_lzip(layer, depth, limits)),
         Format::Lz4 => OpenedLayer::Readable(lz4::open_lz4(layer, depth, limits)),
         Format::Compress => OpenedLayer::Readable(compress::open_compress(layer, depth, limits)),
-        Format::OpenPgp => openpgp::open_openpgp(layer, depth, limits, trust, unlock, threads)?,
+        Format::OpenPgp => openpgp::open_openpgp(layer, depth, limits, trust, secrets, threads)?,
         Format::Zip => OpenedLayer::Readable(zip::open_zip(layer, depth, limits)),
         Format::Tar | Format::Cpio | Format::File | Format::Folder => {
             let message = format!("{format} layer is not supported by this version");
@@ -148,7 +148,7 @@ pub fn open_layer(
     })
 }
 
-/// Closes the layers beneath one that is not opened.
+/// Gives up on a layer of `format` because of `finding`. Closes the outer layers, and returns all reports.
 fn refuse(layer: Box<dyn Layer>, format: Format, finding: Finding) -> io::Result<Vec<LayerReport>> {
     let mut report = LayerReport::new(format, finding.location.depth);
     report.findings.push(finding);

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use veritar_core::{Limits, to_u64};
 
-/// The content of a layer exceeds a limit. The message names it.
+/// The error for content that exceeds a limit. Its message names that limit.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct TooMuchContent(String);
@@ -20,8 +20,9 @@ pub(crate) struct TemporarySpace(Option<Arc<Usage>>);
 struct Usage {
     used_bytes: AtomicU64,
     max_bytes: u64,
-    /// The values of `temporary-bytes` and `output-bytes`.
+    /// The value of the limit `temporary-bytes`, for messages.
     limit: u64,
+    /// The value of the limit `output-bytes`, or 0 for no limit.
     max_layer_bytes: u64,
 }
 
@@ -52,7 +53,7 @@ impl Reservation {
     /// Reserves further bytes.
     ///
     /// # Errors
-    /// [`TooMuchContent`].
+    /// Returns [`TooMuchContent`] if the limit is exceeded.
     pub(crate) fn grow(&mut self, bytes: u64) -> io::Result<()> {
         let Some(usage) = &self.space.0 else { return Ok(()) };
         self.bytes = self.bytes.saturating_add(bytes);
@@ -65,10 +66,10 @@ impl Reservation {
         Ok(())
     }
 
-    /// Checks that the reserved bytes may be the output of one decoder.
+    /// Checks the reserved bytes against the limit for the output of one decoder.
     ///
     /// # Errors
-    /// [`TooMuchContent`].
+    /// Returns [`TooMuchContent`] if the limit is exceeded.
     pub(crate) fn check_layer_size(&self) -> io::Result<()> {
         match self.space.0.as_ref().map(|usage| usage.max_layer_bytes) {
             Some(limit @ 1..) if self.bytes > limit => {

@@ -13,8 +13,8 @@ use crate::layer_report::LayerReport;
 /// Eight chunks of 256 KiB even out the speeds of both threads and still fit into the second-level cache.
 const QUEUE_CHUNKS: usize = 8;
 
-/// Moves `layer` to a thread called `name`. Bytes, errors and reports stay the same. If the result is dropped before its end, the
-/// thread stops without reading on.
+/// Moves `layer` to a thread called `name`. Bytes, errors and reports stay the same. If the result is dropped before
+/// its end, the thread stops without reading on.
 ///
 /// # Errors
 /// No thread could be started.

@@ -1,14 +1,14 @@
-//! What the user accepts without proof, and the certificates that signatures are checked with.
+//! Defines which unauthenticated data the user accepts, and the certificates that signatures are checked with.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// The default accepts nothing unauthenticated.
+/// The user's choices about authentication. The default accepts no unauthenticated data.
 #[derive(Clone, Default)]
 pub struct TrustPolicy {
     /// Whether to read encrypted content without integrity protection, with a warning.
     pub allow_unauthenticated: bool,
-    /// OpenPGP certificates of accepted signers, each as a file's content, binary or armored.
+    /// The OpenPGP certificates of accepted signers. Each item is the content of one file, binary or armored.
     pub certificates: Arc<[Vec<u8>]>,
 }
 

@@ -1,16 +1,17 @@
 //! Decides which findings and layer reports remain once all layers are closed.
 //!
 //! If a layer fails a check that only the holder of a secret can make, its content may come from an attacker. Nothing
-//! found inside it is reported: neither its text, nor which of several decryption errors occurred, which would be an
-//! oracle.
+//! that was found inside it is reported. Even the kind of decryption error stays hidden, because an attacker could use
+//! it as an oracle.
 
 use veritar_core::{Finding, code};
 
 use crate::layer_report::{Integrity, LayerReport};
 
-/// Removes from `layers`, and from the `findings` made inside them, what is not trustworthy, and findings that only
-/// repeat the consequences of an outer failure. Returns false if a layer failed an authenticated check, so that its
-/// whole content was discarded.
+/// Removes the reports and findings from inside a layer that failed its authentication. Also removes findings that are
+/// only a consequence of a failure in an outer layer.
+///
+/// Returns false if a layer failed its authentication, so that all of its content was discarded.
 pub fn discard_untrusted(layers: &mut Vec<LayerReport>, findings: &mut Vec<Finding>) -> bool {
     let outermost_failed = |authenticated: bool| {
         layers
@@ -55,7 +56,7 @@ pub fn discard_untrusted(layers: &mut Vec<LayerReport>, findings: &mut Vec<Findi
         }
     }
     if let Some(forged) = forged {
-        // The formats of inner layers are dropped, too: they would show an attacker how far decryption got.
+        // Even the formats of inner layers are dropped, because they would show an attacker how far decryption got.
         findings.retain(|finding| finding.location.depth <= forged);
         layers.retain(|layer| layer.depth <= forged);
     }

@@ -1,4 +1,5 @@
-//! zip, in which k3s and RKE2 compress snapshots of etcd: one deflated member with its CRC-32, and a directory.
+//! Opens the zip files in which k3s and RKE2 compress snapshots of etcd. Such a file has one deflated member, followed
+//! by the *central directory* that lists it.
 //!
 //! The format is described in PKWARE's APPNOTE.TXT. Zip archives with other content are not opened.
 
@@ -25,9 +26,9 @@ const MEMBER: MemberFormat = MemberFormat {
 
 /// Fixed part of the header before a member.
 const HEADER_BYTES: usize = 30;
-/// Deflate.
-const METHOD: u16 = 8;
-/// The directory of one member, with its name and comment, is smaller.
+/// The number of the deflate compression method.
+const DEFLATE_METHOD: u16 = 8;
+/// The central directory of one member fits into this size, even with the longest name and comment.
 const MAX_DIRECTORY_BYTES: usize = 256 << 10;
 
 const DESCRIPTOR: &[u8] = b"PK\x07\x08";
@@ -36,15 +37,18 @@ const DIRECTORY_END_64: &[u8] = b"PK\x06\x06";
 const LOCATOR_64: &[u8] = b"PK\x06\x07";
 const DIRECTORY_END: &[u8] = b"PK\x05\x06";
 
-/// Opens a zip layer on `inner`; `depth` is the new layer's.
+/// Opens a zip layer that reads from `inner`. `depth` is the depth of the new layer.
 pub(crate) fn open_zip(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     let zip = Zip { state: State::AwaitingHeader, inflater: Inflater::new(), name: Vec::new() };
     codec::open(zip, Format::Zip, inner, depth, limits)
 }
 
-/// Whether the first member of the zip archive that starts with `head` is a bbolt database, which a snapshot of etcd is.
+/// Whether the first member of the zip archive that starts with `head` is a bbolt database, the format of etcd
+/// snapshots.
 pub(crate) fn holds_database(head: &[u8]) -> bool {
-    let Some(header) = Header::parse(head).filter(|header| header.method == METHOD && !header.is_encrypted) else {
+    let Some(header) =
+        LocalHeader::parse(head).filter(|header| header.method == DEFLATE_METHOD && !header.is_encrypted)
+    else {
         return false;
     };
     let mut start = [0; 64];
@@ -54,18 +58,19 @@ pub(crate) fn holds_database(head: &[u8]) -> bool {
 }
 
 /// The header before a member.
-struct Header {
+struct LocalHeader {
     bytes: usize,
     method: u16,
     is_encrypted: bool,
-    /// `None` if it follows the content.
+    /// The CRC-32 of the content, or `None` if it is in a data descriptor after the content.
     crc: Option<u32>,
     name: Vec<u8>,
 }
 
-impl Header {
+impl LocalHeader {
     fn parse(head: &[u8]) -> Option<Self> {
         let field = |offset: usize| bytes_at(head, offset).map(u16::from_le_bytes);
+        // The offsets are those of the local file header (APPNOTE.TXT, section 4.3.7).
         let flags = field(6)?;
         let name_bytes = usize::from(field(26)?);
         let name_end = HEADER_BYTES.checked_add(name_bytes)?;
@@ -82,7 +87,7 @@ impl Header {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     AwaitingHeader,
-    /// With the CRC-32 of the header, if it has one.
+    /// This state and the next one carry the CRC-32 from the header, if it has one.
     InData(Option<u32>),
     AwaitingDirectory(Option<u32>),
 }
@@ -109,8 +114,8 @@ impl Codec for Zip {
 
 impl Zip {
     fn read_header(&mut self, context: &mut DecoderContext) -> io::Result<()> {
-        // The names and fields were complete when the format was detected.
-        let Some(header) = Header::parse(context.peek(MAX_DIRECTORY_BYTES)?) else {
+        // The header was already complete when the format was detected.
+        let Some(header) = LocalHeader::parse(context.peek(MAX_DIRECTORY_BYTES)?) else {
             return context.fail_truncated("a zip header");
         };
         context.skip(header.bytes)?;
@@ -174,11 +179,11 @@ impl Zip {
     }
 }
 
-/// What follows a member.
+/// The result of parsing the bytes after the first member.
 enum Directory {
-    /// The directory of one member, and bytes up to its end.
+    /// The central directory lists one member, and ends after this many bytes.
     Ends(usize),
-    /// Another member, or its directory entry.
+    /// Another member or a second directory entry was found.
     Several,
     Truncated,
 }
@@ -187,7 +192,7 @@ impl Directory {
     fn find_end(bytes: &[u8]) -> Self {
         let mut offset = 0_usize;
         if bytes.starts_with(DESCRIPTOR) {
-            // The sizes in it have 32 or 64 bits.
+            // A data descriptor has 16 or 24 bytes, depending on whether its sizes have 32 or 64 bits.
             let is_entry = |offset: &usize| bytes.get(*offset..).is_some_and(|rest| rest.starts_with(DIRECTORY_ENTRY));
             offset = [16, 24].into_iter().find(is_entry).unwrap_or(16);
         }
@@ -196,6 +201,7 @@ impl Directory {
             let field = |offset: usize| bytes_at(record, offset).map(|bytes| usize::from(u16::from_le_bytes(bytes)));
             let length = if record.starts_with(DIRECTORY_ENTRY) {
                 entries = entries.saturating_add(1);
+                // The 46 fixed bytes of an entry include the lengths of its name, its extra field and its comment.
                 let variable = [28, 30, 32].into_iter().map(field).sum::<Option<usize>>();
                 variable.and_then(|bytes| bytes.checked_add(46))
             } else if record.starts_with(DIRECTORY_END_64) {

@@ -1,9 +1,10 @@
-//! zstd (RFC 8878): every frame with its checksum, skippable frames, and any data after the last one.
+//! Decompresses zstd (RFC 8878). A file consists of *frames*, each with a header, blocks and an optional checksum. The
+//! *window* is the earlier content that a block can copy from.
 //!
 //! Frame and block headers are parsed here, so that the report can show them and limits apply before a window is
 //! allocated. The reference library gets a minimal frame header, then one complete block at a time, then the checksum.
-//! Its answer shows which of them is wrong, and its output does not depend on the input's chunks. Dictionaries and the
-//! formats before version 0.8 are not supported.
+//! An error therefore shows which of them is wrong, and the output does not depend on how the input is split into
+//! chunks. Dictionaries and the formats before version 0.8 are not supported.
 
 use std::io;
 
@@ -32,7 +33,11 @@ const MAX_HEADER_BYTES: usize = 18;
 /// The largest block, compressed or not.
 const MAX_BLOCK_BYTES: usize = 128 << 10;
 
-/// Opens a zstd layer on `inner`; `depth` is the new layer's.
+// These are two of the four block types (section 3.1.1.2).
+const RUN_LENGTH_BLOCK: u32 = 1;
+const RESERVED_BLOCK: u32 = 3;
+
+/// Opens a zstd layer that reads from `inner`. `depth` is the depth of the new layer.
 pub fn open_zstd(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dyn Layer> {
     let zstd = Zstd {
         max_window_bytes: limits.decoder_memory,
@@ -47,7 +52,9 @@ pub fn open_zstd(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dy
 
 /// The length of the frame header that `input` starts with.
 pub(crate) fn frame_header_bytes(input: &[u8]) -> Option<usize> {
-    Some(Frame::parse(input.get(..MAX_HEADER_BYTES).unwrap_or(input))?.ok()?.header_bytes)
+    let head = input.get(..MAX_HEADER_BYTES).unwrap_or(input);
+    let frame = ZstdFrame::parse(head)?.ok()?;
+    Some(frame.header_bytes)
 }
 
 #[derive(Clone, Copy)]
@@ -55,15 +62,15 @@ enum State {
     BetweenFrames,
     /// In a block, of which the library has read `consumed` bytes.
     InBlock {
-        frame: Frame,
+        frame: ZstdFrame,
         consumed: usize,
     },
-    AwaitingChecksum(Frame),
+    AwaitingChecksum(ZstdFrame),
 }
 
-/// A frame and its header (section 3.1.1.1).
+/// The parameters from the header of a frame (section 3.1.1.1), and the progress in decoding it.
 #[derive(Clone, Copy)]
-struct Frame {
+struct ZstdFrame {
     header_bytes: usize,
     window_bytes: u64,
     content_size: Option<u64>,
@@ -104,7 +111,7 @@ impl Codec for Zstd {
     }
 
     fn details(&self, context: &DecoderContext) -> Vec<(&'static str, String)> {
-        let content = self.content_size.filter(|_| context.member_count() == 1);
+        let content = if context.member_count() == 1 { self.content_size } else { None };
         let content = content.map(|size| ("content", size.to_string()));
         self.frames.details(context, [("window", self.window_bytes.to_string())].into_iter().chain(content), "xxh64")
     }
@@ -116,7 +123,7 @@ impl Zstd {
         let head = context.peek(MAX_HEADER_BYTES)?;
         match head {
             [] => context.end(self.frames.integrity()),
-            [0x28, 0xB5, 0x2F, 0xFD, ..] => match Frame::parse(head) {
+            [0x28, 0xB5, 0x2F, 0xFD, ..] => match ZstdFrame::parse(head) {
                 Some(Ok(frame)) => return self.begin_frame(frame, context),
                 Some(Err(reason)) => context.stop(&code::WRAPPER_UNSUPPORTED, offset, reason.to_owned()),
                 None => context.fail_truncated("a zstd frame header")?,
@@ -127,7 +134,7 @@ impl Zstd {
         Ok(State::BetweenFrames)
     }
 
-    fn begin_frame(&mut self, frame: Frame, context: &mut DecoderContext) -> io::Result<State> {
+    fn begin_frame(&mut self, frame: ZstdFrame, context: &mut DecoderContext) -> io::Result<State> {
         let offset = context.position();
         context.begin_member(&FRAME);
         self.window_bytes = self.window_bytes.max(frame.window_bytes);
@@ -159,7 +166,7 @@ impl Zstd {
 
     fn read_block(
         &mut self,
-        mut frame: Frame,
+        mut frame: ZstdFrame,
         consumed: usize,
         context: &mut DecoderContext,
         output: &mut PooledBuffer,
@@ -171,11 +178,12 @@ impl Zstd {
             return Ok(State::BetweenFrames);
         };
         let header = u32::from_le_bytes([low, middle, high, 0]);
+        let kind = (header >> 1) & 3;
         let size = to_usize(header >> 3);
         // A run-length block stores one byte, and its size is the number of repetitions.
-        let stored_size = if header >> 1 & 3 == 1 { 1 } else { size };
+        let stored_size = if kind == RUN_LENGTH_BLOCK { 1 } else { size };
         let max_size = to_usize(frame.window_bytes).min(MAX_BLOCK_BYTES);
-        if header >> 1 & 3 == 3 || size > max_size {
+        if kind == RESERVED_BLOCK || size > max_size {
             let message = format!("invalid block header in zstd frame {number}");
             context.fail(&code::COMPRESSED_CORRUPT, offset, message);
             return Ok(State::BetweenFrames);
@@ -202,7 +210,7 @@ impl Zstd {
         Ok(if is_last_block { self.end_blocks(frame, offset, context) } else { State::InBlock { frame, consumed: 0 } })
     }
 
-    /// Passes `input` to the library; `None` if the library rejects it.
+    /// Passes `input` to the library. Returns `None` if the library rejects it.
     fn decode(&mut self, input: &[u8], output: &mut PooledBuffer) -> Option<DecodeStep> {
         let mut from = InBuffer::around(input);
         let mut to = OutBuffer::around(output.free());
@@ -213,7 +221,7 @@ impl Zstd {
     }
 
     /// Checks the content size after the last block, which begins at `offset`.
-    fn end_blocks(&mut self, frame: Frame, offset: u64, context: &mut DecoderContext) -> State {
+    fn end_blocks(&mut self, frame: ZstdFrame, offset: u64, context: &mut DecoderContext) -> State {
         let number = context.member_count();
         if let Some(expected) = frame.content_size.filter(|size| *size != frame.written) {
             let message = format!(
@@ -234,7 +242,7 @@ impl Zstd {
 
     fn read_checksum(
         &mut self,
-        frame: Frame,
+        frame: ZstdFrame,
         context: &mut DecoderContext,
         output: &mut PooledBuffer,
     ) -> io::Result<State> {
@@ -276,8 +284,8 @@ fn start_frame(decoder: &mut DCtx<'_>, descriptor: u8, has_checksum: bool) -> bo
         && from.pos() == header.len()
 }
 
-impl Frame {
-    /// Parses a frame header. `None` if it is longer than `head`, `Err` if it is not supported.
+impl ZstdFrame {
+    /// Parses a frame header. Returns `None` if it is longer than `head`, `Err` if it is not supported.
     fn parse(head: &[u8]) -> Option<Result<Self, &'static str>> {
         let descriptor = *head.get(4)?;
         let is_single_segment = descriptor & 0x20 != 0;

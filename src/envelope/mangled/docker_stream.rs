@@ -1,11 +1,16 @@
-//! The multiplexed stream of Docker's attach and log API. Before every piece of output it has a frame header: a stream
-//! number (0 input, 1 output, 2 errors), three zeros and a big-endian length.
+//! Recognises an archive that was saved with the framing of Docker's attach and log API. That API puts a frame header
+//! before every piece of output: a stream number (0 for input, 1 for output, 2 for errors), three zeros and a
+//! big-endian length.
 
 use veritar_core::code;
 
 use super::{Cause, IsHeader, restores_alignment, text};
 
 const HEADER_BYTES: usize = 8;
+const ERROR_STREAM: u8 = 2;
+
+/// At most this many possible frame headers are tried near a missing member header.
+const MAX_CANDIDATES: usize = 64;
 
 /// Docker writes frames of at most 32 KiB. The limit leaves room for other writers.
 const MAX_FRAME_BYTES: u32 = 16 << 20;
@@ -13,23 +18,23 @@ const MAX_FRAME_BYTES: u32 = 16 << 20;
 /// Where alignment was lost, the next frame header follows within one of Docker's frames.
 const SEARCH_BYTES: usize = (32 << 10) + HEADER_BYTES;
 
-struct Frame {
+struct DockerFrame {
     stream: u8,
     length: usize,
 }
 
-fn parse_frame(bytes: &[u8]) -> Option<Frame> {
+fn parse_frame(bytes: &[u8]) -> Option<DockerFrame> {
     let [stream @ 0..=2, 0, 0, 0, l0, l1, l2, l3] = *bytes.first_chunk::<HEADER_BYTES>()? else { return None };
     let length = u32::from_be_bytes([l0, l1, l2, l3]);
     // An empty frame would match any run of zeros.
-    (1..=MAX_FRAME_BYTES).contains(&length).then_some(Frame { stream, length: usize::try_from(length).ok()? })
+    (1..=MAX_FRAME_BYTES).contains(&length).then_some(DockerFrame { stream, length: usize::try_from(length).ok()? })
 }
 
 /// Consecutive frames.
 struct FrameSequence {
     frame_count: usize,
     error_count: usize,
-    /// The content of all frames but errors.
+    /// The content of all frames except those of the error stream.
     output: Vec<u8>,
     first_error_line: Option<String>,
     /// Whether every frame begins where the one before ends, up to the end of the window.
@@ -43,14 +48,14 @@ impl FrameSequence {
         let mut rest = bytes;
         while !rest.is_empty() {
             let Some(frame) = parse_frame(rest) else {
-                // The end of the window may cut the last header.
+                // The last header may be truncated by the end of the window.
                 sequence.is_unbroken = rest.len() < HEADER_BYTES;
                 break;
             };
             let end = HEADER_BYTES.saturating_add(frame.length);
             let content = rest.get(HEADER_BYTES..end.min(rest.len())).unwrap_or_default();
             sequence.frame_count = sequence.frame_count.saturating_add(1);
-            if frame.stream == 2 {
+            if frame.stream == ERROR_STREAM {
                 sequence.error_count = sequence.error_count.saturating_add(1);
                 sequence.first_error_line.get_or_insert_with(|| text::quoted_first_line(content));
             } else {
@@ -88,7 +93,7 @@ pub(super) fn diagnose_missing_header(window: &[u8], is_header: IsHeader<'_>) ->
     let searched = window.get(..SEARCH_BYTES).unwrap_or(window);
     let is_frame_at = |offset: &usize| window.get(*offset..).and_then(parse_frame).is_some();
     let candidates = searched.windows(4).enumerate().filter(|(_, start)| matches!(start, [1 | 2, 0, 0, 0]));
-    candidates.map(|(offset, _)| offset).filter(is_frame_at).take(64).find_map(|offset| {
+    candidates.map(|(offset, _)| offset).filter(is_frame_at).take(MAX_CANDIDATES).find_map(|offset| {
         let (before, frames) = window.split_at_checked(offset)?;
         let sequence = FrameSequence::parse(frames);
         let undone = [before, &sequence.output].concat();

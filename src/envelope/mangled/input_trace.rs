@@ -6,8 +6,8 @@
 //! TracedInput      counts line endings in the first bytes and records runs of zeros in an InputTrace
 //!   ▲ the layer beneath
 //! ```
-//! All of it concerns the layer's input, so nothing encrypted is revealed. The search for zeros looks at one byte in
-//! 512, after the layer has used them and while they are in the cache.
+//! The trace only sees the layer's input, so it reveals no decrypted data. The search for zeros looks at one byte in
+//! 512. It runs just after the layer has used the bytes, while they are still in the processor's cache.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,19 +24,19 @@ use crate::layer_report::{Integrity, LayerReport};
 /// Line endings are counted in this many bytes at the beginning.
 const HEAD_BYTES: u64 = 32 << 10;
 
-/// A disk sector: shorter runs of zeros are ignored.
+/// The size of a disk sector. Shorter runs of zeros are ignored.
 const SECTOR_BYTES: u64 = 512;
 
-/// A memory page: what systems lose at a time.
+/// The size of a memory page, which is the unit in which systems usually lose data.
 const PAGE_BYTES: u64 = 4096;
 
-/// Runs recorded: the first ones and the last.
+/// At most this many runs are recorded: the earliest ones and the latest one.
 const MAX_RUNS: usize = 8;
 
-/// Zeros that may by chance be next to a lost sector or page.
+/// A lost sector or page may by chance have this many genuine zeros next to it.
 const SLACK_BYTES: u64 = 2;
 
-/// What is known about the input of one layer. Clones share it.
+/// The observations about the input of one layer. Clones share them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct InputTrace(Arc<Mutex<TraceData>>);
 
@@ -54,11 +54,12 @@ impl InputTrace {
             .filter(|finding| finding.severity == Severity::Error && finding.code.on_error == code::OnError::Fail);
         let mut errors = errors.peekable();
         if errors.peek().is_none() {
-            // This damage can look like a wrong passphrase or an unsupported feature.
+            // No finding reports damage. But the removal of bytes by curl can look like a wrong passphrase or an
+            // unsupported feature.
             let has_error = report.findings.iter().any(|finding| finding.severity == Severity::Error);
-            let cause = self.lock().line_endings.diagnose_removed().filter(|_| has_error);
-            let location = Location::at(report.depth, 0);
-            report.findings.extend(cause.map(|cause| Finding::new(cause.code, location, cause.message)));
+            if has_error && let Some(cause) = self.lock().line_endings.diagnose_removed() {
+                report.findings.push(Finding::new(cause.code, Location::at(report.depth, 0), cause.message));
+            }
             return;
         }
         // Truncation says nothing about the bytes before it.
@@ -116,7 +117,8 @@ impl TraceData {
             position = zeros;
         }
         while let Some(rest) = bytes.get(position..).filter(|rest| !rest.is_empty()) {
-            // The last byte of the sector, or the last of `bytes`, whose run may continue in the next.
+            // This tests the last byte of the sector. If `bytes` ends earlier, it tests their last byte, because a run
+            // there may continue in the next chunk.
             let offset = self.end.saturating_add(to_u64(position));
             let to_sector_end =
                 SECTOR_BYTES.saturating_sub(1).saturating_sub(offset.checked_rem(SECTOR_BYTES).unwrap_or(0));
@@ -165,9 +167,9 @@ impl TraceData {
             let last = run.end.saturating_add(SECTOR_BYTES);
             damage_offsets.iter().any(|offset| (run.start..=last).contains(offset))
         };
-        // Encrypted data never contains such a run. Compressed files full of zeros may. There, either the decoder
-        // failed in the run, or all runs must be whole pages: a lost page may decode to something, and only the
-        // checksum at the end fails.
+        // Encrypted data never contains such a run, but a compressed file full of zeros may. In compressed data, a run
+        // therefore only counts if the decoder failed in it, or if all runs are complete pages. A lost page may decode
+        // without an error, so that only the checksum at the end fails.
         let all_are_pages = self.runs.len() < MAX_RUNS && self.runs.iter().all(|run| is_aligned(run, PAGE_BYTES));
         let is_damage = |run: &ZeroRun| {
             (is_aligned(run, SECTOR_BYTES) && has_error(run)) || (all_are_pages && !damage_offsets.is_empty())
@@ -187,11 +189,12 @@ impl TraceData {
     }
 }
 
-/// The layer beneath a traced one: passes everything on and records it.
+/// Wraps the input of a layer, and records all bytes that pass through.
 pub(crate) struct TracedInput {
     inner: Box<dyn Layer>,
     trace: InputTrace,
-    /// The last chunk, not recorded yet: the layer reads it first, so that recording finds it in the cache.
+    /// The latest chunk, which has not been recorded yet. Recording waits until the layer has read it, so that it is in
+    /// the cache.
     last_chunk: Option<Bytes>,
 }
 
@@ -247,7 +250,7 @@ impl Source for TracedInput {
 
 impl Layer for TracedInput {
     fn close(mut self: Box<Self>) -> io::Result<Vec<LayerReport>> {
-        // Records the rest: zeros may reach up to the end.
+        // The rest is also recorded, because a run of zeros may extend to the end.
         self.skip(u64::MAX)?;
         self.inner.close()
     }

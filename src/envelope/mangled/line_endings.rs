@@ -1,33 +1,34 @@
-//! Recognises changed line endings: LF became CR LF in a terminal, or all CR were removed, by curl with all LF and NUL.
+//! Recognises changed line endings. A terminal converts LF to CR LF, some programs remove every CR, and `curl --data`
+//! removes every CR, LF and NUL.
 //!
-//! In compressed or encrypted data, one line feed in 256 follows a carriage return; for eight of eight the odds are one
-//! in 10^19. The members of a plain tar may be text from Windows, so counting proves nothing there. Instead, removing
-//! the carriage returns must put the member headers back in place.
+//! In compressed or encrypted data, one line feed in 256 follows a carriage return, so the odds that eight in a row do
+//! are one in 10^19. The members of a plain tar may be Windows text, so counting proves nothing there. Instead,
+//! removing the carriage returns must align the member headers again.
 
 use veritar_core::{code, to_u64};
 
 use super::{Cause, IsHeader, restores_alignment};
 
-/// Line feeds that must all follow a carriage return.
+/// A conversion is only reported if there are at least this many line feeds, and each follows a carriage return.
 const MIN_LINE_FEEDS: u64 = 8;
 
-/// Bytes without any carriage return: the odds are one in e^64.
+/// The odds that this many random bytes contain no carriage return are one in e^64.
 const MIN_BYTES_WITHOUT_RETURN: u64 = 16 << 10;
 
-/// Bytes without any of three values: the odds are one in 10^10.
+/// The odds that this many random bytes contain no NUL, LF or CR are one in 10^10.
 const MIN_BYTES_WITHOUT_THREE: u64 = 2048;
 
-/// Different byte values in a thousand random bytes: 251 are to be expected.
+/// Random data must have at least this many different byte values. A thousand random bytes have about 251.
 const MIN_DISTINCT_VALUES: usize = 192;
 
 /// Counts the line endings and byte values of a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LineEndingCounts {
-    /// Bytes counted.
+    /// The number of bytes that have been added.
     pub bytes: u64,
-    /// CR LF.
+    /// The number of CR LF pairs.
     pairs: u64,
-    /// LF without CR.
+    /// The number of line feeds that do not follow a carriage return.
     lone_line_feeds: u64,
     returns: u64,
     value_counts: [u64; 256],
@@ -77,10 +78,11 @@ impl LineEndingCounts {
 
     /// The cause, if binary data has none of the bytes that `curl --data` removes.
     pub(super) fn diagnose_removed(&self) -> Option<Cause> {
-        (self.distinct_values() >= MIN_DISTINCT_VALUES && self.lacks_curl_bytes()).then(|| {
-            let message = format!("the first {} bytes are binary data without any NUL, LF and CR", self.bytes);
-            Cause::new(&code::MANGLED_CURL, message)
-        })
+        if self.distinct_values() < MIN_DISTINCT_VALUES || !self.lacks_curl_bytes() {
+            return None;
+        }
+        let message = format!("the first {} bytes are binary data without any NUL, LF and CR", self.bytes);
+        Some(Cause::new(&code::MANGLED_CURL, message))
     }
 
     /// The cause, if every line feed follows a carriage return. Text from Windows looks the same.
@@ -100,7 +102,8 @@ impl LineEndingCounts {
             return Some(cause);
         }
         let is_random = self.looks_random();
-        // Some values are frequent where long runs were compressed. Text never has all.
+        // Compressed runs make some values frequent, so such data does not look random. But unlike text, it still
+        // contains all 256 values.
         if (is_random || self.distinct_values() == 256)
             && let Some(cause) = self.diagnose_pairs()
         {
@@ -131,7 +134,7 @@ pub(super) fn diagnose_removed(head: &[u8]) -> Option<Cause> {
     counts.diagnose_removed()
 }
 
-/// What the bytes of an unknown format suggest. It is no proof.
+/// Returns a hint about an unknown format, based on its byte values. The hint is not certain.
 pub(super) fn describe_unknown(head: &[u8]) -> Option<&'static str> {
     let mut counts = LineEndingCounts::default();
     counts.add(head);

@@ -7,8 +7,8 @@
 //!                                                    ├─► swapped         pairs of bytes swapped by a tape drive
 //!                                                    └─► other_formats   other archives, and files that are none
 //! ```
-//! A wrong cause is worse than none. A cause is reported only if the bytes name it themselves, if undoing it puts the
-//! member headers back in place, or if random data would look the same less than once in 10^9 times.
+//! A wrong cause is worse than none. A cause is therefore only reported if the bytes name it themselves, if undoing it
+//! aligns the member headers again, or if random data would look the same less than once in 10^9 times.
 
 mod docker_stream;
 mod input_trace;
@@ -29,7 +29,7 @@ use crate::layer_report::Format;
 use crate::openpgp;
 use crate::sniff::{self, sniff};
 
-/// Bytes to pass to the diagnosis: enough for several pieces of a stream that was sent in pieces.
+/// The number of bytes to pass to the diagnosis. It covers several frames of a stream that was sent in frames.
 pub const DIAGNOSIS_BYTES: usize = 256 << 10;
 
 /// The size of GNU tar's empty archive. A longer run of zeros is not an empty archive.
@@ -53,8 +53,8 @@ impl Cause {
     }
 }
 
-/// The cause why no format was recognised. `head` holds the first [`DIAGNOSIS_BYTES`] of the stream, fewer only if it is
-/// shorter.
+/// Explains why no format was recognised. `head` holds the first [`DIAGNOSIS_BYTES`] of the stream, or all of a shorter
+/// stream.
 pub fn diagnose(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
     if head.is_empty() {
         return Some(Cause::new(&code::SOURCE_EMPTY, "0 bytes"));
@@ -68,7 +68,7 @@ pub fn diagnose(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
         .or_else(|| text::diagnose(head, is_header))
         .or_else(|| {
             openpgp::describe_non_message(head)
-                .map(|what| Cause::new(&code::OPENPGP_NO_MESSAGE, format!("the file is {what}")))
+                .map(|description| Cause::new(&code::OPENPGP_NO_MESSAGE, format!("the file is {description}")))
         })
         .or_else(|| other_formats::recognise(head))
         .or_else(|| line_endings::diagnose_missing_header(head, is_header))
@@ -77,7 +77,7 @@ pub fn diagnose(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
         .or_else(|| text::diagnose_message(head))
 }
 
-/// What the first bytes of an unknown format suggest about it.
+/// Returns a hint about an unknown format, based on its first bytes.
 pub fn describe_unknown(head: &[u8], is_header: IsHeader<'_>) -> Option<String> {
     if let Some(offset) = find_headers(head, is_header).next() {
         return Some(format!(
@@ -98,17 +98,18 @@ pub fn all_zeros(length: u64) -> Cause {
     Cause::new(&code::MANGLED_ZEROS, format!("the whole file is zeros ({length} bytes)"))
 }
 
-/// What is known about a missing member header.
+/// The diagnosis for a missing member header.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MissingHeader {
     /// Why the header is missing.
     pub cause: Option<Cause>,
-    /// Bytes to the next header, unless it is at a block boundary: then bytes were inserted or removed before it.
+    /// The distance to the next header, if that header is not at a block boundary. This shows that bytes were inserted
+    /// or removed before it.
     pub misaligned_header: Option<usize>,
 }
 
-/// The cause why no member header begins with the first byte of `window`. It holds [`DIAGNOSIS_BYTES`], fewer only if the
-/// stream is shorter. `is_intact` tells that the member before ends where it should.
+/// Explains why `window` does not begin with a member header. `window` holds [`DIAGNOSIS_BYTES`], or the rest of a
+/// shorter stream. `is_intact` says whether the previous member ends where it should.
 pub fn diagnose_missing_header(window: &[u8], is_intact: bool, is_header: IsHeader<'_>) -> MissingHeader {
     let next_header = find_headers(window, is_header).next();
     let is_misaligned = |offset: &usize| offset.checked_rem(BLOCK_BYTES) != Some(0);
@@ -133,7 +134,7 @@ const BLOCK_BYTES: usize = 512;
 /// The offset of the magic in a member header.
 const MAGIC_OFFSET: usize = 257;
 
-/// Headers to find in a window: more would prove nothing more.
+/// The search stops after this many headers, because more would add no evidence.
 const MAX_HEADERS: usize = 64;
 
 /// The offsets of member headers in `window`, at block boundaries or not. Only headers with a magic are found.
@@ -144,8 +145,8 @@ pub fn find_headers<'a>(window: &'a [u8], is_header: IsHeader<'a>) -> impl Itera
     candidates.filter(is_header_at).take(MAX_HEADERS)
 }
 
-/// Whether the headers in `undone`, which is `window` with a suspected change undone, are aligned to blocks, and those
-/// in `window` are not. If there is only one header, the end of the stream must be aligned with it.
+/// Whether undoing a suspected change aligns the member headers to blocks again. `undone` is `window` with that change
+/// undone. If there is only one header, the end of the stream must be aligned with it.
 fn restores_alignment(window: &[u8], undone: &[u8], is_header: IsHeader<'_>) -> bool {
     let use_stream_end = find_headers(undone, is_header).nth(1).is_none() && window.len() < DIAGNOSIS_BYTES;
     let offsets = |bytes: &[u8]| -> Vec<usize> {
@@ -167,7 +168,8 @@ fn archive_format(bytes: &[u8], is_header: IsHeader<'_>) -> Option<&'static str>
     {
         return Some("tar");
     }
-    // Most OpenPGP packets are recognised by little more than one byte, which proves nothing in the middle of other data.
+    // Most OpenPGP packets are recognised by little more than one byte, which proves nothing in the middle of other
+    // data.
     sniff(bytes).filter(|format| *format != Format::OpenPgp || openpgp::is_encrypted_message(bytes)).map(Format::as_str)
 }
 

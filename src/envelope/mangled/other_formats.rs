@@ -1,13 +1,14 @@
-//! Recognises other archive formats, and files that are no archives, by their magic.
+//! Recognises other archive formats, and files that are not archives, by their magic numbers.
 //!
-//! A magic has at least five bytes, or other bytes must fit, too: random data matches less than once in 10^10 times.
+//! A magic number either has at least five bytes, or is confirmed by other fields. Random data therefore matches less
+//! than once in 10^10 times.
 
 use veritar_core::bytes_at;
 use veritar_core::code::{self, Code};
 
 use super::Cause;
 
-/// Offset of the magic, the magic, and a description of the format.
+/// The offset of the magic, the magic, and a description of the format.
 type Signature = (usize, &'static [u8], &'static str);
 
 /// Archives, images and dumps that may contain a backup.
@@ -98,11 +99,14 @@ pub(super) fn recognise(head: &[u8]) -> Option<Cause> {
     let find = |signatures: &[Signature], code: &'static Code| {
         let matches = |(offset, magic, _): &&Signature| {
             head.get(*offset..).is_some_and(|rest| rest.starts_with(magic))
-                && (magic.len() > 4 || fits_short_magic(head))
+                && (magic.len() > 4 || confirms_short_magic(head))
         };
-        signatures.iter().find(matches).map(|(_, _, what)| Cause::new(code, format!("the file is {what}")))
+        signatures
+            .iter()
+            .find(matches)
+            .map(|(_, _, description)| Cause::new(code, format!("the file is {description}")))
     };
-    let archive = |what: &str| Cause::new(&code::SOURCE_OTHER_ARCHIVE, format!("the file is {what}"));
+    let archive = |description: &str| Cause::new(&code::SOURCE_OTHER_ARCHIVE, format!("the file is {description}"));
     find(ARCHIVES, &code::SOURCE_OTHER_ARCHIVE)
         .or_else(|| is_binary_cpio(head).then(|| archive("a cpio archive (old binary format)")))
         .or_else(|| is_lzma_alone(head).then(|| archive("an lzma file; `xz --decompress` reads it")))
@@ -111,7 +115,7 @@ pub(super) fn recognise(head: &[u8]) -> Option<Cause> {
 }
 
 /// Whether a field after a magic of four bytes has a valid value.
-fn fits_short_magic(head: &[u8]) -> bool {
+fn confirms_short_magic(head: &[u8]) -> bool {
     let byte = |offset: usize| head.get(offset).copied().unwrap_or(u8::MAX);
     match head {
         // The upper byte of the required version, or of the disk number.
@@ -131,8 +135,8 @@ fn fits_short_magic(head: &[u8]) -> bool {
     }
 }
 
-/// Recognises a binary cpio archive. Its magic has only two bytes, so the first file name must fit, too: it is long, or
-/// another member follows it, as after the folder `.`.
+/// Recognises a binary cpio archive. Its magic number has only two bytes, so the first file name must also be
+/// plausible. A short name, such as the directory `.`, must be followed by another member.
 fn is_binary_cpio(head: &[u8]) -> bool {
     let name_bytes = match (head, bytes_at(head, 20)) {
         ([0xC7, 0x71, ..], Some(field)) => u16::from_le_bytes(field),
@@ -144,16 +148,17 @@ fn is_binary_cpio(head: &[u8]) -> bool {
     };
     let Some((0, name)) = name.split_last() else { return false };
     let next = rest.get(usize::from(name_bytes & 1)..).unwrap_or_default();
-    // Two magics of 2^16, one end of 256, and 16 bits or eight of 95 printable characters: 1 in 10^11 random files matches.
+    // About one random file in 10^11 matches. It needs one of two 16-bit magic numbers, a NUL after the name, and
+    // either a second magic number or eight printable characters.
     name.iter().all(|byte| matches!(byte, b' '..=b'~')) && (name.len() >= 8 || next.get(..2) == head.get(..2))
 }
 
-/// Recognises the format before xz, which has no magic: the usual properties, a dictionary size, a plausible or unknown
-/// length, and the first byte of the data, which is always zero.
+/// Recognises lzma, the predecessor of xz, which has no magic number. The header must have the usual properties, a
+/// usual dictionary size, and a plausible or unknown length. The first byte of the data is always zero.
 fn is_lzma_alone(head: &[u8]) -> bool {
     let Some([0x5D, d0, d1, d2, d3, length @ .., 0]) = head.first_chunk::<14>() else { return false };
     let dictionary = u32::from_le_bytes([*d0, *d1, *d2, *d3]);
-    // A power of two, or one and a half.
+    // A dictionary size is a power of two, or 1.5 times a power of two.
     let is_size = dictionary >= 4096 && matches!(dictionary >> dictionary.trailing_zeros(), 1 | 3);
     is_size && (*length == [0xFF; 8] || length.ends_with(&[0, 0, 0]))
 }

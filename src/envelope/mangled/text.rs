@@ -1,6 +1,7 @@
-//! Text in place of an archive: logs, web pages, API messages, and archives converted to text.
+//! Recognises text in place of an archive: logs, web pages, API messages, and archives that were converted to text.
 //!
-//! At most one line of up to 60 bytes is quoted, escaped, and only of text that no backup contains.
+//! A message quotes at most one line of up to 60 bytes, with escapes. It only quotes kinds of text that cannot be the
+//! content of a backup.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -32,7 +33,7 @@ pub(super) fn diagnose_encoding(head: &[u8], is_header: IsHeader<'_>) -> Option<
 }
 
 fn diagnose_base64(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
-    /// Enough for a block of the archive.
+    /// This many base64 digits are decoded, which is enough for one tar block.
     const DIGITS: usize = 1024;
     let is_line_end = |byte: &u8| matches!(byte, b'\r' | b'\n');
     let is_digit = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/');
@@ -41,7 +42,10 @@ fn diagnose_base64(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
     let length = digits.len().saturating_sub(digits.len().checked_rem(4).unwrap_or(0));
     let decoded = STANDARD_NO_PAD.decode(digits.get(..length)?).ok()?;
     // One in four random bytes is a base64 digit. 18 decoded bytes with a valid gzip header are no coincidence.
-    let format = archive_format(&decoded, is_header).filter(|_| decoded.len() >= 18)?;
+    if decoded.len() < 18 {
+        return None;
+    }
+    let format = archive_format(&decoded, is_header)?;
     Some(Cause::new(&code::MANGLED_BASE64, format!("base64 of {format}; `base64 --decode` restores it")))
 }
 
@@ -82,7 +86,8 @@ fn diagnose_utf_16(head: &[u8]) -> Option<Cause> {
     Some(Cause::new(&code::MANGLED_ENCODING, format!("UTF-16 text with a byte order mark{original}")))
 }
 
-/// Recognises binary data that a program read as Latin-1 or Windows-1252 and wrote as UTF-8: each byte above 127 became several.
+/// Recognises binary data that a program read as Latin-1 or Windows-1252 and wrote as UTF-8: each byte above 127 became
+/// several.
 fn diagnose_latin_1(head: &[u8]) -> Option<Cause> {
     /// Random data of this length is valid UTF-8 less than once in 10^30 times.
     const MIN_CHARACTERS: usize = 256;
@@ -90,11 +95,12 @@ fn diagnose_latin_1(head: &[u8]) -> Option<Cause> {
     const WINDOWS_1252: &str = "€‚ƒ„…†‡ˆ‰Š‹ŒŽ‘’“”•–—˜™š›œžŸ";
     let text = match std::str::from_utf8(head) {
         Ok(text) => text,
-        // The last character may be cut.
+        // The last character may be truncated.
         Err(error) if error.error_len().is_none() => std::str::from_utf8(head.get(..error.valid_up_to())?).ok()?,
         Err(_) => return None,
     };
-    // Half of random bytes are above 127. A quarter are control characters in Latin-1, and an eighth in Windows-1252; text has next to none.
+    // Half of all random bytes are above 127. A quarter are control characters in Latin-1, and an eighth in
+    // Windows-1252, whereas real text has almost none.
     let characters = text.chars().count();
     let count = |is_counted: fn(char) -> bool| text.chars().filter(|character| is_counted(*character)).count();
     let controls = count(|character| character.is_control() && !character.is_whitespace() && character != '\0');
@@ -107,9 +113,10 @@ fn diagnose_latin_1(head: &[u8]) -> Option<Cause> {
     }
     let bytes: Vec<u8> = text.chars().map_while(|character| u8::try_from(character).ok()).collect();
     let format = sniff(&bytes).map_or("binary data", Format::as_str);
-    let undo = match bytes.len() == characters {
-        true => "`iconv --from-code=UTF-8 --to-code=ISO-8859-1` restores it",
-        false => "they cannot be restored exactly",
+    let undo = if bytes.len() == characters {
+        "`iconv --from-code=UTF-8 --to-code=ISO-8859-1` restores it"
+    } else {
+        "they cannot be restored exactly"
     };
     let message = format!("it was {format}; its bytes above 127 were converted to UTF-8; {undo}");
     Some(Cause::new(&code::MANGLED_ENCODING, message))
@@ -165,23 +172,27 @@ pub(super) fn diagnose(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
     }
     if is_log(text) || is_shell_error(text) {
         let archive = find_archive_after_text(head, is_header);
-        let archive = archive.map_or_else(String::new, |(offset, format)| extraction(offset, format));
+        let archive = archive.map_or_else(String::new, |(offset, format)| extraction_hint(offset, format));
         return Some(Cause::new(&code::MANGLED_LOG, format!("starts with {line}{archive}")));
     }
     None
 }
 
-/// Recognises a short text, which is a message of the program that should have written the archive, whatever it says.
+/// Recognises any short text. It is probably a message from the program that should have written the archive.
 pub(super) fn diagnose_message(head: &[u8]) -> Option<Cause> {
-    /// Longer than a message, and as long as a usage text.
+    /// The limit is large enough for the usage text of a program.
     const MAX_MESSAGE_BYTES: usize = 64 << 10;
     /// Fewer bytes of other data may be text by chance.
     const MIN_MESSAGE_BYTES: usize = 6;
-    let text = std::str::from_utf8(head).ok().filter(|_| head.len() <= MAX_MESSAGE_BYTES)?;
+    if head.len() > MAX_MESSAGE_BYTES {
+        return None;
+    }
+    let text = std::str::from_utf8(head).ok()?;
     let is_control =
         |letter: char| letter.is_control() && !letter.is_whitespace() && !matches!(letter, '\u{8}' | '\u{1b}');
     let is_message = text.len() >= MIN_MESSAGE_BYTES && (text.contains(' ') || text.ends_with('\n'));
-    // People and unknown programs write statements, too.
+    // A line that ends with a semicolon suggests SQL statements, which may be a real dump from a person or an unknown
+    // program.
     let has_statement = text.lines().any(|line| line.trim_end().ends_with(';'));
     if !is_message || has_statement || text.contains(is_control) {
         return None;
@@ -193,23 +204,27 @@ pub(super) fn diagnose_message(head: &[u8]) -> Option<Cause> {
     Some(Cause::new(&code::SOURCE_NO_ARCHIVE, message))
 }
 
-/// Recognises any other text before an archive, such as a progress bar. Programs that unpack themselves begin like this, too.
+/// Recognises any other text before an archive, such as a progress bar. Self-extracting programs also begin with text,
+/// so they are excluded.
 pub(super) fn diagnose_leading(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
     let (offset, format) =
         find_archive_after_text(head, is_header).filter(|(offset, _)| begins_with_text(head, *offset))?;
     let is_program = head.starts_with(b"#!") || head.starts_with(b"<?");
-    let message = format!("starts with {}{}", quoted_first_line(head.trim_ascii_start()), extraction(offset, format));
-    (!is_program).then(|| Cause::new(&code::MANGLED_LOG, message))
+    let message =
+        format!("starts with {}{}", quoted_first_line(head.trim_ascii_start()), extraction_hint(offset, format));
+    if is_program { None } else { Some(Cause::new(&code::MANGLED_LOG, message)) }
 }
 
-/// Recognises text in place of a member header, with the header right after it. It must be log text, unless the member before it
-/// `is_intact`: otherwise it may be the end of that member.
+/// Recognises text that was inserted directly before a member header. If the previous member is not intact, only log
+/// text counts, because other text may be the end of that member.
 pub(super) fn diagnose_missing_header(window: &[u8], is_intact: bool, is_header: IsHeader<'_>) -> Option<Cause> {
     let (length, _) = find_archive_after_text(window, is_header).filter(|(_, format)| *format == "tar")?;
-    let kind = match is_log(window) {
-        true => "log text",
-        false if is_intact && begins_with_text(window, length) => "text",
-        false => return None,
+    let kind = if is_log(window) {
+        "log text"
+    } else if is_intact && begins_with_text(window, length) {
+        "text"
+    } else {
+        return None;
     };
     let line = quoted_first_line(window.trim_ascii_start());
     let message = format!("{length} bytes of {kind} before the next member header, starting with {line}");
@@ -222,15 +237,15 @@ fn begins_with_text(bytes: &[u8], length: usize) -> bool {
     text.is_some_and(|text| text.ends_with('\n') || length >= MIN_TEXT_BYTES && text.contains(' '))
 }
 
-/// How to extract an archive of `format` from `offset` on.
-fn extraction(offset: usize, format: &str) -> String {
+/// Builds the part of a message that tells how to extract an archive of `format` that begins at `offset`.
+fn extraction_hint(offset: usize, format: &str) -> String {
     let first = offset.saturating_add(1);
     format!("; {format} begins at byte {offset}: `tail --bytes=+{first}` extracts it if no more text follows")
 }
 
 /// The offset and format of an archive that begins after text.
 fn find_archive_after_text(head: &[u8], is_header: IsHeader<'_>) -> Option<(usize, &'static str)> {
-    /// How the layers begin whose magic is no text by chance.
+    /// The magic numbers of layers that are unlikely to occur in text by chance.
     const MAGICS: [&[u8]; 6] =
         [b"\x1F\x8B\x08", b"\x28\xB5\x2F\xFD", b"\xFD7zXZ\0", b"BZh", b"LZIP", b"\x04\x22\x4D\x18"];
     let is_text = |byte: &&u8| matches!(**byte, 0x08 | b'\t' | b'\r' | b'\n' | 0x1B | b' '..=b'~' | 0x80..);
@@ -321,8 +336,8 @@ fn is_json(text: &[u8]) -> bool {
     /// Random data of this length is text once in 10^17 times.
     const TEXT_BYTES: usize = 64;
     let start = text.get(..TEXT_BYTES).unwrap_or(text);
-    // The last character may be cut.
-    let is_utf_8 = std::str::from_utf8(start).map_or_else(|error| error.error_len().is_none(), |_| true);
+    // The last character may be truncated.
+    let is_utf_8 = std::str::from_utf8(start).err().is_none_or(|error| error.error_len().is_none());
     if !is_utf_8 || start.iter().any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace()) {
         return false;
     }
@@ -402,7 +417,7 @@ fn without_colours(text: &[u8]) -> Vec<u8> {
     plain
 }
 
-/// Ignores case.
+/// Whether `text` begins with one of `starts`, ignoring ASCII case.
 fn starts_with_any(text: &[u8], starts: &[&[u8]]) -> bool {
     starts.iter().any(|start| text.get(..start.len()).is_some_and(|bytes| bytes.eq_ignore_ascii_case(start)))
 }

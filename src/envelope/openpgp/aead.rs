@@ -5,7 +5,8 @@
 //! packet 20  1 │ cipher │ mode │ chunk size │ nonce     │ chunks │ final tag
 //! ```
 //!
-//! The two differ only in how key, nonces and associated data of the chunks are made.
+//! AEAD is authenticated encryption: the data is split into chunks, and each has a tag that proves it is unchanged. The
+//! two packets differ only in how they derive the key, the nonces and the associated data of the chunks.
 
 use sequoia_openpgp::crypto::SessionKey;
 use sequoia_openpgp::crypto::aead::SEIPv2Schedule;
@@ -23,7 +24,7 @@ const MAX_SEIPD2_CHUNK_SIZE: u8 = 16;
 
 const SALT_BYTES: usize = 32;
 
-/// Cipher, mode and chunk size.
+/// The parameters are one byte each for the cipher, the mode and the chunk size.
 pub(super) const PARAMETER_BYTES: usize = 3;
 
 #[derive(Clone)]
@@ -32,7 +33,7 @@ pub(super) struct Aead {
     cipher: Cipher,
     algorithm: SymmetricAlgorithm,
     mode: AEADAlgorithm,
-    /// The octet in the packet.
+    /// The chunk size as it is encoded in the packet.
     chunk_size: u8,
     pub(super) chunk_bytes: usize,
     /// The salt of SEIPD v2 or the nonce of packet 20.
@@ -61,7 +62,7 @@ impl AeadFormat {
         }
     }
 
-    /// Length of the salt or nonce that follows `parameters`.
+    /// The length of the salt or nonce that follows `parameters`.
     pub(super) fn salt_bytes(self, parameters: &[u8]) -> usize {
         match (self, parameters.get(1)) {
             (Self::Seipd2, _) => SALT_BYTES,
@@ -99,11 +100,14 @@ impl Aead {
         }
         let bytes = 2_u64.saturating_pow(exponent);
         let limit = limits.openpgp_chunk_bytes;
-        let chunk_bytes = usize::try_from(bytes).ok().filter(|_| bytes <= limit).ok_or_else(|| {
-            let message =
-                format!("chunk size of 2^{exponent} bytes exceeds the limit (--limit openpgp-chunk-bytes={limit})");
-            ParameterError::LimitExceeded(message)
-        })?;
+        let chunk_bytes = match usize::try_from(bytes) {
+            Ok(chunk_bytes) if bytes <= limit => chunk_bytes,
+            _ => {
+                let message =
+                    format!("chunk size of 2^{exponent} bytes exceeds the limit (--limit openpgp-chunk-bytes={limit})");
+                return Err(ParameterError::LimitExceeded(message));
+            }
+        };
         Ok(Self { format, cipher, algorithm, mode, chunk_size, chunk_bytes, salt, threads })
     }
 
@@ -149,7 +153,7 @@ impl EncryptionScheme for Aead {
     }
 
     fn head_bytes(&self) -> usize {
-        // A chunk with its tag, and enough to know whether it is the last one.
+        // The test needs a chunk with its tag, and enough further bytes to know whether it is the last chunk.
         self.chunk_bytes.saturating_add(2 * TAG_BYTES)
     }
 

@@ -20,13 +20,13 @@ use veritar_io::BufferPool;
 use super::context::{NextBytes, StreamEnd};
 use super::reader::{BodyDecoder, Decryptor, IntegrityCheck, PacketReader};
 
-/// Size of an authentication tag in every mode.
+/// The size of an authentication tag in every mode.
 pub(super) const TAG_BYTES: usize = 16;
 
-/// Size of a batch: four chunks of the largest size that RFC 9580 allows.
+/// The maximum size of a batch. It holds four chunks of the largest size that RFC 9580 allows.
 const MAX_BATCH_BYTES: usize = 16 << 20;
 
-/// Work for each thread of a batch: about 0.1 ms.
+/// Each thread of a batch gets about this many bytes, which take about 0.1 ms.
 const BYTES_PER_THREAD: usize = 128 << 10;
 
 /// Smaller chunks are decrypted one after the other.
@@ -50,7 +50,7 @@ pub(super) enum KeySchedule {
 }
 
 impl ChunkCipher {
-    /// Decrypts the chunk `index` and verifies its tag; false if that fails.
+    /// Decrypts the chunk `index` and verifies its tag. Returns false if that fails.
     pub(super) fn decrypt(&self, index: u64, chunk: &[u8], plaintext: &mut [u8]) -> bool {
         self.open(index, None, chunk, plaintext)
     }
@@ -112,7 +112,7 @@ struct Batch {
 }
 
 impl Batch {
-    /// `None` where batches are not worth it or would take too much memory.
+    /// Returns `None` if batches are not worth it or would take too much memory.
     fn new(threads: usize, chunk_bytes: usize) -> Option<Self> {
         if threads < 2 || chunk_bytes < MIN_BATCHED_CHUNK_BYTES {
             return None;
@@ -130,16 +130,17 @@ pub(super) struct ChunkDecryptor {
     cipher: ChunkCipher,
     chunk_bytes: usize,
     batch: Option<Batch>,
-    /// Ciphertext that was read: the next chunks with their tags, and what may be the final tag.
+    /// Ciphertext that has been read but not decrypted. It holds the next chunks with their tags, and possibly the
+    /// final tag.
     ciphertext: Vec<u8>,
-    /// Number of chunks decrypted.
+    /// The number of chunks decrypted.
     chunks: u64,
-    /// Their total length.
+    /// The total length of the plaintext so far.
     total_bytes: u64,
     integrity: Option<IntegrityCheck>,
 }
 
-/// The last chunk with its tag, if `rest` is the rest of a body; `None` if that is only the final tag.
+/// The last chunk with its tag, if `rest` is the rest of a body. Returns `None` if that is only the final tag.
 pub(super) fn last_chunk(rest: &[u8]) -> Option<&[u8]> {
     let (chunk, _) = rest.split_at_checked(rest.len().checked_sub(TAG_BYTES)?)?;
     (!chunk.is_empty()).then_some(chunk)
@@ -152,7 +153,7 @@ impl ChunkDecryptor {
         Self { cipher, chunk_bytes, batch, ciphertext: head, chunks: 0, total_bytes: 0, integrity: None }
     }
 
-    /// Reads until it has this many full chunks and a tag after them; false if the packet ends before.
+    /// Reads until `ciphertext` holds this many full chunks and one more tag. Returns false if the packet ends first.
     fn fill(&mut self, chunks: usize, reader: &mut PacketReader) -> io::Result<bool> {
         let encrypted_bytes = self.chunk_bytes.saturating_add(TAG_BYTES);
         let wanted = encrypted_bytes.saturating_mul(chunks).saturating_add(TAG_BYTES);
@@ -170,7 +171,8 @@ impl ChunkDecryptor {
         }
     }
 
-    /// Reads the next chunk and returns its length with the tag; `None` after the last one, once integrity is known.
+    /// Reads the next chunk, and returns its length including the tag. After the last chunk, it sets `integrity` and
+    /// returns `None`.
     fn read_chunk(&mut self, reader: &mut PacketReader) -> io::Result<Option<usize>> {
         if self.fill(1, reader)? {
             return Ok(Some(self.chunk_bytes.saturating_add(TAG_BYTES)));
@@ -188,15 +190,18 @@ impl ChunkDecryptor {
         Ok(None)
     }
 
-    /// Decrypts a batch and returns the plaintext up to the first invalid chunk. `None` where that is nothing, or where
-    /// fewer than two full chunks are left.
+    /// Decrypts a batch of chunks, and returns the plaintext up to the first invalid one. Returns `None` if the first
+    /// chunk is invalid, or if fewer than two full chunks are left.
     fn decrypt_batch(&mut self, reader: &mut PacketReader) -> io::Result<Option<Bytes>> {
         let Some(max_chunks) = self.batch.as_ref().map(|batch| batch.max_chunks) else { return Ok(None) };
         self.fill(max_chunks, reader)?;
         let encrypted_bytes = self.chunk_bytes.saturating_add(TAG_BYTES);
         let full_chunks = self.ciphertext.len().saturating_sub(TAG_BYTES).checked_div(encrypted_bytes).unwrap_or(0);
         let chunks = full_chunks.min(max_chunks);
-        let Some(batch) = self.batch.as_ref().filter(|_| chunks > 1) else { return Ok(None) };
+        if chunks <= 1 {
+            return Ok(None);
+        }
+        let Some(batch) = &self.batch else { return Ok(None) };
         let mut output = batch.buffers.buffer();
         let per_thread = chunks.div_ceil(batch.threads.max(1));
         let (cipher, chunk_bytes, first) = (&self.cipher, self.chunk_bytes, self.chunks);
@@ -256,7 +261,7 @@ impl BodyDecoder for ChunkDecryptor {
             } else if output.used() > 0 {
                 break;
             } else {
-                // Larger than a buffer.
+                // The chunk is larger than a pooled buffer, so it gets its own allocation.
                 let mut plaintext = vec![0; bytes];
                 self.decrypt_chunk(encrypted_bytes, &mut plaintext);
                 if self.integrity.is_none() {

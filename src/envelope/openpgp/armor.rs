@@ -4,8 +4,9 @@
 //! text ─ BEGIN line ─► headers ─ empty line ─► data ─ "=" ─► checksum ─► END line ─► trailing text
 //! ```
 //!
-//! CR LF, lines of any length, armor headers and a missing checksum are accepted. Errors carry offsets in the armored
-//! text; later offsets in the message count the decoded bytes.
+//! Armor is the base64 text form of a message. The decoder accepts CR LF, lines of any length, armor headers and a
+//! missing checksum. Its errors carry offsets in the armored text, whereas all other offsets in the message count
+//! decoded bytes.
 
 use std::io;
 
@@ -16,20 +17,20 @@ use crc_fast::{CrcParams, Digest};
 use veritar_core::{code, to_u64};
 use veritar_io::CHUNK_BYTES;
 
-use super::context::{DecoderContext, NextBytes, StreamEnd, StreamError};
+use super::context::{MessageContext, NextBytes, StreamEnd, StreamError};
 use crate::layer::Layer;
 
 const BEGIN: &[u8] = b"-----BEGIN PGP MESSAGE-----";
 const END: &[u8] = b"-----END PGP MESSAGE-----";
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Start of the first line of any kind of armor.
+/// The start of the first line of any kind of armor.
 const ANY_BEGIN: &[u8] = b"-----BEGIN PGP ";
 
 /// Armor must begin within this many bytes.
 pub(super) const MAX_PREAMBLE_BYTES: usize = 4 << 10;
 
-/// Bytes kept of a line outside the data: more than any BEGIN, END or checksum line has.
+/// At most this many bytes are kept of a line outside the data. Any BEGIN, END or checksum line is shorter.
 const MAX_LINE_BYTES: usize = 256;
 
 /// Bytes of leading text to quote.
@@ -41,7 +42,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(&STANDARD, NO_PAD.with_decode
 /// Bytes kept of trailing text, to identify it.
 const MAX_TRAILING_BYTES: usize = 512;
 
-/// Whether `head`, the first bytes of a stream, contains the start of an armored message, after text at most.
+/// Whether an armored message starts in `head`, the first bytes of a stream. Only text may precede it.
 pub(super) fn is_armored_message(head: &[u8]) -> bool {
     first_begin_line(head) == Some(BEGIN)
 }
@@ -126,7 +127,7 @@ impl ArmorReader {
     }
 
     /// Returns the next decoded bytes.
-    pub(super) fn next(&mut self, context: &mut DecoderContext) -> io::Result<NextBytes> {
+    pub(super) fn next(&mut self, context: &mut MessageContext) -> io::Result<NextBytes> {
         loop {
             if let State::Finished(end) = self.state {
                 return Ok(Err(end));
@@ -140,6 +141,7 @@ impl ArmorReader {
             digits.reserve(chunk.bytes.len());
             let scanned = self.scan(chunk.offset, &chunk.bytes, &mut digits);
             if scanned.is_err() || self.state == State::Data {
+                // Base64 is decoded in groups of four digits, so an incomplete group waits for the next chunk.
                 self.digits = digits.split_off(digits.len() & !3);
             }
             let mut data = context.buffers.buffer();
@@ -171,7 +173,7 @@ impl ArmorReader {
         Ok(())
     }
 
-    /// Collects digits up to the end of the data or the text; returns the number of bytes used.
+    /// Collects digits up to the end of the data or the text, and returns the number of bytes used.
     fn scan_data(&mut self, offset: u64, text: &[u8], digits: &mut Vec<u8>) -> Result<usize, StreamError> {
         let mut rest = text;
         loop {
@@ -203,7 +205,7 @@ impl ArmorReader {
         }
     }
 
-    /// Reads a line outside the data, or the part of it that `text` has; returns the number of bytes used.
+    /// Reads a line outside the data, or the part of it that `text` has, and returns the number of bytes used.
     fn scan_line(&mut self, offset: u64, text: &[u8]) -> Result<usize, StreamError> {
         let part = text.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
         if self.state == State::AfterEnd {
@@ -249,7 +251,7 @@ impl ArmorReader {
                 }
             }
             State::Headers if line.is_empty() => self.state = State::Data,
-            // Not "Key: value": some writers omit the empty line and start the data at once.
+            // The line is not a "Key: value" header. Some writers omit the empty line and start the data at once.
             State::Headers if !line.contains(&b':') => {
                 return Err(malformed(offset, "ASCII armor lacks the empty line between headers and data"));
             }
@@ -266,7 +268,7 @@ impl ArmorReader {
         Ok(())
     }
 
-    fn end_of_text(&mut self, context: &mut DecoderContext) -> StreamEnd {
+    fn end_of_text(&mut self, context: &mut MessageContext) -> StreamEnd {
         if !self.line.is_empty() && self.finish_line().is_err() {
             self.line.clear();
         }

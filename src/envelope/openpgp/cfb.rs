@@ -13,17 +13,20 @@ use super::packet::{ParsedHeader, parse_header, tag};
 use super::reader::PacketReader;
 use super::scheme::{CandidateKey, KeyMatch};
 
-/// Number of bytes that [`test_key`] needs: the longest prefix, and a packet header.
+/// The number of bytes that [`test_key`] needs: the longest prefix, and a packet header.
 pub(super) const HEAD_BYTES: usize = MAX_BLOCK_BYTES + 2 + 6;
 
-/// A decrypted segment fits a buffer, together with what was held back of the previous one.
+/// A segment is slightly smaller than a buffer, to leave room for the bytes that were held back from the previous
+/// segment.
 const SEGMENT_BYTES: usize = CHUNK_BYTES - 512;
 
 /// Pieces of a packet of at least this size are shared; smaller ones are copied together.
 const MIN_SHARED_BYTES: usize = 4 << 10;
 
-/// Tests a key on `head`, the start of a body: by the quick check, then by the header of the first packet. In a SED packet,
-/// the cipher is resynchronised after the prefix (`resync`): the last block of ciphertext in it is the new IV.
+/// Tests a key on `head`, the start of a body, first by the quick check and then by the header of the first packet.
+///
+/// `resync` is true for a SED packet, which restarts the cipher after the prefix. The last block of ciphertext in the
+/// prefix is then the new IV.
 pub(super) fn test_key(candidate: &CandidateKey, head: &[u8], resync: bool) -> KeyMatch {
     let Some(cipher) = candidate.cipher else { return KeyMatch::No };
     let block = cipher.block_bytes;
@@ -95,7 +98,7 @@ pub(super) struct SegmentDecryptor {
 }
 
 impl SegmentDecryptor {
-    /// `None` where the key does not fit the cipher.
+    /// Returns `None` if the key does not fit the cipher.
     pub(super) fn new(cipher: Cipher, key: &[u8], iv: &[u8]) -> Option<Self> {
         Some(Self {
             decryptor: cipher.decryptor(key, iv)?,

@@ -1,4 +1,4 @@
-//! The block ciphers of OpenPGP in CFB mode, over whole blocks.
+//! Decrypts complete blocks with the block ciphers of OpenPGP in CFB mode.
 //!
 //! Many blocks are decrypted per call, so that the processor's AES instructions work in parallel.
 
@@ -18,11 +18,11 @@ pub(super) struct Cipher {
     new_decryptor: NewDecryptor,
 }
 
-/// Takes a key and an IV.
+/// Creates a decryptor from a key and an initialisation vector (IV).
 type NewDecryptor = fn(&[u8], &[u8]) -> Option<Box<dyn CfbDecryptor>>;
 
 impl Cipher {
-    /// The cipher with this algorithm ID (RFC 9580, section 9.3); `None` where it is not supported.
+    /// The cipher with this algorithm ID (RFC 9580, section 9.3). Returns `None` if it is not supported.
     pub(super) fn from_id(id: u8) -> Option<Self> {
         let (name, key_bytes, block_bytes, new_decryptor): (_, _, _, NewDecryptor) = match id {
             1 => ("IDEA", 16, 8, new_decryptor::<idea::Idea>),
@@ -41,8 +41,8 @@ impl Cipher {
         Some(Self { id, name, key_bytes, block_bytes, new_decryptor })
     }
 
-    /// Starts decryption with an IV: the preceding block of ciphertext, or zeros at the start. `None` where the key has the
-    /// wrong length.
+    /// Starts decryption with an IV: the preceding block of ciphertext, or zeros at the start. Returns `None` if the
+    /// key has the wrong length.
     pub(super) fn decryptor(&self, key: &[u8], iv: &[u8]) -> Option<Box<dyn CfbDecryptor>> {
         if key.len() != self.key_bytes {
             return None;

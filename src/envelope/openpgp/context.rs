@@ -1,10 +1,10 @@
-//! State that all decoders of a message share: buffers, threads and the first errors.
+//! Holds the state that all decoders of a message share: buffers, the number of threads and the first errors.
 
 use bytes::Bytes;
 use veritar_core::code::Code;
 use veritar_io::{BufferPool, CHUNK_BYTES};
 
-pub(super) struct DecoderContext {
+pub(super) struct MessageContext {
     pub(super) buffers: BufferPool,
     pub(super) threads: usize,
     /// First error in the input itself: its armor or its outermost packets.
@@ -26,14 +26,14 @@ pub(super) struct StreamError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StreamEnd {
     Complete,
-    /// Early; the [`DecoderContext`] or the integrity check has the reason.
+    /// It ended early. The reason is in the [`MessageContext`] or in the result of the integrity check.
     Failed,
 }
 
 /// The next bytes of a stream, or how it ended.
 pub(super) type NextBytes = Result<Bytes, StreamEnd>;
 
-impl DecoderContext {
+impl MessageContext {
     pub(super) fn new(threads: usize) -> Self {
         Self { buffers: BufferPool::new(CHUNK_BYTES), threads, input_error: None, inner_error: None }
     }

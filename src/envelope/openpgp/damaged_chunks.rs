@@ -1,6 +1,8 @@
-//! Decrypts the AEAD chunks of a damaged packet. Each has its own nonce and tag, so that damage costs one of them.
+//! Decrypts the AEAD chunks of a damaged packet. Each chunk has its own nonce and authentication tag, so damage only
+//! costs the chunk that it is in.
 //!
-//! Lost or added bytes move the chunks after them. The final tag covers the original length, which tells how far.
+//! Lost or added bytes move all later chunks. The final tag authenticates the original length, so trying lengths
+//! against it reveals how far the chunks have moved.
 
 use std::io;
 
@@ -9,10 +11,10 @@ use veritar_core::{Condition, to_u64};
 use super::aead_chunks::{ChunkCipher, TAG_BYTES};
 use crate::salvaged::Collector;
 
-/// Damaged parts are made a multiple of this, so that chunks move by one, too.
+/// Damaged parts of the packet are padded to a multiple of this size, so chunks can only move by such a multiple.
 pub(super) const ALIGNMENT: usize = 512;
 
-/// So many shifts are tried in each direction: 64 MiB, in a few tenths of a second.
+/// The number of shifts that are tried in each direction. They cover 64 MiB and take a few tenths of a second.
 const MAX_SHIFTS: usize = 128 << 10;
 
 pub(super) struct DamagedChunks<'a> {
@@ -25,10 +27,13 @@ pub(super) struct DamagedChunks<'a> {
 }
 
 impl DamagedChunks<'_> {
-    /// The length that the body had, if its end is there. `declared` is the length in the header of the packet.
+    /// Finds the original length of the body, or returns `None` if its end is lost. `declared` is the length in the
+    /// packet header, if that has one.
     pub(super) fn original_bytes(&self, declared: Option<usize>) -> Option<usize> {
-        let (actual, tag) = (self.body.len(), self.body.last_chunk::<TAG_BYTES>()?);
-        let shifts = (0..if declared.is_some() { 1 } else { MAX_SHIFTS }).map(|step| step.saturating_mul(ALIGNMENT));
+        let actual = self.body.len();
+        let tag = self.body.last_chunk::<TAG_BYTES>()?;
+        let shift_count = if declared.is_some() { 1 } else { MAX_SHIFTS };
+        let shifts = (0..shift_count).map(|step| step.saturating_mul(ALIGNMENT));
         let shifted = shifts.flat_map(|shift| [actual.checked_add(shift), actual.checked_sub(shift)]).flatten();
         let by_tag = declared.into_iter().chain(shifted).find(|bytes| {
             let chunks_bytes = bytes.saturating_sub(TAG_BYTES);
@@ -36,14 +41,18 @@ impl DamagedChunks<'_> {
             let plaintext_bytes = chunks_bytes.saturating_sub(chunks.saturating_mul(TAG_BYTES));
             self.cipher.verify_final_tag(to_u64(chunks), to_u64(plaintext_bytes), tag)
         });
-        // If only the final tag is damaged, the last chunk is in its place.
-        by_tag.or_else(|| {
-            let (index, last) =
-                self.body.get(..actual.checked_sub(TAG_BYTES)?)?.chunks(self.stored_bytes()).enumerate().next_back()?;
-            self.cipher.decrypt(to_u64(index), last, &mut vec![0; last.len().checked_sub(TAG_BYTES)?]).then_some(actual)
-        })
+        if by_tag.is_some() {
+            return by_tag;
+        }
+
+        // If only the final tag is damaged, the last chunk is still in its place and confirms the actual length.
+        let all_chunks = self.body.get(..actual.checked_sub(TAG_BYTES)?)?;
+        let (index, last) = all_chunks.chunks(self.stored_bytes()).enumerate().next_back()?;
+        let mut plaintext = vec![0; last.len().checked_sub(TAG_BYTES)?];
+        self.cipher.decrypt(to_u64(index), last, &mut plaintext).then_some(actual)
     }
 
+    /// The length of a full chunk with its tag.
     fn stored_bytes(&self) -> usize {
         self.chunk_bytes.saturating_add(TAG_BYTES)
     }
@@ -52,7 +61,9 @@ impl DamagedChunks<'_> {
     pub(super) fn decrypt(&self, original_bytes: Option<usize>, content: &mut Collector) -> io::Result<()> {
         let actual = self.body.len();
         let end = original_bytes.map_or(actual, |bytes| bytes.saturating_sub(TAG_BYTES));
-        let (mut buffer, mut is_moved) = (vec![0; self.chunk_bytes], false);
+        let mut buffer = vec![0; self.chunk_bytes];
+        // Chunks before the damage are at their original offsets, and those after it have moved.
+        let mut is_moved = false;
         for (index, start) in (0..).zip((0..end).step_by(self.stored_bytes())) {
             let length = end.saturating_sub(start).min(self.stored_bytes());
             let plaintext = buffer.get_mut(..length.saturating_sub(TAG_BYTES)).unwrap_or_default();
@@ -61,20 +72,22 @@ impl DamagedChunks<'_> {
                 let rest = self.body.get(if is_moved { moved? } else { start }..)?;
                 Some(rest.get(..length).unwrap_or(rest))
             };
-            let places = [is_moved, !is_moved].into_iter().take(if moved == Some(start) { 1 } else { 2 });
+            // The place that was right for the previous chunk is tried first.
+            let place_count = if moved == Some(start) { 1 } else { 2 };
+            let mut places = [is_moved, !is_moved].into_iter().take(place_count);
             let is_valid = |place: &bool| {
                 chunk(*place).is_some_and(|chunk| chunk.len() == length && self.cipher.decrypt(index, chunk, plaintext))
             };
-            if let Some(place) = { places }.find(is_valid) {
+            if let Some(place) = places.find(is_valid) {
                 is_moved = place;
                 content.add(plaintext, Condition::Proved)?;
                 continue;
             }
-            let chunk = chunk(is_moved).filter(|_| self.allow_unauthenticated).unwrap_or_default();
+            let chunk = if self.allow_unauthenticated { chunk(is_moved).unwrap_or_default() } else { &[] };
             let missing = plaintext.len();
             let plaintext = plaintext.get_mut(..chunk.len().saturating_sub(TAG_BYTES)).unwrap_or_default();
             self.cipher.decrypt(index, chunk, plaintext);
-            // Only OCB decrypts before it checks.
+            // Only OCB decrypts before it checks the tag. The other modes leave the ciphertext in the buffer.
             let decrypted = if chunk.starts_with(plaintext) { &[][..] } else { plaintext };
             content.add(decrypted, Condition::Unproved)?;
             content.add_lost(missing.saturating_sub(decrypted.len()))?;

@@ -10,16 +10,16 @@ use super::context::{NextBytes, StreamEnd};
 use super::reader::{BodyDecoder, PacketReader};
 use crate::bomb_guard::BombGuard;
 
-/// The name of a compression algorithm (RFC 9580, section 9.4) and its decoder; `None` where it is not supported.
+/// The name of a compression algorithm (RFC 9580, section 9.4) and its decoder. Returns `None` if it is not supported.
 pub(super) fn decompressor(algorithm: u8, limits: &Limits) -> Option<(&'static str, Box<dyn BodyDecoder>)> {
     let (name, codec) = match algorithm {
         0 => return Some(("uncompressed", Box::new(Uncompressed))),
-        1 => ("ZIP", Codec::Deflate(flate2::Decompress::new(false))),
-        2 => ("ZLIB", Codec::Deflate(flate2::Decompress::new(true))),
-        3 => ("BZIP2", Codec::Bzip2(bzip2::Decompress::new(false))),
+        1 => ("ZIP", Algorithm::Deflate(flate2::Decompress::new(false))),
+        2 => ("ZLIB", Algorithm::Deflate(flate2::Decompress::new(true))),
+        3 => ("BZIP2", Algorithm::Bzip2(bzip2::Decompress::new(false))),
         _ => return None,
     };
-    Some((name, Box::new(Decompressor { codec, bomb_guard: BombGuard::new(limits), state: State::Running })))
+    Some((name, Box::new(PacketDecompressor { codec, bomb_guard: BombGuard::new(limits), state: State::Running })))
 }
 
 struct Uncompressed;
@@ -34,8 +34,8 @@ impl BodyDecoder for Uncompressed {
     }
 }
 
-struct Decompressor {
-    codec: Codec,
+struct PacketDecompressor {
+    codec: Algorithm,
     bomb_guard: BombGuard,
     state: State,
 }
@@ -50,19 +50,19 @@ enum State {
     Corrupt,
 }
 
-enum Codec {
+enum Algorithm {
     Deflate(flate2::Decompress),
     Bzip2(bzip2::Decompress),
 }
 
-/// What one call of the codec did.
+/// The result of one call of the codec.
 struct Progress {
     consumed: usize,
     produced: usize,
     state: State,
 }
 
-impl BodyDecoder for Decompressor {
+impl BodyDecoder for PacketDecompressor {
     fn decode(&mut self, reader: &mut PacketReader) -> io::Result<NextBytes> {
         let mut output = reader.context.buffers.buffer();
         let mut consumed: u64 = 0;
@@ -83,7 +83,8 @@ impl BodyDecoder for Decompressor {
         if let Err(message) = self.bomb_guard.check(consumed, output.as_ref()) {
             return Ok(Err(fail(reader, &code::LIMIT_REACHED, &message)));
         }
-        // Data from before the damage comes first, so that the result does not depend on how the input is split.
+        // Data from before the damage is returned before the error, so that the result does not depend on how the input
+        // is split.
         if output.used() > 0 {
             return Ok(Ok(output.freeze()));
         }
@@ -91,7 +92,8 @@ impl BodyDecoder for Decompressor {
             State::Running | State::Ended => StreamEnd::Complete,
             State::Corrupt => fail(reader, &code::OPENPGP_MALFORMED, "compressed data is corrupt"),
             State::Truncated => {
-                // If the packet ends with the file, only this shows that the file is truncated.
+                // A packet without a length ends with the file, so the missing end marker is the only sign that the
+                // file is truncated.
                 let ends_with_input = reader.depth() == 1 && reader.packet_is_indeterminate();
                 let code = if ends_with_input { &code::OPENPGP_TRUNCATED } else { &code::OPENPGP_MALFORMED };
                 fail(reader, code, "compressed data is truncated: end marker missing")
@@ -100,7 +102,7 @@ impl BodyDecoder for Decompressor {
     }
 }
 
-impl Codec {
+impl Algorithm {
     fn decompress(&mut self, input: &[u8], output: &mut [u8]) -> Progress {
         let (before, state, after) = match self {
             Self::Deflate(codec) => {
@@ -131,7 +133,7 @@ impl Codec {
     }
 }
 
-/// Records an error, unless the compressed packet has failed itself and has the reason.
+/// Records an error, unless reading the compressed packet has already failed and recorded the real reason.
 fn fail(reader: &mut PacketReader, code: &'static Code, message: &str) -> StreamEnd {
     if reader.packet_end() != Some(StreamEnd::Failed) {
         reader.record_decoder_error(code, message);

@@ -1,4 +1,5 @@
-//! Writes a new message with the session key of another, so that every passphrase and key that opened the old one opens it.
+//! Writes a new message with the session key of another, so that every passphrase and key that opened the old one opens
+//! it.
 //!
 //! The session-key packets are copied. A new random prefix, salt or nonce makes the key safe to use again.
 
@@ -17,19 +18,19 @@ use super::message_key::MessageKey;
 use super::packet::tag;
 use super::packet_writer::PacketWriter;
 
-/// As gpg writes them. After damage, less is lost of short parts.
+/// Packets are written in parts of 2^13 bytes, as gpg does. Short parts limit the loss after damage.
 const PART_POWER: u8 = 13;
 
-/// Binary data without a name and a date.
+/// The header of a literal packet for binary data without a name or a date.
 const LITERAL_HEADER: &[u8] = b"b\0\0\0\0\0";
 
-/// The algorithm that every program reads.
+/// The compression algorithm that every OpenPGP program can read.
 const ZIP: u8 = 1;
 
-/// Where content is written. sequoia-openpgp needs the bounds.
+/// The writer that receives the content of a message. sequoia-openpgp requires it to be `Send` and `Sync`.
 pub type MessageOutput<'a> = &'a mut (dyn Write + Send + Sync);
 
-/// Writes content.
+/// A callback that writes the content of a message.
 pub type WriteContent<'a> = &'a mut dyn FnMut(MessageOutput<'_>) -> io::Result<()>;
 
 impl MessageKey {
@@ -53,18 +54,21 @@ impl MessageKey {
         }
         message.write_all(&self.packet.session_keys)?;
         let mut literal = |out: MessageOutput<'_>| write_packet(tag::LITERAL, LITERAL_HEADER, out, content);
-        let mut packets = |out: MessageOutput<'_>| match compress {
-            true => write_packet(tag::COMPRESSED, &[ZIP], out, &mut |out| {
+        let mut packets = |out: MessageOutput<'_>| {
+            if !compress {
+                return literal(out);
+            }
+            write_packet(tag::COMPRESSED, &[ZIP], out, &mut |out| {
                 let mut encoder = DeflateEncoder::new(out, Compression::default());
                 literal(&mut encoder)?;
                 encoder.try_finish()
-            }),
-            false => literal(out),
+            })
         };
+
         if let Some(aead) = &self.packet.aead {
             self.write_chunks(aead.clone(), &mut message, &mut packets)?;
         } else {
-            // A packet without integrity protection becomes one with it.
+            // The new packet always has integrity protection, even if the old one had none.
             let encryptor =
                 Encryptor::with_session_key(message, self.cipher.id.into(), SessionKey::from(&self.key.key[..]));
             message = encryptor.and_then(Encryptor::build).map_err(io_error)?;
@@ -82,7 +86,8 @@ impl MessageKey {
             let (mut chunks, mut bytes) = (0_u64, 0_u64);
             let mut write_chunk = |chunk: &[u8]| {
                 out.write_all(&cipher.seal(chunks, None, chunk).map_err(io_error)?)?;
-                (chunks, bytes) = (chunks.saturating_add(1), bytes.saturating_add(to_u64(chunk.len())));
+                chunks = chunks.saturating_add(1);
+                bytes = bytes.saturating_add(to_u64(chunk.len()));
                 Ok(())
             };
             let last = in_pieces(aead.chunk_bytes, content, &mut write_chunk)?;
@@ -101,27 +106,27 @@ fn write_packet(tag: u8, start: &[u8], out: MessageOutput<'_>, content: WriteCon
     Ok(())
 }
 
-/// Passes `content` to `full` in pieces of `bytes`, and returns the last piece.
+/// Passes `content` to `write_piece` in pieces of `bytes`. The last piece is returned instead.
 fn in_pieces(
     bytes: usize,
     content: WriteContent<'_>,
-    full: &mut (dyn FnMut(&[u8]) -> io::Result<()> + Send + Sync),
+    write_piece: &mut (dyn FnMut(&[u8]) -> io::Result<()> + Send + Sync),
 ) -> io::Result<Vec<u8>> {
-    let mut pieces = Pieces { bytes, held: Vec::new(), full };
+    let mut pieces = PieceWriter { bytes, held: Vec::new(), write_piece };
     content(&mut pieces)?;
     Ok(pieces.held)
 }
 
-struct Pieces<'a> {
+struct PieceWriter<'a> {
     bytes: usize,
     held: Vec<u8>,
-    full: &'a mut (dyn FnMut(&[u8]) -> io::Result<()> + Send + Sync),
+    write_piece: &'a mut (dyn FnMut(&[u8]) -> io::Result<()> + Send + Sync),
 }
 
-impl Write for Pieces<'_> {
+impl Write for PieceWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.held.len() >= self.bytes && !bytes.is_empty() {
-            (self.full)(&self.held)?;
+            (self.write_piece)(&self.held)?;
             self.held.clear();
         }
         let taken = bytes.get(..self.bytes.saturating_sub(self.held.len())).unwrap_or(bytes);

@@ -1,7 +1,7 @@
 //! Opens the encrypted packet of a message: finds the session key and starts decryption.
 //!
-//! If no key is found, the packet is read to its end all the same, so that truncation is noticed, and so that a wrong key
-//! can be told from damage at the start of the data.
+//! Even if no key is found, the packet is read to its end. This reveals truncation, and distinguishes a wrong key from
+//! damage at the start of the data.
 
 use std::io;
 
@@ -10,7 +10,7 @@ use veritar_core::{Limits, SecretProvider, code, to_u64};
 use super::aead::{Aead, AeadFormat, PARAMETER_BYTES, ParameterError};
 use super::context::StreamEnd;
 use super::key_search::{NoKeyReason, SearchResult, find_session_key};
-use super::packet::{Header, tag};
+use super::packet::{PacketHeader, tag};
 use super::reader::{IntegrityCheck, PacketReader, StreamSource};
 use super::report::{Encryption, ReportBuilder};
 use super::scheme::{CandidateKey, EncryptionScheme};
@@ -30,10 +30,10 @@ pub(super) struct EncryptedPacket<'a> {
 }
 
 impl EncryptedPacket<'_> {
-    /// Finds the key and starts decryption; false where that fails, and then the report has the reason.
+    /// Finds the key and starts decryption. If that fails, it adds the reason to the report and returns false.
     pub(super) fn open(
         mut self,
-        header: Header,
+        header: PacketHeader,
         session_keys: &mut SessionKeyPackets,
         secrets: &mut dyn SecretProvider,
     ) -> io::Result<bool> {
@@ -60,7 +60,7 @@ impl EncryptedPacket<'_> {
         self.decrypt(&*scheme, session_keys, secrets)
     }
 
-    /// Reads the version and parameters; `None` where they are unsupported or invalid.
+    /// Reads the version and parameters. Returns `None` if they are unsupported or invalid.
     fn read_scheme(&mut self, tag: u8) -> io::Result<Option<Box<dyn EncryptionScheme>>> {
         if tag == tag::SED {
             return Ok(Some(Box::new(Sed)));
@@ -141,8 +141,8 @@ impl EncryptedPacket<'_> {
         }
     }
 
-    /// Reads the rest of the body and reports why it could not be decrypted. If one of the rejected keys is right, the start
-    /// of the data is damaged.
+    /// Reads the rest of the body and reports why it could not be decrypted. If one of the rejected keys is right, the
+    /// start of the data is damaged.
     fn explain_rejection(
         &mut self,
         scheme: &dyn EncryptionScheme,
@@ -167,7 +167,8 @@ impl EncryptedPacket<'_> {
         let data_bytes = self.reader.body_position().saturating_sub(data_start);
         let is_right = |key: &&CandidateKey| key.is_certain || scheme.matches_tail(key, &tail, data_bytes);
         let is_complete = self.reader.packet_end() == Some(StreamEnd::Complete);
-        match rejected.iter().find(is_right).filter(|_| is_complete) {
+        let right_key = if is_complete { rejected.iter().find(is_right) } else { None };
+        match right_key {
             Some(_) if self.report.encryption == Encryption::Unprotected => {
                 self.reader.record_malformed("encrypted data is damaged at its start");
             }
@@ -176,7 +177,7 @@ impl EncryptedPacket<'_> {
                 self.report.encryption = Encryption::Decrypted(Some(IntegrityCheck::Failed));
             }
             None => self.report.add_no_key(match reason {
-                // Only the end tells them apart.
+                // Without the end of the packet, a wrong passphrase cannot be distinguished from a damaged start.
                 NoKeyReason::PassphraseWrong(message) if !is_complete && !rejected.is_empty() => {
                     NoKeyReason::PassphraseWrong(message + ", or the start of the message is damaged, too")
                 }

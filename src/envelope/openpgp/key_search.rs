@@ -1,8 +1,8 @@
-//! Finds the session key: tries secret keys and passphrases on the session-key packets, and tests what they give on the
-//! start of the encrypted data.
+//! Finds the session key. The secret keys and passphrases are tried on the session-key packets, and each resulting
+//! candidate is tested on the start of the encrypted data.
 //!
-//! Passphrases and secret keys are requested only where a packet needs them, because that may prompt the user. Secret keys
-//! come first, because they may make a passphrase unnecessary.
+//! Passphrases and secret keys are requested only where a packet needs them, because that may prompt the user. Secret
+//! keys come first, because they may make a passphrase unnecessary.
 
 use std::io;
 
@@ -69,7 +69,10 @@ pub(super) fn find_session_key(
         return Ok(SearchResult::Found(found));
     }
     let given = passphrases.requested.map_or(0, |passphrases| passphrases.len());
-    let reason = search.limit.map_or_else(|| no_key_reason(packets, given, &secret_keys), NoKeyReason::LimitReached);
+    let reason = match search.limit {
+        Some(message) => NoKeyReason::LimitReached(message),
+        None => no_key_reason(packets, given, &secret_keys),
+    };
     Ok(SearchResult::NotFound { reason, rejected: search.rejected })
 }
 
@@ -106,7 +109,7 @@ struct KeySearch<'a> {
     limit: Option<String>,
 }
 
-/// What became of the secret keys, to explain why none helped.
+/// Records what happened to the secret keys, to explain why none of them worked.
 #[derive(Debug, Default)]
 struct SecretKeyStats {
     files: usize,
@@ -123,7 +126,7 @@ struct SecretKeyStats {
 impl KeySearch<'_> {
     fn try_passphrases(&mut self, packets: &SessionKeyPackets, passphrases: &[Secret]) {
         for skesk in &packets.skesks {
-            // Every pass over the memory counts, so that the limit bounds time, too.
+            // Every pass of Argon2 over its memory counts, so that the limit also bounds the time.
             let bytes = skesk.s2k.argon2_bytes();
             let limit = self.limits.argon2_bytes;
             if bytes > limit {
@@ -180,11 +183,18 @@ impl KeySearch<'_> {
     }
 
     fn unlock(&mut self, key: &SecretKey, passphrases: &[Secret]) -> Option<SecretKey> {
-        let mut passphrases = passphrases.iter().take_while(|_| self.count_attempt());
-        passphrases.find_map(|passphrase| key.clone().decrypt_secret(&Password::from(passphrase.reveal())).ok())
+        for passphrase in passphrases {
+            if !self.count_attempt() {
+                return None;
+            }
+            if let Ok(unlocked) = key.clone().decrypt_secret(&Password::from(passphrase.reveal())) {
+                return Some(unlocked);
+            }
+        }
+        None
     }
 
-    /// Counts an attempt; false if the limit is reached.
+    /// Counts an attempt. Returns false if the limit is reached.
     fn count_attempt(&mut self) -> bool {
         self.attempts = self.attempts.saturating_add(1);
         let limit = self.limits.openpgp_session_keys;
@@ -195,7 +205,7 @@ impl KeySearch<'_> {
         self.attempts <= limit
     }
 
-    /// Tests a candidate; true if it is certainly right.
+    /// Tests a candidate. Returns true if it is certainly right.
     fn test(&mut self, candidate: CandidateKey) -> bool {
         match self.scheme.test_key(&candidate, self.head) {
             KeyMatch::No => self.rejected.push(candidate),

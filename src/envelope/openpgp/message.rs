@@ -19,7 +19,7 @@ use super::armor::ArmorReader;
 use super::context::StreamEnd;
 use super::decompress::decompressor;
 use super::encrypted::EncryptedPacket;
-use super::packet::{BodyLength, Header, tag};
+use super::packet::{BodyLength, PacketHeader, tag};
 use super::reader::{PacketReader, StreamSource};
 use super::report::{Encryption, LiteralHeader, ReportBuilder};
 use super::session_keys::SessionKeyPackets;
@@ -30,10 +30,10 @@ use crate::layer_report::LayerReport;
 use crate::mangled;
 use crate::trust::TrustPolicy;
 
-/// The minimum of RFC 9580, section 4.2.1.4.
+/// The minimum length for the first chunk of a packet with partial lengths (RFC 9580, section 4.2.1.4).
 const MIN_FIRST_CHUNK_BYTES: u32 = 512;
 
-/// Length of the date in a literal data packet, after the file name.
+/// The length of the date in a literal data packet, after the file name.
 const DATE_BYTES: usize = 4;
 
 pub(super) struct Message {
@@ -72,7 +72,7 @@ impl Message {
         }
     }
 
-    /// Reads up to the content. False if there is none; then the message was read to its end.
+    /// Reads up to the content. If there is none, it reads the message to its end and returns false.
     pub(super) fn open(&mut self, secrets: &mut dyn SecretProvider) -> io::Result<bool> {
         self.has_content = self.find_literal(secrets)?;
         if !self.has_content {
@@ -81,7 +81,7 @@ impl Message {
         Ok(self.has_content)
     }
 
-    /// Reads packets up to the header of the literal data; false after an error.
+    /// Reads packets up to the header of the literal data. Returns false after an error.
     fn find_literal(&mut self, secrets: &mut dyn SecretProvider) -> io::Result<bool> {
         let mut session_keys = SessionKeyPackets::default();
         loop {
@@ -144,7 +144,7 @@ impl Message {
         }
     }
 
-    fn check_first_chunk(&mut self, header: Header) {
+    fn check_first_chunk(&mut self, header: PacketHeader) {
         if let BodyLength::Partial(bytes) = header.length
             && bytes < MIN_FIRST_CHUNK_BYTES
         {
@@ -154,7 +154,7 @@ impl Message {
     }
 
     /// Notes an ignored packet, unless it is one that has no meaning by design: padding, or a marker of 3 bytes.
-    fn note_skipped(&mut self, header: Header) {
+    fn note_skipped(&mut self, header: PacketHeader) {
         let tag = header.tag;
         if tag != tag::PADDING && (tag != tag::MARKER || header.length != BodyLength::Definite(3)) {
             self.note_once(&code::OPENPGP_SKIPPED, format!("packet {tag} was skipped"));
@@ -166,11 +166,11 @@ impl Message {
         self.report.add_once(code, self.reader.input_offset(), message, self.reader.depth() > 1);
     }
 
-    fn read_body(&mut self, header: Header) -> io::Result<Option<Vec<u8>>> {
+    fn read_body(&mut self, header: PacketHeader) -> io::Result<Option<Vec<u8>>> {
         self.reader.read_body(header, self.limits.openpgp_packet_bytes)
     }
 
-    fn read_session_key(&mut self, header: Header, session_keys: &mut SessionKeyPackets) -> io::Result<bool> {
+    fn read_session_key(&mut self, header: PacketHeader, session_keys: &mut SessionKeyPackets) -> io::Result<bool> {
         self.report.encryption = Encryption::Locked;
         let limit = self.limits.openpgp_session_keys;
         if session_keys.count >= limit {
@@ -187,7 +187,7 @@ impl Message {
         Ok(true)
     }
 
-    fn read_signature(&mut self, header: Header) -> io::Result<bool> {
+    fn read_signature(&mut self, header: PacketHeader) -> io::Result<bool> {
         let offset = self.reader.input_offset();
         let Some(body) = self.read_body(header)? else { return Ok(false) };
         if header.tag == tag::ONE_PASS_SIGNATURE {
@@ -221,7 +221,7 @@ impl Message {
         Ok(true)
     }
 
-    fn read_literal_header(&mut self, header: Header) -> io::Result<bool> {
+    fn read_literal_header(&mut self, header: PacketHeader) -> io::Result<bool> {
         let offset = self.reader.input_offset();
         let (mode, name_bytes) = match *self.reader.read(2)? {
             [mode, name_bytes] => (mode, usize::from(name_bytes)),
@@ -261,7 +261,7 @@ impl Message {
         self.read_trailing_data()
     }
 
-    /// Reads the packets after the content in the innermost stream; false if they are invalid.
+    /// Reads the packets after the content in the innermost stream. Returns false if they are invalid.
     fn read_after_content(&mut self) -> io::Result<bool> {
         let is_outermost = self.reader.depth() == 1;
         loop {
@@ -300,13 +300,15 @@ impl Message {
         }
     }
 
-    /// Returns to the packet around the innermost stream, which was read to its end; false if that packet is invalid.
+    /// Returns to the packet around the innermost stream, which was read to its end. Returns false if that packet is
+    /// invalid.
     fn leave_stream(&mut self) -> io::Result<bool> {
         if let Some(StreamSource::Decrypted(decryptor)) = self.reader.pop() {
             self.report.encryption = Encryption::Decrypted(decryptor.integrity());
         }
         let rest = self.reader.skip_packet()?;
-        // Damage can move the end of the compressed data, but not inside an encrypted packet that passes its check.
+        // Extra bytes after the compressed data can be a sign of damage. Inside an encrypted packet, the integrity
+        // check would reveal damage, so they count as padding.
         let is_padding = matches!(self.report.encryption, Encryption::Decrypted(_));
         if rest > 0 && is_padding {
             self.note_once(&code::OPENPGP_PADDING, format!("{rest} bytes of padding after the compressed data"));
@@ -316,8 +318,8 @@ impl Message {
         Ok((rest == 0 || is_padding) && self.reader.packet_end() == Some(StreamEnd::Complete))
     }
 
-    /// Leaves all nested streams after an error. Encrypted data is read to its end, because only the integrity check shows
-    /// whether the error may be reported.
+    /// Leaves all nested streams after an error. Encrypted data is read to its end, because only the integrity check
+    /// shows whether the error may be reported.
     fn abandon_streams(&mut self) -> io::Result<()> {
         loop {
             if self.reader.is_decrypted_stream() {
@@ -333,8 +335,8 @@ impl Message {
         }
     }
 
-    /// Reads the input to its end and reports all data after the message. This includes padding and marker packets: gpg
-    /// writes the content, but exits with an error, because anyone can append them.
+    /// Reads the input to its end and reports all data after the message. Even padding and marker packets are reported,
+    /// because anyone can append them. gpg also exits with an error for them, after it has written the content.
     fn read_trailing_data(&mut self) -> io::Result<()> {
         if self.reader.context.input_error.is_none() {
             let head = self.reader.peek(512)?;

@@ -1,6 +1,7 @@
 //! Finds the session key of a damaged message, and decrypts all that is left of it.
 //!
-//! CFB needs only the block before, so it is right again 32 bytes after damage; AEAD has [chunks](super::damaged_chunks).
+//! In CFB mode, each block only depends on the previous one, so the plaintext is right again 32 bytes after damage.
+//! AEAD packets are recovered [chunk by chunk](super::damaged_chunks).
 
 use std::io;
 use std::ops::Range;
@@ -23,15 +24,15 @@ use super::session_keys::SessionKeyPackets;
 use crate::salvaged::{Collector, Salvaged};
 use crate::trust::TrustPolicy;
 
-/// A key that does not fit the start of the data is tried on so many bytes: three of the largest chunks.
+/// A key that fails on the start of the data is tried on this many bytes, which hold three of the largest AEAD chunks.
 const SAMPLE_BYTES: usize = 13 << 20;
 
-/// So many zeros in ciphertext are damage.
+/// A run of this many zeros in ciphertext counts as damage.
 const ZERO_BYTES: usize = 16;
 
 /// The session key of a message, with all that is needed to use it.
 pub struct MessageKey {
-    pub(super) packet: EncryptedPacket,
+    pub(super) packet: MessageStart,
     pub(super) key: CandidateKey,
     pub(super) cipher: Cipher,
 }
@@ -44,26 +45,28 @@ pub(crate) struct Decrypted {
     pub(crate) has_end: bool,
 }
 
-/// The start of an encrypted message.
+/// Everything that precedes the ciphertext in an encrypted message.
 #[derive(Clone)]
-pub(super) struct EncryptedPacket {
-    /// The packets before it, as they are.
+pub(super) struct MessageStart {
+    /// The unparsed packets before the encrypted packet.
     pub(super) session_keys: Bytes,
     pub(super) tag: u8,
     length: BodyLength,
-    /// What comes before the ciphertext: the version and, for AEAD, the parameters and the salt.
+    /// The start of the encrypted packet's body: the version and, for AEAD, the parameters and the salt.
     pub(super) parameters: Bytes,
     pub(super) aead: Option<Aead>,
 }
 
-impl EncryptedPacket {
-    /// Also returns the session-key packets, and the start of the ciphertext.
+impl MessageStart {
+    /// Parses the start of `message`. Also returns the parsed session-key packets and a sample of the ciphertext.
     fn parse(message: &Bytes, limits: &Limits) -> Option<(Self, SessionKeyPackets, Bytes)> {
         let (mut at, mut packets) = (0_usize, SessionKeyPackets::default());
         let header = loop {
             let ParsedHeader::Complete { header, used } = parse_header(message.get(at..)?) else { return None };
+            if matches!(header.tag, tag::SEIPD | tag::GNUPG_AEAD | tag::SED) {
+                break header;
+            }
             let bytes = match header.length {
-                _ if matches!(header.tag, tag::SEIPD | tag::GNUPG_AEAD | tag::SED) => break header,
                 BodyLength::Definite(bytes) if packets.count < limits.openpgp_session_keys => to_usize(bytes),
                 _ => return None,
             };
@@ -105,7 +108,8 @@ impl EncryptedPacket {
 }
 
 impl MessageKey {
-    /// Finds the key of a message without armor. If the start of the data is damaged, `is_plaintext` tells by what follows whether a key is right.
+    /// Finds the key of a message without armor. If the start of the data is damaged, each candidate decrypts a longer
+    /// sample, and `is_plaintext` decides whether the result looks right.
     ///
     /// # Errors
     /// A secret could not be fetched.
@@ -116,7 +120,7 @@ impl MessageKey {
         secrets: &mut dyn SecretProvider,
         is_plaintext: &dyn Fn(&Salvaged) -> bool,
     ) -> io::Result<Option<Self>> {
-        let Some((packet, mut packets, sample)) = EncryptedPacket::parse(message, limits) else { return Ok(None) };
+        let Some((packet, mut packets, sample)) = MessageStart::parse(message, limits) else { return Ok(None) };
         if packet.tag == tag::SED && !trust.allow_unauthenticated {
             return Ok(None);
         }
@@ -132,7 +136,7 @@ impl MessageKey {
             SearchResult::Found(key) => return Ok(with_key(key)),
             SearchResult::NotFound { rejected, .. } => rejected,
         };
-        // What the sample shows is not passed on.
+        // The sample may be decrypted without authentication, because its plaintext only serves to test the key.
         let is_right = |found: &Self| {
             found.key.is_certain
                 || found.decrypt_body(&sample.clone().into(), false, true).is_ok_and(|text| is_plaintext(&text.packets))
@@ -140,10 +144,10 @@ impl MessageKey {
         Ok(rejected.into_iter().filter_map(with_key).find(is_right))
     }
 
-    /// The packets in the encrypted one of `message`.
+    /// Decrypts `message`, and returns the packets inside its encrypted packet.
     ///
     /// # Errors
-    /// There is no space for them.
+    /// There is not enough temporary space for the packets.
     pub(crate) fn decrypt(&self, message: &Salvaged, trust: &TrustPolicy) -> io::Result<Decrypted> {
         let body = parts::body(message, self.packet.session_keys.len(), ALIGNMENT)?;
         self.decrypt_body(&body.slice(self.packet.parameters.len()..usize::MAX), true, trust.allow_unauthenticated)
@@ -158,20 +162,24 @@ impl MessageKey {
             BodyLength::Partial(_) | BodyLength::Indeterminate => None,
         };
         let mut packets = Collector::for_copy(body);
-        let original_bytes = has_end.then(|| chunks.original_bytes(declared)).flatten();
+        let original_bytes = if has_end { chunks.original_bytes(declared) } else { None };
         chunks.decrypt(original_bytes, &mut packets)?;
         Ok(Decrypted { packets: packets.finish()?, has_end: original_bytes.is_some() })
     }
 
     fn decrypt_cfb(&self, body: &Salvaged) -> io::Result<Decrypted> {
         let prefix = self.cipher.block_bytes.saturating_add(2);
-        // SED begins anew after its prefix.
+        // SED restarts the cipher after its prefix, so decryption begins there. SEIPD is decrypted from its first byte,
+        // and the prefix is removed afterwards.
         let (iv, start, skipped) = match self.packet.tag {
             tag::SED => (body.bytes.get(2..).unwrap_or_default(), prefix, 0),
             _ => (&[0; MAX_BLOCK_BYTES][..], 0, prefix),
         };
         let Some(mut decryptor) = self.cipher.decryptor(&self.key.key, iv) else { return Ok(Decrypted::default()) };
-        let (mut packets, mut ciphertext, mut plaintext) = (Collector::for_copy(body), Vec::new(), Vec::new());
+
+        let mut packets = Collector::for_copy(body);
+        let mut ciphertext = Vec::new();
+        let mut plaintext = Vec::new();
         let body = body.slice(start..usize::MAX);
         for piece in body.bytes.chunks(CHUNK_BYTES) {
             piece.clone_into(&mut ciphertext);

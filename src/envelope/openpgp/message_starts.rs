@@ -7,7 +7,7 @@ use super::sniff::{MessageEncoding, detect_message};
 
 const BEGIN_LINE: &[u8] = b"-----BEGIN PGP MESSAGE-----";
 
-/// The number of session-key packets that are followed from one offset.
+/// At most this many session-key packets are followed from one offset.
 const MAX_SESSION_KEYS: usize = 256;
 
 /// The length of the session-key packets that `input` starts with, if encrypted data follows them.
@@ -16,6 +16,7 @@ pub(crate) fn session_keys_bytes(input: &[u8]) -> Option<usize> {
     for _ in 0..MAX_SESSION_KEYS {
         let packet = input.get(at..)?;
         let ParsedHeader::Complete { header, used } = parse_header(packet) else { return None };
+        // The first byte of the body is the version of the packet.
         match (header.tag, header.length, packet.get(used)) {
             (tag::SKESK | tag::PKESK, BodyLength::Definite(bytes), Some(2..=6)) => {
                 at = at.saturating_add(used).saturating_add(to_usize(bytes));

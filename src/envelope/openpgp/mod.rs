@@ -1,5 +1,15 @@
 //! Reads OpenPGP messages (RFC 9580 and its predecessors): encrypted, compressed, signed, armored or plain.
 //!
+//! A message is a sequence of *packets*, some of which contain further packets. These terms of the standard are used
+//! throughout:
+//!
+//! - The *session key* encrypts the data. An *SKESK* packet holds it encrypted with a passphrase, and a *PKESK* packet
+//!   holds it encrypted with a public key.
+//! - *S2K* (string-to-key) derives a key from a passphrase.
+//! - A *SEIPD* packet holds encrypted data with integrity protection. Version 1 ends with a hash, the *MDC*, and
+//!   version 2 uses authenticated encryption (*AEAD*). The obsolete *SED* packet has no protection.
+//! - *Armor* is the base64 text form of a message.
+//!
 //! Each file uses only files from lines above its own:
 //!
 //! ```text
@@ -25,8 +35,8 @@
 //! ```
 //!
 //! Content is handed out before the integrity check at the end of the message. Only after it has passed is the layer
-//! [`Integrity::Verified`](super::Integrity::Verified). Offsets in findings count the layer's input or, if it is armored, the
-//! decoded bytes.
+//! [`Integrity::Verified`](super::Integrity::Verified). Offsets in findings count the layer's input or, if it is
+//! armored, the decoded bytes.
 
 // In the order of the list above.
 mod packet;
@@ -79,8 +89,8 @@ use message::Message;
 
 /// Opens the OpenPGP message in `inner`, a layer at `depth`.
 ///
-/// Passphrases and secret keys are requested from `secrets` only if the message needs them. AEAD chunks are decrypted on up
-/// to `threads` threads.
+/// Passphrases and secret keys are requested from `secrets` only if the message needs them. AEAD chunks are decrypted
+/// on up to `threads` threads.
 ///
 /// # Errors
 /// The input or a secret could not be read.

@@ -6,7 +6,7 @@
 //!        └─ indeterminate ───► body until the stream ends
 //! ```
 //!
-//! Works on slices, allocates nothing, and gives the same result however the input is split.
+//! The parser works on slices, allocates nothing, and gives the same result however the input is split.
 
 use veritar_core::{to_u64, to_usize};
 
@@ -49,7 +49,7 @@ pub(super) enum BodyLength {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Header {
+pub(super) struct PacketHeader {
     pub(super) tag: u8,
     pub(super) length: BodyLength,
 }
@@ -57,7 +57,7 @@ pub(super) struct Header {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ParsedHeader {
     /// The header takes the first `used` bytes.
-    Complete { header: Header, used: usize },
+    Complete { header: PacketHeader, used: usize },
     /// At least this many bytes are needed.
     Incomplete(usize),
     /// No packet starts with this byte.
@@ -71,7 +71,7 @@ pub(super) fn parse_header(input: &[u8]) -> ParsedHeader {
         return ParsedHeader::Invalid(first);
     }
     let (tag, length) = if first & 0x40 == 0 {
-        // Legacy format.
+        // In the legacy format, the two lowest bits select the size of the length field.
         let bytes = match first & 0x03 {
             0 => 1,
             1 => 2,
@@ -91,12 +91,13 @@ pub(super) fn parse_header(input: &[u8]) -> ParsedHeader {
         (0, _) => ParsedHeader::Invalid(first),
         (_, Err(needed)) => ParsedHeader::Incomplete(needed.saturating_add(1)),
         (tag, Ok((length, used))) => {
-            ParsedHeader::Complete { header: Header { tag, length }, used: used.saturating_add(1) }
+            ParsedHeader::Complete { header: PacketHeader { tag, length }, used: used.saturating_add(1) }
         }
     }
 }
 
-/// Parses a length of the current format and returns it with its size; or the number of bytes needed.
+/// Parses a length in the current format, and returns it with the size of its encoding. If `input` is too short, the
+/// error is the number of bytes needed.
 pub(super) fn parse_length(input: &[u8]) -> Result<(BodyLength, usize), usize> {
     let Some(&first) = input.first() else { return Err(1) };
     match first {
@@ -121,7 +122,7 @@ fn big_endian(input: &[u8], bytes: usize) -> Option<u32> {
 /// Tracks the position in a packet body.
 #[derive(Debug, Clone)]
 pub(super) struct BodyCursor {
-    /// Length of the current chunk, or of the body where it has only one.
+    /// The length of the current chunk, or of the body where it has only one.
     chunk_bytes: u64,
     /// Bytes left in the current chunk; not counted down where the length is indeterminate.
     remaining: u64,
@@ -136,7 +137,7 @@ enum AfterChunk {
     StreamEnd,
 }
 
-/// What comes next in a body.
+/// The next element of a packet body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BodyStep {
     /// This many bytes of data, at least one; the caller passes what it used to [`BodyCursor::consume`].
@@ -148,7 +149,7 @@ pub(super) enum BodyStep {
     End,
 }
 
-/// Where in a body the stream was cut off.
+/// The place in a body where the stream is truncated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Truncation {
     /// In a body of definite length.
@@ -196,7 +197,7 @@ impl BodyCursor {
         self.consumed
     }
 
-    /// How the body is truncated if the stream ends here; `None` if it may end here.
+    /// How the body is truncated if the stream ends here. Returns `None` if it may end here.
     pub(super) fn truncation(&self) -> Option<Truncation> {
         if self.after_chunk == AfterChunk::StreamEnd {
             return None;
@@ -205,7 +206,8 @@ impl BodyCursor {
             return (self.after_chunk == AfterChunk::NextLength).then_some(Truncation::Length);
         }
         let (expected, actual) = (self.chunk_bytes, self.chunk_bytes.saturating_sub(self.remaining));
-        // The last chunk of a partial-length body has a definite length, too.
+        // The last chunk of a partial-length body also has a definite length, so `consumed` is needed to tell the two
+        // apart.
         Some(if self.after_chunk == AfterChunk::BodyEnd && self.consumed == actual {
             Truncation::Body { expected, actual }
         } else {
@@ -214,12 +216,14 @@ impl BodyCursor {
     }
 
     fn start_chunk(&mut self, length: BodyLength) {
-        (self.chunk_bytes, self.after_chunk) = match length {
+        let (chunk_bytes, after_chunk) = match length {
             BodyLength::Definite(bytes) => (u64::from(bytes), AfterChunk::BodyEnd),
             BodyLength::Partial(bytes) => (u64::from(bytes), AfterChunk::NextLength),
             BodyLength::Indeterminate => (u64::MAX, AfterChunk::StreamEnd),
         };
-        self.remaining = self.chunk_bytes;
+        self.chunk_bytes = chunk_bytes;
+        self.after_chunk = after_chunk;
+        self.remaining = chunk_bytes;
     }
 }
 
@@ -266,7 +270,7 @@ mod tests {
         assert_eq!(parse_header(b"tar"), ParsedHeader::Invalid(b't'));
     }
 
-    /// Reads a body from `stream` in pieces of `size`; returns it with the bytes left over and the truncation.
+    /// Reads a body from `stream` in pieces of `size`, and returns it with the bytes left over and the truncation.
     fn read_body(length: BodyLength, stream: &[u8], size: usize) -> (Vec<u8>, usize, Option<Truncation>) {
         let (mut cursor, mut body, mut rest) = (BodyCursor::new(length), Vec::new(), stream);
         let mut window = size;

@@ -1,9 +1,11 @@
-//! Finds the parts of packets again after damage.
+//! Joins the parts of a damaged packet. A packet whose length was not known in advance is written in *parts*, each
+//! preceded by its length:
 //!
 //! ```text
 //! header ─ length │ part │ length │ part │ … │ last length │ last part
 //! ```
-//! Programs write parts of equal length, so the same octet recurs at the same distance.
+//! Programs write parts of equal length, so the same length byte recurs at a fixed distance. After damage, that pattern
+//! shows where the next part begins.
 
 use std::io;
 
@@ -13,36 +15,36 @@ use veritar_io::leading_zeros;
 use super::packet::{BodyLength, ParsedHeader, parse_header, parse_length, tag};
 use crate::salvaged::{Collector, Salvaged};
 
-/// The length of a part: this, and the power of two.
+/// The length byte of a part is this value plus the binary logarithm of the length.
 pub(super) const PART: u8 = 0xE0;
 
 /// The lengths of parts that are searched for: from the least that RFC 9580 allows for the first part, to 4 MiB.
 const USUAL_PARTS: std::ops::RangeInclusive<u8> = PART | 9..=PART | 22;
 
-/// So many further lengths must be right, too.
+/// The search only accepts a length if this many plausible lengths follow it.
 const FOLLOWING_PARTS: u32 = 6;
 
 /// A packet without its start is searched for parts within so many bytes.
 const SEARCHED_BYTES: usize = 16 << 20;
 
-/// A packet with data in it.
+/// The kinds of unencrypted packet that carry the data of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Content {
+pub(crate) enum ContentKind {
     /// The first byte of the body is the algorithm.
     Compressed,
     /// A header that [`literal_data`] removes comes before the data.
     Literal,
 }
 
-/// The first packet with data, and where its length begins. Signatures and the like come before it.
+/// Finds the first packet with data, after any signatures, markers and padding. Returns its kind and its offset.
 #[must_use]
-pub(crate) fn find_content(packets: &[u8]) -> Option<(Content, usize)> {
+pub(crate) fn find_content(packets: &[u8]) -> Option<(ContentKind, usize)> {
     let mut at = 0_usize;
     loop {
         let ParsedHeader::Complete { header, used } = parse_header(packets.get(at..)?) else { return None };
         let content = match header.tag {
-            tag::COMPRESSED => Content::Compressed,
-            tag::LITERAL => Content::Literal,
+            tag::COMPRESSED => ContentKind::Compressed,
+            tag::LITERAL => ContentKind::Literal,
             tag::ONE_PASS_SIGNATURE | tag::SIGNATURE | tag::MARKER | tag::PADDING => {
                 let BodyLength::Definite(bytes) = header.length else { return None };
                 at = at.saturating_add(used).saturating_add(to_usize(bytes));
@@ -57,14 +59,16 @@ pub(crate) fn find_content(packets: &[u8]) -> Option<(Content, usize)> {
 /// The data in the body of a literal packet, after mode, name and date.
 #[must_use]
 pub(crate) fn literal_data(body: &Salvaged) -> Salvaged {
-    body.slice(body.bytes.get(1).map_or(0, |name| usize::from(*name)).saturating_add(6)..usize::MAX)
+    // One byte each holds the mode and the length of the name, and four hold the date.
+    let name_bytes = body.bytes.get(1).map_or(0, |length| usize::from(*length));
+    body.slice(name_bytes.saturating_add(6)..usize::MAX)
 }
 
-/// The body of the packet at `packet`. Where bytes are lost or were added, zeros make the damaged part a multiple of `alignment`,
-/// which ciphers need.
+/// Returns the body of the packet at the offset `packet`. A part that has lost or gained bytes is padded with zeros to
+/// a multiple of `alignment`, so that later cipher blocks stay aligned.
 ///
 /// # Errors
-/// There is no space for it.
+/// There is not enough temporary space for the body.
 pub(crate) fn body(input: &Salvaged, packet: usize, alignment: usize) -> io::Result<Salvaged> {
     let header = parse_header(input.bytes.get(packet..).unwrap_or_default());
     let ParsedHeader::Complete { header, used } = header else { return Ok(Salvaged::default()) };
@@ -79,10 +83,11 @@ pub(crate) fn body(input: &Salvaged, packet: usize, alignment: usize) -> io::Res
     body.finish()
 }
 
-/// The rest of a body whose header is lost. It is unproved: lengths can be left in it, and the parts can be those of a file in it.
+/// Returns the rest of a body whose header is lost. The result is unproved, because length bytes may remain in it, and
+/// the parts that were found may belong to a file inside the body.
 ///
 /// # Errors
-/// There is no space for it.
+/// There is not enough temporary space for the body.
 pub(crate) fn body_without_start(input: &Salvaged) -> io::Result<Salvaged> {
     let mut input = input.clone().unproved();
     input.proof.add_gap(0);
@@ -94,12 +99,12 @@ pub(crate) fn body_without_start(input: &Salvaged) -> io::Result<Salvaged> {
     body.finish()
 }
 
-/// Where the first of several parts of equal length begins.
+/// Finds the first of several parts of equal length, and returns the offset of its length byte.
 #[must_use]
 pub(crate) fn find_parts(input: &[u8]) -> Option<usize> {
     let recurs = |at: usize, octet: u8| {
-        let mut following = (1..5).map(|parts| at.saturating_add(step(octet).saturating_mul(parts)));
-        // Not in a run of equal bytes.
+        let mut following = (1..5).map(|parts| at.saturating_add(part_stride(octet).saturating_mul(parts)));
+        // A run of equal bytes would also match, so it is excluded.
         input.get(at.saturating_add(1)) != Some(&octet) && following.all(|next| input.get(next) == Some(&octet))
     };
     let mut octets = input.iter().copied().take(SEARCHED_BYTES).enumerate();
@@ -107,11 +112,12 @@ pub(crate) fn find_parts(input: &[u8]) -> Option<usize> {
 }
 
 /// The distance from a partial length to the next one.
-fn step(octet: u8) -> usize {
+fn part_stride(octet: u8) -> usize {
     (1_usize << (octet & 31)).saturating_add(1)
 }
 
-/// Adds all parts to `body`, from the length at `at` on. Only a part whose length `is_sure` stays proved.
+/// Adds all parts to `body`, starting with the length at `at`. `is_sure` says whether that length is certainly real. A
+/// part only keeps its proof if its length is certain.
 fn join_parts(
     input: &Salvaged,
     mut at: usize,
@@ -119,7 +125,10 @@ fn join_parts(
     mut is_sure: bool,
     body: &mut Collector,
 ) -> io::Result<()> {
-    let (bytes, guessed) = (&*input.bytes, &input.clone().unproved());
+    let bytes = &*input.bytes;
+    // Parts whose position is uncertain are copied from this unproved view of the input.
+    let guessed = &input.clone().unproved();
+    // This is the length byte that the parts of this packet normally have.
     let mut usual = 0;
     while let Some(&octet) = bytes.get(at) {
         let Ok((length, used)) = parse_length(bytes.get(at..).unwrap_or_default()) else { break };
@@ -131,20 +140,26 @@ fn join_parts(
         if USUAL_PARTS.contains(&octet) || usual == 0 {
             usual = octet;
         }
-        let (part, end) = (if is_sure { input } else { guessed }, at.saturating_add(step(octet)));
-        let is_in_place = is_sure && input.is_proved(end..end.saturating_add(1))
+
+        let part = if is_sure { input } else { guessed };
+        let end = at.saturating_add(part_stride(octet));
+        let is_in_place = (is_sure && input.is_proved(end..end.saturating_add(1)))
             || bytes.get(end) == Some(&usual)
             || is_length(bytes, end, usual, FOLLOWING_PARTS);
-        let is_next =
-            |next: &usize| bytes.get(*next) == Some(&usual) && is_length(bytes, *next, usual, FOLLOWING_PARTS);
-        let next = if is_in_place { Some(end) } else { (if is_sure { end } else { start }..bytes.len()).find(is_next) };
-        let next = next.unwrap_or(bytes.len());
+        let next = if is_in_place {
+            end
+        } else {
+            let search_start = if is_sure { end } else { start };
+            find_usual_length(bytes, search_start, usual).unwrap_or(bytes.len())
+        };
+
         let part_start = body.bytes();
         body.copy(part, start..end.min(next))?;
-        if next == bytes.len() || next >= end && next.saturating_sub(end).is_multiple_of(step(usual)) {
-            // The lengths were overwritten.
-            for length in (end..next).step_by(step(usual)) {
-                body.copy(guessed, length.saturating_add(1)..length.saturating_add(step(usual)))?;
+        let is_on_grid = next >= end && next.saturating_sub(end).is_multiple_of(part_stride(usual));
+        if next == bytes.len() || is_on_grid {
+            // No bytes were lost or added, so any lengths in between were only overwritten.
+            for length in (end..next).step_by(part_stride(usual)) {
+                body.copy(guessed, length.saturating_add(1)..length.saturating_add(part_stride(usual)))?;
             }
         } else {
             let found = next.saturating_sub(start);
@@ -154,12 +169,18 @@ fn join_parts(
             body.add_lost(found.next_multiple_of(alignment).saturating_sub(found))?;
             body.add_gap();
         }
-        (at, is_sure) = (next, is_sure && next == end);
+        is_sure = is_sure && next == end;
+        at = next;
     }
     Ok(())
 }
 
-/// The last part, which has `length` bytes unless some were added.
+/// Finds the next `usual` length byte at or after `from` that the following lengths confirm.
+fn find_usual_length(input: &[u8], from: usize, usual: u8) -> Option<usize> {
+    (from..input.len()).find(|at| input.get(*at) == Some(&usual) && is_length(input, *at, usual, FOLLOWING_PARTS))
+}
+
+/// Returns the last part, which has `length` bytes. If that length is doubtful, it returns all remaining input.
 fn last_part(input: &Salvaged, start: usize, length: u32, is_sure: bool) -> Salvaged {
     let end = start.saturating_add(to_usize(length));
     if is_sure || is_packet_end(&input.bytes, end) {
@@ -182,7 +203,8 @@ fn is_packet_end(input: &[u8], at: usize) -> bool {
     rest.is_some()
 }
 
-/// Whether a length is at `at`, and others follow it up to the last one, or in `usual` parts to the end of a truncated file.
+/// Whether a plausible length is at `at`. It must lead to `following` further lengths or to the end of the packet. In a
+/// truncated file, it may instead lead to a part of the `usual` length that runs past the end.
 fn is_length(input: &[u8], at: usize, usual: u8, following: u32) -> bool {
     let rest = input.get(at..).unwrap_or_default();
     match parse_length(rest) {
@@ -227,7 +249,7 @@ mod tests {
 
     #[test]
     fn only_the_damaged_parts_are_lost() {
-        let (input, whole) = message();
+        let (input, intact) = message();
         let at = 10 * (PART_BYTES + 1) + 100;
         let damages: [(&str, usize, &[u8], usize); 9] = [
             ("none", 0, &[], 0),
@@ -244,16 +266,16 @@ mod tests {
             let damaged = Bytes::from([&input[..at], added, &input[at + removed..]].concat());
             let found = body(&damaged.into(), 0, PART_BYTES).expect("memory").bytes;
             let found: Vec<&[u8]> = found.chunks(PART_BYTES).collect();
-            let lost = whole.chunks(PART_BYTES).filter(|part| !found.contains(part));
+            let lost = intact.chunks(PART_BYTES).filter(|part| !found.contains(part));
             assert_eq!(lost.count(), expected, "{name}");
         }
     }
 
     #[test]
     fn parts_are_found_without_the_header_of_their_packet() {
-        let (input, whole) = message();
+        let (input, intact) = message();
         let found = body_without_start(&Bytes::from(input[700..].to_vec()).into()).expect("memory");
         // The header and two lengths are in the lost bytes.
-        assert_eq!(found.bytes, whole[697..]);
+        assert_eq!(found.bytes, intact[697..]);
     }
 }

@@ -19,8 +19,8 @@ use veritar_core::{to_u64, to_usize};
 use veritar_io::CHUNK_BYTES;
 
 use super::armor::ArmorReader;
-use super::context::{DecoderContext, NextBytes, StreamEnd, StreamError};
-use super::packet::{BodyCursor, BodyLength, BodyStep, Header, ParsedHeader, Truncation, parse_header};
+use super::context::{MessageContext, NextBytes, StreamEnd, StreamError};
+use super::packet::{BodyCursor, BodyLength, BodyStep, PacketHeader, ParsedHeader, Truncation, parse_header};
 use crate::layer::Layer;
 
 /// Pieces of at least this size are shared; copying smaller ones into one buffer is cheaper than handing each over.
@@ -61,7 +61,7 @@ struct PacketStream {
     source: StreamSource,
     /// Bytes received from the source and not consumed.
     buffered: Bytes,
-    /// Number of bytes consumed.
+    /// The number of bytes consumed.
     position: u64,
     end: Option<StreamEnd>,
     packet: Option<OpenPacket>,
@@ -73,7 +73,7 @@ struct PacketStream {
 struct OpenPacket {
     /// Where in its stream the packet begins.
     offset: u64,
-    header: Header,
+    header: PacketHeader,
     body: BodyCursor,
     end: Option<StreamEnd>,
 }
@@ -97,29 +97,30 @@ impl PacketStream {
         }
     }
 
-    /// Offset of the open packet, or of the next byte between packets.
+    /// The offset of the open packet, or of the next byte between packets.
     fn packet_offset(&self) -> u64 {
         self.packet.as_ref().map_or(self.position, |packet| packet.offset)
     }
 }
 
 pub(super) struct PacketReader {
-    /// The input first. While a decoder runs, the streams end with the one it reads from.
+    /// The nested streams, starting with the input. While a decoder runs, the last one is the stream that it reads
+    /// from.
     streams: Vec<PacketStream>,
-    pub(super) context: DecoderContext,
+    pub(super) context: MessageContext,
 }
 
 impl PacketReader {
     pub(super) fn new(input: StreamSource, threads: usize) -> Self {
-        Self { streams: vec![PacketStream::new(input)], context: DecoderContext::new(threads) }
+        Self { streams: vec![PacketStream::new(input)], context: MessageContext::new(threads) }
     }
 
     /// Returns the source of the input, and the errors.
-    pub(super) fn into_parts(self) -> (Option<StreamSource>, DecoderContext) {
+    pub(super) fn into_parts(self) -> (Option<StreamSource>, MessageContext) {
         (self.streams.into_iter().next().map(|stream| stream.source), self.context)
     }
 
-    /// Number of streams: 1 where only the input is read.
+    /// The number of streams: 1 where only the input is read.
     pub(super) fn depth(&self) -> usize {
         self.streams.len()
     }
@@ -129,7 +130,7 @@ impl PacketReader {
         self.streams.push(PacketStream::new(source));
     }
 
-    /// Returns to the packet that contains the innermost stream; `None` where that is the input.
+    /// Returns to the packet that contains the innermost stream. Returns `None` if that is the input.
     pub(super) fn pop(&mut self) -> Option<StreamSource> {
         if self.streams.len() > 1 { self.streams.pop().map(|stream| stream.source) } else { None }
     }
@@ -138,8 +139,9 @@ impl PacketReader {
         matches!(self.streams.last(), Some(PacketStream { source: StreamSource::Decrypted(_), .. }))
     }
 
-    /// Parses the header of the next packet, which becomes the open one; `None` at the end of the stream or after an error.
-    pub(super) fn next_packet(&mut self) -> io::Result<Option<Header>> {
+    /// Parses the header of the next packet, which becomes the open one. Returns `None` at the end of the stream or
+    /// after an error.
+    pub(super) fn next_packet(&mut self) -> io::Result<Option<PacketHeader>> {
         let mut wanted = 1;
         loop {
             let is_filled = self.fill(wanted)?;
@@ -170,7 +172,7 @@ impl PacketReader {
         }
     }
 
-    /// Number of buffered bytes that belong to the open packet's body: at least one, or none at its end.
+    /// The number of buffered bytes that belong to the open packet's body: at least one, or none at its end.
     pub(super) fn available(&mut self) -> io::Result<usize> {
         loop {
             let Some(stream) = self.streams.last_mut() else { return Ok(0) };
@@ -246,9 +248,9 @@ impl PacketReader {
         Ok(bytes)
     }
 
-    /// Reads the whole body of the open packet, which must have a definite length of at most `max_bytes`. Otherwise, and
-    /// where it is truncated, records an error and returns `None`.
-    pub(super) fn read_body(&mut self, header: Header, max_bytes: u64) -> io::Result<Option<Vec<u8>>> {
+    /// Reads the whole body of the open packet, which must have a definite length of at most `max_bytes`. Otherwise,
+    /// and where it is truncated, records an error and returns `None`.
+    pub(super) fn read_body(&mut self, header: PacketHeader, max_bytes: u64) -> io::Result<Option<Vec<u8>>> {
         let tag = header.tag;
         let BodyLength::Definite(bytes) = header.length else {
             self.record_malformed(format!("packet {tag} must have a definite length"));
@@ -260,12 +262,12 @@ impl PacketReader {
             return Ok(None);
         }
         let body = self.read(to_usize(bytes))?;
-        // Nothing is left, but only this notices the end.
+        // No bytes are left, but this call is needed to record the end of the packet.
         self.available()?;
         Ok((self.packet_end() == Some(StreamEnd::Complete)).then_some(body))
     }
 
-    /// Skips the rest of the open packet; returns its length.
+    /// Skips the rest of the open packet, and returns its length.
     pub(super) fn skip_packet(&mut self) -> io::Result<u64> {
         let before = self.body_position();
         loop {
@@ -288,7 +290,7 @@ impl PacketReader {
         packet.is_some_and(|packet| packet.header.length == BodyLength::Indeterminate)
     }
 
-    /// Number of bytes of the open packet's body that were consumed.
+    /// The number of bytes of the open packet's body that were consumed.
     pub(super) fn body_position(&self) -> u64 {
         let packet = self.streams.last().and_then(|stream| stream.packet.as_ref());
         packet.map_or(0, |packet| packet.body.consumed())
@@ -330,7 +332,7 @@ impl PacketReader {
         Ok(buffered.get(..wanted).unwrap_or(buffered))
     }
 
-    /// Number of bytes consumed of the input.
+    /// The number of bytes consumed of the input.
     pub(super) fn input_position(&self) -> u64 {
         self.streams.first().map_or(0, |input| input.position)
     }
@@ -340,7 +342,8 @@ impl PacketReader {
         self.streams.first().map_or(0, PacketStream::packet_offset)
     }
 
-    /// Describes the position in a nested stream, for the end of a message; empty in the input, where the offset says it.
+    /// Describes the position in a nested stream, to be appended to an error message. The text is empty for the input,
+    /// because the offset of the finding already gives that position.
     pub(super) fn nested_position(&self) -> String {
         let [_, .., stream] = self.streams.as_slice() else { return String::new() };
         let data = if self.is_decrypted_stream() { "decrypted" } else { "decompressed" };
@@ -400,12 +403,12 @@ impl PacketReader {
         if self.depth() == 1 {
             self.record(false, &code::OPENPGP_TRUNCATED, input_end, message);
         } else {
-            // The writer left the packet incomplete: truncation of the file shows in the input.
+            // A truncated file would show in the outermost stream, so the writer must have left this packet incomplete.
             self.record_malformed(message);
         }
     }
 
-    /// Buffers at least `wanted` bytes of the innermost stream; false if it ends before.
+    /// Buffers at least `wanted` bytes of the innermost stream. Returns false if it ends before.
     fn fill(&mut self, wanted: usize) -> io::Result<bool> {
         loop {
             let Some(stream) = self.streams.last_mut() else { return Ok(false) };
@@ -416,7 +419,7 @@ impl PacketReader {
             let has_more = self.refill()?;
             let Some(stream) = self.streams.last_mut() else { return Ok(false) };
             if !rest.is_empty() {
-                // A header that spans two pieces: rare, and a copy of one piece at most.
+                // A header spans two pieces. This is rare, and costs at most a copy of one piece.
                 stream.buffered = if has_more { [rest, stream.buffered.clone()].concat().into() } else { rest };
             }
             if !has_more {
@@ -425,9 +428,10 @@ impl PacketReader {
         }
     }
 
-    /// Replaces the buffered bytes of the innermost stream by the next ones; false at its end.
+    /// Replaces the buffered bytes of the innermost stream by the next ones. Returns false at its end.
     fn refill(&mut self) -> io::Result<bool> {
-        // Taken out, so that its decoder finds the packet to decode in the innermost of the remaining streams.
+        // The stream is removed while its decoder runs, so that the decoder sees the enclosing stream as the innermost
+        // one.
         let Some(mut stream) = self.streams.pop_if(|stream| stream.end.is_none()) else { return Ok(false) };
         let next = match &mut stream.source {
             StreamSource::Binary(layer) => {

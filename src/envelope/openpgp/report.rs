@@ -1,13 +1,14 @@
 //! Collects what was found in a message and turns it into the layer's report.
 //!
-//! Findings about the inside of an encrypted message are reported only if its integrity check passes. If it fails, one
-//! finding says so, the same for every cause: anything more would help an attacker (RFC 9580, section 13.7).
+//! Findings about the inside of an encrypted message are only reported if its integrity check passes. If the check
+//! fails, there is a single finding that is the same for every cause, because any detail would help an attacker (RFC
+//! 9580, section 13.7).
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Depth, Finding, Location, escaped, to_u64};
 
 use super::armor::{ArmorNotes, checksum_line};
-use super::context::{DecoderContext, StreamError};
+use super::context::{MessageContext, StreamError};
 use super::key_search::NoKeyReason;
 use super::packet::BodyLength;
 use super::reader::IntegrityCheck;
@@ -16,7 +17,7 @@ use super::session_keys::SessionKeyPackets;
 use super::sniff::describe_data;
 use crate::layer_report::{Format, Integrity, LayerReport};
 
-/// Further issuers of signatures are only counted.
+/// The report names this many issuers of signatures, and only counts the others.
 const MAX_ISSUERS: usize = 4;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -35,7 +36,7 @@ pub(super) enum Encryption {
 pub(super) struct ReportBuilder {
     depth: Depth,
     pub(super) encryption: Encryption,
-    /// Offset of the encrypted packet.
+    /// The offset of the encrypted packet.
     pub(super) encrypted_offset: u64,
     pub(super) output_bytes: u64,
     /// Findings about what is visible without a key.
@@ -47,7 +48,7 @@ pub(super) struct ReportBuilder {
     cipher: Option<&'static str>,
     s2k: Option<String>,
     session_keys: Option<String>,
-    /// Name of the encrypted packet.
+    /// The name of the encrypted packet.
     pub(super) packet: Option<&'static str>,
     aead_mode: Option<String>,
     framing: Option<&'static str>,
@@ -98,7 +99,8 @@ impl ReportBuilder {
         self.aead_mode = scheme.aead_mode();
     }
 
-    /// Sets the framing of the encrypted packet or, in an unencrypted message, of the literal one: the first call counts.
+    /// Records how the length of a packet is encoded. Only the first call has an effect, so the report describes the
+    /// encrypted packet, or the literal packet of an unencrypted message.
     pub(super) fn set_framing(&mut self, length: BodyLength) {
         self.framing.get_or_insert(match length {
             BodyLength::Definite(_) => "definite length",
@@ -114,7 +116,8 @@ impl ReportBuilder {
         self.findings.push(finding);
     }
 
-    /// An error, or a warning if the trust policy allows unauthenticated data.
+    /// Builds the finding for missing integrity protection. It is an error, unless the trust policy allows
+    /// unauthenticated data.
     fn no_integrity(&self, problem: &str) -> Finding {
         let finding = |message| self.finding(&code::OPENPGP_NO_INTEGRITY, self.encrypted_offset, message);
         if self.allow_unauthenticated {
@@ -198,11 +201,11 @@ impl ReportBuilder {
     }
 
     /// Builds the report, after everything was read.
-    pub(super) fn build(mut self, input_bytes: u64, errors: DecoderContext, armor: Option<ArmorNotes>) -> LayerReport {
+    pub(super) fn build(mut self, input_bytes: u64, errors: MessageContext, armor: Option<ArmorNotes>) -> LayerReport {
         if let Some(notes) = armor {
             self.add_armor_notes(&notes, input_bytes);
         }
-        let DecoderContext { input_error, inner_error, .. } = errors;
+        let MessageContext { input_error, inner_error, .. } = errors;
         let is_truncated = input_error.as_ref().is_some_and(|error| error.code == &code::OPENPGP_TRUNCATED);
         let integrity = match self.encryption {
             Encryption::None | Encryption::Unprotected => Integrity::Absent,
@@ -291,9 +294,9 @@ impl ReportBuilder {
     }
 
     fn details(&self, is_trusted: bool) -> Vec<(&'static str, String)> {
-        let literal = self.literal.as_ref().filter(|_| is_trusted);
+        let literal = if is_trusted { self.literal.as_ref() } else { None };
         let compression = (is_trusted && !self.compression.is_empty()).then(|| self.compression.join(", "));
-        let framing = self.framing.filter(|_| is_trusted || self.encryption != Encryption::None);
+        let framing = if is_trusted || self.encryption != Encryption::None { self.framing } else { None };
         let date = literal.filter(|literal| literal.date > 0).and_then(|literal| format_date(literal.date));
         [
             ("cipher", self.cipher.map(str::to_owned)),

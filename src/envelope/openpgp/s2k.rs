@@ -1,7 +1,7 @@
-//! S2K: derives a key from a passphrase (RFC 9580, section 3.7).
+//! Derives a key from a passphrase, which OpenPGP calls S2K, or string-to-key (RFC 9580, section 3.7).
 //!
-//! The iterated kind with SHA-1 or SHA-2, which writers use, is computed here, because sequoia-openpgp is slower; every
-//! other kind is left to it. A test compares the two.
+//! Most writers use the iterated kind with SHA-1 or SHA-2. It is computed here, because sequoia-openpgp is slower, and
+//! a test compares the two. All other kinds are left to sequoia-openpgp.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 /// An iterated S2K that hashes fewer octets is weak; the default of gpg and sequoia is 65,011,712.
 const MIN_STRONG_OCTETS: u32 = 1_000_000;
 
-/// Size of the buffer of repeated salt and passphrase that is hashed.
+/// The size of the buffer of repeated salt and passphrase that is hashed.
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// Above this many octets, a second hash is worth a thread.
@@ -39,7 +39,7 @@ enum Parameters {
 }
 
 impl S2k {
-    /// Parses the specifier at the start of `input`; returns it and the rest.
+    /// Parses the specifier at the start of `input`, and returns it and the rest.
     pub(super) fn parse(input: &[u8]) -> Result<(Self, &[u8]), S2kError> {
         let (parameters, used) = match *input {
             [0, hash, ..] => (Parameters::Simple { hash }, 2),
@@ -89,7 +89,7 @@ impl S2k {
         }
     }
 
-    /// Derives a key of `key_bytes` bytes; `None` where sequoia-openpgp refuses the parameters.
+    /// Derives a key of `key_bytes` bytes. Returns `None` if sequoia-openpgp refuses the parameters.
     pub(super) fn derive(&self, passphrase: &Secret, key_bytes: usize) -> Option<Zeroizing<Vec<u8>>> {
         if let Parameters::Iterated { hash, salt, octets } = self.parameters {
             let s2k = IteratedS2k { salt, octets, passphrase: passphrase.reveal() };
@@ -127,7 +127,8 @@ impl fmt::Display for S2k {
     }
 }
 
-/// A policy of sequoia-openpgp without its limits for Argon2: `KeySearch` has applied `Limits::argon2_bytes`, which the user can set.
+/// Returns sequoia-openpgp's policy without its limits for Argon2. `KeySearch` has already applied
+/// `Limits::argon2_bytes`, which the user can set.
 pub(super) fn policy() -> StandardPolicy<'static> {
     let mut policy = StandardPolicy::new();
     policy.clear_argon2_limits();
@@ -148,7 +149,7 @@ fn decode_count(count: u8) -> u32 {
     mantissa << u32::from(count >> 4).saturating_add(6)
 }
 
-/// The name of a hash algorithm (RFC 9580, section 9.5); `None` where sequoia-openpgp derives no keys with it.
+/// The name of a hash algorithm (RFC 9580, section 9.5). Returns `None` if sequoia-openpgp derives no keys with it.
 fn hash_name(hash: u8) -> Option<&'static str> {
     Some(match hash {
         1 => "MD5",
@@ -172,7 +173,8 @@ struct IteratedS2k<'a> {
 }
 
 impl IteratedS2k<'_> {
-    /// Concatenates as many hashes as the key needs, the nth over n leading zeros (RFC 9580, section 3.7.1.1).
+    /// Concatenates as many hashes as the key needs. The input of each hash begins with one more zero byte than that of
+    /// the previous one (RFC 9580, section 3.7.1.1).
     fn derive<D: Digest>(self, key_bytes: usize) -> Zeroizing<Vec<u8>> {
         let hash_bytes = <D as Digest>::output_size().max(1);
         let hashes = key_bytes.div_ceil(hash_bytes);

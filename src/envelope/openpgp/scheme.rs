@@ -1,4 +1,5 @@
-//! What the kinds of encrypted packets have in common: they test a session key on the start of the body, then decrypt it.
+//! Defines the interface of all kinds of encrypted packet. Each kind can test a session key on the start of its body,
+//! and then decrypt the body.
 //!
 //! ```text
 //! seipd1   SEIPD v1    prefix, packets, MDC                         RFC 9580, section 5.13.1
@@ -17,7 +18,7 @@ pub(super) trait EncryptionScheme {
     /// The packet's name for reports.
     fn name(&self) -> &'static str;
 
-    /// The cipher, if the packet names it. For others, the session-key packet does.
+    /// The cipher, if the encrypted packet names it. Otherwise, the session-key packet names it.
     fn cipher(&self) -> Option<Cipher> {
         None
     }
@@ -30,10 +31,10 @@ pub(super) trait EncryptionScheme {
     /// Whether session-key packets of this kind may be used with it (RFC 9580, section 10.3.2.1).
     fn accepts(&self, session_key: SessionKeyVersion) -> bool;
 
-    /// Number of bytes of the body that [`Self::test_key`] needs.
+    /// The number of bytes of the body that [`Self::test_key`] needs.
     fn head_bytes(&self) -> usize;
 
-    /// A shorter body is invalid under any key.
+    /// The minimum length of the body. A shorter one is invalid under any key.
     fn min_body_bytes(&self) -> usize;
 
     /// Tests a key on `head`, the first [`Self::head_bytes`] of the body or all of it.
@@ -45,7 +46,7 @@ pub(super) trait EncryptionScheme {
         false
     }
 
-    /// Starts to decrypt a body that begins with `head`; `None` where the key does not fit the cipher.
+    /// Starts to decrypt a body that begins with `head`. Returns `None` if the key does not fit the cipher.
     fn decryptor(&self, key: &CandidateKey, head: Vec<u8>) -> Option<Box<dyn Decryptor>>;
 }
 
@@ -70,7 +71,7 @@ pub(super) struct CandidateKey {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum KeyMatch {
     No,
-    /// One wrong key in 65,536 matches like this.
+    /// The key passed the quick check, as one wrong key in 65,536 also does.
     Likely,
     Certain,
 }

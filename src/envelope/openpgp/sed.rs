@@ -27,7 +27,7 @@ impl EncryptionScheme for Sed {
     }
 
     fn min_body_bytes(&self) -> usize {
-        // The shortest prefix and the shortest packet.
+        // The shortest prefix has a block of 8 bytes and 2 check bytes, and the shortest packet has 2 bytes.
         8 + 2 + 2
     }
 

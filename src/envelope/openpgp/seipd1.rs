@@ -1,4 +1,5 @@
-//! SEIPD v1: data that ends with an MDC, the modification detection code (RFC 9580, section 5.13.1).
+//! Decrypts version 1 of the SEIPD packet (symmetrically encrypted and integrity protected data). Its plaintext ends
+//! with an MDC, the modification detection code (RFC 9580, section 5.13.1).
 //!
 //! ```text
 //! prefix (block + 2) │ packets … │ D3 14 │ SHA-1 of everything before it
@@ -15,18 +16,18 @@ use veritar_io::{BackgroundFold, BufferPool, ReadAhead, for_each_warm_piece};
 
 use super::cfb::{HEAD_BYTES, Segment, SegmentDecryptor, append, test_key};
 use super::cipher::MAX_BLOCK_BYTES;
-use super::context::{DecoderContext, NextBytes, StreamEnd};
+use super::context::{MessageContext, NextBytes, StreamEnd};
 use super::reader::{BodyDecoder, Decryptor, IntegrityCheck, PacketReader};
 use super::scheme::{CandidateKey, EncryptionScheme, KeyMatch, SessionKeyVersion};
 
-/// The MDC packet: its header and a SHA-1.
+/// The length of the MDC packet, which consists of a header and a SHA-1 hash.
 pub(super) const MDC_BYTES: usize = 22;
 
-/// Tag 19, 20 bytes.
+/// The header of the MDC packet, which declares the tag 19 and a length of 20 bytes.
 pub(super) const MDC_HEADER: [u8; 2] = [0xd3, 0x14];
 
-/// Number of bytes that [`EncryptionScheme::matches_tail`] needs: the MDC packet, the rest of the block it starts in, and
-/// the block before that.
+/// The number of bytes that [`EncryptionScheme::matches_tail`] needs: the MDC packet, the rest of the block it starts
+/// in, and the block before that.
 pub(super) const TAIL_BYTES: usize = MDC_BYTES + 2 * MAX_BLOCK_BYTES;
 
 /// Segments that are decrypted ahead, where that is done on another thread.
@@ -51,7 +52,7 @@ impl EncryptionScheme for Seipd1 {
     }
 
     fn min_body_bytes(&self) -> usize {
-        // The shortest prefix with an MDC is longer.
+        // Even the shortest valid body, a prefix and an MDC, is longer than this.
         HEAD_BYTES
     }
 
@@ -118,12 +119,12 @@ struct PlaintextReader {
     held_back: Vec<u8>,
     /// Bytes of the prefix that were not stripped yet.
     prefix_left: usize,
-    /// Hash of everything before `held_back`.
+    /// The hash of everything before `held_back`.
     hash: BackgroundFold<Sha1>,
 }
 
 impl PlaintextReader {
-    fn new(segments: SegmentDecryptor, prefix_bytes: usize, context: &DecoderContext) -> Self {
+    fn new(segments: SegmentDecryptor, prefix_bytes: usize, context: &MessageContext) -> Self {
         let update = |hash: &mut Sha1, bytes: &[u8]| for_each_warm_piece(bytes, |piece| hash.update(piece));
         let hash = BackgroundFold::new(Sha1::new(), update, "mdc", context.threads);
         let (buffers, held_back) = (context.buffers.clone(), Vec::with_capacity(MDC_BYTES));
@@ -144,7 +145,7 @@ impl PlaintextReader {
         output.slice(prefix..end)
     }
 
-    /// Verifies the MDC, which is what is held back after the last segment.
+    /// Verifies the MDC, which consists of the bytes that are still held back after the last segment.
     fn verify(self, packet_end: Option<StreamEnd>, allow_missing_mdc: bool) -> io::Result<IntegrityCheck> {
         if packet_end != Some(StreamEnd::Complete) {
             return Ok(IntegrityCheck::Truncated);
@@ -154,7 +155,7 @@ impl PlaintextReader {
             return Ok(if allow_missing_mdc { IntegrityCheck::Missing } else { IntegrityCheck::Failed });
         };
         let actual = self.hash.finish()?.chain_update(header).finalize();
-        // Compared in constant time.
+        // The hashes are compared in constant time.
         let difference = actual.iter().zip(expected).fold(0, |bits, (actual, expected)| bits | (actual ^ expected));
         let is_equal = expected.len() == actual.len() && difference == 0;
         Ok(if is_equal { IntegrityCheck::Passed } else { IntegrityCheck::Failed })
@@ -208,7 +209,8 @@ impl Decryptor for Seipd1Decryptor {
 }
 
 impl Seipd1Decryptor {
-    /// Verifies the MDC. Where a missing one is allowed, what was held back for it is content.
+    /// Verifies the MDC. If it is missing and that is allowed, the bytes that were held back for it are returned as
+    /// content.
     fn finish(&mut self, plaintext: PlaintextReader, packet_end: Option<StreamEnd>) -> io::Result<NextBytes> {
         let rest = plaintext.held_back.get(plaintext.prefix_left..).unwrap_or_default();
         let rest = Bytes::copy_from_slice(rest);

@@ -1,5 +1,5 @@
-//! Session-key packets: SKESK and PKESK, which hold the session key encrypted to a passphrase or a public key (RFC 9580,
-//! sections 5.1 and 5.3).
+//! Parses and decrypts the packets that hold the session key. An SKESK holds it encrypted with a passphrase, and a
+//! PKESK holds it encrypted with a public key (RFC 9580, sections 5.1 and 5.3).
 
 use sequoia_openpgp::crypto::{KeyPair, Password, SessionKey};
 use sequoia_openpgp::packet::{Key, PKESK, SKESK, key};
@@ -19,11 +19,11 @@ pub(super) type SecretKey = Key<key::SecretParts, key::UnspecifiedRole>;
 pub(super) struct SessionKeyPackets {
     pub(super) skesks: Vec<Skesk>,
     pub(super) pkesks: Vec<Pkesk>,
-    /// What unsupported packets use.
+    /// The names of the unsupported features that packets use.
     pub(super) unsupported: Vec<String>,
     /// Describes the last malformed packet.
     pub(super) malformed: Option<String>,
-    /// Number of packets, including unsupported and malformed ones.
+    /// The number of packets, including unsupported and malformed ones.
     pub(super) count: u64,
 }
 
@@ -39,11 +39,11 @@ pub(super) struct Skesk {
 enum EncryptedSessionKey {
     /// The derived key is the session key.
     None,
-    /// Version 4: cipher ID and key in CFB.
+    /// Version 4 encrypts the cipher ID and the session key in CFB mode.
     Cfb(Vec<u8>),
-    /// Version 5: in AEAD under the derived key.
+    /// Version 5 encrypts the session key with AEAD under the derived key.
     Aead { mode: AEADAlgorithm, associated_data: [u8; 4], nonce: Vec<u8>, ciphertext: Vec<u8> },
-    /// Version 6: decrypted by sequoia-openpgp.
+    /// Version 6 is left to sequoia-openpgp.
     V6(Box<SKESK>),
 }
 
@@ -179,7 +179,7 @@ impl Skesk {
         }
     }
 
-    /// Decrypts the session key; `None` if the passphrase is certainly wrong.
+    /// Decrypts the session key. Returns `None` if the passphrase is certainly wrong.
     pub(super) fn decrypt(&self, passphrase: &Secret) -> Option<CandidateKey> {
         let derive = || self.s2k.derive(passphrase, self.cipher.key_bytes);
         let (cipher, key, is_certain) = match &self.session_key {
@@ -209,13 +209,13 @@ impl Skesk {
 }
 
 impl Pkesk {
-    /// Whether it may be encrypted to `key`: a hidden recipient may have any key.
+    /// Whether this packet may be encrypted to `key`. A hidden recipient matches any key.
     pub(super) fn is_for(&self, key: &SecretKey) -> bool {
         let recipient = self.packet.recipient();
         key.pk_algo().for_encryption() && recipient.is_none_or(|recipient| recipient.aliases(key.key_handle()))
     }
 
-    /// Decrypts the session key; `None` if the key pair is wrong.
+    /// Decrypts the session key. Returns `None` if the key pair is wrong.
     pub(super) fn decrypt(&self, pair: &mut KeyPair) -> Option<CandidateKey> {
         let (algorithm, session_key) = self.packet.decrypt(pair, None)?;
         let key = Zeroizing::new(session_key.as_ref().to_vec());

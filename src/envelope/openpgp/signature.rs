@@ -6,7 +6,7 @@
 //!
 //! Without certificates, nothing is hashed and no result reported.
 //!
-//! [`DetachedSignatures`] verifies those in a file of their own.
+//! [`DetachedSignatures`] verifies signatures that are stored in a separate file.
 
 use std::time::SystemTime;
 
@@ -36,7 +36,7 @@ pub type SignatureResult = (&'static Code, String);
 pub struct DetachedSignatures(SignatureVerifier);
 
 impl DetachedSignatures {
-    /// Parses binary or armored signatures; `None` if `file` contains anything else.
+    /// Parses binary or armored signatures. Returns `None` if `file` contains anything else.
     pub fn parse(file: &[u8], certificates: &[Vec<u8>]) -> Option<Self> {
         let packets = PacketPile::from_bytes(file).ok()?;
         let mut verifier = SignatureVerifier::new(certificates);
@@ -68,17 +68,17 @@ pub(super) struct SignatureVerifier {
 /// A signature whose content has not been read completely.
 #[derive(Clone)]
 struct PendingSignature {
-    /// Number of streams at its packet.
+    /// The nesting depth of the signature's packet.
     depth: usize,
     issuer: Option<KeyHandle>,
     hash: Option<ContentHash>,
-    /// The flag of a one-pass signature that ends a group: it covers everything after it, further signatures included.
+    /// Whether this one-pass signature ends a group. It then covers everything after it, including further signatures.
     is_last: bool,
-    /// Whether it covers further signatures. They are not hashed, so that it cannot be verified.
+    /// Whether it covers further signatures. Those are not hashed, so it cannot be verified.
     covers_signatures: bool,
     /// Whether the signature packet was read.
     is_read: bool,
-    /// `None` where it is malformed.
+    /// The signature, or `None` if it is malformed or has not been read yet.
     signature: Option<Signature>,
 }
 
@@ -93,7 +93,7 @@ struct ContentHash {
     has_line_ends: bool,
 }
 
-/// The public certificates in a file, in binary form; empty where there are none. Secret keys are left out.
+/// The public certificates in a file, in binary form. The result is empty if there are none. Secret keys are left out.
 pub fn public_certificates(file: &[u8]) -> Vec<u8> {
     parse_certs(file).filter_map(|cert| cert.to_vec().ok()).flatten().collect()
 }
@@ -118,7 +118,7 @@ impl SignatureVerifier {
         !self.certs.is_empty()
     }
 
-    /// Adds a signature or one-pass signature packet from before the content; returns the issuer.
+    /// Adds a signature or one-pass signature packet from before the content, and returns the issuer.
     pub(super) fn add_before_content(&mut self, tag: u8, depth: usize, body: &[u8]) -> Option<String> {
         let mut pending = if tag == tag::ONE_PASS_SIGNATURE {
             PendingSignature::from_one_pass(depth, OnePassSig::from_bytes(body).ok())
@@ -164,7 +164,7 @@ impl SignatureVerifier {
         }
     }
 
-    /// Verifies all signatures, after the whole content was hashed; returns a finding for each.
+    /// Verifies all signatures, after the whole content was hashed, and returns a finding for each.
     pub(super) fn verify(self) -> Vec<SignatureResult> {
         if self.has_too_many {
             let message = format!("signatures not verified: more than {MAX_SIGNATURES}");
@@ -180,8 +180,8 @@ impl PendingSignature {
         Self {
             depth,
             issuer: packet.as_ref().map(OnePassSig::issuer),
-            hash: packet.as_ref().and_then(|it| ContentHash::new(it.hash_algo(), it.typ(), it.salt())),
-            is_last: packet.is_none_or(|it| it.last()),
+            hash: packet.as_ref().and_then(|packet| ContentHash::new(packet.hash_algo(), packet.typ(), packet.salt())),
+            is_last: packet.is_none_or(|packet| packet.last()),
             covers_signatures: false,
             is_read: false,
             signature: None,
@@ -195,8 +195,8 @@ impl PendingSignature {
         };
         Self {
             depth,
-            issuer: packet.as_ref().and_then(|it| it.get_issuers().into_iter().next()),
-            hash: packet.as_ref().and_then(|it| ContentHash::new(it.hash_algo(), it.typ(), salt)),
+            issuer: packet.as_ref().and_then(|packet| packet.get_issuers().into_iter().next()),
+            hash: packet.as_ref().and_then(|packet| ContentHash::new(packet.hash_algo(), packet.typ(), salt)),
             is_last: false,
             covers_signatures: false,
             is_read: true,
@@ -257,7 +257,7 @@ fn is_unsupported(key: &mpi::PublicKey) -> bool {
 }
 
 impl ContentHash {
-    /// `None` where the algorithm is not supported, or the signature is not over content.
+    /// Returns `None` if the algorithm is not supported, or the signature is not over content.
     fn new(algorithm: HashAlgorithm, kind: SignatureType, salt: Option<&[u8]>) -> Option<Self> {
         let is_text = match kind {
             SignatureType::Binary => false,
@@ -294,11 +294,11 @@ impl ContentHash {
     }
 }
 
-/// Why a matching signature is not to be trusted; `None` where it is.
+/// Returns the reason why a matching signature should not be trusted, or `None` if it can be trusted.
 fn reason_to_distrust(signature: &Signature, cert: &Cert, key: &KeyHandle) -> Option<String> {
     let check = || -> sequoia_openpgp::Result<Option<&'static str>> {
-        // The signature must be secure by today's standards, because a forger can choose its date. The certificate is judged
-        // by those of that date.
+        // The signature must be secure by today's standards, because a forger can choose its date. The certificate is
+        // checked by the standards of that date.
         StandardPolicy::new().signature(signature, HashAlgoSecurity::CollisionResistance)?;
         let Some(time) = signature.signature_creation_time() else {
             return Ok(Some("it has no creation time"));

@@ -1,7 +1,7 @@
 //! Recognises OpenPGP data by its first bytes.
 //!
-//! Any byte with the highest bit set can start a packet header. So the first packet must be one that starts a message, and
-//! its first fields must be plausible.
+//! Any byte with the highest bit set can start a packet header. So the first packet must be one that starts a message,
+//! and its first fields must be plausible.
 
 use super::armor;
 use super::cipher::Cipher;
@@ -16,7 +16,8 @@ pub enum MessageEncoding {
     Armored,
 }
 
-/// The encoding of the OpenPGP message that starts with `head`, at least 64 bytes or the whole stream; `None` for other data.
+/// Detects whether an OpenPGP message starts with `head`, and returns its encoding. `head` must hold at least 64 bytes,
+/// or all of a shorter stream.
 pub fn detect_message(head: &[u8]) -> Option<MessageEncoding> {
     if starts_message(head) {
         return Some(MessageEncoding::Binary);
@@ -24,13 +25,14 @@ pub fn detect_message(head: &[u8]) -> Option<MessageEncoding> {
     armor::is_armored_message(head).then_some(MessageEncoding::Armored)
 }
 
-/// Whether a message with an encrypted session key starts with `head`. Other data looks like this less than once in 10^6 times.
+/// Whether a message with an encrypted session key starts with `head`. Other data looks like this less than once in
+/// 10^6 times.
 pub fn is_encrypted_message(head: &[u8]) -> bool {
     let ParsedHeader::Complete { header, used } = parse_header(head) else { return false };
     matches!((header.tag, head.get(used)), (tag::SKESK, Some(4)) | (tag::PKESK, Some(3))) && starts_message(head)
 }
 
-/// Describes OpenPGP data that is no message, such as a key or a detached signature; `None` for other data.
+/// Describes OpenPGP data that is not a message, such as a key or a detached signature. Returns `None` for other data.
 pub(crate) fn describe_non_message(head: &[u8]) -> Option<&'static str> {
     if let Some(label) = armor::label(head) {
         return match label {
@@ -44,7 +46,7 @@ pub(crate) fn describe_non_message(head: &[u8]) -> Option<&'static str> {
     let ParsedHeader::Complete { header, used } = parse_header(head) else { return None };
     let BodyLength::Definite(bytes) = header.length else { return None };
     let version = head.get(used).copied();
-    // The creation time follows the version; OpenPGP exists since 1991.
+    // The creation time follows the version. Its first byte is at least 0x27, because PGP has only existed since 1991.
     let has_creation_time = head.get(used.saturating_add(1)).is_some_and(|octet| *octet >= 0x27);
     match (header.tag, version) {
         (tag::SIGNATURE, Some(3..=6)) if (16..=8_192).contains(&bytes) && !is_signed_message(head) => {
@@ -86,27 +88,30 @@ pub(super) fn describe_data(head: &[u8]) -> &'static str {
 fn starts_message(head: &[u8]) -> bool {
     let ParsedHeader::Complete { header, used } = parse_header(head) else { return false };
     let body = head.get(used..).unwrap_or_default();
-    // Partial lengths pass: the standard requires 512 bytes in the first chunk, but Go programs wrote 1.
+    // Any partial length is accepted. The standard requires 512 bytes in the first chunk, but Go programs have written
+    // only one.
     let at_least = |min: u32| match header.length {
         BodyLength::Definite(bytes) => bytes >= min,
         BodyLength::Partial(_) | BodyLength::Indeterminate => true,
     };
-    let exactly = |range: std::ops::RangeInclusive<u32>| matches!(header.length, BodyLength::Definite(bytes) if range.contains(&bytes));
+    let has_length_in = |range: std::ops::RangeInclusive<u32>| matches!(header.length, BodyLength::Definite(bytes) if range.contains(&bytes));
     // After a first chunk of one byte, the next length follows.
     let second = match header.length {
         BodyLength::Partial(1) => None,
         _ => body.get(1).copied(),
     };
     match (header.tag, body.first().copied()) {
-        (tag::SKESK, Some(4)) => exactly(4..=512) && is_cipher(second) && matches!(body.get(2), Some(0 | 1 | 3 | 4)),
-        (tag::SKESK, Some(5)) => exactly(20..=512) && is_cipher(second),
-        (tag::SKESK, Some(6)) => exactly(20..=512),
-        (tag::PKESK, Some(2 | 3)) => {
-            // 8 is Kyber in GnuPG.
-            exactly(12..=8_192) && matches!(body.get(9), Some(1 | 2 | 8 | 16 | 18 | 20 | 25 | 26 | 35 | 36))
+        (tag::SKESK, Some(4)) => {
+            has_length_in(4..=512) && is_cipher(second) && matches!(body.get(2), Some(0 | 1 | 3 | 4))
         }
-        (tag::PKESK, Some(6)) => exactly(12..=8_192) && matches!(second, Some(0 | 21 | 33)),
-        // Version, shortest prefix, MDC.
+        (tag::SKESK, Some(5)) => has_length_in(20..=512) && is_cipher(second),
+        (tag::SKESK, Some(6)) => has_length_in(20..=512),
+        (tag::PKESK, Some(2 | 3)) => {
+            // The tenth byte is the public-key algorithm. GnuPG uses the number 8 for Kyber.
+            has_length_in(12..=8_192) && matches!(body.get(9), Some(1 | 2 | 8 | 16 | 18 | 20 | 25 | 26 | 35 | 36))
+        }
+        (tag::PKESK, Some(6)) => has_length_in(12..=8_192) && matches!(second, Some(0 | 21 | 33)),
+        // The version, the shortest prefix and the MDC take 33 bytes.
         (tag::SEIPD, Some(1)) => at_least(33),
         (tag::SEIPD, Some(2)) => at_least(36) && is_cipher(second) && matches!(body.get(2), Some(1..=3)),
         (tag::GNUPG_AEAD, Some(1)) => at_least(20) && is_cipher(second) && matches!(body.get(2), Some(1 | 2)),
@@ -120,11 +125,11 @@ fn starts_message(head: &[u8]) -> bool {
         (tag::LITERAL, Some(b'b' | b't' | b'u' | b'l' | b'm')) => {
             at_least(u32::from(second.unwrap_or(0)).saturating_add(6))
         }
-        (tag::ONE_PASS_SIGNATURE, Some(3)) => exactly(13..=13) && matches!(body.get(12), Some(0 | 1)),
-        (tag::ONE_PASS_SIGNATURE, Some(6)) => exactly(38..=128),
-        // A detached signature starts alike.
+        (tag::ONE_PASS_SIGNATURE, Some(3)) => has_length_in(13..=13) && matches!(body.get(12), Some(0 | 1)),
+        (tag::ONE_PASS_SIGNATURE, Some(6)) => has_length_in(38..=128),
+        // A detached signature starts in the same way, so content must follow.
         (tag::SIGNATURE, _) => is_signed_message(head),
-        (tag::MARKER, Some(b'P')) => exactly(3..=3) && body.get(1..3) == Some(b"GP"),
+        (tag::MARKER, Some(b'P')) => has_length_in(3..=3) && body.get(1..3) == Some(b"GP"),
         _ => false,
     }
 }

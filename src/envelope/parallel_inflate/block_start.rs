@@ -4,24 +4,29 @@ use veritar_core::{bytes_at, to_u64, to_usize};
 
 use crate::deflate_blocks::{STORED_START_BIT, dynamic_block_starts, stored_block_length};
 
-/// A stored block is not longer, so that data without a header of one in this range begins in another kind of block.
+/// A stored (uncompressed) block is at most this long. If this range has no stored header, the section begins in
+/// another kind of block.
 const STORED_SEARCH_BYTES: usize = (64 << 10) + 8;
 
-/// The usual compressors begin a block more often.
+/// The range that is searched for a dynamic block. The usual compressors write shorter blocks than this.
 const DYNAMIC_SEARCH_BYTES: usize = 256 << 10;
 
-/// The start of a block. zlib-rs only tells how many bytes it has read, but in both cases that leaves one possible bit.
+/// Identifies the start of a block by a byte offset, because zlib-rs only tells how many bytes it has read. For both
+/// variants, only one bit is possible at that offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BlockStart {
-    /// It follows a stored block, which ends at this offset.
+    /// The block follows a stored block that ends at this offset.
     AfterStored(u64),
-    /// It has codes of its own, and the block before it ends in the byte before this offset.
+    /// The block is dynamic (it defines its own Huffman codes), and the previous block ends in the byte before this
+    /// offset.
     Dynamic(u64),
 }
 
-/// Possible starts with their bit in `section`, which is at `offset` in the input.
+/// Lists the possible block starts in `section`, each with its bit position there. `offset` is the position of the
+/// section in the input.
 ///
-/// Stored blocks come first: they often hold compressed files, whose blocks look just as real.
+/// Stored blocks come first, because they often hold compressed files, whose blocks could be mistaken for those of the
+/// stream.
 pub(super) fn candidates(section: &[u8], offset: u64) -> impl Iterator<Item = (BlockStart, usize)> {
     let absolute = move |index: usize| offset.saturating_add(to_u64(index));
     let stored = section.array_windows().take(STORED_SEARCH_BYTES).enumerate().filter_map(move |(index, header)| {
@@ -41,7 +46,8 @@ pub(super) fn candidates(section: &[u8], offset: u64) -> impl Iterator<Item = (B
     stored.chain(dynamic)
 }
 
-/// After how many of `bits`, 1 to 8, a block with codes of its own can begin. `None` unless there is exactly one such place.
+/// Returns the bit position from 1 to 8 at which a dynamic block can begin in `bits`, or `None` unless there is exactly
+/// one.
 #[inline]
 fn dynamic_header(bits: u128) -> Option<usize> {
     let starts = dynamic_block_starts(bits, 0x1FE);

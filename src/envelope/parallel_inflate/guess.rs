@@ -1,7 +1,8 @@
 //! Decodes a section of deflate data without the 32 KiB of content before it, the window.
 //!
-//! zlib-rs decodes it twice, after two invented windows. A byte that is the same both times comes from the section itself. Otherwise
-//! the two values spell its place in the window. The second run ends as soon as no copy can reach such a byte.
+//! zlib-rs decodes the section twice, with two different invented windows. A byte that is equal in both runs comes from
+//! the section itself. Any other byte was copied from the window, and its two values encode its position there. The
+//! second run ends as soon as no later copy can reach such a byte.
 
 use std::collections::VecDeque;
 use std::sync::{LazyLock, Mutex, PoisonError};
@@ -18,20 +19,23 @@ pub(super) const WINDOW_BYTES: usize = 32 << 10;
 /// A guess ends after this much content, so that a bomb takes no more memory than other data.
 const MAX_OUTPUT_BYTES: usize = 8 << 20;
 
-/// Input at the end of a guess whose content is counted apart. It allows 1 MB at the default ratio limit; the output buffers of a guess
-/// exceed that ratio by less than 600 KB together, because deflate cannot reach more than 1,032:1.
+/// The content of this much input at the end of a guess, its *tail*, is counted separately. At the default ratio limit,
+/// this input allows 1 MB of output. That makes up for the rest of the guess, which exceeds the ratio by less than 600
+/// KB, because deflate cannot expand by more than 1,032:1.
 const TAIL_INPUT_BYTES: usize = 1 << 10;
 
-/// Headers that are tried. Random bits have seven candidates in a kilobyte.
+/// At most this many possible headers are tried. Random data has about seven in each kilobyte.
 const MAX_HEADERS: usize = 2048;
 
-/// Valid headers that are tried. Each can cost as much as the whole section.
+/// Decoding is tried from at most this many valid headers, because each attempt can cost as much as the entire section.
 const MAX_RUNS: usize = 4;
 
-/// Threads that help to put in the real bytes. For text, that takes half as long as decoding, and everything else waits for it.
+/// The number of extra threads that fill in the bytes from the real window. For text, that step takes half as long as
+/// decoding, and everything else waits for it.
 const RESOLVING_HELPERS: usize = 3;
 
-/// The low byte of each place, and the same changed by the high byte and a bit that is always set.
+/// The two invented windows. The first holds the low byte of each position. The second holds that byte XOR the high
+/// byte, whose top bit is always set, so that the windows differ everywhere.
 static WINDOWS: LazyLock<[Vec<u8>; 2]> = LazyLock::new(|| {
     let places = || (0x8000..=u16::MAX).map(u16::to_le_bytes);
     [places().map(|[low, _]| low).collect(), places().map(|[low, high]| low ^ high).collect()]
@@ -41,12 +45,14 @@ static WINDOWS: LazyLock<[Vec<u8>; 2]> = LazyLock::new(|| {
 pub(super) struct Guess {
     pub(super) start: BlockStart,
     pub(super) output_bytes: usize,
-    /// The content of the last [`TAIL_INPUT_BYTES`].
+    /// The number of bytes that the last [`TAIL_INPUT_BYTES`] decode to.
     pub(super) tail_bytes: usize,
     /// The offset in the input up to which `inflate` has read.
     end: u64,
     inflate: Inflate,
+    /// The output of the run with the first invented window.
     first: VecDeque<PooledBuffer>,
+    /// The output of the run with the second invented window, which may be shorter.
     second: VecDeque<PooledBuffer>,
 }
 
@@ -61,18 +67,14 @@ impl Guess {
         });
         let before_tail = section.get(..section.len().checked_sub(TAIL_INPUT_BYTES)?)?;
         let (start, bit, first, tail_bytes) = runs.take(MAX_RUNS).find_map(|(start, bit, mut run)| {
-            while run.position < before_tail.len() && run.output_bytes < MAX_OUTPUT_BYTES {
-                run.decode(before_tail, pool, InflateFlush::NoFlush)?;
-            }
-            let (input, before) = (section.get(..run.position.saturating_add(TAIL_INPUT_BYTES))?, run.output_bytes);
-            while run.decode(input, pool, InflateFlush::NoFlush)? {}
-            let tail_bytes = run.output_bytes.saturating_sub(before);
+            let tail_bytes = run.decode_section(section, before_tail, pool)?;
             Some((start, bit, run, tail_bytes))
         })?;
         if tail_bytes >= CHUNK_BYTES {
             return None;
         }
-        let (input, mut second) = (section.get(..first.position)?, Run::new(section, bit, second_window)?);
+        let input = section.get(..first.position)?;
+        let mut second = Run::new(section, bit, second_window)?;
         for expected in &first.output {
             second.decode(input, pool, InflateFlush::NoFlush)?;
             // The lengths differ if a mapped file changes meanwhile.
@@ -87,11 +89,14 @@ impl Guess {
         Some(Self { start, output_bytes, tail_bytes, end, inflate, first: output, second: second.output })
     }
 
-    /// Takes the real `window`. The input has been read up to `position`.
+    /// Completes the guess with the bytes from the real `window`. The input has been read up to `position`.
     pub(super) fn adopt(mut self, window: &[u8; WINDOW_BYTES], position: u64) -> Adopted {
+        // This is the table for `resolve`. Its lower half maps bytes to themselves, and its upper half is the window.
         let mut bytes = [0; 1 << 16];
-        let (own, copied) = bytes.split_at_mut(WINDOW_BYTES);
-        own.iter_mut().zip(0..=u8::MAX).for_each(|(to, byte)| *to = byte);
+        let (identity, copied) = bytes.split_at_mut(WINDOW_BYTES);
+        for (target, byte) in identity.iter_mut().zip(0..=u8::MAX) {
+            *target = byte;
+        }
         copied.copy_from_slice(window);
         let helpers = (self.second.len() / 2).min(RESOLVING_HELPERS);
         let pairs = Mutex::new(self.first.iter_mut().zip(std::mem::take(&mut self.second)));
@@ -100,8 +105,9 @@ impl Guess {
             || std::iter::from_fn(next).for_each(|(first, second)| resolve(first.as_mut(), second.as_ref(), &bytes));
         std::thread::scope(|scope| {
             // If a thread cannot be started, the others do its share.
-            (0..helpers)
-                .for_each(|_| drop(std::thread::Builder::new().name("inflate".to_owned()).spawn_scoped(scope, work)));
+            for _ in 0..helpers {
+                let _ = std::thread::Builder::new().name("inflate".to_owned()).spawn_scoped(scope, work);
+            }
             work();
         });
         drop(pairs);
@@ -137,7 +143,8 @@ impl Adopted {
         self.guess.first.is_empty()
     }
 
-    /// The offset in the input that belongs to the written content: estimated, and exact at the end.
+    /// The input offset that corresponds to the content written so far. It is an estimate until all content has been
+    /// written.
     pub(super) fn position(&self) -> u64 {
         if self.is_written() {
             return self.guess.end;
@@ -147,15 +154,16 @@ impl Adopted {
         self.start.saturating_add(read.unwrap_or_default())
     }
 
-    /// The decoder for what follows. `window` ends with the content.
+    /// Returns the decoder for the data after the guess. `window` must end with the content of the guess.
     pub(super) fn into_inflate(mut self, window: &[u8]) -> Inflate {
-        // Only streams with a header of zlib can refuse it.
+        // This can only fail for streams with a zlib header.
         let _ = self.guess.inflate.set_dictionary(window);
         self.guess.inflate
     }
 }
 
-/// Replaces the bytes of the first run by the real ones. The index of `bytes` is that value, and above it its difference from the second.
+/// Replaces the output of the first run with the real bytes. The index into `bytes` has the value from the first run as
+/// its low byte, and the XOR of both runs as its high byte.
 fn resolve(first: &mut [u8], second: &[u8], bytes: &[u8; 1 << 16]) {
     for (first, second) in first.chunks_mut(128).zip(second.chunks(128)).filter(|(first, second)| first != second) {
         for (byte, second) in first.iter_mut().zip(second) {
@@ -168,15 +176,16 @@ fn resolve(first: &mut [u8], second: &[u8], bytes: &[u8; 1 << 16]) {
 struct Run {
     inflate: Inflate,
     position: usize,
-    /// All but the last are full.
+    /// The output buffers. All except the last one are full.
     output: VecDeque<PooledBuffer>,
     output_bytes: usize,
 }
 
 impl Run {
-    /// zlib-rs begins at a whole byte. So it first gets a block with fixed codes that ends at the same place in a byte as `bit`.
+    /// Starts a run at `bit`. zlib-rs can only begin at a byte boundary, so it first gets a dummy block with fixed
+    /// codes, which ends at the same position within a byte as `bit`.
     fn new(section: &[u8], bit: usize, window: &[u8]) -> Option<Self> {
-        // 3 bits of type, 9 ones for each literal, and 7 zeros.
+        // The dummy block has a header of 3 bits, 9 one bits for each literal, and an end code of 7 zero bits.
         let literal_bits = (bit.wrapping_sub(10) & 7).saturating_mul(9);
         let block_bits = literal_bits.saturating_add(10);
         let first_bits = u128::from(section.get(bit >> 3)? >> (bit & 7));
@@ -188,7 +197,21 @@ impl Run {
         Some(Self { inflate: decoder, position, output: VecDeque::new(), output_bytes: 0 })
     }
 
-    /// Decodes up to the end of `input` or of a buffer, and returns whether that is full. `None` for an error or the end of the data.
+    /// Decodes `before_tail`, the start of `section`, and then the tail. Returns the length of the tail's content, or
+    /// `None` after an error or at the end of the deflate stream.
+    fn decode_section(&mut self, section: &[u8], before_tail: &[u8], pool: &BufferPool) -> Option<usize> {
+        while self.position < before_tail.len() && self.output_bytes < MAX_OUTPUT_BYTES {
+            self.decode(before_tail, pool, InflateFlush::NoFlush)?;
+        }
+
+        let with_tail = section.get(..self.position.saturating_add(TAIL_INPUT_BYTES))?;
+        let bytes_before_tail = self.output_bytes;
+        while self.decode(with_tail, pool, InflateFlush::NoFlush)? {}
+        Some(self.output_bytes.saturating_sub(bytes_before_tail))
+    }
+
+    /// Decodes until `input` ends or a buffer is full, and returns whether the buffer is full. Returns `None` after an
+    /// error or at the end of the deflate stream.
     fn decode(&mut self, input: &[u8], pool: &BufferPool, flush: InflateFlush) -> Option<bool> {
         if self.output.back_mut().is_none_or(|buffer| buffer.free().is_empty()) {
             self.output.push_back(pool.buffer());
@@ -198,7 +221,10 @@ impl Run {
         buffer.advance(written);
         self.position = self.position.saturating_add(read);
         self.output_bytes = self.output_bytes.saturating_add(written);
-        (status? != Status::StreamEnd).then(|| buffer.free().is_empty())
+        if status? == Status::StreamEnd {
+            return None;
+        }
+        Some(buffer.free().is_empty())
     }
 }
 
@@ -207,7 +233,7 @@ pub(super) fn raw_inflate() -> Inflate {
     Inflate::new(false, 15)
 }
 
-/// The status, which is `None` for invalid data, and the bytes read and written.
+/// Calls the decoder once. Returns its status (`None` for invalid data), the bytes read and the bytes written.
 pub(super) fn inflate(
     inflate: &mut Inflate,
     input: &[u8],

@@ -2,9 +2,11 @@
 //!
 //! ```text
 //! input ──► sections of 1 MiB ──► a thread for each: Guess, from a block that it finds to the end of the section
-//!                 └─────────────► ParallelInflater: decodes up to that block, and adopts the guess if the block is real
+//!                 └─────────────► ParallelInflater: decodes up to that block, and adopts the guess if it is real
 //! ```
-//! A guess with an error or the end of a member is dropped. Its section is then decoded in order, so only that way reports anything.
+//! A *guess* is the content of a section, decoded on the assumption that a block begins at a certain bit. A guess that
+//! meets an error or the end of a member is dropped. Its section is then decoded sequentially, so all findings come
+//! from the sequential decoder.
 
 mod block_start;
 mod guess;
@@ -27,24 +29,26 @@ use sections::Guesses;
 /// Guesses take up to three times the work, so fewer threads gain next to nothing (`benches/README.md`).
 pub(crate) const MIN_THREADS: usize = 6;
 
-/// More threads would wait for the one that adopts their guesses. Each can hold 17 MiB.
+/// More threads would only wait for the thread that adopts their guesses. Each thread can hold 17 MiB.
 const MAX_THREADS: usize = 8;
 
-/// The bytes that the header of a stored block adds to those before it: its length, the complement, and perhaps its type.
+/// Reading the header of a stored block consumes this many bytes: the length, its complement, and the block type unless
+/// that was in a byte that had already been read.
 const STORED_HEADER_BYTES: std::ops::RangeInclusive<usize> = 4..=5;
 
 pub(crate) struct ParallelInflater {
     inflate: Inflate,
     crc: Crc,
     length: u64,
-    /// Ends with the last 32 KiB of output.
+    /// The recent output, of which the last 32 KiB are the window that copies can refer to.
     window: Vec<u8>,
     guesses: Guesses,
     /// The guess for the current section.
     guess: Option<Guess>,
     /// The guess that is being written.
     adopted: Option<Adopted>,
-    /// Where to stop next: at the end of a block (`Block`), after its header (`Trees`), or only for room.
+    /// Where the decoder stops next: at the end of a block (`Block`), after a block header (`Trees`), or only when the
+    /// output is full (`NoFlush`).
     next_flush: InflateFlush,
     /// The offset after the last stored block.
     stored_end: Option<u64>,
@@ -80,24 +84,28 @@ impl ParallelInflater {
         output.advance(written);
     }
 
-    /// Decodes a header, or up to the end of a block. Also returns whether more needs room in `output`, or input after the end.
+    /// Decodes a block header, or the data up to the end of a block. The boolean says whether the decoder is blocked,
+    /// because `output` is full or the input has ended.
     fn decode(&mut self, context: &mut DecoderContext, output: &mut PooledBuffer) -> io::Result<(Inflated, bool)> {
         let (offset, has_room) = (context.position(), !output.free().is_empty());
         let input = context.buffered()?;
         if let Some(guess) = self.guesses.take() {
             self.guess = guess;
         }
-        // The last bits may hold more than the end of a block.
+        // At the end of the input, the decoder must not stop early, because its buffered bits may hold more than the
+        // end of a block.
         let flush = if input.is_empty() { InflateFlush::NoFlush } else { self.next_flush };
         let (status, read, written) = guess::inflate(&mut self.inflate, input, output.free(), flush);
-        // With input left, `flush` or a full buffer has stopped the decoder. In the second case it reads nothing until there is room.
+        // If input is left, either `flush` or a full buffer has stopped the decoder. With a full buffer, it reads
+        // nothing until there is room.
         let has_stopped = matches!(status, Some(Status::Ok | Status::BufError)) && read < input.len();
         self.next_flush = match flush {
             InflateFlush::Block if has_stopped => InflateFlush::Trees,
             InflateFlush::Trees if !has_room && read == 0 => InflateFlush::NoFlush,
             _ => InflateFlush::Block,
         };
-        let header = input.get(..read).filter(|_| flush == InflateFlush::Trees && has_stopped && read > 0);
+        let has_read_header = flush == InflateFlush::Trees && has_stopped && read > 0;
+        let header = if has_read_header { input.get(..read) } else { None };
         let guess = header.and_then(|header| self.guess_for(offset, header));
         let inflated = match status {
             Some(Status::StreamEnd) => Inflated::End,
@@ -129,12 +137,14 @@ impl ParallelInflater {
         })
     }
 
-    /// Goes on with a guess that is right, unless that could change a report. `used` bytes of the output buffer are filled.
+    /// Adopts a guess whose start has been confirmed, unless that could change the report. `used` is the number of
+    /// bytes in the output buffer.
     fn adopt(&mut self, guess: Guess, context: &DecoderContext, used: usize) {
         // Before there is a whole window, a copy that reaches too far back is an error that no guess notices.
         let Some(window) = self.window.last_chunk() else { return };
-        // The ratio limit counts the input of each output buffer, which is only estimated inside a guess. The exact tail in the last
-        // buffer restores the whole allowance, so that a bomb after it is stopped at the same offset as on one thread.
+        // The ratio limit counts the input of each output buffer, but inside a guess that input is only estimated. The
+        // tail of the guess is counted exactly. If it lies in the last buffer, it restores the full allowance, so a
+        // bomb after the guess is stopped at the same offset as on one thread.
         let in_last_buffer = used.saturating_add(guess.output_bytes) % CHUNK_BYTES;
         let most_output = to_u64(guess.output_bytes.saturating_add(CHUNK_BYTES).saturating_add(used));
         if guess.tail_bytes < in_last_buffer && context.is_far_from_limits(most_output) {
@@ -148,7 +158,9 @@ impl DeflateDecoder for ParallelInflater {
         self.inflate.reset(false);
         self.crc.reset();
         self.window.clear();
-        (self.length, self.next_flush, self.stored_end) = (0, InflateFlush::Block, None);
+        self.length = 0;
+        self.next_flush = InflateFlush::Block;
+        self.stored_end = None;
     }
 
     fn step(&mut self, context: &mut DecoderContext, output: &mut PooledBuffer) -> io::Result<Inflated> {
@@ -156,7 +168,8 @@ impl DeflateDecoder for ParallelInflater {
             if let Some(adopted) = &mut self.adopted {
                 break adopted;
             }
-            // With a full buffer, one thread reads on to the next byte of content. Limits name that offset.
+            // Even with a full buffer, the single-threaded decoder reads on to the next byte of content. This loop does
+            // the same, because the findings for limits report that offset.
             let (inflated, is_blocked) = self.decode(context, output)?;
             if inflated != Inflated::More || is_blocked || !output.free().is_empty() {
                 return Ok(inflated);

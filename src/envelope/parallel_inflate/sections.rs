@@ -12,20 +12,21 @@ use super::guess::Guess;
 use crate::layer::{Decoder, Layer};
 use crate::layer_report::LayerReport;
 
-/// Twenty to forty usual blocks. Half a block of each section is searched, and decoded in order.
+/// A section holds twenty to forty typical blocks. On average, half a block of each precedes its guess and is decoded
+/// sequentially.
 pub(super) const SECTION_BYTES: usize = 1 << 20;
 
 /// The thread for a section, if it has one.
-struct Job(Option<JoinHandle<Option<Guess>>>);
+struct SectionJob(Option<JoinHandle<Option<Guess>>>);
 
-impl Job {
+impl SectionJob {
     fn wait(&mut self) -> Option<Guess> {
         self.0.take()?.join().ok()?
     }
 }
 
-/// Threads do not pile up.
-impl Drop for Job {
+/// Dropping a job waits for its thread, so that threads cannot pile up.
+impl Drop for SectionJob {
     fn drop(&mut self) {
         self.wait();
     }
@@ -33,15 +34,16 @@ impl Drop for Job {
 
 /// The job of the section that was passed on last.
 #[derive(Clone, Default)]
-pub(super) struct Guesses(Arc<Mutex<Option<Job>>>);
+pub(super) struct Guesses(Arc<Mutex<Option<SectionJob>>>);
 
 impl Guesses {
-    /// Waits for the guess, if a section has begun since the last call.
+    /// Returns `None` if no section has begun since the last call. Otherwise, it waits for that section's thread and
+    /// returns its guess, if it has one.
     pub(super) fn take(&self) -> Option<Option<Guess>> {
         self.replace(None).map(|mut job| job.wait())
     }
 
-    fn replace(&self, job: Option<Job>) -> Option<Job> {
+    fn replace(&self, job: Option<SectionJob>) -> Option<SectionJob> {
         std::mem::replace(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner), job)
     }
 }
@@ -57,14 +59,14 @@ pub(super) fn read_ahead(input: Box<dyn Layer>, threads: usize) -> (Guesses, Box
 
 struct Sections {
     input: Box<dyn Layer>,
-    ahead: VecDeque<(Bytes, Job)>,
+    ahead: VecDeque<(Bytes, SectionJob)>,
     /// One for each thread.
     pools: VecDeque<BufferPool>,
     guesses: Guesses,
 }
 
 impl Sections {
-    /// The next section. Only that of a stream is copied.
+    /// Reads the next section. It is only copied if the input arrives in smaller chunks.
     fn read(&mut self) -> io::Result<Option<Bytes>> {
         let mut joined = Vec::new();
         while joined.len() < SECTION_BYTES
@@ -96,7 +98,7 @@ impl ChunkStream for Sections {
             // The first section needs no guess, and the last one has the end of the data.
             let is_guessed = is_decoding && offset > 0 && section.len() == SECTION_BYTES;
             let thread = if is_guessed { self.start(section.clone(), offset) } else { None };
-            self.ahead.push_back((section, Job(thread)));
+            self.ahead.push_back((section, SectionJob(thread)));
         }
         let (section, job) = self.ahead.pop_front().unzip();
         self.guesses.replace(job);

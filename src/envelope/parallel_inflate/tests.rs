@@ -25,7 +25,8 @@ fn random(seed: u8, bytes: usize) -> Vec<u8> {
     content
 }
 
-/// Lines with the same words and other numbers, so that copies of copies lead from any window to the end. They compress to a half.
+/// Generates lines with the same words but different numbers, so that chains of copies lead from any window to the end.
+/// They compress to half their size.
 fn text(seed: u8, bytes: usize) -> Vec<u8> {
     let mut content = Vec::new();
     for number in random(seed, bytes / 2).chunks(40) {
@@ -45,7 +46,7 @@ fn member<'a>(parts: impl IntoIterator<Item = &'a [u8]>, level: u32) -> Vec<u8> 
     encoder.finish().unwrap()
 }
 
-/// Text in three sections and a half, two of which are guessed.
+/// A gzip file of three and a half sections, two of which are guessed.
 fn usual() -> Vec<u8> {
     member([&text(0, 6_500_000)[..]], 2)
 }
@@ -125,7 +126,7 @@ fn sections_without_a_guess_do_not_end_the_others() {
     // The second section has the end of a member.
     let members = [member([&text[..]], 2), usual()].concat();
     assert_eq!(adopted(&members), guessed(&members) - 1);
-    // It has more content than a guess may hold.
+    // Here, the second section has more content than a guess may hold.
     let zeros = member([&text[..], &vec![0; 20 << 20], &text, &text[..1_000_000]], 2);
     assert_eq!(adopted(&zeros), guessed(&zeros) - 1);
 }
@@ -149,7 +150,7 @@ fn damage_is_reported_as_on_one_thread() {
     assert_eq!(report.findings[0].code.id, "gzip/trailing-data");
 }
 
-/// A guess knows no start of the member, so it would accept such a copy.
+/// A guess does not know where the member starts, so it would accept such a copy.
 #[test]
 fn a_copy_from_before_the_member_is_corrupt() {
     let empty_blocks = [0, 0, 0, 0xFF, 0xFF].repeat(SECTION_BYTES / 5 + 1);
@@ -193,7 +194,7 @@ fn a_bomb_after_a_guess_stops_at_the_same_offset() {
     let (header, bomb) = bomb.split_at(10);
     // Its first 150 bytes fill an output buffer before the guess ends, the first 40 do not.
     for (start, expected) in [(2 * SECTION_BYTES - 150, 0), (2 * SECTION_BYTES - 40, 1), (2 * SECTION_BYTES + 10, 1)] {
-        // Half an output buffer less content.
+        // The empty blocks reduce the content by half an output buffer.
         let mut file = [header, &[0, 0, 0, 0xFF, 0xFF].repeat((128 << 10) / 5)].concat();
         while file.len() < start {
             let length = u16::try_from(start - file.len() - 5).unwrap_or(50_000);

@@ -1,7 +1,8 @@
 //! Limits the work that salvaging spends on searches and on attempts that fail.
 //!
-//! Damaged input can have a false start of a frame every few bytes, and each attempt can read or decode far beyond the
-//! next one. Work is counted in decoded bytes. Content that is kept is not counted here, because it takes temporary space.
+//! Damaged input can contain a *false start*, which only looks like the start of a frame, every few bytes. Each attempt
+//! to decode one can read far beyond the next. The unit of work is the time that it takes to decode one byte. Content
+//! that is kept is not counted here, because the temporary space already limits it.
 
 use std::cell::Cell;
 
@@ -10,12 +11,13 @@ use veritar_core::{Depth, Finding, Limits, Location, code, to_u64};
 /// The work that is allowed for each byte of the file.
 const WORK_PER_INPUT_BYTE: u64 = 64;
 
-/// The work that a frame with a correct checksum earns for each byte of its input, and of its content.
+/// A frame with a correct checksum earns this much further work for each byte of its input.
 const WORK_PER_PROVED_INPUT_BYTE: u64 = 256;
+/// A frame with a correct checksum also earns this much for each byte of its content.
 const WORK_PER_PROVED_CONTENT_BYTE: u64 = 4;
 
 /// The cost of setting up a decoder.
-pub(super) const ATTEMPT: u64 = 64 << 10;
+pub(super) const DECODER_SETUP_WORK: u64 = 64 << 10;
 
 /// The work that is left for salvaging one file.
 #[derive(Debug)]
@@ -29,14 +31,14 @@ pub struct Effort {
 }
 
 impl Effort {
-    /// The work that `limits` allow for a file of this size. Its layers share it, because false starts that overlap
-    /// make each layer larger than the one before.
+    /// Creates the allowance for a file of this size. All layers of the file share one allowance, because overlapping
+    /// false starts can make each layer larger than the one around it.
     #[must_use]
     pub fn new(file_bytes: usize, limits: &Limits) -> Self {
         Self::with_limit(file_bytes, limits.salvage_work_bytes)
     }
 
-    /// The work that is allowed for finding out whether `input` has a format.
+    /// Creates a separate allowance for detecting the format of `input`.
     pub(super) fn for_detection(input: &[u8]) -> Self {
         Self::with_limit(input.len(), 0)
     }
@@ -46,7 +48,7 @@ impl Effort {
         Self { limit, left: Cell::new(left), spent: Cell::new(0), earned: Cell::new(0), has_given_up: Cell::new(false) }
     }
 
-    /// The work so far.
+    /// The work that has been charged so far.
     #[must_use]
     pub fn spent(&self) -> u64 {
         self.spent.get()
@@ -58,7 +60,8 @@ impl Effort {
         self.earned.get()
     }
 
-    /// Rewards a frame that was no false start. A file may consist of any number of small frames.
+    /// Extends the allowance after a frame has passed its checksum, so that a file may consist of any number of small
+    /// frames.
     pub(super) fn add_proved_frame(&self, input_bytes: u64, content_bytes: u64) {
         let by_input = input_bytes.saturating_mul(WORK_PER_PROVED_INPUT_BYTE);
         let earned = by_input.saturating_add(content_bytes.saturating_mul(WORK_PER_PROVED_CONTENT_BYTE));
@@ -66,7 +69,8 @@ impl Effort {
         self.earned.set(self.earned.get().saturating_add(earned));
     }
 
-    /// The value of [`Self::spent`] at which a search that only improves the result must end, if it begins now.
+    /// The value of [`Self::spent`] at which an optional search that begins now must stop. Such a search may use a
+    /// quarter of the remaining work.
     pub(super) fn end_of_search(&self) -> u64 {
         self.spent().saturating_add(self.left.get() >> 2)
     }
@@ -77,7 +81,8 @@ impl Effort {
         self.spent.set(self.spent.get().saturating_add(work));
     }
 
-    /// Charges the start of another attempt. If that is refused, the rest of the layer is not salvaged.
+    /// Charges `work` for another attempt, or returns false if too little is left. The caller must then give up the
+    /// rest of the layer.
     pub(super) fn may_attempt(&self, work: u64) -> bool {
         let is_allowed = self.left.get() >= work;
         if is_allowed {
@@ -88,15 +93,18 @@ impl Effort {
         is_allowed
     }
 
-    /// Whether there is room for work that only improves the result. Half of what is left stays for necessary work.
+    /// Whether optional `work` is affordable. Half of the remaining allowance is reserved for necessary work.
     pub(super) fn can_afford(&self, work: u64) -> bool {
         self.left.get() >> 1 >= work
     }
 
-    /// The finding for a layer at `depth`, if an attempt was given up since the last call.
+    /// Returns a finding for the layer at `depth` if an attempt was refused since the last call.
     pub(super) fn take_finding(&self, depth: Depth) -> Option<Finding> {
+        if !self.has_given_up.take() {
+            return None;
+        }
         let message =
             format!("salvaging stopped after too many failed attempts (--limit salvage-work-bytes={})", self.limit);
-        self.has_given_up.take().then(|| Finding::new(&code::LIMIT_REACHED, Location::at(depth, 0), message))
+        Some(Finding::new(&code::LIMIT_REACHED, Location::at(depth, 0), message))
     }
 }

@@ -1,8 +1,9 @@
 //! Decodes one layer of a damaged archive, and accounts for every byte of its input.
 //!
-//! The strict decoder comes first, because its checks cover every byte that it reads. The input may consist of several
-//! *parts*, such as two OpenPGP messages that were appended to one file. Whatever the strict decoder does not accept
-//! goes to the format's [`Salvage`](super::Salvage), and the layer then counts as [`Decoding::Salvaged`].
+//! The input may consist of several *parts*, such as two OpenPGP messages that were appended to one file. Each part is
+//! first given to the strict decoder, which stops at the first damage and whose checks cover every byte that it reads.
+//! A part that the strict decoder rejects goes to the format's [`Salvage`](super::Salvage), and the layer then counts
+//! as [`Decoding::Salvaged`].
 
 use std::io;
 
@@ -11,9 +12,9 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Condition, Depth, Finding, Location, to_u64, to_usize};
 use veritar_io::{MemorySource, Source, leading_zeros};
 
-use super::effort::ATTEMPT;
+use super::effort::DECODER_SETUP_WORK;
 use super::undo::{Undone, is_foreign_text, text_before_layer};
-use super::{FORMATS, SalvageContext, openpgp, restart, same_bytes, sniff_start};
+use super::{FORMATS, SalvageContext, common_prefix_bytes, openpgp, restart, sniff_start};
 use crate::layer::OpenedLayer;
 use crate::layer_report::{Format, Integrity, LayerReport};
 use crate::salvaged::{Collector, Salvaged};
@@ -30,11 +31,12 @@ const TRUNCATED: [&Code; 3] = [&code::GZIP_TRUNCATED, &code::COMPRESSED_TRUNCATE
 /// A run of this many zeros in a damaged layer is taken for a lost sector.
 const SECTOR_BYTES: usize = 512;
 
-/// A frame with content ends with at most this many zeros. Decoders skip further ones before they report trailing data.
+/// A frame with content ends with at most this many zeros. Any further zeros lie after the frame, and the decoder has
+/// skipped them.
 const MAX_TRAILER_ZEROS: usize = 8;
 
-/// The number of parts that are decoded one by one. Each takes a pass over the rest of the input, and a key derivation
-/// if it is encrypted. This is enough for a year of nightly backups that were appended to one file.
+/// The maximum number of parts that are decoded separately. Each part takes a pass over the rest of the input, and a
+/// key derivation if it is encrypted. The limit is enough for a year of nightly backups that were appended to one file.
 const MAX_PARTS: usize = 400;
 
 /// How the layers of an archive were decoded, from the best result to the worst.
@@ -43,7 +45,8 @@ pub enum Decoding {
     /// No damage was found.
     #[default]
     Intact,
-    /// There is damage, but every byte was accepted by a strict decoder, or is a final zero or foreign text.
+    /// There is damage, but nothing is lost. Every byte was accepted by a strict decoder, is a trailing zero, or is
+    /// text that another program wrote.
     Complete,
     /// Decoding had to resume after damage, so bytes may be lost.
     Salvaged,
@@ -70,7 +73,8 @@ pub(super) struct StrictResult {
 }
 
 impl StrictResult {
-    pub(super) fn of(
+    /// Runs the strict decoder for `format` on `input`.
+    pub(super) fn decode(
         format: Format,
         input: &Salvaged,
         depth: Depth,
@@ -96,12 +100,14 @@ impl StrictResult {
     /// The limit that stopped the decoder in the middle of its work. Damage can also look like a demand that exceeds a
     /// limit, such as a huge window, but then nothing is decoded.
     fn limit(&self) -> Option<&Finding> {
-        let limit = self.report.findings.iter().find(|finding| finding.code == &code::LIMIT_REACHED);
-        limit.filter(|_| self.content_bytes() > 0)
+        if self.content_bytes() == 0 {
+            return None;
+        }
+        self.report.findings.iter().find(|finding| finding.code == &code::LIMIT_REACHED)
     }
 }
 
-/// The offset in the input of a layer up to which all frames passed their checks. Only trailing data follows it.
+/// Returns the offset in the layer's input where its intact frames end. Only trailing data follows that offset. Returns
 /// `None` if a frame is damaged or could not be checked.
 #[must_use]
 pub fn end_of_intact_data(report: &LayerReport) -> Option<u64> {
@@ -133,13 +139,14 @@ pub(super) fn decode(
         limit: None,
         encrypted: None,
     };
-    let mut decoder = PartsDecoder { input, depth, context, layer, parts: Vec::new(), is_open: false };
+    let mut decoder = PartsDecoder { input, depth, context, layer, parts: Vec::new(), has_opened_part: false };
     let joined = decoder.decode_parts(format).and_then(|()| decoder.join_parts());
 
-    let PartsDecoder { mut layer, is_open, context, .. } = decoder;
+    let PartsDecoder { mut layer, has_opened_part, context, .. } = decoder;
     layer.limit = layer.limit.or(context.effort.take_finding(depth));
     match joined.map_err(io::Error::downcast::<TooMuchContent>) {
-        Ok(content) if is_open || !content.bytes.is_empty() => layer.content = Some(content),
+        Ok(content) if has_opened_part || !content.bytes.is_empty() => layer.content = Some(content),
+        // The layer is unreadable, so only its report reaches the caller.
         Ok(_) => layer.report.findings.extend(layer.limit.take()),
         Err(Ok(limit)) => {
             layer.report.findings.push(Finding::new(&code::LIMIT_REACHED, Location::at(depth, 0), limit.to_string()));
@@ -149,42 +156,45 @@ pub(super) fn decode(
     Ok(layer)
 }
 
+/// Decodes the parts of one layer in order, and joins their content.
 struct PartsDecoder<'a, 'b> {
     input: &'a Salvaged,
     depth: Depth,
     context: &'a mut SalvageContext<'b>,
     layer: DecodedLayer,
-    /// The content so far.
+    /// The content of each part that has been decoded so far.
     parts: Vec<Salvaged>,
     /// Whether the strict decoder could open any part.
-    is_open: bool,
+    has_opened_part: bool,
 }
 
 impl PartsDecoder<'_, '_> {
     /// Decodes all of the input, whose first part has this `format`.
     fn decode_parts(&mut self, mut format: Format) -> io::Result<()> {
-        let mut strict = StrictResult::of(format, self.input, self.depth, self.context)?;
+        let mut strict = StrictResult::decode(format, self.input, self.depth, self.context)?;
         self.layer.report = strict.report.clone();
         let mut start = 0_usize;
         for _ in 0..MAX_PARTS {
             let part_bytes = self.decode_part(format, &self.input.slice(start..usize::MAX), strict)?;
             let Some(next) = self.skip_foreign_bytes(start.saturating_add(part_bytes)) else { return Ok(()) };
 
-            if !self.context.effort.may_attempt(ATTEMPT) {
+            if !self.context.effort.may_attempt(DECODER_SETUP_WORK) {
                 break;
             }
             start = next;
             let rest = self.input.slice(start..usize::MAX);
-            // Compressed parts may differ in their format, but nothing unauthenticated may join a message.
+            // Compressed parts may differ in their format. But only another OpenPGP message may follow a message,
+            // because unauthenticated data must not be joined to its content.
             let next_format = sniff_start(&rest.bytes).filter(|next| next.is_compression() && format.is_compression());
             format = next_format.unwrap_or(format);
-            strict = StrictResult::of(format, &rest, self.depth, self.context)?;
+            strict = StrictResult::decode(format, &rest, self.depth, self.context)?;
             if end_of_intact_data(&strict.report).is_none() {
-                // Its content is decoded again, and the decoder may have read all later parts.
+                // This attempt is wasted work: the part will be decoded again, and the strict decoder may have read all
+                // later parts.
                 let key_search = if format == Format::OpenPgp { openpgp::KEY_SEARCH_WORK } else { 0 };
                 self.context.effort.charge(to_u64(strict.content_bytes()).saturating_add(key_search));
             }
-            self.record(Decoding::Complete);
+            self.downgrade_to(Decoding::Complete);
         }
         self.add_gap();
         Ok(())
@@ -192,7 +202,7 @@ impl PartsDecoder<'_, '_> {
 
     /// Decodes the part that `input` starts with, and returns its length.
     fn decode_part(&mut self, format: Format, input: &Salvaged, strict: StrictResult) -> io::Result<usize> {
-        self.is_open |= strict.content.is_some();
+        self.has_opened_part |= strict.content.is_some();
         if input.has_gap_at(0) {
             self.add_gap();
         }
@@ -206,6 +216,7 @@ impl PartsDecoder<'_, '_> {
             return Ok(end);
         }
 
+        // The part is damaged. It extends to the start of the next part, or else to the end of the input.
         let end = match format {
             Format::OpenPgp => openpgp::next_message(&input.bytes, self.context)?,
             Format::Gzip => restart::next_gzip_member(&input.bytes, self.context)?,
@@ -215,13 +226,14 @@ impl PartsDecoder<'_, '_> {
         Ok(end.unwrap_or(input.bytes.len()))
     }
 
+    /// Adds the content of a part that the strict decoder accepted.
     fn add_intact(&mut self, format: Format, input: &Salvaged, strict: StrictResult) -> io::Result<()> {
         let is_flaw = |finding: &Finding| {
             finding.severity == Severity::Error
                 && (finding.code == &code::OPENPGP_ARMOR_CHECKSUM || TRAILING.contains(&finding.code))
         };
         if strict.report.findings.iter().any(is_flaw) {
-            self.record(Decoding::Complete);
+            self.downgrade_to(Decoding::Complete);
         }
 
         let mut content = strict.content.unwrap_or_default();
@@ -231,25 +243,28 @@ impl PartsDecoder<'_, '_> {
         self.add(format, input, content)
     }
 
+    /// Salvages a part that the strict decoder rejected, and adds its content.
     fn add_damaged(&mut self, format: Format, input: &Salvaged, strict: StrictResult) -> io::Result<()> {
-        self.record(Decoding::Salvaged);
+        self.downgrade_to(Decoding::Salvaged);
         let Some((_, salvage)) = FORMATS.iter().find(|(known, _)| *known == format) else {
             return self.add_unfinished(format, input, strict.content);
         };
-        // The strict content would take as much space as the salvaged content, so it is decoded again if it is needed.
+        // The output of the strict decoder is dropped here to save temporary space. It is decoded again if salvaging
+        // finds nothing.
         let has_strict_content = strict.content.is_some_and(|content| !content.bytes.is_empty());
 
         let mut content = salvage.salvage(&with_suspect_zeros(input, &strict.report), self.context)?;
         if content.bytes.is_empty() && has_strict_content {
-            let strict = StrictResult::of(format, input, self.depth, self.context)?;
+            let strict = StrictResult::decode(format, input, self.depth, self.context)?;
             return self.add_unfinished(format, input, strict.content);
         }
 
-        // If the layer around this one is damaged, the bytes before that damage may be proved, and so is their content.
+        // Even a damaged outer layer may have proved the start of this input. The content that is decoded from that
+        // start is then also proved.
         let proved_input = to_usize(input.proof.proved_start());
         if (1..input.bytes.len()).contains(&proved_input) && format != Format::OpenPgp {
-            let start = StrictResult::of(format, &input.slice(0..proved_input), self.depth, self.context)?;
-            content.prove_start(start.content.map_or(0, |start| same_bytes(&start.bytes, &content.bytes)));
+            let start = StrictResult::decode(format, &input.slice(0..proved_input), self.depth, self.context)?;
+            content.prove_start(start.content.map_or(0, |start| common_prefix_bytes(&start.bytes, &content.bytes)));
         }
         self.add(format, input, content)
     }
@@ -261,9 +276,11 @@ impl PartsDecoder<'_, '_> {
         Ok(())
     }
 
+    /// Adds the `content` of a part. Also remembers the part's `input` if it is the first message that was decrypted.
     fn add(&mut self, format: Format, input: &Salvaged, content: Salvaged) -> io::Result<()> {
         let may_be_first_message = format == Format::OpenPgp && self.layer.encrypted.is_none();
-        // The report of a message that is damaged before its session keys does not say that it is encrypted.
+        // The input is examined instead of the report, because damage before the session keys keeps the report from
+        // saying that the message is encrypted.
         if may_be_first_message && !content.bytes.is_empty() && !openpgp::is_plaintext(input)? {
             self.layer.encrypted = Some(input.bytes.clone());
         }
@@ -277,28 +294,27 @@ impl PartsDecoder<'_, '_> {
         let rest = input.bytes.get(end..).unwrap_or_default();
         let zeros = leading_zeros(rest);
         let after_zeros = rest.get(zeros..).unwrap_or_default();
-        let text = match is_foreign_text(after_zeros) {
-            true => after_zeros,
-            false => text_before_layer(after_zeros),
-        };
+        let text = if is_foreign_text(after_zeros) { after_zeros } else { text_before_layer(after_zeros) };
         let next = end.saturating_add(zeros).saturating_add(text.len());
         let is_last = next >= input.bytes.len();
 
         if !text.is_empty() {
             self.layer.undone.push(Undone::text_after(self.depth, end.saturating_add(zeros), text));
         }
-        // Zeros at the very end are padding. Before another part, they may have replaced one.
+        // Zeros at the end of the input are padding. Zeros between two parts may have overwritten a third part.
         let has_lost_input = input.first_damage(end..next.saturating_add(1)).is_some();
         let before_end = input.bytes.get(..end).unwrap_or_default();
         let has_skipped_zeros = before_end.ends_with(&[0; MAX_TRAILER_ZEROS + 1]);
-        if has_lost_input || (zeros > 0 || has_skipped_zeros) && !is_last {
+        let has_zeros_between_parts = (zeros > 0 || has_skipped_zeros) && !is_last;
+        if has_lost_input || has_zeros_between_parts {
             self.add_gap();
         }
-        (!is_last).then_some(next)
+        if is_last { None } else { Some(next) }
     }
 
+    /// Records that bytes are missing after the content so far.
     fn add_gap(&mut self) {
-        self.record(Decoding::Salvaged);
+        self.downgrade_to(Decoding::Salvaged);
         if self.parts.is_empty() {
             self.parts.push(Salvaged::default());
         }
@@ -307,7 +323,8 @@ impl PartsDecoder<'_, '_> {
         }
     }
 
-    fn record(&mut self, decoding: Decoding) {
+    /// Lowers the result of the layer to `decoding`, unless it is already worse.
+    fn downgrade_to(&mut self, decoding: Decoding) {
         self.layer.decoding = self.layer.decoding.max(decoding);
     }
 
@@ -323,14 +340,16 @@ impl PartsDecoder<'_, '_> {
     }
 }
 
-/// The length of the start of `input` for which the result of the strict decoder stands.
+/// Returns the length of the part at the start of `input` if the result of the strict decoder can be accepted for it,
+/// or `None` if the part must be salvaged.
 fn accepted_bytes(strict: &StrictResult, input: &Salvaged) -> Option<usize> {
     let report = &strict.report;
     let mut end = to_usize(end_of_intact_data(report)?).min(input.bytes.len());
     if report.format == Format::OpenPgp {
         end = openpgp::message_bytes(&input.bytes, end, report)?;
     }
-    // Decoders skip zeros after a frame. If the format was guessed, such zeros can also come before the first one.
+    // The part must really begin with this format. If the format was only guessed, the decoder may have skipped zeros
+    // before the first frame, which hide lost data.
     if strict.content.is_none() || end == 0 || sniff_start(&input.bytes) != Some(report.format) {
         return None;
     }
@@ -353,7 +372,8 @@ fn accepted_bytes(strict: &StrictResult, input: &Salvaged) -> Option<usize> {
 
 /// Marks long runs of zeros in the input of a damaged layer as suspect.
 ///
-/// Such runs also occur in intact data. If truncation is the only damage, a run therefore counts only at the end.
+/// Such runs also occur in intact data. If truncation is the only damage, only a run at the end of the input is
+/// therefore marked.
 fn with_suspect_zeros(input: &Salvaged, report: &LayerReport) -> Salvaged {
     let mut errors = report.findings.iter().filter(|finding| finding.severity == Severity::Error);
     let is_only_truncated = errors.all(|finding| TRUNCATED.contains(&finding.code));

@@ -1,4 +1,10 @@
-//! lz4: the length of each block leads to the next one, and after a wrong byte the next tokens of a block are right again.
+//! Salvages lz4 block by block.
+//!
+//! A frame consists of a header, blocks, an end mark and an optional checksum. Each block begins with its length, which
+//! leads to the next block. A compressed block is a series of tokens, each with literal bytes and a copy of earlier
+//! output. After a wrong byte, the later tokens are usually right again, so even a damaged block is decoded to its end.
+//!
+//! The *legacy* format (`lz4 -l`) has only a magic number and blocks.
 
 use std::hash::Hasher as _;
 use std::io;
@@ -6,22 +12,32 @@ use std::io;
 use twox_hash::XxHash32;
 use veritar_core::{Condition, bytes_at, to_u64, to_usize};
 
-use super::effort::{ATTEMPT, Effort};
+use super::effort::{DECODER_SETUP_WORK, Effort};
 use super::{Salvage, SalvageContext};
 use crate::salvaged::{Collector, Salvaged};
 
 const MAGIC: [u8; 4] = [0x04, 0x22, 0x4D, 0x18];
-const OLD_MAGIC: [u8; 4] = [0x02, 0x21, 0x4C, 0x18];
-const OLD_BLOCK_BYTES: usize = 8 << 20;
+const LEGACY_MAGIC: [u8; 4] = [0x02, 0x21, 0x4C, 0x18];
+const LEGACY_BLOCK_BYTES: usize = 8 << 20;
 
 /// How far a block can refer back.
 const WINDOW_BYTES: usize = 64 << 10;
-/// So many further lengths must be possible, too.
+/// The search only accepts a block if this many blocks with plausible lengths follow it.
 const FOLLOWING_BLOCKS: u32 = 3;
 
-/// The work for beginning a frame or block, and for looking for a block at one offset.
+/// The work for beginning a frame or a block.
 const BLOCK_WORK: u64 = 256;
+/// The work for testing whether a block begins at one offset.
 const SEARCH_WORK: u64 = 4;
+
+// The flags in the header of a frame.
+const HAS_CONTENT_CHECKSUM: u8 = 4;
+const HAS_CONTENT_SIZE: u8 = 8;
+const HAS_BLOCK_CHECKSUMS: u8 = 16;
+const HAS_INDEPENDENT_BLOCKS: u8 = 32;
+
+/// The bit in the length field of a block that marks it as uncompressed.
+const STORED_BIT: u32 = 1 << 31;
 
 pub(super) struct Lz4;
 
@@ -29,7 +45,7 @@ impl Salvage for Lz4 {
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let mut content = Collector::new(input);
         let mut at = 0_usize;
-        while let Some((frame, skipped)) = input.bytes.get(at..).and_then(Frame::find)
+        while let Some((frame, skipped)) = input.bytes.get(at..).and_then(Lz4Frame::find)
             && context.effort.may_attempt(BLOCK_WORK)
         {
             content.begin_frame(input, at.saturating_add(skipped));
@@ -43,165 +59,224 @@ impl Salvage for Lz4 {
     }
 }
 
-struct Frame<'a> {
-    /// From the first block to the end of the file.
+/// The parameters from the header of a frame, and the input after that header.
+struct Lz4Frame<'a> {
+    /// The input from the first block of the frame to the end of the file.
     input: &'a [u8],
     max_block_bytes: usize,
-    /// Bytes of the checksum after each block.
+    /// The length of the checksum after each block, or 0 if blocks have none.
     checksum_bytes: usize,
+    /// Whether a block can copy from the content of earlier blocks.
     is_linked: bool,
     has_content_checksum: bool,
-    /// The old format has no end mark.
-    is_old: bool,
+    /// Whether the frame has the legacy format, which has no end mark.
+    is_legacy: bool,
     /// Whether the checksum of its header is right.
-    is_header_whole: bool,
+    is_header_intact: bool,
 }
 
-impl<'a> Frame<'a> {
-    /// The next frame, and the number of bytes before it.
+/// A block as its length field describes it.
+#[derive(Clone, Copy)]
+struct DeclaredBlock {
+    /// The offset after the block and its checksum.
+    end: usize,
+    /// Whether the block is stored without compression.
+    is_stored: bool,
+}
+
+impl<'a> Lz4Frame<'a> {
+    /// Finds the next frame, and returns it with the number of bytes before it.
     fn find(input: &'a [u8]) -> Option<(Self, usize)> {
-        if let Some(input) = input.strip_prefix(&OLD_MAGIC) {
-            let (max_block_bytes, is_linked, has_content_checksum) = (OLD_BLOCK_BYTES, false, false);
+        if let Some(input) = input.strip_prefix(&LEGACY_MAGIC) {
             let frame = Self {
                 input,
-                max_block_bytes,
+                max_block_bytes: LEGACY_BLOCK_BYTES,
                 checksum_bytes: 0,
-                is_linked,
-                has_content_checksum,
-                is_old: true,
-                is_header_whole: true,
+                is_linked: false,
+                has_content_checksum: false,
+                is_legacy: true,
+                is_header_intact: true,
             };
             return Some((frame, 0));
         }
+
         let start = memchr::memmem::find(input, &MAGIC)?;
-        let [_, _, _, _, flags, size] = bytes_at(input, start)?;
-        let (descriptor, rest) =
-            input.get(start.saturating_add(4)..)?.split_at_checked(if flags & 8 == 0 { 2 } else { 10 })?;
-        let ((stored, input), [_, expected, ..]) =
-            (rest.split_first()?, XxHash32::oneshot(0, descriptor).to_le_bytes());
+        let [_, _, _, _, flags, block_size] = bytes_at(input, start)?;
+        let descriptor_bytes = if flags & HAS_CONTENT_SIZE == 0 { 2 } else { 10 };
+        let (descriptor, rest) = input.get(start.saturating_add(MAGIC.len())..)?.split_at_checked(descriptor_bytes)?;
+        let (stored_checksum, input) = rest.split_first()?;
+        let [_, expected_checksum, ..] = XxHash32::oneshot(0, descriptor).to_le_bytes();
+        // The classes 0 to 3 stand for 64 KiB, 256 KiB, 1 MiB and 4 MiB.
+        let size_class = (block_size >> 4) & 3;
         let frame = Self {
             input,
-            is_header_whole: *stored == expected,
-            max_block_bytes: WINDOW_BYTES << (size >> 4 & 3).saturating_mul(2),
-            checksum_bytes: if flags & 16 == 0 { 0 } else { 4 },
-            is_linked: flags & 32 == 0,
-            has_content_checksum: flags & 4 != 0,
-            is_old: false,
+            is_header_intact: *stored_checksum == expected_checksum,
+            max_block_bytes: WINDOW_BYTES << size_class.saturating_mul(2),
+            checksum_bytes: if flags & HAS_BLOCK_CHECKSUMS == 0 { 0 } else { 4 },
+            is_linked: flags & HAS_INDEPENDENT_BLOCKS == 0,
+            has_content_checksum: flags & HAS_CONTENT_CHECKSUM != 0,
+            is_legacy: false,
         };
         Some((frame, start))
     }
 
-    /// Returns where the frame ends. `blocks` are the bytes of `self.input` with their evidence.
+    /// Adds the content of all blocks to `content`, and returns the offset in `self.input` where the frame ends.
+    /// `blocks` holds the same bytes as `self.input`, together with what is known about their damage.
     fn salvage(&self, blocks: &Salvaged, effort: &Effort, content: &mut Collector) -> io::Result<usize> {
-        let (start, mut checksum) = (content.bytes(), XxHash32::with_seed(0));
-        let (mut at, mut decoded, mut is_proved) = (0_usize, Vec::new(), true);
+        let content_start = content.bytes();
+        let mut checksum = XxHash32::with_seed(0);
+        // This holds the earlier content that a block can copy from (the window), then the content of that block.
+        let mut decoded = Vec::new();
+        let mut is_proved = true;
         let mut is_window_suspect = false;
+        let mut at = 0_usize;
         while at < self.input.len() && !self.is_end(at) {
-            if !effort.may_attempt(if self.is_linked { ATTEMPT >> 3 } else { BLOCK_WORK }) {
+            let work = if self.is_linked { DECODER_SETUP_WORK >> 3 } else { BLOCK_WORK };
+            if !effort.may_attempt(work) {
+                // An end beyond the input leaves a gap.
                 return Ok(self.input.len().saturating_add(1));
             }
-            let data = at.saturating_add(4);
-            let declared = self.block(at);
-            let next = self.next_block(data, declared.map(|(end, _)| end), effort);
-            let end = next.map_or(self.input.len(), |next| next.saturating_sub(self.checksum_bytes));
-            let block = self.input.get(data..end).unwrap_or_default();
-            decoded.drain(..decoded.len().saturating_sub(if self.is_linked { WINDOW_BYTES } else { 0 }));
-            let known = decoded.len();
-            // The checksum covers neither the length nor the bit that tells how the block is stored.
-            let is_stored = declared.is_some_and(|(_, is_stored)| is_stored);
-            let is_valid = if is_stored {
-                decoded.extend_from_slice(block.get(..self.search_bytes()).unwrap_or(block));
-                block.len() == self.max_block_bytes
-            } else {
-                // Foreign bytes make it longer.
-                decode(block, &mut decoded, known.saturating_add(self.search_bytes())) == Some(true)
-            };
-            let has_checksum =
-                self.checksum_bytes > 0 && bytes_at(self.input, end) == Some(XxHash32::oneshot(0, block).to_le_bytes());
-            is_proved = has_checksum && is_valid && self.is_header_whole && (is_proved || !self.is_linked);
-            let bytes = decoded.get(known..).unwrap_or_default();
+
+            let data_start = at.saturating_add(4);
+            let declared = self.declared_block(at);
+            let declared_end = declared.map(|block| block.end);
+            let is_stored = declared.is_some_and(|block| block.is_stored);
+            let next = self.next_block(data_start, declared_end, effort);
+            let data_end = next.map_or(self.input.len(), |next| next.saturating_sub(self.checksum_bytes));
+            let block = self.input.get(data_start..data_end).unwrap_or_default();
+
+            let max_window_bytes = if self.is_linked { WINDOW_BYTES } else { 0 };
+            decoded.drain(..decoded.len().saturating_sub(max_window_bytes));
+            let window_bytes = decoded.len();
+            let is_valid = self.append_block(block, is_stored, &mut decoded);
+            let bytes = decoded.get(window_bytes..).unwrap_or_default();
+
+            // The checksum of a block does not cover its length field, so the block must also be valid.
+            let is_checksum_right = self.checksum_bytes > 0
+                && bytes_at(self.input, data_end) == Some(XxHash32::oneshot(0, block).to_le_bytes());
+            let is_window_proved = is_proved || !self.is_linked;
+            is_proved = is_checksum_right && is_valid && self.is_header_intact && is_window_proved;
             checksum.write(bytes);
             let block_start = content.bytes();
             content.add(bytes, Condition::proved_if(is_proved))?;
 
-            // Later bytes of a compressed block may be copies of wrong ones.
-            let has_moved = next.is_some() && declared.map(|(end, _)| end) != next;
-            let damage = blocks.first_damage(data..end).map(|damage| to_usize(damage.start).saturating_sub(data));
+            let has_moved = next.is_some() && declared_end != next;
+            let damage = blocks.first_damage(data_start..data_end);
             if is_stored {
-                content.mark_like(blocks, data..end, block_start);
+                content.inherit_damage(blocks, data_start..data_end, block_start);
             } else if has_moved || is_window_suspect || damage.is_some() {
-                let intact_input = damage.filter(|_| !is_window_suspect).and_then(|bytes| block.get(..bytes));
-                let mut intact = decoded.get(..known).unwrap_or_default().to_vec();
-                decode(intact_input.unwrap_or_default(), &mut intact, decoded.len());
-                let mut intact_bytes = to_u64(intact.len().saturating_sub(known));
-                if damage.is_none() && !is_window_suspect {
-                    intact_bytes = last_aligned_header(bytes, block_start);
-                }
+                // Everything after the first wrong byte is suspect, because it may be a copy of wrong bytes.
+                let intact_bytes = if is_window_suspect {
+                    0
+                } else if let Some(damage) = damage {
+                    let intact_input = block.get(..to_usize(damage.start).saturating_sub(data_start));
+                    content_length_of(intact_input.unwrap_or_default(), &decoded, window_bytes)
+                } else {
+                    last_aligned_header(bytes, block_start)
+                };
                 content.mark_since(block_start.saturating_add(intact_bytes), Condition::Suspect);
                 is_window_suspect = self.is_linked;
             }
 
             at = next.unwrap_or(self.input.len());
-            if declared.is_none_or(|(end, _)| end != at) {
+            if declared_end != Some(at) {
                 content.add_gap();
             }
         }
-        let (end_mark, checksum_bytes) =
-            (if self.is_old { 0 } else { 4 }, if self.has_content_checksum { 4 } else { 0 });
-        let at = at.saturating_add(end_mark);
-        if checksum_bytes > 0 {
-            let is_right = bytes_at(self.input, at) == Some(checksum.finish_32().to_le_bytes());
-            content.mark_since(start, Condition::proved_if(is_right));
+
+        let end_mark_bytes = if self.is_legacy { 0 } else { 4 };
+        let after_end_mark = at.saturating_add(end_mark_bytes);
+        if !self.has_content_checksum {
+            return Ok(after_end_mark);
         }
-        Ok(at.saturating_add(checksum_bytes))
+        let is_right = bytes_at(self.input, after_end_mark) == Some(checksum.finish_32().to_le_bytes());
+        content.mark_since(content_start, Condition::proved_if(is_right));
+        Ok(after_end_mark.saturating_add(4))
     }
 
+    /// Appends the content of `block` to `decoded`, and returns whether the block is valid. A stored block only counts
+    /// as valid if it has the full size.
+    fn append_block(&self, block: &[u8], is_stored: bool, decoded: &mut Vec<u8>) -> bool {
+        if is_stored {
+            decoded.extend_from_slice(block.get(..self.search_bytes()).unwrap_or(block));
+            return block.len() == self.max_block_bytes;
+        }
+        let max_bytes = decoded.len().saturating_add(self.search_bytes());
+        decode_block(block, decoded, max_bytes) == Some(true)
+    }
+
+    /// The size that a damaged block is allowed to have. Inserted bytes can make it longer than any valid block.
     fn search_bytes(&self) -> usize {
         self.max_block_bytes.saturating_mul(2)
     }
 
-    /// Where the block at `at` ends by its length, and whether it is stored without compression. `None` where no block can be.
-    fn block(&self, at: usize) -> Option<(usize, bool)> {
+    /// Reads the length field at `at`. Returns `None` if no block can have that length.
+    fn declared_block(&self, at: usize) -> Option<DeclaredBlock> {
         let length = u32::from_le_bytes(bytes_at(self.input, at)?);
-        let size = to_usize(length & 0x7FFF_FFFF);
+        let size = to_usize(length & !STORED_BIT);
         let end = at.saturating_add(4).saturating_add(size).saturating_add(self.checksum_bytes);
-        // The old format compresses even what grows by it.
-        let max_bytes = self.max_block_bytes.saturating_add(if self.is_old { WINDOW_BYTES } else { 0 });
-        (1..=max_bytes).contains(&size).then_some((end, length >> 31 == 1))
+        // The legacy format has no stored blocks, so incompressible data grows beyond the block size.
+        let max_bytes = self.max_block_bytes.saturating_add(if self.is_legacy { WINDOW_BYTES } else { 0 });
+        (1..=max_bytes).contains(&size).then_some(DeclaredBlock { end, is_stored: length & STORED_BIT != 0 })
     }
 
-    /// Whether the frame ends at `at`, with the file or before another frame.
+    /// Whether the blocks of the frame end at `at`. The end of the file or another frame must follow.
     fn is_end(&self, at: usize) -> bool {
         let Some(rest) = self.input.get(at..) else { return false };
-        let after =
-            rest.strip_prefix(&[0; 4]).and_then(|rest| rest.get(if self.has_content_checksum { 4 } else { 0 }..));
-        let after = if self.is_old { Some(rest) } else { after };
-        after.is_some_and(|after| after.is_empty() || after.starts_with(&MAGIC) || after.starts_with(&OLD_MAGIC))
+        let after_frame = if self.is_legacy {
+            Some(rest)
+        } else {
+            let checksum_bytes = if self.has_content_checksum { 4 } else { 0 };
+            rest.strip_prefix(&[0; 4]).and_then(|after_end_mark| after_end_mark.get(checksum_bytes..))
+        };
+        after_frame.is_some_and(|rest| rest.is_empty() || rest.starts_with(&MAGIC) || rest.starts_with(&LEGACY_MAGIC))
     }
 
-    /// Whether a block or the end of the frame is at `at`, and others follow it.
+    /// Whether a plausible block is at `at`, with `following` more after it. The end of the frame also counts.
     fn is_block(&self, at: usize, following: u32) -> bool {
-        let has_next = |(end, _)| following == 0 || self.is_block(end, following.saturating_sub(1));
-        self.is_end(at) || self.block(at).is_some_and(has_next)
+        if self.is_end(at) {
+            return true;
+        }
+        let Some(block) = self.declared_block(at) else { return false };
+        following == 0 || self.is_block(block.end, following.saturating_sub(1))
     }
 
-    /// Where the block after the one with its data at `data` begins. Lost and added bytes move it from the `declared` place.
-    fn next_block(&self, data: usize, declared: Option<usize>, effort: &Effort) -> Option<usize> {
-        let is_sure = |at: &usize| {
+    /// Finds the block after the one whose data begins at `data_start`. It is normally at `declared_end`, but lost or
+    /// inserted bytes move it.
+    fn next_block(&self, data_start: usize, declared_end: Option<usize>, effort: &Effort) -> Option<usize> {
+        // The declared place needs less confirmation than others, because more damage or the end of a truncated file
+        // may follow closely.
+        let plausible = declared_end.filter(|at| self.is_block(*at, 0));
+        if let Some(at) = plausible {
+            let is_truncated = self.declared_block(at).is_some_and(|block| block.end > self.input.len());
+            if self.is_block(at, 1) || is_truncated {
+                return Some(at);
+            }
+        }
+
+        let is_confirmed = |at: &usize| {
             effort.charge(SEARCH_WORK);
             self.is_block(*at, FOLLOWING_BLOCKS)
         };
-        let near = data..data.saturating_add(self.search_bytes()).min(self.input.len());
-        // Further damage, or the end of a truncated file, can be close behind.
-        let possible = declared.filter(|at| self.is_block(*at, 0));
-        let is_before_end = |at: &usize| self.block(*at).is_some_and(|(end, _)| end > self.input.len());
-        let sure = possible.filter(|at| self.is_block(*at, 1) || is_before_end(at));
-        sure.or_else(|| near.clone().find(is_sure)).or(possible).or_else(|| (near.end..self.input.len()).find(is_sure))
+        let near_end = data_start.saturating_add(self.search_bytes()).min(self.input.len());
+        if let Some(at) = (data_start..near_end).find(is_confirmed) {
+            return Some(at);
+        }
+        plausible.or_else(|| (near_end..self.input.len()).find(is_confirmed))
     }
 }
 
-/// The offset in `block` of the last tar header that is still in its place, or 0. Bytes that are lost or added move all
-/// later headers, so the damage comes after this one. The block starts at `block_start` of the content.
+/// The number of bytes that `input`, the start of a block, decodes to. `decoded` holds `window_bytes` of earlier
+/// content, followed by the content of the complete block.
+fn content_length_of(input: &[u8], decoded: &[u8], window_bytes: usize) -> u64 {
+    let mut output = decoded.get(..window_bytes).unwrap_or_default().to_vec();
+    decode_block(input, &mut output, decoded.len());
+    to_u64(output.len().saturating_sub(window_bytes))
+}
+
+/// Returns the offset in `block` of the last tar header that is still aligned to 512 bytes, or 0. Lost or inserted
+/// bytes move all later headers, so the damage comes after that header. `block_start` is the offset of `block` in the
+/// content.
 fn last_aligned_header(block: &[u8], block_start: u64) -> u64 {
     const MAGIC_OFFSET: u64 = 257;
     let headers =
@@ -209,31 +284,43 @@ fn last_aligned_header(block: &[u8], block_start: u64) -> u64 {
     headers.take_while(|header| block_start.saturating_add(*header).is_multiple_of(512)).last().unwrap_or(0)
 }
 
-/// Decodes a block, damaged or not, up to `max_bytes` of `output`. `Some(true)` if all of it is valid.
-fn decode(block: &[u8], output: &mut Vec<u8>, max_bytes: usize) -> Option<bool> {
-    let (mut bytes, mut is_valid) = (block.iter().copied(), true);
-    let length = |nibble: u8, bytes: &mut dyn Iterator<Item = u8>| {
-        let (mut length, mut has_more) = (usize::from(nibble), nibble == 15);
-        while has_more {
-            let more = bytes.next()?;
-            (length, has_more) = (length.saturating_add(more.into()), more == 255);
-        }
-        Some(length)
-    };
+/// Reads a length that begins with four bits of a token. If they are all set, the following bytes are added to it, up
+/// to the first one that is not 255.
+fn read_length(nibble: u8, bytes: &mut impl Iterator<Item = u8>) -> Option<usize> {
+    let mut length = usize::from(nibble);
+    let mut has_more = nibble == 15;
+    while has_more {
+        let byte = bytes.next()?;
+        length = length.saturating_add(byte.into());
+        has_more = byte == 255;
+    }
+    Some(length)
+}
+
+/// Decodes a block that may be damaged, until `output` holds `max_bytes`. An invalid copy produces zeros.
+///
+/// Returns whether all copies were valid, or `None` if decoding did not reach a proper end of the block.
+fn decode_block(block: &[u8], output: &mut Vec<u8>, max_bytes: usize) -> Option<bool> {
+    const MIN_COPY_BYTES: usize = 4;
+    let mut bytes = block.iter().copied();
+    let mut is_valid = true;
     while output.len() < max_bytes {
         let token = bytes.next()?;
-        let literals = length(token >> 4, &mut bytes)?;
+        let literals = read_length(token >> 4, &mut bytes)?;
         let is_last = literals == bytes.len();
         output.extend(bytes.by_ref().take(literals.min(max_bytes)));
         if is_last {
             return Some(is_valid);
         }
+
         let offset = usize::from(u16::from_le_bytes([bytes.next()?, bytes.next()?]));
         is_valid &= (1..=output.len()).contains(&offset);
-        let count = length(token & 15, &mut bytes)?.saturating_add(4);
+        let count = read_length(token & 15, &mut bytes)?.saturating_add(MIN_COPY_BYTES);
         for _ in 0..count.min(max_bytes.saturating_sub(output.len())) {
-            let from = output.len().checked_sub(offset).filter(|_| offset > 0);
-            output.push(from.and_then(|from| output.get(from).copied()).unwrap_or_default());
+            // An offset of 0 points past the end of the output, so it also produces a zero.
+            let source = output.len().checked_sub(offset);
+            let byte = source.and_then(|source| output.get(source).copied());
+            output.push(byte.unwrap_or_default());
         }
     }
     None

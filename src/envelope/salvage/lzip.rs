@@ -1,4 +1,6 @@
-//! lzip: each member is decoded alone and has a CRC-32 of its own, so that damage costs the rest of one member.
+//! Salvages lzip by decoding each member separately, so that damage only costs the rest of one member.
+//!
+//! An lzip member consists of a header, an LZMA stream and a trailer that begins with the CRC-32 of the content.
 
 use std::io;
 
@@ -7,17 +9,17 @@ use lzma_rust2::{Action, LzmaStream, Status};
 use memchr::memmem;
 use veritar_core::{Condition, bytes_at, to_u64, to_usize};
 
-use super::effort::ATTEMPT;
+use super::effort::DECODER_SETUP_WORK;
 use super::{Salvage, SalvageContext};
 use crate::lzip::{HEADER_BYTES, PROPERTIES, dictionary_size};
 use crate::salvaged::{Collector, Salvaged};
 
-/// The decoder drops the output of a step that meets damage, so steps are short.
+/// The bytes that are decoded in one step. Steps are short, because the decoder drops the output of a step that fails.
 pub(super) const STEP_BYTES: usize = 512;
 
 /// The work for setting up a decoder of LZMA with a dictionary of this size.
 pub(super) fn lzma_setup_work(dictionary_bytes: u32) -> u64 {
-    ATTEMPT.saturating_add(u64::from(dictionary_bytes >> 8))
+    DECODER_SETUP_WORK.saturating_add(u64::from(dictionary_bytes >> 8))
 }
 
 /// The work for decoding this many bytes of LZMA, which is slow.
@@ -29,20 +31,22 @@ pub(super) struct Lzip;
 
 impl Salvage for Lzip {
     fn first_block(&self, input: &[u8]) -> Option<usize> {
-        members(input).next().map(|(start, _)| start)
+        find_members(input).next().map(|(start, _)| start)
     }
 
-    /// The last bytes are the size of the last member.
+    /// An lzip file ends with the size of its last member, which must lead back to a magic number.
     fn is_end(&self, input: &[u8]) -> bool {
-        let start = input.last_chunk().and_then(|size| input.len().checked_sub(to_usize(u64::from_le_bytes(*size))));
-        start.and_then(|start| bytes_at(input, start)) == Some(*b"LZIP")
+        let Some(size) = input.last_chunk() else { return false };
+        let member_bytes = to_usize(u64::from_le_bytes(*size));
+        let Some(start) = input.len().checked_sub(member_bytes) else { return false };
+        bytes_at(input, start) == Some(*b"LZIP")
     }
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let mut content = Collector::new(input);
         let mut end = 0;
-        for (start, dictionary) in members(&input.bytes) {
-            // A magic inside an intact member starts no other one.
+        for (start, dictionary) in find_members(&input.bytes) {
+            // A magic number inside an intact member is only data.
             if start < end {
                 continue;
             }
@@ -50,7 +54,7 @@ impl Salvage for Lzip {
                 break;
             }
             content.begin_frame(input, start);
-            if let Some(member_end) = decode(input, start, dictionary, context, &mut content)? {
+            if let Some(member_end) = decode_member(input, start, dictionary, context, &mut content)? {
                 end = member_end;
                 content.account_up_to(end);
             }
@@ -59,8 +63,8 @@ impl Salvage for Lzip {
     }
 }
 
-/// Where members begin, and the sizes of their dictionaries.
-fn members(input: &[u8]) -> impl Iterator<Item = (usize, u32)> {
+/// Finds the member headers of versions 0 and 1, and returns the offset and the dictionary size of each.
+fn find_members(input: &[u8]) -> impl Iterator<Item = (usize, u32)> {
     memmem::find_iter(input, b"LZIP").filter_map(|start| match bytes_at(input, start)? {
         [_, _, _, _, 0 | 1, size] => Some((start, dictionary_size(size)?)),
         _ => None,
@@ -68,42 +72,50 @@ fn members(input: &[u8]) -> impl Iterator<Item = (usize, u32)> {
 }
 
 /// Decodes the member at `member_start` of `input`, and returns its end if it is intact.
-fn decode(
+fn decode_member(
     input: &Salvaged,
     member_start: usize,
     dictionary: u32,
     context: &SalvageContext<'_>,
     content: &mut Collector,
 ) -> io::Result<Option<usize>> {
-    let is_allowed = u64::from(dictionary) <= context.limits.decoder_memory;
-    let decoder = is_allowed.then(|| LzmaStream::new_with_props(u64::MAX, PROPERTIES, dictionary, None).ok());
-    let Some(mut decoder) = decoder.flatten() else { return Ok(None) };
-    let (start, mut crc, mut output) = (content.bytes(), Crc::new(), [0; STEP_BYTES]);
-    let read =
+    if u64::from(dictionary) > context.limits.decoder_memory {
+        return Ok(None);
+    }
+    let Ok(mut decoder) = LzmaStream::new_with_props(u64::MAX, PROPERTIES, dictionary, None) else { return Ok(None) };
+
+    let start = content.bytes();
+    let mut crc = Crc::new();
+    let mut output = [0; STEP_BYTES];
+    let input_offset =
         |decoder: &LzmaStream| to_usize(decoder.total_in()).saturating_add(member_start).saturating_add(HEADER_BYTES);
     let is_complete = loop {
-        let before = (decoder.total_in(), decoder.total_out());
-        let step_start = read(&decoder);
+        let read_before = decoder.total_in();
+        let written_before = decoder.total_out();
+        let step_start = input_offset(&decoder);
         let rest = input.bytes.get(step_start..).unwrap_or_default();
         let action = if rest.is_empty() { Action::Finish } else { Action::Run };
         let status = decoder.process(rest.get(..STEP_BYTES).unwrap_or(rest), &mut output, action);
-        let written = output.get(..to_usize(decoder.total_out().saturating_sub(before.1))).unwrap_or_default();
+        let written = output.get(..to_usize(decoder.total_out().saturating_sub(written_before))).unwrap_or_default();
         crc.update(written);
-        content.add(written, input.decoded_condition(step_start..read(&decoder)))?;
+        content.add(written, input.decoded_condition(step_start..input_offset(&decoder)))?;
+
+        let has_progress = decoder.total_in() != read_before || decoder.total_out() != written_before;
         match status.map(|result| result.status) {
             Ok(Status::StreamEnd) => break true,
-            Ok(Status::Ok) if before != (decoder.total_in(), decoder.total_out()) => {}
+            Ok(Status::Ok) if has_progress => {}
             _ => break false,
         }
     };
-    let trailer = read(&decoder).saturating_sub(decoder.unused_input().len());
+
+    let trailer = input_offset(&decoder).saturating_sub(decoder.unused_input().len());
     if !is_complete || bytes_at(&input.bytes, trailer) != Some(crc.sum().to_le_bytes()) {
         context.effort.charge(lzma_work(trailer.saturating_sub(member_start)));
         return Ok(None);
     }
 
     content.mark_since(start, Condition::Proved);
-    // Version 0 has no member size.
+    // The trailer of version 0 lacks the eight bytes of the member size.
     let trailer_bytes = if input.bytes.get(member_start.saturating_add(4)) == Some(&0) { 12 } else { 20 };
     Ok(Some(trailer.saturating_add(trailer_bytes)))
 }

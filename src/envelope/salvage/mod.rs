@@ -1,11 +1,16 @@
-//! Recovers what damaged layers still hold. This serves `--salvage` and repairs, and never leads to a verdict.
+//! Recovers as much content as possible from damaged layers. `--salvage` and repairs use the result, but it never leads
+//! to a verdict.
 //!
 //! ```text
 //! input ─► undo ─► strict decoder ─► intact?  ─► its content
 //!                                    damaged? ─► search for every place where decoding can resume ─► content with gaps
 //! ```
-//! `undo` removes changes that can be reversed, and `layer` decodes one layer. Every format finds the next place in its
-//! own way, and implements [`Salvage`] in a file of its own.
+//! `undo` reverses changes such as a conversion of line endings, and `layer` decodes one layer. The *strict decoder* is
+//! the one that verification uses, which stops at the first damage. Each format implements [`Salvage`] in its own file,
+//! and has its own way to find the next place where decoding can resume.
+//!
+//! A *frame* is a unit that can be decoded independently, such as a gzip member or an xz block. A *gap* is a place in
+//! the content where an unknown number of bytes is missing. Content is *proved* if a checksum confirms it.
 
 mod bzip2;
 pub(crate) mod deflate;
@@ -38,10 +43,13 @@ pub use layer::{Decoding, end_of_intact_data};
 pub use openpgp::message_key;
 pub use undo::{Alteration, Undone, is_foreign_text, undo_line_feeds};
 
-/// Bytes that show the format of a layer.
+/// The format of a layer is detected from this many bytes at its start.
 const HEAD_BYTES: usize = 4096;
 
-/// How a format continues after damage.
+/// Every header of a tar starts at a multiple of this size.
+const TAR_BLOCK_BYTES: usize = 512;
+
+/// Resumes the decoding of one format after damage.
 trait Salvage {
     /// The offset of the first block or frame of this format in `input`, whose beginning is lost.
     fn first_block(&self, _input: &[u8]) -> Option<usize> {
@@ -53,10 +61,11 @@ trait Salvage {
         false
     }
 
-    /// Everything that can be decoded of `input`, with a gap wherever input is lost.
+    /// Decodes as much of `input` as possible, and records a gap wherever input is lost.
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged>;
 }
 
+/// The formats that can be decoded beyond the first damage.
 const FORMATS: [(Format, &dyn Salvage); 7] = [
     (Format::Xz, &xz::Xz),
     (Format::Bzip2, &bzip2::Bzip2),
@@ -67,9 +76,10 @@ const FORMATS: [(Format, &dyn Salvage); 7] = [
     (Format::OpenPgp, &openpgp::OpenPgp),
 ];
 
-/// The settings for salvaging, and the knowledge about archives that this crate lacks.
+/// The settings for salvaging, and callbacks that recognise archives, whose formats this crate does not know.
 pub struct SalvageContext<'a> {
-    /// The limits for the archive. They have no budget, because `effort` and the temporary space take its place.
+    /// The limits for the archive. They include no budget, because `effort` and the temporary space limit the total
+    /// work instead.
     pub limits: Limits,
     /// The work that is left.
     pub effort: Effort,
@@ -94,7 +104,7 @@ pub struct ArchiveFit {
     pub members: u64,
 }
 
-/// An archive without its layers.
+/// The content of an archive after all layers have been removed, and a description of their damage.
 #[derive(Debug, Clone, Default)]
 pub struct SalvagedArchive {
     /// The tar, or other content.
@@ -103,7 +113,8 @@ pub struct SalvagedArchive {
     pub decoding: Decoding,
     /// The changes that were undone, at any depth.
     pub undone: Vec<Undone>,
-    /// The limit at which a layer stopped. The rest of the content may then be intact, but is missing.
+    /// The finding for a limit that stopped a layer. The content after that point is missing, although it may be intact
+    /// in the file.
     pub limit: Option<Finding>,
     /// The layers, outermost first.
     pub layers: Vec<SalvagedLayer>,
@@ -120,9 +131,10 @@ impl SalvagedArchive {
 /// A layer that was removed.
 #[derive(Debug, Clone)]
 pub struct SalvagedLayer {
-    /// Its format.
+    /// The compression or encryption format.
     pub format: Format,
-    /// The message, if the layer is encrypted. Of several messages, it is the first that could be decrypted.
+    /// The OpenPGP message, if the layer is encrypted. If the layer has several messages, this is the first one that
+    /// could be decrypted.
     pub encrypted: Option<Bytes>,
 }
 
@@ -153,7 +165,7 @@ pub fn open_salvaged(file: Salvaged, context: &mut SalvageContext<'_>) -> io::Re
         depth = depth.inner();
     }
 
-    let layer = Box::new(DecodedLayer { content: MemorySource::new(archive.content.bytes.clone()), reports });
+    let layer = Box::new(PredecodedLayer { content: MemorySource::new(archive.content.bytes.clone()), reports });
     let formats = archive.layers.iter().map(|layer| layer.format).collect();
     Ok(Unwrapped::Readable(LayerStack { layer, depth, formats, salvaged: Some(Box::new(archive)) }))
 }
@@ -164,7 +176,7 @@ fn sniff_start(input: &[u8]) -> Option<Format> {
 }
 
 impl SalvageContext<'_> {
-    /// The format of the next layer, also if its beginning is lost.
+    /// Detects the format of the next layer, even if the beginning of that layer is lost.
     fn format_of(&self, archive: &SalvagedArchive) -> Option<Format> {
         let input = &*archive.content.bytes;
         let is_in_intact_layer = !archive.layers.is_empty() && archive.decoding != Decoding::Salvaged;
@@ -179,8 +191,9 @@ impl SalvageContext<'_> {
             return Some(format);
         }
 
-        // Files that are stored in an archive have blocks, too. But the end of the input belongs to the archive itself,
-        // and its first block usually comes before theirs.
+        // Compressed members of the archive also contain blocks, which could be mistaken for those of a layer. The end
+        // of the input is therefore the best evidence. Failing that, the earliest block decides, because the first
+        // block of a layer usually precedes those of the members.
         if let Some((format, _)) = FORMATS.iter().find(|(_, salvage)| salvage.is_end(input)) {
             return Some(*format);
         }
@@ -193,8 +206,8 @@ impl SalvageContext<'_> {
 
     /// Whether `input` ends with an end-of-archive marker, a whole number of blocks after a header.
     fn is_tar_end(&self, input: &[u8]) -> bool {
-        let is_aligned = |header: usize| input.len().saturating_sub(header).is_multiple_of(512);
-        input.ends_with(&[0; 1024]) && find_headers(input, self.is_header).any(is_aligned)
+        let is_aligned = |header: usize| input.len().saturating_sub(header).is_multiple_of(TAR_BLOCK_BYTES);
+        input.ends_with(&[0; 2 * TAR_BLOCK_BYTES]) && find_headers(input, self.is_header).any(is_aligned)
     }
 
     fn has_member(&self, input: &[u8]) -> bool {
@@ -202,18 +215,18 @@ impl SalvageContext<'_> {
     }
 }
 
-/// How many bytes at the start of both are the same.
-fn same_bytes(one: &[u8], other: &[u8]) -> u64 {
-    to_u64(one.iter().zip(other).take_while(|(one, other)| one == other).count())
+/// The number of leading bytes that are equal in both slices.
+fn common_prefix_bytes(left: &[u8], right: &[u8]) -> u64 {
+    to_u64(left.iter().zip(right).take_while(|(left, right)| left == right).count())
 }
 
-/// Content that was decoded before, with the reports of its layers.
-struct DecodedLayer {
+/// Presents content that is already decoded as a [`Layer`], which returns the stored reports when it is closed.
+struct PredecodedLayer {
     content: MemorySource,
     reports: Vec<LayerReport>,
 }
 
-impl Source for DecodedLayer {
+impl Source for PredecodedLayer {
     fn position(&self) -> u64 {
         self.content.position()
     }
@@ -235,7 +248,7 @@ impl Source for DecodedLayer {
     }
 }
 
-impl Layer for DecodedLayer {
+impl Layer for PredecodedLayer {
     fn close(mut self: Box<Self>) -> io::Result<Vec<LayerReport>> {
         while self.skip(to_u64(CHUNK_BYTES))? > 0 {}
         Ok(self.reports)

@@ -1,4 +1,5 @@
-//! Undoes changes that leave the data recoverable: text around it, LF converted to CR LF, and swapped bytes.
+//! Undoes reversible changes to an archive: text that was added around it, LF that was converted to CR LF, and swapped
+//! bytes.
 //!
 //! Nothing here proves that the result is right. That is left to the checksums of the archive.
 
@@ -28,7 +29,8 @@ const MAX_PRINTABLE_START_BYTES: usize = 512;
 /// A line of base64 with this length is taken for the remains of an armored message.
 const MIN_ARMOR_LINE_BYTES: usize = 40;
 
-/// In random data, this many line feeds all follow a carriage return once in 10^19 times.
+/// This many CR LF pairs are taken as proof of a conversion. In random data, the chance that so many line feeds all
+/// follow a carriage return is one in 10^19.
 const MIN_CERTAIN_PAIRS: usize = 8;
 
 /// A backup can pass through a terminal more than once, as with `ssh -t host docker run -t`.
@@ -39,16 +41,16 @@ const MAX_CONVERSIONS: usize = 3;
 pub enum Alteration {
     /// Text precedes the data, such as the greeting of a login shell.
     TextBefore {
-        /// Its length.
+        /// The length of the text.
         bytes: usize,
-        /// Its first line, quoted and escaped.
+        /// The first line of the text, quoted and escaped.
         line: String,
     },
     /// Text follows the data, or lies between two parts of it.
     TextAfter {
-        /// Its length.
+        /// The length of the text.
         bytes: usize,
-        /// Its first line, quoted and escaped.
+        /// The first line of the text, quoted and escaped.
         line: String,
     },
     /// This many zeros follow the data.
@@ -64,9 +66,10 @@ pub enum Alteration {
 pub struct Undone {
     /// The kind of change.
     pub alteration: Alteration,
-    /// Where it was found.
+    /// The place where the change was found.
     pub location: Location,
-    /// Whether the removed bytes cannot have been a part of the archive, provided that its checks pass without them.
+    /// Whether it is certain that the removed bytes were not part of the archive. This assumes that the archive passes
+    /// its checks without them.
     pub is_certain: bool,
 }
 
@@ -118,8 +121,8 @@ impl Undone {
 }
 
 impl SalvageContext<'_> {
-    /// Undoes the changes to a layer or an archive at `depth`, and adds them to `undone`. Text after the data is left,
-    /// because only a decoder can tell where the data ends.
+    /// Undoes the changes to a layer or an archive at `depth`, and adds them to `undone`. Text after the data is not
+    /// removed here, because only a decoder can tell where the data ends.
     ///
     /// # Errors
     /// A secret could not be fetched, or there is no space for the result.
@@ -130,7 +133,7 @@ impl SalvageContext<'_> {
                 undone.append(&mut changes);
                 Ok(restored)
             }
-            // The input is then reported as it is.
+            // There is not enough temporary space for a corrected copy, so the input is used unchanged.
             Err(Ok(_)) => Ok(input),
             Err(Err(error)) => Err(error),
         }
@@ -152,6 +155,16 @@ impl SalvageContext<'_> {
             }
         }
 
+        self.undo_line_conversions(input, depth, undone)
+    }
+
+    /// Undoes repeated conversions of LF to CR LF, and returns the version of `input` that is most readable.
+    fn undo_line_conversions(
+        &mut self,
+        input: Salvaged,
+        depth: Depth,
+        undone: &mut Vec<Undone>,
+    ) -> io::Result<Salvaged> {
         let mut best = None;
         let mut candidate = input.clone();
         let mut conversions = Vec::new();
@@ -176,11 +189,12 @@ impl SalvageContext<'_> {
     /// The text at the start of `input`, if a layer, an archive or a binary database follows it.
     fn text_before_data<'a>(&self, input: &'a [u8]) -> Option<&'a [u8]> {
         text_before(input, &|text, rest| {
-            starts_layer(text, rest) || (self.is_header)(rest) || text.ends_with(b"\n") && (self.is_content)(rest)
+            starts_layer(text, rest) || (self.is_header)(rest) || (text.ends_with(b"\n") && (self.is_content)(rest))
         })
     }
 
-    /// Whether `converted` can be read further after its carriage returns were removed, which gave `restored`.
+    /// Whether more of `restored` can be read than of `converted`, which is the same data before its carriage returns
+    /// were removed.
     fn is_improvement(&mut self, converted: &Salvaged, restored: &Salvaged, depth: Depth) -> io::Result<bool> {
         let Some(format) = sniff_start(&restored.bytes) else {
             let before = (self.read_archive)(&converted.bytes, &self.limits);
@@ -193,29 +207,31 @@ impl SalvageContext<'_> {
         let removed = converted.bytes.len().saturating_sub(restored.bytes.len());
         let is_certain = removed >= MIN_CERTAIN_PAIRS;
         let mut decode = |input: &Salvaged| {
-            let strict = StrictResult::of(format, input, depth, self)?;
+            let strict = StrictResult::decode(format, input, depth, self)?;
             Ok::<_, io::Error>((end_of_intact_data(&strict.report), strict.content_bytes()))
         };
         let (intact_before, bytes_before) = decode(converted)?;
+        // Data that is already intact, apart from text after it, was not converted.
         let rest = intact_before.and_then(|end| converted.bytes.get(to_usize(end)..));
         if rest.is_some_and(is_foreign_text) {
             return Ok(false);
         }
         let (intact_after, bytes_after) = decode(restored)?;
-        // Compressed data may contain stored text from Windows, but encrypted data is random.
+        // Compressed data may contain uncompressed Windows text, so the removal must also let more of it be decoded.
+        // Encrypted data is random, so the number of pairs is evidence enough.
         let has_progress = format == Format::OpenPgp || bytes_after > bytes_before;
-        Ok(intact_after.is_some() || intact_before.is_none() && is_certain && has_progress)
+        Ok(intact_after.is_some() || (intact_before.is_none() && is_certain && has_progress))
     }
 }
 
-/// Removes the carriage return before each line feed. `None` unless most line feeds follow one. The others may be in
-/// text that was added later, or in damaged bytes.
+/// Removes the carriage return before each line feed. Returns `None` unless most line feeds follow a carriage return.
+/// Some exceptions are allowed, because they may be in damaged bytes or in text that was added later.
 ///
 /// # Errors
 /// There is no space for the result.
 pub fn undo_line_feeds(input: &Salvaged, depth: Depth) -> io::Result<Option<(Salvaged, Undone)>> {
-    let returns = || memchr::memmem::find_iter(&input.bytes, b"\r\n");
-    let pairs = returns().count();
+    let carriage_returns = || memchr::memmem::find_iter(&input.bytes, b"\r\n");
+    let pairs = carriage_returns().count();
     let lone_line_feeds = memchr::memchr_iter(b'\n', &input.bytes).count().saturating_sub(pairs);
     if pairs <= lone_line_feeds {
         return Ok(None);
@@ -223,7 +239,7 @@ pub fn undo_line_feeds(input: &Salvaged, depth: Depth) -> io::Result<Option<(Sal
 
     let mut restored = Collector::for_copy(input);
     let mut start = 0;
-    for carriage_return in returns() {
+    for carriage_return in carriage_returns() {
         restored.copy(input, start..carriage_return)?;
         if input.has_gap_at(carriage_return) {
             restored.add_gap();
@@ -249,16 +265,17 @@ pub fn is_foreign_text(bytes: &[u8]) -> bool {
         return false;
     }
     // No frame begins with a space or a line end.
-    let is_blank = bytes.trim_ascii().is_empty();
+    let is_only_whitespace = bytes.trim_ascii().is_empty();
     let has_words = bytes.len() >= MIN_CERTAIN_TEXT_BYTES && bytes.iter().any(u8::is_ascii_whitespace);
-    is_blank || has_words && !bytes.split(|byte| *byte == b'\n').any(is_armor_line)
+    is_only_whitespace || has_words && !bytes.split(|byte| *byte == b'\n').any(is_armor_line)
 }
 
+/// Whether `line` looks like a part of an OpenPGP message in ASCII armor.
 fn is_armor_line(line: &[u8]) -> bool {
     let line = line.trim_ascii();
     let is_base64 = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/' | b'=');
-    let is_frame = line.starts_with(b"-----") && memchr::memmem::find(line, b" PGP ").is_some();
-    is_frame || line.len() >= MIN_ARMOR_LINE_BYTES && line.iter().all(is_base64)
+    let is_delimiter = line.starts_with(b"-----") && memchr::memmem::find(line, b" PGP ").is_some();
+    is_delimiter || line.len() >= MIN_ARMOR_LINE_BYTES && line.iter().all(is_base64)
 }
 
 /// Whether a program may write this byte to a terminal.
@@ -272,7 +289,7 @@ fn is_text(bytes: &[u8]) -> bool {
     bytes.iter().copied().all(is_text_byte) && str::from_utf8(bytes).is_ok()
 }
 
-/// The text at the start of `input` if a layer follows it, and otherwise nothing.
+/// Returns the text at the start of `input` if a layer follows it, and otherwise an empty slice.
 pub(super) fn text_before_layer(input: &[u8]) -> &[u8] {
     if sniff_start(input).is_some() {
         return &[];
@@ -280,7 +297,8 @@ pub(super) fn text_before_layer(input: &[u8]) -> &[u8] {
     text_before(input, &starts_layer).unwrap_or_default()
 }
 
-/// The shortest text at the start of `input` for which `is_data` accepts the text and the bytes after it.
+/// Splits `input` into text and the bytes after it, and returns the shortest text for which `is_data(text, rest)` is
+/// true.
 fn text_before<'a>(input: &'a [u8], is_data: &dyn Fn(&[u8], &[u8]) -> bool) -> Option<&'a [u8]> {
     let printable = input.iter().take(MAX_TEXT_BYTES).take_while(|byte| is_text_byte(**byte)).count();
     if printable == input.len() {
@@ -295,7 +313,8 @@ fn text_before<'a>(input: &'a [u8], is_data: &dyn Fn(&[u8], &[u8]) -> bool) -> O
 /// Whether a layer starts with `rest`, after `text`.
 fn starts_layer(text: &[u8], rest: &[u8]) -> bool {
     match sniff_start(rest) {
-        // Other messages are recognised by little more than one byte.
+        // An unencrypted binary message is recognised by little more than one byte, so it must at least begin on a new
+        // line.
         Some(Format::OpenPgp) => starts_encrypted_message(rest) || text.ends_with(b"\n") && !is_armored(rest),
         format => format.is_some(),
     }

@@ -1,4 +1,7 @@
-//! xz: each block has a header with a CRC-32, by which it is found, and a check of its content.
+//! Salvages xz block by block.
+//!
+//! An xz stream consists of a header, blocks, an index of the blocks and a footer. Each block has a header with a
+//! CRC-32, by which it can be found after damage, and ends with a *check* (a checksum) of its content.
 
 use std::io;
 
@@ -14,11 +17,14 @@ use crate::xz::check::CheckType;
 use crate::xz::header::{BlockHeader, StreamFlags};
 use crate::xz::{HEADER_BYTES, MAGIC};
 
-/// With all sizes and filters, a block header is no longer.
+/// The length of a block header with all optional sizes and filters is at most this.
 const MAX_HEADER_BYTES: usize = 64;
 
-/// Fewer zeros between two streams cannot have replaced a stream with content.
+/// Up to this many zeros between two streams are padding, because a stream with content would be longer.
 const MAX_PADDING_BYTES: usize = 48;
+
+/// The bits in the flags of a block header that must be zero.
+const RESERVED_BLOCK_FLAGS: u8 = 0x3C;
 
 pub(super) struct Xz;
 
@@ -28,22 +34,23 @@ impl Salvage for Xz {
     }
 
     fn is_end(&self, input: &[u8]) -> bool {
-        footer(input).is_some()
+        footer_check_type(input).is_some()
     }
 
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged> {
         let bytes = &*input.bytes;
         let mut content = Collector::new(input);
-        // The default of xz. A wrong guess proves nothing.
-        let mut check_type = footer(bytes).unwrap_or(CheckType::Crc64);
+        // Without a footer, the default of the xz program is assumed. A wrong guess only leaves the blocks unproved.
+        let mut check_type = footer_check_type(bytes).unwrap_or(CheckType::Crc64);
         let mut at = 0_usize;
         while let Some((start, header)) = find_block(bytes, at)
             && context.effort.may_attempt(lzma_setup_work(header.dictionary_size))
         {
             let stream_start = start.saturating_sub(HEADER_BYTES);
             let mut frame_start = start;
-            if let Some(stream_check) = stream_header(bytes, stream_start) {
-                // Before a stream there is nothing, or the index and the footer of the previous one, and padding.
+            if let Some(stream_check) = header_check_type(bytes, stream_start) {
+                // A stream of this layer is either the first one, or follows the index, footer and padding of another.
+                // Any other stream may be an xz file inside the archive, which is skipped.
                 let previous_index = index_start(bytes.get(..stream_start).unwrap_or_default());
                 if previous_index.is_none()
                     && let Some(end) = stored_file_end(bytes, start, &context.effort)
@@ -63,7 +70,7 @@ impl Salvage for Xz {
             if u64::from(header.dictionary_size) <= context.limits.decoder_memory
                 && let Some(block) = Block::new(header, 0, 0, check_type)
             {
-                at = decode(block, input, at, check_type, &context.effort, &mut content)?;
+                at = decode_block(block, input, at, check_type, &context.effort, &mut content)?;
             }
         }
 
@@ -75,57 +82,67 @@ impl Salvage for Xz {
     }
 }
 
-/// The end of the stream whose first block is at `start`, if that stream is a file that is stored in a block of the
-/// archive. The streams of the archive itself are followed by another stream or by the end of the input.
+/// Returns the offset where the search continues if the stream whose first block is at `start` is only an xz file
+/// inside the archive. Returns `None` for a stream of the layer itself, which is followed by another stream or by the
+/// end of the input.
 fn stored_file_end(input: &[u8], start: usize, effort: &Effort) -> Option<usize> {
     let rest = input.get(start..)?;
     let mut ends = memmem::find_iter(rest, b"YZ").map(|magic| magic.saturating_add(2));
-    let end = ends.find(|end| rest.get(..*end).and_then(footer).is_some());
+    let end = ends.find(|end| rest.get(..*end).and_then(footer_check_type).is_some());
     effort.charge(to_u64(end.unwrap_or(rest.len())));
     let Some(end) = end else { return Some(start.saturating_add(1)) };
     let after = rest.get(end..)?;
-    (!after.is_empty() && !after.starts_with(&MAGIC)).then_some(start.saturating_add(end))
+    let belongs_to_layer = after.is_empty() || after.starts_with(&MAGIC);
+    if belongs_to_layer { None } else { Some(start.saturating_add(end)) }
 }
 
-/// The start of the index of the stream with which `input` ends, or 0 if `input` is empty. More than a little padding
-/// may have replaced blocks, so the result is then the end of `input`.
+/// Returns the offset of the index of the stream that `input` ends with, or `None` if there is no footer.
+///
+/// If `input` has only zeros or ends with too many, the result is its length. The zeros may have overwritten blocks, so
+/// they must not be accounted for as padding.
 fn index_start(input: &[u8]) -> Option<usize> {
     let end = input.iter().rposition(|byte| *byte != 0).map_or(0, |last| last.saturating_add(1));
     let stream = input.get(..end)?;
     if stream.is_empty() {
         return Some(input.len());
     }
-    footer(stream)?;
+    footer_check_type(stream)?;
     if input.len().saturating_sub(end) > MAX_PADDING_BYTES {
         return Some(input.len());
     }
+    // The footer stores the size of the index in units of four bytes, minus one.
     let index_bytes = to_usize(le_u32(stream, end.checked_sub(8)?)).saturating_add(1).saturating_mul(4);
     end.checked_sub(HEADER_BYTES)?.checked_sub(index_bytes)
 }
 
-fn footer(input: &[u8]) -> Option<CheckType> {
+/// Returns the check type from the stream footer that `input` ends with, if there is one.
+fn footer_check_type(input: &[u8]) -> Option<CheckType> {
     let [.., 0, id @ 0..=15, b'Y', b'Z'] = input else { return None };
     Some(CheckType::from_id(*id))
 }
 
-fn stream_header(input: &[u8], at: usize) -> Option<CheckType> {
+/// Returns the check type from the stream header at offset `at`, if there is a valid one.
+fn header_check_type(input: &[u8], at: usize) -> Option<CheckType> {
     let [first, second, crc @ ..] = bytes_at::<6>(input.get(at..)?.strip_prefix(&MAGIC)?, 0)?;
     Some(StreamFlags::parse([first, second], u32::from_le_bytes(crc)).ok()?.check_type)
 }
 
+/// Finds the first valid block header at or after `from`, and returns it with its offset.
 fn find_block(input: &[u8], from: usize) -> Option<(usize, BlockHeader)> {
     (from..input.len()).find_map(|start| {
         let [size, flags] = bytes_at(input, start)?;
         let bytes = usize::from(size).saturating_add(1).saturating_mul(4);
-        let is_possible = size > 1 && bytes <= MAX_HEADER_BYTES && flags & 0x3C == 0;
-        let header = input.get(start..)?.get(..bytes).filter(|_| is_possible)?;
+        if size <= 1 || bytes > MAX_HEADER_BYTES || flags & RESERVED_BLOCK_FLAGS != 0 {
+            return None;
+        }
+        let header = input.get(start..)?.get(..bytes)?;
         Some((start, BlockHeader::parse(header).ok()?))
     })
 }
 
 /// Decodes a block whose data is at `data_start` of `input`, and returns the offset up to which the input surely
 /// belongs to it.
-fn decode(
+fn decode_block(
     mut block: Block,
     input: &Salvaged,
     data_start: usize,
@@ -133,11 +150,13 @@ fn decode(
     effort: &Effort,
     content: &mut Collector,
 ) -> io::Result<usize> {
-    let (start, mut at, mut output) = (content.bytes(), data_start, [0; STEP_BYTES]);
+    let start = content.bytes();
+    let mut at = data_start;
+    let mut output = [0; STEP_BYTES];
     let progress = loop {
         let rest = input.bytes.get(at..).unwrap_or_default();
         let step = block.step(rest.get(..STEP_BYTES).unwrap_or(rest), &mut output);
-        // The decoder may return the content of a step with a later one.
+        // The decoder may delay its output, so these bytes can also come from the input of the previous step.
         let recent_input = at.saturating_sub(STEP_BYTES).max(data_start)..at.saturating_add(step.consumed);
         at = recent_input.end;
         content.add(output.get(..step.written).unwrap_or_default(), input.decoded_condition(recent_input))?;
@@ -147,7 +166,8 @@ fn decode(
     };
     if progress != Progress::EndOfData {
         effort.charge(lzma_work(at.saturating_sub(data_start)));
-        // Where bytes are lost, the last chunk of LZMA2 reaches into the next block.
+        // If input bytes are missing, the last LZMA2 chunk (up to 64 KiB) has consumed the start of the next block. The
+        // search therefore resumes that far back.
         return Ok(at.saturating_sub(to_usize(u16::MAX)).max(data_start));
     }
 

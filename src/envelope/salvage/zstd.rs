@@ -1,4 +1,7 @@
-//! zstd: each frame is decoded alone, so that damage costs the rest of one frame.
+//! Salvages zstd by decoding each frame separately, so that damage only costs the rest of one frame.
+//!
+//! A frame consists of a header, blocks and an optional checksum. A *skippable frame* holds metadata instead of
+//! content.
 
 use std::io;
 
@@ -8,7 +11,7 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{Condition, Depth, Limits, bytes_at, to_u64, to_usize};
 use veritar_io::{MemorySource, Source, leading_zeros};
 
-use super::effort::{ATTEMPT, Effort};
+use super::effort::{DECODER_SETUP_WORK, Effort};
 use super::{Salvage, SalvageContext, end_of_intact_data};
 use crate::layer::Layer;
 use crate::layer_report::Integrity;
@@ -17,10 +20,11 @@ use crate::zstd;
 
 const MAGIC: &[u8] = b"\x28\xB5\x2F\xFD";
 
-/// Where bytes are lost, the last block that is read reaches so far into the next frame.
+/// The largest block. If input bytes are missing, the last block of a frame can reach this far into the next frame.
 const MAX_BLOCK_BYTES: usize = 128 << 10;
 
-/// The last frame is searched before so many others, which are files in it.
+/// The search for the last frame tries this many candidates, because that frame can contain zstd files in uncompressed
+/// blocks.
 const MAX_STORED_FRAMES: usize = 1000;
 
 /// The work for each byte of a frame that fails. It may consist of tiny blocks, and is decoded up to three times.
@@ -30,7 +34,7 @@ pub(super) struct Zstd;
 
 impl Salvage for Zstd {
     fn first_block(&self, input: &[u8]) -> Option<usize> {
-        // The magic alone is in every few gigabytes of other data.
+        // The magic number also occurs by chance every few gigabytes, so the block headers after it must be valid.
         let effort = Effort::for_detection(input);
         let mut starts = memmem::find_iter(input, MAGIC).take_while(|_| effort.may_attempt(1));
         starts.find(|start| charged_frame_end(input, *start, &effort).is_some())
@@ -48,19 +52,18 @@ impl Salvage for Zstd {
         // The end of the last frame that was decoded completely, with the skippable frames after it.
         let mut decoded_end = after_skippable_frames(bytes, 0);
         content.account_up_to(decoded_end);
-        // Frames before this offset are known to belong to the archive.
+        // Frames before this offset are known to belong to the layer, and not to a file inside the archive.
         let mut known_until = 0;
         let mut at = decoded_end;
         while let Some(skipped) = bytes.get(at..).and_then(|rest| memmem::find(rest, MAGIC))
-            && context.effort.may_attempt(ATTEMPT)
+            && context.effort.may_attempt(DECODER_SETUP_WORK)
         {
             at = at.saturating_add(skipped);
             if at != decoded_end && at >= known_until {
-                let end = std::iter::successors(Some(at), |start| charged_frame_end(bytes, *start, &context.effort))
-                    .last()
-                    .unwrap_or(at);
+                let end = end_of_adjacent_frames(bytes, at, &context.effort);
                 let rest = bytes.get(end..).unwrap_or_default();
-                // The zeros of a tar follow a file that is stored in a frame, which is no part of this archive.
+                // If zeros and then more data follow, these frames are a zstd file inside the archive, with the padding
+                // of tar after it. They do not belong to the layer.
                 if rest.starts_with(&[0; 8]) && leading_zeros(rest) < rest.len() {
                     at = end.max(at.saturating_add(1));
                     continue;
@@ -89,9 +92,11 @@ impl Salvage for Zstd {
 enum FrameEnd {
     /// All blocks were decoded, although the checksum may be wrong.
     Reached,
+    /// Decoding failed at this offset in the frame.
     ErrorAt(usize),
 }
 
+/// Adds the content of `frame` to `content`, and marks it as proved or suspect where there is evidence.
 fn decode_frame(frame: &Salvaged, limits: &Limits, content: &mut Collector) -> io::Result<FrameEnd> {
     let start = content.bytes();
     let reports = content.add_layer(open(frame.bytes.clone(), limits))?;
@@ -102,7 +107,8 @@ fn decode_frame(frame: &Salvaged, limits: &Limits, content: &mut Collector) -> i
         return Ok(FrameEnd::Reached);
     }
 
-    // Only blocks that are stored without compression survive damage, so it stays in its place.
+    // Decoding only survives damage in uncompressed blocks, where it does not spread. So only the content from the
+    // first to the last damaged input byte is suspect.
     let first_damage = frame.first_damage(1..frame.bytes.len());
     let damage = std::iter::successors(first_damage, |last| frame.first_damage(to_usize(last.end)..frame.bytes.len()));
     if let Some(damage) = damage.reduce(|first, last| first.start..last.end) {
@@ -138,18 +144,28 @@ fn after_skippable_frames(input: &[u8], mut at: usize) -> usize {
     at
 }
 
-/// The end of the frame at `at`, skippable or not, by the lengths of its blocks.
-fn frame_end(input: &[u8], at: usize) -> Option<usize> {
-    let bytes = zstd_safe::find_frame_compressed_size(input.get(at..)?).ok()?;
-    at.checked_add(bytes).filter(|_| bytes > 0)
+/// Follows the frames that come directly after each other from `at` on, and returns the end of the last one.
+fn end_of_adjacent_frames(input: &[u8], mut at: usize, effort: &Effort) -> usize {
+    while let Some(end) = charged_frame_end(input, at, effort) {
+        at = end;
+    }
+    at
 }
 
-/// The same, but the search is charged. One that fails may have read all the rest of the input.
+/// Finds the end of the frame at `at` from the lengths of its blocks, without decoding it. It may be a skippable frame.
+fn frame_end(input: &[u8], at: usize) -> Option<usize> {
+    let bytes = zstd_safe::find_frame_compressed_size(input.get(at..)?).ok()?;
+    if bytes == 0 { None } else { at.checked_add(bytes) }
+}
+
+/// Calls [`frame_end`] and charges `effort` for the bytes that it covered. Even a failed call may have read the rest of
+/// the input.
 fn charged_frame_end(input: &[u8], at: usize, effort: &Effort) -> Option<usize> {
     let end = frame_end(input, at);
     let is_frame = input.get(at..).is_some_and(|rest| rest.starts_with(MAGIC));
     if is_frame {
-        effort.charge(to_u64(end.unwrap_or_else(|| valid_blocks_end(input, at)).saturating_sub(at)));
+        let searched_until = end.unwrap_or_else(|| valid_blocks_end(input, at));
+        effort.charge(to_u64(searched_until.saturating_sub(at)));
     }
     end
 }
@@ -158,14 +174,14 @@ fn charged_frame_end(input: &[u8], at: usize, effort: &Effort) -> Option<usize> 
 fn valid_blocks_end(input: &[u8], frame: usize) -> usize {
     const RUN_OF_ONE_BYTE: u32 = 1;
     const RESERVED: u32 = 3;
-    let Some(mut at) = input.get(frame..).and_then(zstd::frame_header_bytes).map(|bytes| frame.saturating_add(bytes))
-    else {
-        return frame;
-    };
+    let Some(header_bytes) = input.get(frame..).and_then(zstd::frame_header_bytes) else { return frame };
+    let mut at = frame.saturating_add(header_bytes);
     while let Some([low, middle, high]) = bytes_at(input, at) {
         let header = u32::from_le_bytes([low, middle, high, 0]);
-        let (is_last, kind) = (header & 1 == 1, header >> 1 & 3);
-        let next = at.saturating_add(3).saturating_add(if kind == RUN_OF_ONE_BYTE { 1 } else { to_usize(header >> 3) });
+        let is_last = header & 1 == 1;
+        let kind = (header >> 1) & 3;
+        let data_bytes = if kind == RUN_OF_ONE_BYTE { 1 } else { to_usize(header >> 3) };
+        let next = at.saturating_add(3).saturating_add(data_bytes);
         if is_last || kind == RESERVED || next > input.len() {
             break;
         }

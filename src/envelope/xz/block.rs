@@ -1,4 +1,5 @@
-//! The data of an xz block: LZMA2, the filters after it, and the check over the content.
+//! Decodes the data of one xz block. The data passes through LZMA2 and any further filters, and the result is added to
+//! the block's check (its checksum).
 
 use std::io;
 
@@ -54,7 +55,7 @@ pub(crate) struct BlockSummary<'a> {
 }
 
 impl Block {
-    /// `None` if the library does not support the filters.
+    /// Prepares to decode a block. Returns `None` if the library does not support its filters.
     pub(crate) fn new(header: BlockHeader, number: u64, offset: u64, check_type: CheckType) -> Option<Self> {
         let decoder = Lzma2Stream::new(header.dictionary_size);
         let filters = if header.filters.is_empty() { None } else { Some(Filters::new(&header.filters)?) };
@@ -152,7 +153,7 @@ impl Block {
         self.written = self.written.saturating_add(to_u64(length));
     }
 
-    /// `None` if the size overflows.
+    /// Returns the sizes and the check of the decoded block, or `None` if a size overflows.
     pub(crate) fn summary(&self) -> Option<BlockSummary<'_>> {
         let compressed_size = self.decoder.total_in();
         let mismatch = |kind: &str, declared: Option<u64>, actual: u64| {

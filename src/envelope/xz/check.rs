@@ -28,7 +28,7 @@ impl CheckType {
         }
     }
 
-    /// The size of the stored value, which the format defines for reserved types, too.
+    /// The size of the stored check. The format defines it even for reserved types.
     pub(crate) fn bytes(self) -> usize {
         match self {
             Self::None => 0,

@@ -1,4 +1,5 @@
-//! The filters applied after LZMA2. A filter may hold back the last bytes until it has seen more.
+//! Applies the filters that follow LZMA2 when an xz block is decoded, such as the delta filter or a branch converter
+//! for machine code. A filter may hold back the last bytes until it has seen more.
 
 use lzma_rust2::FilterConfig;
 use lzma_rust2::filter::StreamFilter;
@@ -8,7 +9,7 @@ const BUFFER_BYTES: usize = 64 << 10;
 
 /// The filters of a block, in the order they are applied.
 pub(super) struct Filters {
-    /// Each filter, and the end of what it has filtered in `buffer`.
+    /// Each filter, with the offset in `buffer` up to which it has been applied.
     filters: Vec<(StreamFilter, usize)>,
     buffer: Vec<u8>,
     /// Decoded bytes in `buffer`.
@@ -18,7 +19,7 @@ pub(super) struct Filters {
 }
 
 impl Filters {
-    /// `None` if the library does not support one of them.
+    /// Creates the filters. Returns `None` if the library does not support one of them.
     pub(super) fn new(configs: &[FilterConfig]) -> Option<Self> {
         let filters: Option<Vec<_>> = configs.iter().map(|config| Some((StreamFilter::new(config).ok()?, 0))).collect();
         Some(Self { filters: filters?, buffer: vec![0; BUFFER_BYTES], decoded: 0, copied: 0 })
@@ -37,7 +38,8 @@ impl Filters {
         self.buffer.get_mut(self.decoded..).unwrap_or_default()
     }
 
-    /// Filters after `length` more bytes were decoded; `is_last` flushes what the filters hold back.
+    /// Applies the filters after `length` more bytes were decoded. `is_last` flushes the bytes that the filters hold
+    /// back.
     pub(super) fn apply(&mut self, length: usize, is_last: bool) {
         self.decoded = self.decoded.saturating_add(length).min(self.buffer.len());
         let mut end = self.decoded;
@@ -69,7 +71,7 @@ impl Filters {
         self.copied == self.filtered()
     }
 
-    /// The end of what has passed all filters.
+    /// The offset in `buffer` up to which all filters have been applied.
     fn filtered(&self) -> usize {
         self.filters.last().map_or(self.decoded, |(_, filtered)| *filtered)
     }

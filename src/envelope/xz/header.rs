@@ -8,7 +8,7 @@ use super::check::CheckType;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum HeaderError {
     Corrupt(&'static str),
-    /// Names what is reserved for later versions of the format.
+    /// The header uses the named feature, which is reserved for later versions of the format.
     Unsupported(&'static str),
 }
 
@@ -41,8 +41,8 @@ fn crc32(bytes: &[u8]) -> u32 {
     crc.sum()
 }
 
-/// Parses a multibyte integer at the start of `bytes` and returns it with its length; `None` if it is longer than
-/// `bytes`.
+/// Parses a multibyte integer at the start of `bytes` and returns it with its length. Returns `None` if it is longer
+/// than `bytes`.
 pub(crate) fn multibyte_integer(bytes: &[u8]) -> Result<Option<(u64, usize)>, HeaderError> {
     let mut value: u64 = 0;
     for (index, (byte, shift)) in bytes.iter().zip((0..63_u32).step_by(7)).enumerate() {
@@ -98,6 +98,7 @@ impl BlockHeader {
             return Err(CRC_MISMATCH);
         }
         let [_, flags, fields @ ..] = body else { return Err(INCOMPLETE_FIELDS) };
+        // The two lowest bits count the extra filters, the two highest announce the sizes, and the others are reserved.
         if flags & 0x3C != 0 {
             return Err(HeaderError::Unsupported("flags"));
         }
@@ -149,7 +150,7 @@ fn dictionary_size(code: u8) -> u32 {
     }
 }
 
-/// Parses a filter before the last: delta, or a branch converter.
+/// Parses a filter other than the final LZMA2. It is either the delta filter or a branch converter for machine code.
 fn parse_filter(fields: &mut FieldReader<'_>) -> Result<FilterConfig, HeaderError> {
     let (id, length) = (fields.integer()?, fields.integer()?);
     let properties = fields.bytes(length)?;

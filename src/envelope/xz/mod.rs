@@ -1,5 +1,6 @@
-//! xz ("The .xz File Format", version 1.2.1): every stream with its blocks, index and footer, and any data after the
-//! last one.
+//! Decompresses xz ("The .xz File Format", version 1.2.1). A file consists of one or more *streams*. Each has a header,
+//! blocks, an *index* that repeats the sizes of the blocks, and a footer. Each block ends with a *check*, which is a
+//! checksum of its content.
 //!
 //! The container is parsed here, so that every check, size and filter is verified; a library decodes LZMA2. The result
 //! is "verified" only if every block has a known check that passes, and header, blocks, index and footer agree.
@@ -41,7 +42,8 @@ pub(crate) const MAGIC: [u8; 6] = [0xFD, b'7', b'z', b'X', b'Z', 0];
 /// The size of a stream header, and of a stream footer.
 pub(crate) const HEADER_BYTES: usize = 12;
 
-/// Opens an xz layer on `inner`; `depth` is the new layer's. Blocks are decoded on up to `threads` threads.
+/// Opens an xz layer that reads from `inner`. `depth` is the depth of the new layer. Blocks are decoded on up to
+/// `threads` threads.
 pub fn open_xz(inner: Box<dyn Layer>, depth: Depth, limits: &Limits, threads: usize) -> Box<dyn Layer> {
     let xz = Xz {
         max_window_bytes: limits.decoder_memory,
@@ -62,7 +64,7 @@ enum State {
     BetweenStreams,
     AwaitingBlockOrIndex,
     InData(Box<Block>),
-    /// In a block that another thread decodes.
+    /// The current block is being decoded by another thread.
     InParallelData(ParallelBlock),
     AwaitingCheck(Box<Block>),
     AwaitingFooter {
@@ -349,7 +351,8 @@ fn skip_with_crc(length: usize, crc: &mut Crc, context: &mut DecoderContext) -> 
     Ok(())
 }
 
-/// The next integer of the index. `None` after reporting that there is none and ending the stream.
+/// Reads the next integer of the index. If it is missing or invalid, this reports the error, ends the stream and
+/// returns `None`.
 fn read_index_integer(crc: &mut Crc, context: &mut DecoderContext) -> io::Result<Option<u64>> {
     match multibyte_integer(context.peek(9)?) {
         Ok(Some((value, length))) => {

@@ -23,12 +23,12 @@ use super::check::CheckType;
 use super::header::BlockHeader;
 use crate::codec::{DecoderContext, WINDOW_BYTES};
 
-/// Memory for the blocks of all threads: for each, its dictionary and the larger of its compressed and decompressed
-/// data, because one shrinks while the other grows. If the input is not in memory, the data before the blocks counts as
-/// well. `xz -6` writes blocks of 24 MiB with a dictionary of 8 MiB.
+/// The memory for the blocks of all threads together. Each block counts with its dictionary and the larger of its
+/// compressed and decompressed data, because one shrinks while the other grows. If the input is not in memory, the data
+/// before the blocks also counts. `xz -6` writes blocks of 24 MiB with a dictionary of 8 MiB.
 const MAX_MEMORY_BYTES: usize = 64 << 20;
 
-/// Decompressed size from which a block is worth a thread: about a millisecond of work.
+/// A block is only worth a thread if it decompresses to at least this size, which takes about a millisecond.
 const MIN_BLOCK_BYTES: usize = 64 << 10;
 
 /// The blocks being decoded by other threads, in order.
@@ -50,7 +50,7 @@ pub(super) struct ParallelBlock {
 struct Piece {
     consumed: usize,
     content: Vec<u8>,
-    /// In the last piece: the block, and how far the thread got with it.
+    /// Only the last piece has this field, which holds the block and how far the thread got with it.
     end: Option<(Box<Block>, Progress)>,
 }
 
@@ -69,7 +69,8 @@ impl ParallelBlocks {
         None
     }
 
-    /// Stops all threads for good: the headers declare wrong sizes, so looking ahead costs more than it saves.
+    /// Stops all threads permanently. This is used if headers declare wrong sizes, because looking ahead then costs
+    /// more than it saves.
     pub(super) fn disable(&mut self) {
         self.running.clear();
         self.threads = 1;
@@ -94,7 +95,8 @@ impl ParallelBlocks {
         let Some(sizes) = declared_sizes(&block.header) else { return Ok(()) };
         let is_in_memory = context.is_in_memory();
         let max_distance = if is_in_memory { usize::MAX } else { MAX_MEMORY_BYTES };
-        let (mut start, mut buffer_used) = (sizes.with_check, buffer_used_after(buffer_used, sizes.uncompressed));
+        let mut start = sizes.with_check;
+        let mut buffer_used = buffer_used_after(buffer_used, sizes.uncompressed);
         let mut number = block.number;
         let mut memory: usize = 0;
         while self.running.len() < self.threads.saturating_sub(1) {
@@ -113,16 +115,21 @@ impl ParallelBlocks {
             }
             let offset = context.position().saturating_add(to_u64(start));
             let data_offset = offset.saturating_add(to_u64(header.header_bytes));
-            // One more byte: the decoder must not take the end of the data for the end of the input.
+            // The thread gets one extra byte, so that its decoder does not mistake the end of the data for the end of
+            // the input.
             let input = context.peek(end.saturating_add(1))?;
             let data_end = data_start.saturating_add(sizes.compressed).saturating_add(1);
-            let Some(data) = input.get(data_start..data_end).filter(|_| input.len() > end) else { break };
+            if input.len() <= end {
+                break;
+            }
+            let Some(data) = input.get(data_start..data_end) else { break };
             number = number.saturating_add(1);
             let Some(block) = Block::new(header, number, offset, check_type) else { break };
             let windows = split_into_windows(data, data_offset);
             let Ok(pieces) = spawn(block, windows, buffer_used, sizes.uncompressed) else { break };
             self.running.push_back(ParallelBlock { offset, buffer_used, pieces });
-            (start, buffer_used) = (end, buffer_used_after(buffer_used, sizes.uncompressed));
+            start = end;
+            buffer_used = buffer_used_after(buffer_used, sizes.uncompressed);
         }
         Ok(())
     }
@@ -148,7 +155,7 @@ fn buffer_used_after(buffer_used: usize, written: usize) -> usize {
     buffer_used.saturating_add(written).checked_rem(CHUNK_BYTES).unwrap_or(0)
 }
 
-/// The block header `distance` bytes from here; `None` if there is none within `max_distance`.
+/// The block header `distance` bytes from here. Returns `None` if there is none within `max_distance`.
 fn header_at(distance: usize, max_distance: usize, context: &mut DecoderContext) -> io::Result<Option<BlockHeader>> {
     let Some(needed) = distance.checked_add(1).filter(|needed| *needed < max_distance) else { return Ok(None) };
     let Some(size @ 1..) = context.peek(needed)?.get(distance).copied() else { return Ok(None) };
@@ -199,7 +206,7 @@ fn decode(block: Block, mut windows: VecDeque<Vec<u8>>, buffer_used: usize, max_
         total = total.saturating_add(content.len());
         // The reader continues a block that is larger than its header declares.
         if progress != Progress::InData || total > max_bytes {
-            // Fails only if the reader is gone.
+            // Sending only fails if the reader is gone.
             let _ = sender.send(Piece { consumed, content, end: Some((block, progress)) });
             return;
         }

@@ -1,36 +1,41 @@
-//! The bits of deflate (RFC 1951), its Huffman codes and the headers of its blocks.
+//! Reads the elements of deflate (RFC 1951): bits, Huffman codes, block headers and tokens.
+//!
+//! A block is either *stored* without compression, or consists of tokens in Huffman codes. A *fixed* block uses
+//! predefined codes, and a *dynamic* block defines its codes in its header. A token is a literal byte, a copy of
+//! earlier output, or the end of the block.
 
 use veritar_core::{bytes_at, to_u64, to_usize};
 
 use crate::deflate_blocks::{STORED_START_BIT, dynamic_block_starts, stored_block_length};
 
-/// A position in the input, by bits.
+/// Reads a deflate stream bit by bit.
 #[derive(Debug, Clone, Copy)]
 pub struct DeflateBits<'a> {
-    /// All of the stream.
+    /// The complete input, including the bits that were already read.
     pub input: &'a [u8],
-    /// The next bit.
+    /// The index of the next bit to read.
     pub position: usize,
-    /// A bit that is read the other way round, or [`NO_BIT`].
+    /// The index of a bit that is inverted when it is read, or [`NO_BIT`]. A repair uses this to try out a correction.
     pub flipped: usize,
 }
 
-/// A bit that no input has.
+/// A bit index beyond the end of any input.
 pub(crate) const NO_BIT: usize = usize::MAX >> 1;
 
 impl<'a> DeflateBits<'a> {
-    /// At bit `position`.
+    /// Creates a reader that starts at the bit `position`.
     #[must_use]
     pub fn new(input: &'a [u8], position: usize) -> Self {
         Self { input, position, flipped: NO_BIT }
     }
 
-    /// The next 57 bits or more, the first one lowest. Zeros follow the end.
+    /// Returns at least the next 57 bits, with the first one as the least significant. Bits beyond the end are zeros.
     #[inline]
     fn peek(self) -> u64 {
         let word = padded_bytes(self.input, self.position >> 3);
         let ahead = self.flipped.wrapping_sub(self.position);
-        u64::from_le_bytes(word) >> (self.position & 7) ^ if ahead < 64 { 1 << ahead } else { 0 }
+        let flip_mask = if ahead < 64 { 1 << ahead } else { 0 };
+        (u64::from_le_bytes(word) >> (self.position & 7)) ^ flip_mask
     }
 
     #[inline]
@@ -45,7 +50,7 @@ impl<'a> DeflateBits<'a> {
         to_usize(value)
     }
 
-    /// The number of all bits.
+    /// The length of the input in bits.
     #[must_use]
     pub fn end(self) -> usize {
         self.input.len().saturating_mul(8)
@@ -58,26 +63,29 @@ impl<'a> DeflateBits<'a> {
     }
 }
 
-/// The bytes from `start` on. Zeros follow the end of the input.
+/// Returns `LENGTH` bytes from `start` on, padded with zeros beyond the end of the input.
 #[inline]
 fn padded_bytes<const LENGTH: usize>(input: &[u8], start: usize) -> [u8; LENGTH] {
     bytes_at(input, start).unwrap_or_else(|| {
         let mut last = [0; LENGTH];
-        last.iter_mut().zip(input.get(start..).unwrap_or_default()).for_each(|(to, from)| *to = *from);
+        for (target, byte) in last.iter_mut().zip(input.get(start..).unwrap_or_default()) {
+            *target = *byte;
+        }
         last
     })
 }
 
-/// Looks up the symbol that the next bits stand for.
+/// A lookup table from the next bits of the input to the symbol whose Huffman code they begin with.
 #[derive(Debug, Clone)]
-struct Code {
+struct HuffmanTable {
     mask: u64,
-    /// The symbol and, in the lowest four bits, the length of its code. 0 where no code is.
+    /// Each entry holds the length of the code in its lowest four bits, and the symbol above them. An entry is 0 if no
+    /// code matches.
     entries: Vec<u16>,
 }
 
-impl Code {
-    /// From the length of the code for each symbol.
+impl HuffmanTable {
+    /// Builds the table for the canonical Huffman code in which symbol `i` has a code of `lengths[i]` bits.
     fn new(lengths: &[u8]) -> Self {
         let max_bits = lengths.iter().copied().max().unwrap_or(0);
         let mut entries = vec![0_u16; 1 << max_bits];
@@ -85,16 +93,19 @@ impl Code {
         for length in 1..=max_bits {
             code <<= 1;
             for (symbol, _) in (0_u16..).zip(lengths).filter(|(_, symbol_length)| **symbol_length == length) {
+                // Codes are stored with their highest bit first. Every index that begins with the code gets an entry.
                 let first = to_usize(code.reverse_bits() >> 32_u8.saturating_sub(length));
                 let slots = entries.iter_mut().skip(first).step_by(1 << length);
-                slots.for_each(|entry| *entry = symbol << 4 | u16::from(length));
+                for entry in slots {
+                    *entry = (symbol << 4) | u16::from(length);
+                }
                 code = code.saturating_add(1);
             }
         }
         Self { mask: !(u64::MAX << max_bits), entries }
     }
 
-    /// The symbol at the start of `word`, and the length of its code. `None` if no symbol has this code.
+    /// The symbol at the start of `word`, and the length of its code. Returns `None` if no symbol has this code.
     #[inline]
     fn symbol(&self, word: u64) -> Option<(usize, usize)> {
         let entry = *self.entries.get(to_usize(word & self.mask))?;
@@ -102,19 +113,19 @@ impl Code {
     }
 }
 
-/// The longest copy.
+/// The maximum length of a copy, in bytes.
 pub const MAX_DEFLATE_COPY: usize = 258;
 
-/// What a compressed block consists of.
+/// One element of a compressed block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeflateToken {
-    /// A byte.
+    /// A byte that is added to the output as it is.
     Literal(u8),
-    /// Bytes that came before.
+    /// A repetition of earlier output.
     Copy {
-        /// How many.
+        /// The number of bytes to copy.
         length: u16,
-        /// How far back they begin.
+        /// The distance from the end of the output back to the first byte to copy.
         distance: u16,
     },
     /// The end of the block.
@@ -122,7 +133,7 @@ pub enum DeflateToken {
 }
 
 impl DeflateToken {
-    /// How many bytes it stands for.
+    /// The number of bytes that the token adds to the output.
     #[inline]
     #[must_use]
     pub fn bytes(self) -> usize {
@@ -137,34 +148,41 @@ impl DeflateToken {
 /// The codes of a compressed block.
 #[derive(Debug, Clone)]
 pub struct BlockCodes {
-    literals: Code,
-    distances: Code,
+    literals: HuffmanTable,
+    distances: HuffmanTable,
 }
 
 impl BlockCodes {
     fn fixed() -> Self {
+        // Each pair is a number of consecutive symbols and the length of their codes (RFC 1951, section 3.2.6).
         let lengths: Vec<u8> = [(144, 8), (112, 9), (24, 7), (8, 8)]
             .iter()
             .flat_map(|(count, length)| std::iter::repeat_n(*length, *count))
             .collect();
-        Self { literals: Code::new(&lengths), distances: Code::new(&[5; 30]) }
+        Self { literals: HuffmanTable::new(&lengths), distances: HuffmanTable::new(&[5; 30]) }
     }
 
     fn dynamic(bits: &mut DeflateBits<'_>) -> Option<Self> {
         let lengths = CodeLengths::read(bits)?;
-        Some(Self { literals: Code::new(lengths.literals()), distances: Code::new(lengths.distances()) })
+        Some(Self {
+            literals: HuffmanTable::new(lengths.literals()),
+            distances: HuffmanTable::new(lengths.distances()),
+        })
     }
 
-    /// Reads the next token. `None` where the bits make no sense; then nothing is read.
+    /// Reads the next token. Returns `None` and consumes nothing if the bits are not a valid token.
     #[inline]
     pub fn token(&self, bits: &mut DeflateBits<'_>) -> Option<DeflateToken> {
         // A token has at most 48 bits.
         let word = bits.peek();
         let (symbol, mut used) = self.literals.symbol(word)?;
+        // The symbols below 256 are literals, 256 ends the block, and the higher ones begin a copy.
         let Some(symbol) = symbol.checked_sub(257) else {
             bits.skip(used);
             return Some(u8::try_from(symbol).map_or(DeflateToken::End, DeflateToken::Literal));
         };
+
+        // For larger lengths and distances, the symbol gives the high bits, and extra bits follow (section 3.2.5).
         let with_extra_bits = |base: usize, count: usize, used: &mut usize| {
             let extra = to_usize(word >> *used & !(u64::MAX << count));
             *used = used.saturating_add(count);
@@ -183,59 +201,74 @@ impl BlockCodes {
             _ => with_extra_bits(symbol & 1 | 2, (symbol >> 1).saturating_sub(1), &mut used),
         };
         bits.skip(used);
-        let (length, distance) = (length.saturating_add(3), distance.saturating_add(1));
+
+        // Both values are stored relative to their minimum.
+        let length = length.saturating_add(3);
+        let distance = distance.saturating_add(1);
         Some(DeflateToken::Copy { length: length.try_into().ok()?, distance: distance.try_into().ok()? })
     }
 }
 
+// The values of the two type bits in a block header.
+const STORED_BLOCK: usize = 0;
+const FIXED_BLOCK: usize = 1;
+const DYNAMIC_BLOCK: usize = 2;
+
 /// A block, as its header describes it.
 #[derive(Debug, Clone)]
 pub enum DeflateBlock {
-    /// So many bytes follow as they are.
+    /// This many uncompressed bytes follow the header.
     Stored(usize),
-    /// Tokens follow.
+    /// Tokens in these codes follow the header.
     Compressed(BlockCodes),
 }
 
 impl DeflateBlock {
-    /// Reads the header of a block, and returns whether it is the last one, too. `None` if it is invalid.
+    /// Reads the header of a block. Returns the block and whether it is the last one, or `None` if the header is
+    /// invalid.
     pub fn read(bits: &mut DeflateBits<'_>) -> Option<(Self, bool)> {
         let is_last = bits.take(1) == 1;
         let block = match bits.take(2) {
-            0 => {
+            STORED_BLOCK => {
                 bits.position = bits.position.next_multiple_of(8);
                 Self::Stored(stored_length(bits)?)
             }
-            1 => Self::Compressed(BlockCodes::fixed()),
-            2 => Self::Compressed(BlockCodes::dynamic(bits)?),
+            FIXED_BLOCK => Self::Compressed(BlockCodes::fixed()),
+            DYNAMIC_BLOCK => Self::Compressed(BlockCodes::dynamic(bits)?),
             _ => return None,
         };
         Some((block, is_last))
     }
 }
 
-/// The header of a block with codes of its own.
+/// The code lengths from the header of a dynamic block (RFC 1951, section 3.2.7).
 struct CodeLengths {
+    /// The lengths for the literal and length symbols, followed by those for the distance symbols.
     lengths: Vec<u8>,
+    /// The number of literal and length symbols.
     literals: usize,
 }
 
 impl CodeLengths {
-    /// `None` if anything in it is impossible, which is what tells such a header from other bits.
+    /// Reads the header, and returns `None` if any part of it is invalid. These strict checks distinguish a real header
+    /// from random bits.
     fn read(bits: &mut DeflateBits<'_>) -> Option<Self> {
         const ORDER: [usize; 19] = [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15];
         let literals = bits.take(5).saturating_add(257);
-        let all = literals.saturating_add(bits.take(5)).saturating_add(1);
+        let symbol_count = literals.saturating_add(bits.take(5)).saturating_add(1);
         let count = bits.take(4).saturating_add(4);
-        if literals > 286 || all.saturating_sub(literals) > 30 {
+        if literals > 286 || symbol_count.saturating_sub(literals) > 30 {
             return None;
         }
-        let mut own = [0_u8; 19];
+
+        // The code lengths are themselves written in a Huffman code, which is given as `count` lengths of three bits.
+        // That code must be complete, which means that it covers all 128 sequences of seven bits.
+        let mut length_code_lengths = [0_u8; 19];
         let mut word = bits.peek();
         let mut used = 0_u32;
         for symbol in ORDER.iter().take(count) {
             let [length, ..] = (word & 7).to_le_bytes();
-            *own.get_mut(*symbol)? = length;
+            *length_code_lengths.get_mut(*symbol)? = length;
             word >>= 3;
             used = used.saturating_add(if length == 0 { 0 } else { 128 >> length });
         }
@@ -243,11 +276,13 @@ impl CodeLengths {
             return None;
         }
         bits.skip(count.saturating_mul(3));
-        let code = Code::new(&own);
-        let mut lengths = Vec::with_capacity(all);
-        while lengths.len() < all {
+        let code = HuffmanTable::new(&length_code_lengths);
+
+        let mut lengths = Vec::with_capacity(symbol_count);
+        while lengths.len() < symbol_count {
             let (symbol, used) = code.symbol(bits.peek())?;
             bits.skip(used);
+            // Symbol 16 repeats the previous length, and 17 and 18 stand for runs of zeros.
             let (length, times) = match symbol {
                 16 => (*lengths.last()?, bits.take(2).saturating_add(3)),
                 17 => (0, bits.take(3).saturating_add(3)),
@@ -256,13 +291,14 @@ impl CodeLengths {
             };
             lengths.extend(std::iter::repeat_n(length, times));
         }
+
         let found = Self { lengths, literals };
         let has_end = found.lengths.get(256).is_some_and(|length| *length > 0);
-        let codes = found.distances().iter().filter(|length| **length > 0).count();
-        let is_valid = found.lengths.len() == all
+        let distance_codes = found.distances().iter().filter(|length| **length > 0).count();
+        let is_valid = found.lengths.len() == symbol_count
             && has_end
             && is_complete(found.literals())
-            && (codes <= 1 || is_complete(found.distances()))
+            && (distance_codes <= 1 || is_complete(found.distances()))
             && bits.position <= bits.end();
         is_valid.then_some(found)
     }
@@ -278,17 +314,19 @@ impl CodeLengths {
 
 /// Whether each sequence of bits begins with exactly one code.
 fn is_complete(lengths: &[u8]) -> bool {
-    lengths.iter().filter(|length| **length > 0).map(|length| to_u64(1 << 15_u8.saturating_sub(*length))).sum::<u64>()
-        == 1 << 15
+    // A code of `length` bits covers 2^(15 - length) of all sequences of 15 bits.
+    let used_lengths = lengths.iter().filter(|length| **length > 0);
+    let covered: u64 = used_lengths.map(|length| to_u64(1 << 15_u8.saturating_sub(*length))).sum();
+    covered == 1 << 15
 }
 
-/// Bits before the end in which no further block is searched: a header and an end are longer.
+/// The search ignores this many bits at the end of the input, because a block would not fit into them.
 const MIN_BLOCK_BITS: usize = 100;
-/// Stored blocks have a weak header, so that others must follow them.
+/// Random bits can look like the header of a stored block, so up to this many further blocks must confirm it.
 const FOLLOWING_BLOCKS: u32 = 3;
 
-/// Where the next block begins, from bit `from` on. The header of a block with codes of its own, which hardly any other bits look like, or
-/// that of a stored one.
+/// Finds the first dynamic or stored block that begins at or after the bit `from`. Fixed blocks cannot be found,
+/// because their header has only three bits.
 pub(super) fn find_block(input: &[u8], from: usize) -> Option<usize> {
     let end = input.len().saturating_mul(8).saturating_sub(MIN_BLOCK_BITS);
     for index in from >> 3..end.div_ceil(8) {
@@ -308,16 +346,20 @@ pub(super) fn find_block(input: &[u8], from: usize) -> Option<usize> {
     None
 }
 
+/// Whether a dynamic block begins at `bits`, or a stored block that is confirmed by the `following` blocks or by the
+/// end of the stream.
 fn is_block(mut bits: DeflateBits<'_>, following: u32) -> bool {
     let is_last = bits.take(1) == 1;
     match bits.take(2) {
-        2 => CodeLengths::read(&mut bits).is_some(),
-        0 => {
+        DYNAMIC_BLOCK => CodeLengths::read(&mut bits).is_some(),
+        STORED_BLOCK => {
             let padding = bits.position.next_multiple_of(8).saturating_sub(bits.position);
-            let Some(length) = (bits.take(padding) == 0).then(|| stored_length(&mut bits)).flatten() else {
+            if bits.take(padding) != 0 {
                 return false;
-            };
+            }
+            let Some(length) = stored_length(&mut bits) else { return false };
             bits.skip(length.saturating_mul(8));
+            // Only the 64 bits of the gzip trailer follow the last block.
             let is_end = is_last && bits.position.saturating_add(64) == bits.end();
             bits.position <= bits.end() && (following == 0 || is_end || is_block(bits, following.saturating_sub(1)))
         }
@@ -325,7 +367,7 @@ fn is_block(mut bits: DeflateBits<'_>, following: u32) -> bool {
     }
 }
 
-/// The length of a stored block, whose complement follows it.
+/// Reads the length of a stored block. Returns `None` unless its one's complement follows it.
 fn stored_length(bits: &mut DeflateBits<'_>) -> Option<usize> {
     let (length, complement) = (bits.take(16), bits.take(16));
     (length ^ complement == 0xFFFF).then_some(length)

@@ -1,10 +1,15 @@
-//! Decodes deflate on and on: after damage, the next block goes on, and what nobody knows is marked.
+//! A deflate decoder that continues after damage with the next block that it can find.
 //!
 //! ```text
 //! blocks … │ damaged block, as far as it makes sense │ next block that is found …
 //!                   ▲ gap: as many bytes as the length in the trailer tells
 //! ```
-//! A copy can come from the gap. It is then a copy of marks, which say where in the gap they are from.
+//! The decoder's output consists of `u16` values. Each is either a byte, possibly with the [`DOUBT`] flag, or a *mark*,
+//! which stands for a lost byte and records its place in the gap. A copy from the gap copies marks, so all copies of a
+//! lost byte can be filled in if that byte is recovered later.
+//!
+//! The decoder also counts *oddities*, which are copies that could have been longer. Compressors write the longest copy
+//! that they find, so oddities are a sign of damage.
 
 use std::io;
 
@@ -16,81 +21,99 @@ use super::doubt::{DOUBT, Doubt, GAP_MARGIN_BYTES, OddityCluster};
 /// How far a copy can reach back.
 pub const DEFLATE_WINDOW: usize = 32 << 10;
 
-/// A decoded byte, or a mark: this bit, and how far before the end of the gap the byte was.
+/// The bit that identifies a mark. The other bits hold the distance of the lost byte from the end of the gap.
 pub(super) const MARK: u16 = 0x8000;
-/// The mark of bytes that are further away than a copy can reach.
+/// The mark for a lost byte that no copy can reach, and that therefore cannot be recovered.
 pub(super) const FAR: u16 = u16::MAX;
 
-/// Output that is kept at least, so that a gap can begin there.
-const KEPT: usize = 256 << 10;
-/// More output is passed on in the middle of a block.
-const MAX_HELD: usize = 8 << 20;
+/// The decoder keeps at least this much recent output, so that a gap can still be inserted into it.
+const KEPT_BYTES: usize = 256 << 10;
+/// If the output grows beyond this size, it is passed to the sink without waiting for the end of the block.
+const MAX_HELD_BYTES: usize = 8 << 20;
 
-/// Bytes of the output that are replaced by marks, perhaps more or fewer ones.
+/// A range of the output that is replaced by marks.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Gap {
     pub(super) start: u64,
     pub(super) end: u64,
-    /// Bytes that are lost.
+    /// The number of marks, which may differ from the length of the range.
     pub(super) bytes: usize,
 }
 
 /// How a stream ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
-    /// With its last block.
+pub(super) enum DeflateEnd {
+    /// The last block was decoded.
     Complete,
-    /// With the input, or where its caller said.
+    /// The input ended before the last block, or the caller stopped the decoder.
     Open,
 }
 
+/// How the decoding of one block ended.
 enum BlockEnd {
+    /// The block is valid, and another one follows.
     Block,
+    /// The block is valid, and is marked as the last one of the stream.
     Stream,
+    /// The block is invalid or truncated.
     Damage,
 }
 
-/// Takes the output, in order.
-pub(super) type Sink<'s> = &'s mut dyn FnMut(&[u16]) -> io::Result<()>;
+/// The state of the decoder at the start of a block, from which a damaged block is decoded again.
+struct SavedState<'a> {
+    bits: DeflateBits<'a>,
+    position: u64,
+    gap: Option<Gap>,
+    oddities: usize,
+    first_oddity: Option<u64>,
+    doubt: Option<Doubt<'a>>,
+}
+
+/// Receives the decoded bytes and marks, in order.
+pub(super) type OutputSink<'s> = &'s mut dyn FnMut(&[u16]) -> io::Result<()>;
 
 #[derive(Clone)]
 pub(super) struct Decoder<'a> {
     pub(super) bits: DeflateBits<'a>,
-    /// What a copy can refer to, and what was not passed on yet.
+    /// The recent output. It includes everything that a copy can refer to, and everything that the sink has not
+    /// received yet.
     output: Vec<u16>,
-    /// Bytes of `output` that were passed on, or come before the stream.
+    /// The number of values at the start of `output` that the sink has received, or that precede the stream.
     passed_on: usize,
-    /// Position of the first byte of `output`, counted from [`DEFLATE_WINDOW`] bytes before the stream.
+    /// The position of the first value in `output`. Positions count from [`DEFLATE_WINDOW`] bytes before the stream.
     start: u64,
-    /// Copies that reach back further are damage.
-    first: u64,
-    /// Compressors write the longest copy that they find, so another byte must follow.
-    unlikely: Option<u16>,
-    /// Places where it followed all the same: their number, the last two, and the first of several. Damage leaves many of them.
+    /// The earliest position that a valid copy can refer to. It is 0 after damage, and if the start of the stream is
+    /// lost.
+    earliest_source: u64,
+    /// The byte that would have extended the previous copy. If it comes next, that is an oddity.
+    copy_continuation: Option<u16>,
+    /// The number of oddities so far.
     pub(super) oddities: usize,
     last_oddities: OddityCluster,
+    /// The position of the first oddity that is part of a cluster.
     pub(super) first_oddity: Option<u64>,
-    /// Where the first damaged block begins.
+    /// The position in the output where the first damaged block begins.
     pub(super) first_damage: Option<u64>,
     /// Whether a block is invalid before the end of the input.
     pub(super) has_invalid_block: bool,
+    /// A gap that will be inserted as soon as the output reaches its end.
     pub(super) gap: Option<Gap>,
-    /// Flags the bytes that may be wrong. The passes that only look for the gap do without it.
+    /// Flags the bytes that may be wrong. It is `None` in the passes that only search for the gap.
     pub(super) doubt: Option<Doubt<'a>>,
     /// The flag for all bytes of the current block.
     block_flag: u16,
 }
 
 impl<'a> Decoder<'a> {
-    /// At the first block of a stream.
+    /// Creates a decoder for a stream whose first block begins at the bit `position`.
     pub(super) fn new(input: &'a [u8], position: usize) -> Self {
         Self {
             bits: DeflateBits::new(input, position),
             output: vec![FAR; DEFLATE_WINDOW],
             passed_on: DEFLATE_WINDOW,
             start: 0,
-            first: to_u64(DEFLATE_WINDOW),
-            unlikely: None,
+            earliest_source: to_u64(DEFLATE_WINDOW),
+            copy_continuation: None,
             oddities: 0,
             last_oddities: OddityCluster::default(),
             first_oddity: None,
@@ -102,17 +125,18 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// In a stream whose beginning is lost, from bit `position` on.
+    /// Creates a decoder for a stream whose beginning is lost. It starts with the first block at or after the bit
+    /// `position`, and returns `None` if there is none.
     pub(super) fn without_start(input: &'a [u8], position: usize) -> Option<Self> {
         let mut decoder = Self::new(input, find_block(input, position)?);
-        decoder.first = 0;
+        decoder.earliest_source = 0;
         decoder.output = marks(DEFLATE_WINDOW).collect();
         Some(decoder)
     }
 
-    /// The same with no more output than a search for the gap needs, to go on from here again and again.
+    /// Copies the decoder with only its recent output. The search for the gap resumes from this copy many times.
     pub(super) fn checkpoint(&self) -> Self {
-        let old = self.output.len().saturating_sub(KEPT);
+        let old = self.output.len().saturating_sub(KEPT_BYTES);
         Self {
             output: self.output.get(old..).unwrap_or_default().to_vec(),
             passed_on: 0,
@@ -122,7 +146,7 @@ impl<'a> Decoder<'a> {
     }
 
     pub(super) fn has_no_start(&self) -> bool {
-        self.first == 0
+        self.earliest_source == 0
     }
 
     /// The position of the next byte.
@@ -130,59 +154,82 @@ impl<'a> Decoder<'a> {
         self.start.saturating_add(to_u64(self.output.len()))
     }
 
-    /// Decodes all blocks, the damaged ones as far as it makes sense. `is_end` says whether the stream may end after a block. Calls `at_block` before
-    /// each block, and stops if it returns false.
+    /// Decodes all blocks, including as much as possible of the damaged ones.
+    ///
+    /// `is_end` confirms that a block which is marked as the last one really ends the stream. `at_block` is called
+    /// before each block, and stops the decoder by returning false.
     pub(super) fn run(
         &mut self,
         is_end: fn(&Self) -> bool,
         at_block: &mut dyn FnMut(&Self) -> bool,
-        sink: Sink<'_>,
-    ) -> io::Result<End> {
+        sink: OutputSink<'_>,
+    ) -> io::Result<DeflateEnd> {
         loop {
             self.pass_on(sink)?;
             if self.bits.is_at_end() || !at_block(self) {
-                return Ok(End::Open);
+                return Ok(DeflateEnd::Open);
             }
-            let (bits, before) = (self.bits, self.position());
-            let (gap, oddities, first_oddity) = (self.gap, self.oddities, self.first_oddity);
-            let doubt = self.doubt;
+
+            let saved = SavedState {
+                bits: self.bits,
+                position: self.position(),
+                gap: self.gap,
+                oddities: self.oddities,
+                first_oddity: self.first_oddity,
+                doubt: self.doubt,
+            };
             self.block_flag = 0;
             match self.block(None, sink)? {
-                BlockEnd::Block => continue,
+                BlockEnd::Block => {}
                 BlockEnd::Stream if is_end(self) => {
                     self.pass_on(sink)?;
-                    return Ok(End::Complete);
+                    return Ok(DeflateEnd::Complete);
                 }
-                BlockEnd::Stream | BlockEnd::Damage => {}
+                BlockEnd::Stream | BlockEnd::Damage => self.salvage_block(&saved, sink)?,
             }
-            self.first_damage.get_or_insert(before);
-            let next = find_block(bits.input, bits.position.saturating_add(3)).unwrap_or(bits.end());
-            let is_invalid = next < bits.end() || !self.bits.is_at_end();
-            self.has_invalid_block |= is_invalid;
-            // The block again, up to the next one. What was passed on already stays.
-            let kept = usize::try_from(before.saturating_sub(self.start)).unwrap_or(0);
-            if kept >= self.passed_on {
-                self.output.truncate(kept);
-                (self.gap, self.oddities, self.first_oddity) = (gap, oddities, first_oddity);
-            }
-            self.bits = bits;
-            self.doubt = doubt;
-            // Unless the damage is known, it can be anywhere in the block.
-            let block_bytes = bits.position >> 3..next >> 3;
-            if is_invalid && doubt.is_some_and(|doubt| doubt.is_place_unknown() && !doubt.is_damaged(block_bytes)) {
-                self.block_flag = DOUBT;
-            }
-            self.block(Some(next), sink)?;
-            let position = self.position();
-            self.doubt.iter_mut().for_each(|doubt| doubt.damage_before(position));
-            self.bits.position = next;
-            self.unlikely = None;
-            self.first = 0;
         }
     }
 
-    /// Decodes a block. With `until`, whatever is wrong is skipped up to that bit.
-    fn block(&mut self, until: Option<usize>, sink: Sink<'_>) -> io::Result<BlockEnd> {
+    /// Decodes a damaged block again, this time skipping its errors, and moves on to the next block that can be found.
+    fn salvage_block(&mut self, saved: &SavedState<'a>, sink: OutputSink<'_>) -> io::Result<()> {
+        let SavedState { bits, doubt, .. } = *saved;
+        self.first_damage.get_or_insert(saved.position);
+        let next = find_block(bits.input, bits.position.saturating_add(3)).unwrap_or(bits.end());
+        // A block that merely runs into the end of the input is truncated, not invalid.
+        let is_invalid = next < bits.end() || !self.bits.is_at_end();
+        self.has_invalid_block |= is_invalid;
+
+        // The output of the first attempt is discarded, unless the sink has already received some of it.
+        let kept = usize::try_from(saved.position.saturating_sub(self.start)).unwrap_or(0);
+        if kept >= self.passed_on {
+            self.output.truncate(kept);
+            self.gap = saved.gap;
+            self.oddities = saved.oddities;
+            self.first_oddity = saved.first_oddity;
+        }
+        self.bits = bits;
+        self.doubt = doubt;
+
+        // Unless the place of the damage is known, it can be anywhere in the block.
+        let block_bytes = bits.position >> 3..next >> 3;
+        if is_invalid && doubt.is_some_and(|doubt| doubt.is_place_unknown() && !doubt.is_damaged(block_bytes)) {
+            self.block_flag = DOUBT;
+        }
+        self.block(Some(next), sink)?;
+
+        let position = self.position();
+        if let Some(doubt) = &mut self.doubt {
+            doubt.damage_before(position);
+        }
+        self.bits.position = next;
+        self.copy_continuation = None;
+        self.earliest_source = 0;
+        Ok(())
+    }
+
+    /// Decodes one block. Without `until`, it stops at the first error. Otherwise, it skips errors and continues up to
+    /// that bit.
+    fn block(&mut self, until: Option<usize>, sink: OutputSink<'_>) -> io::Result<BlockEnd> {
         let header_start = self.bits.position >> 3;
         let Some((block, is_last)) = DeflateBlock::read(&mut self.bits) else { return Ok(BlockEnd::Damage) };
         let end = if is_last { BlockEnd::Stream } else { BlockEnd::Block };
@@ -193,18 +240,21 @@ impl<'a> Decoder<'a> {
             }
             DeflateBlock::Compressed(codes) => codes,
         };
-        // With wrong codes, every token is wrong.
+        // If the header is damaged, the Huffman codes may be wrong, and with them every token of the block.
         if self.doubt.is_some_and(|doubt| doubt.is_damaged(header_start..self.bits.position >> 3)) {
             self.block_flag = DOUBT;
         }
         loop {
-            if self.output.len() > MAX_HELD {
+            if self.output.len() > MAX_HELD_BYTES {
                 self.pass_on(sink)?;
             }
             if until.is_some_and(|until| self.bits.position >= until) || self.bits.is_at_end() {
                 return Ok(BlockEnd::Damage);
             }
-            match codes.token(&mut self.bits).filter(|token| self.add(*token).is_some()) {
+            let token = codes.token(&mut self.bits);
+            let is_added = token.is_some_and(|token| self.add(token).is_some());
+            let added_token = if is_added { token } else { None };
+            match added_token {
                 Some(DeflateToken::End) if until.is_none_or(|until| self.bits.position == until) => return Ok(end),
                 Some(_) => {}
                 None if until.is_none() => return Ok(BlockEnd::Damage),
@@ -217,34 +267,39 @@ impl<'a> Decoder<'a> {
     fn stored_block(&mut self, length: usize, until: Option<usize>) -> bool {
         let start = self.bits.position >> 3;
         let rest = self.bits.input.get(start..).unwrap_or_default();
-        // Bytes that were added to the block push its own ones out.
-        let length = until.map_or(length, |until| (until >> 3).saturating_sub(start).min(length.saturating_add(KEPT)));
-        self.unlikely = None;
+        // Inserted bytes push the real ones beyond the declared length, so a damaged block extends to the next block.
+        let length = match until {
+            Some(until) => (until >> 3).saturating_sub(start).min(length.saturating_add(KEPT_BYTES)),
+            None => length,
+        };
+        self.copy_continuation = None;
         for (offset, byte) in (start..).zip(rest.iter().take(length)) {
             let position = self.position();
             let flag = self.doubt.as_mut().map_or(0, |doubt| doubt.token_flag(offset.saturating_mul(8), position));
             self.output.push(u16::from(*byte) | flag);
         }
         self.bits.skip(length.saturating_mul(8));
-        self.mind_the_gap();
-        DeflateBlock::read(&mut { self.bits }).is_some()
+        self.insert_gap_if_reached();
+
+        let mut lookahead = self.bits;
+        DeflateBlock::read(&mut lookahead).is_some()
     }
 
-    /// Adds the bytes of a token. `None` if it makes no sense.
+    /// Adds the bytes of a token to the output. Returns `None` for a copy that reaches back too far.
     #[inline]
     fn add(&mut self, token: DeflateToken) -> Option<()> {
         let (bit, position) = (self.bits.position, self.position());
         let flag = self.block_flag | self.doubt.as_mut().map_or(0, |doubt| doubt.token_flag(bit, position));
         match token {
             DeflateToken::Literal(byte) => {
-                self.compare(u16::from(byte) | flag);
+                self.check_for_oddity(u16::from(byte) | flag);
                 self.output.push(u16::from(byte) | flag);
             }
             DeflateToken::Copy { length, distance } => self.copy(distance.into(), length.into(), flag)?,
             DeflateToken::End => {}
         }
         if self.gap.is_some() {
-            self.mind_the_gap();
+            self.insert_gap_if_reached();
         }
         Some(())
     }
@@ -253,11 +308,11 @@ impl<'a> Decoder<'a> {
         let end = self.output.len();
         let from = end.checked_sub(distance)?;
         let source = self.start.saturating_add(to_u64(from));
-        if source < self.first {
+        if source < self.earliest_source {
             return None;
         }
         let flag = token_flag | self.doubt.map_or(0, |doubt| doubt.copy_flag(source));
-        self.compare(flagged(*self.output.get(from)?, flag));
+        self.check_for_oddity(flagged(*self.output.get(from)?, flag));
         if distance >= length {
             self.output.extend_from_within(from..from.saturating_add(length));
         } else {
@@ -267,56 +322,65 @@ impl<'a> Decoder<'a> {
             }
         }
         if flag != 0 {
-            self.output.iter_mut().skip(end).for_each(|byte| *byte = flagged(*byte, flag));
+            for byte in self.output.iter_mut().skip(end) {
+                *byte = flagged(*byte, flag);
+            }
         }
         let next = self.output.get(from.saturating_add(length)).map(|next| flagged(*next, flag));
-        // After the longest copy, the next byte tells nothing.
-        self.unlikely = next.filter(|next| length < MAX_DEFLATE_COPY && *next < MARK);
+        // A copy of the maximum length could not have been longer, and a mark cannot be compared.
+        self.copy_continuation = next.filter(|next| length < MAX_DEFLATE_COPY && *next < MARK);
         Some(())
     }
 
+    /// Records an oddity if `next`, the next value of the output, would have extended the previous copy.
     #[inline]
-    fn compare(&mut self, next: u16) {
-        let Some(unlikely) = self.unlikely.take() else { return };
-        if unlikely | DOUBT != next | DOUBT {
+    fn check_for_oddity(&mut self, next: u16) {
+        let Some(copy_continuation) = self.copy_continuation.take() else { return };
+        if copy_continuation | DOUBT != next | DOUBT {
             return;
         }
         let position = self.position();
         self.oddities = self.oddities.saturating_add(1);
         self.first_oddity = self.first_oddity.or(self.last_oddities.add(position));
         // Before the gap is inserted, the oddities are those of the damage that it will replace.
-        let is_new_sign = (unlikely | next) & DOUBT == 0 && self.gap.is_none();
-        if let Some(doubt) = self.doubt.as_mut().filter(|_| is_new_sign) {
+        let is_new_sign = (copy_continuation | next) & DOUBT == 0 && self.gap.is_none();
+        if is_new_sign && let Some(doubt) = &mut self.doubt {
             doubt.add_oddity(position);
         }
     }
 
-    /// Puts the marks into the output, once it is long enough.
-    fn mind_the_gap(&mut self) {
+    /// Replaces the range of the pending gap with marks, once the output has reached the end of that range.
+    fn insert_gap_if_reached(&mut self) {
         let position = self.position();
         if let Some(gap) = self.gap.take_if(|gap| gap.end <= position) {
             let index = |position: u64| to_usize(position.saturating_sub(self.start));
-            // The last copy can be longer than the gap.
+            // The last token may have produced bytes beyond the end of the gap.
             let after = self.output.split_off(index(gap.end).min(self.output.len()));
             self.output.truncate(index(gap.start).max(self.passed_on));
             let flag = if self.doubt.is_some() { DOUBT } else { 0 };
-            self.output.iter_mut().rev().take(GAP_MARGIN_BYTES).for_each(|byte| *byte = flagged(*byte, flag));
+            for byte in self.output.iter_mut().rev().take(GAP_MARGIN_BYTES) {
+                *byte = flagged(*byte, flag);
+            }
             self.output.extend(marks(gap.bytes));
             self.output.extend(after.into_iter().map(|byte| flagged(byte, flag)));
             let position = self.position();
-            self.doubt.iter_mut().for_each(|doubt| doubt.gap_before(position));
-            self.unlikely = None;
+            if let Some(doubt) = &mut self.doubt {
+                doubt.gap_before(position);
+            }
+            self.copy_continuation = None;
         }
     }
 
-    /// Passes everything on but what may still be replaced.
-    fn pass_on(&mut self, sink: Sink<'_>) -> io::Result<()> {
-        let end = self.output.len().saturating_sub(if self.gap.is_some() { KEPT } else { 0 }).max(self.passed_on);
+    /// Passes the new output to the sink, except for the part that a pending gap may still replace.
+    fn pass_on(&mut self, sink: OutputSink<'_>) -> io::Result<()> {
+        let held_back = if self.gap.is_some() { KEPT_BYTES } else { 0 };
+        let end = self.output.len().saturating_sub(held_back).max(self.passed_on);
         sink(self.output.get(self.passed_on..end).unwrap_or_default())?;
         self.passed_on = end;
-        // Moving it seldom costs little.
-        let old = self.output.len().saturating_sub(KEPT).min(self.passed_on);
-        if old > KEPT {
+
+        // Old output is only dropped in large pieces, because dropping it moves the rest of the buffer.
+        let old = self.output.len().saturating_sub(KEPT_BYTES).min(self.passed_on);
+        if old > KEPT_BYTES {
             self.output.drain(..old);
             self.passed_on = self.passed_on.saturating_sub(old);
             self.start = self.start.saturating_add(to_u64(old));
@@ -330,7 +394,7 @@ fn flagged(decoded: u16, flag: u16) -> u16 {
     if decoded < MARK { decoded | flag } else { decoded }
 }
 
-/// The marks of a gap with this many bytes.
+/// The marks for a gap of this many bytes, in order. The last mark has the distance 0.
 fn marks(bytes: usize) -> impl Iterator<Item = u16> {
     (0..bytes).rev().map(|back| u16::try_from(back).map_or(FAR, |back| MARK | back.min(FAR & !MARK)))
 }

@@ -13,17 +13,18 @@ use crate::proof::Proof;
 /// The flag of a decoded byte that may be wrong.
 pub(super) const DOUBT: u16 = 0x100;
 
-/// The bytes of input after damage in which the codes may still be out of step.
+/// After damage, the decoder may need this many bytes of input to find the boundaries of the codes again.
 const RESYNC_BYTES: u64 = 64;
 
-/// Compressors write the longest copy that they find. If three copies within this many bytes could have been longer,
-/// there is damage before them. A single one also occurs where a compressor was flushed.
+/// Compressors write the longest copy that they find, so a copy that could have been longer is an *oddity*. Three
+/// oddities within this many bytes indicate damage before them. A single one also occurs where a compressor was
+/// flushed.
 const CLUSTER_BYTES: u64 = 32 << 10;
 
 /// The search for a gap finds its place only roughly, so this many bytes on each side of it are doubtful.
 pub(super) const GAP_MARGIN_BYTES: usize = 512;
 
-/// What is known about the distance between the content before and after the damage.
+/// Says whether the content after the damage is still at its original distance from the content before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Alignment {
     /// The length in the trailer is right, so copies across the damage are right, unless they look wrong.
@@ -37,12 +38,12 @@ pub(super) enum Alignment {
     Unknown,
 }
 
-/// Remembers the last two places at which a copy could have been longer.
+/// The output positions of the last two oddities, or 0 where there has been none.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct OddityCluster([u64; 2]);
 
 impl OddityCluster {
-    /// Adds such a place. Returns the first of the last three if they are close together.
+    /// Adds an oddity. If the last three are close together, returns the position of the first of them.
     pub(super) fn add(&mut self, position: u64) -> Option<u64> {
         let [first, second] = self.0;
         self.0 = [second, position];
@@ -50,12 +51,15 @@ impl OddityCluster {
     }
 }
 
+/// Tracks the damage that the decoder has passed, to decide which bytes get the [`DOUBT`] flag.
 #[derive(Clone, Copy)]
 pub(super) struct Doubt<'a> {
     input: &'a Proof,
     alignment: Alignment,
-    /// The start and end of the next damaged input, in bytes.
-    next_damage: (u64, u64),
+    /// The offset of the first byte of the next damaged input, or `u64::MAX` if there is no more damage.
+    damage_start: u64,
+    /// The offset after that damaged input.
+    damage_end: u64,
     /// Copies from before this position of the output are doubtful.
     sources_before: u64,
     /// All bytes before this position of the output are doubtful, because they follow a gap closely.
@@ -66,14 +70,16 @@ pub(super) struct Doubt<'a> {
 impl<'a> Doubt<'a> {
     pub(super) fn new(input: &'a Proof, alignment: Alignment, start_bit: usize) -> Self {
         let oddities = OddityCluster::default();
-        let mut doubt = Self { input, alignment, next_damage: (0, 0), sources_before: 0, margin_end: 0, oddities };
+        let mut doubt =
+            Self { input, alignment, damage_start: 0, damage_end: 0, sources_before: 0, margin_end: 0, oddities };
         doubt.find_damage_from(to_u64(start_bit >> 3));
         doubt
     }
 
     fn find_damage_from(&mut self, offset: u64) {
         let damage = self.input.first_damage(&(offset..u64::MAX)).unwrap_or(u64::MAX..u64::MAX);
-        self.next_damage = (damage.start, damage.end);
+        self.damage_start = damage.start;
+        self.damage_end = damage.end;
     }
 
     /// Whether any of these `bytes` of the input is damaged.
@@ -85,10 +91,10 @@ impl<'a> Doubt<'a> {
     #[inline]
     pub(super) fn token_flag(&mut self, bit: usize, position: u64) -> u16 {
         let offset = to_u64(bit >> 3);
-        while offset >= self.next_damage.1.saturating_add(RESYNC_BYTES) {
-            self.find_damage_from(self.next_damage.1);
+        while offset >= self.damage_end.saturating_add(RESYNC_BYTES) {
+            self.find_damage_from(self.damage_end);
         }
-        if offset < self.next_damage.0 {
+        if offset < self.damage_start {
             return if position < self.margin_end { DOUBT } else { 0 };
         }
         self.damage_before(position);
