@@ -35,8 +35,9 @@ impl BombGuard {
         }
     }
 
-    /// Whether the next `output_bytes` of a deflate stream are certain not to reach a limit. This assumes that they are
-    /// only a few megabytes, and relies on deflate expanding by little more than 1,000 to 1.
+    /// Whether a deflate stream can produce another `output_bytes`, a few megabytes at most, without reaching a limit.
+    /// Deflate expands by little more than 1,000 to 1, so at a ratio limit of 1,000 or more, a full allowance of 1 MiB
+    /// covers the excess.
     pub(crate) fn is_far_from_limits(&self, output_bytes: u64) -> bool {
         let has_allowance =
             self.max_ratio >= 1_000 && self.allowance == self.max_allowance && self.allowance >= 1 << 20;

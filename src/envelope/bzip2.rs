@@ -104,6 +104,7 @@ impl Bzip2 {
             Ok(_) if is_stuck && is_at_end => {
                 return context.fail_truncated(&format!("bzip2 stream {stream}, after {total} decompressed bytes"));
             }
+            // These two arms continue with the error below.
             Ok(Status::MemNeeded) | Err(_) => {}
             Ok(_) if is_stuck => {}
             Ok(_) => {

@@ -21,8 +21,8 @@ use crate::sniff::sniff;
 use veritar_core::{is_record_padding, is_usual_record_padding};
 
 /// Input is given to a decoder in windows that end at multiples of this offset, regardless of how it was split into
-/// chunks. A decoder that holds back some bytes then holds back the same ones every time, so its output does not depend
-/// on the chunks.
+/// chunks. Some libraries delay output depending on where their input ends. Fixed windows make that delay the same in
+/// every run.
 pub(crate) const WINDOW_BYTES: usize = 64 << 10;
 
 /// Trailing data is searched for a log line within this many bytes.
@@ -315,8 +315,9 @@ impl DecoderContext {
         Ok(())
     }
 
-    /// Reads everything after the last member, reports it as padding or trailing data, and ends the stream. The further
-    /// parts of an initramfs are passed on instead, to the reader of cpio.
+    /// Reads everything after the last member, reports it as padding or trailing data, and ends the stream. In an
+    /// initramfs, the data after the last member can be another archive. It is then passed on unchanged, for the cpio
+    /// reader to parse.
     pub(crate) fn end_with_trailing_data(&mut self, format: &MemberFormat, integrity: Integrity) -> io::Result<()> {
         let zeros = self.skip_zeros()?;
         let (offset, is_initramfs) = (self.position(), self.is_initramfs);

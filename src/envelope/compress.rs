@@ -162,7 +162,7 @@ impl LzwDecoder {
                 self.code_bits = MIN_CODE_BITS;
                 continue;
             }
-            let Some(entry) = self.look_up(code) else {
+            let Some(entry) = self.accept_code(code) else {
                 error = Some(format!("invalid code {code}: the table has {} entries", self.table_length));
                 break;
             };
@@ -187,18 +187,21 @@ impl LzwDecoder {
         self.used_bits = 0;
     }
 
-    /// Reads the next code. Returns `None` if the input ends before the code is complete.
+    /// Moves as many bytes from `input` to the bit buffer as fit.
+    #[inline]
+    fn refill(&mut self, input: &mut std::slice::Iter<'_, u8>) {
+        while self.buffered_bits <= 56
+            && let Some(byte) = input.next()
+        {
+            self.bit_buffer |= u64::from(*byte) << self.buffered_bits;
+            self.buffered_bits = self.buffered_bits.saturating_add(8);
+        }
+    }
+
+    /// Skips any padding and reads the next code. Returns `None` if the input ends before the code is complete.
     fn next_code(&mut self, input: &mut std::slice::Iter<'_, u8>) -> Option<u16> {
-        loop {
-            while self.buffered_bits <= 56
-                && let Some(byte) = input.next()
-            {
-                self.bit_buffer |= u64::from(*byte) << self.buffered_bits;
-                self.buffered_bits = self.buffered_bits.saturating_add(8);
-            }
-            if self.skip_bits == 0 {
-                break;
-            }
+        self.refill(input);
+        while self.skip_bits > 0 {
             let bits = self.buffered_bits.min(u32::try_from(self.skip_bits).unwrap_or(u32::MAX));
             if bits == 0 {
                 return None;
@@ -206,7 +209,9 @@ impl LzwDecoder {
             self.bit_buffer = self.bit_buffer.checked_shr(bits).unwrap_or(0);
             self.buffered_bits = self.buffered_bits.saturating_sub(bits);
             self.skip_bits = self.skip_bits.saturating_sub(bits.into());
+            self.refill(input);
         }
+
         if self.buffered_bits < self.code_bits {
             return None;
         }
@@ -218,19 +223,28 @@ impl LzwDecoder {
         Some(code)
     }
 
-    /// The table entry of `code`, after adding the entry that follows from the previous code and this one. Returns
-    /// `None` if the code is invalid.
-    fn look_up(&mut self, code: u16) -> Option<TableEntry> {
+    /// Adds the table entry that every code except the first one defines: the previous string, followed by the first
+    /// byte of the string of `code`. A full table is left unchanged.
+    fn extend_table(&mut self, previous: TableEntry, code: u16) -> Option<()> {
+        let index = usize::from(code);
+        // A code may refer to the very entry that is being added, which begins with the previous string.
+        let last = if index < self.table_length { self.table.get(index)?.first } else { previous.first };
+        if self.table_length < 1_usize.checked_shl(self.max_code_bits)? {
+            let length = previous.length.saturating_add(1);
+            let entry = TableEntry { length, prefix: self.previous_code, first: previous.first, last };
+            *self.table.get_mut(self.table_length)? = entry;
+            self.table_length = self.table_length.saturating_add(1);
+        }
+        Some(())
+    }
+
+    /// Updates the table for `code`, and returns the entry that it stands for. Returns `None` if the code is invalid.
+    fn accept_code(&mut self, code: u16) -> Option<TableEntry> {
         let index = usize::from(code);
         if let Some(previous) = self.previous {
-            let last = if index < self.table_length { self.table.get(index)?.first } else { previous.first };
-            if self.table_length < 1_usize.checked_shl(self.max_code_bits)? {
-                let length = previous.length.saturating_add(1);
-                let entry = TableEntry { length, prefix: self.previous_code, first: previous.first, last };
-                *self.table.get_mut(self.table_length)? = entry;
-                self.table_length = self.table_length.saturating_add(1);
-            }
+            self.extend_table(previous, code)?;
         } else if index >= 256 {
+            // The first code must stand for a single byte.
             return None;
         }
         if index >= self.table_length || (self.block_mode && code == CLEAR) {

@@ -24,7 +24,8 @@ pub(crate) const STORED_START_BIT: u32 = 5;
 /// has a bit set for each of the first 16 positions that should be tested, and the result has one for each that passed.
 #[inline]
 pub(crate) fn dynamic_block_starts(bits: u128, wanted: u16) -> u64 {
-    // This tests for all places at once that the type is 2, and that the numbers of codes are not 30 or 31.
+    // Each bit of these masks stands for one position. A position passes if its block type is 2 (dynamic), and if
+    // neither of its two five-bit code counts has the invalid value 30 or 31, whose upper four bits are all ones.
     let low = u64::try_from(bits & u128::from(u64::MAX)).unwrap_or_default();
     let four_ones = low & low >> 1 & low >> 2 & low >> 3;
     let has_dynamic_type = (!low >> 1) & (low >> 2);
@@ -42,7 +43,8 @@ pub(crate) fn dynamic_block_starts(bits: u128, wanted: u16) -> u64 {
     found
 }
 
-/// Whether the code for code lengths in this header uses all sequences of bits, as zlib demands.
+/// Whether the first Huffman code in a dynamic `header`, which encodes the lengths of the other codes, is complete.
+/// zlib rejects a code that leaves any sequence of bits undefined.
 #[inline]
 fn has_complete_code(header: u128) -> bool {
     /// Maps four code lengths of three bits each to the number of 7-bit sequences that their codes cover. A complete

@@ -31,8 +31,9 @@ pub fn open_gzip(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dy
     open_with(Inflater::new(), inner, depth, limits)
 }
 
-/// Opens a gzip layer in which `threads` threads decode ahead. `trace` wraps the input after the read-ahead, so that it
-/// sees the bytes as the decoder consumes them.
+/// Opens a gzip layer in which `threads` threads decode ahead. The threads read the input early. `trace` is a wrapper
+/// that observes the input, and it is placed between that read-ahead and the decoder, so that it only sees bytes that
+/// the decoder has reached.
 pub(crate) fn open_in_parallel(
     inner: Box<dyn Layer>,
     trace: impl FnOnce(Box<dyn Layer>) -> Box<dyn Layer>,

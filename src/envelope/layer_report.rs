@@ -97,8 +97,8 @@ pub struct LayerReport {
     pub integrity: Integrity,
     /// Whether its content is encrypted.
     pub encrypted: bool,
-    /// Whether only the holder of a secret could have made its check value. If such a check fails, nothing from inside
-    /// the layer may be trusted or reported.
+    /// Whether the integrity check is cryptographic, so that nobody can forge it without the key. If such a check
+    /// fails, nothing from inside the layer may be trusted or reported.
     pub authenticated: bool,
     /// The number of input bytes that the layer read.
     pub input_bytes: u64,

@@ -140,61 +140,51 @@ impl Lz4 {
         Ok(State::AwaitingBlock(frame))
     }
 
+    /// Reads the next block and decompresses it into the buffer, or ends the frame if it has no more blocks.
     fn read_block(&mut self, frame: Lz4Frame, context: &mut DecoderContext) -> io::Result<State> {
-        let (offset, number) = (context.position(), context.member_count());
-        let truncated = |context: &mut DecoderContext| {
-            let part = format!("lz4 frame {number}, after {} decompressed bytes", frame.written);
-            context.fail_truncated(&part).map(|()| State::BetweenFrames)
+        let offset = context.position();
+        let (size, is_stored) = match frame.parse_block_header(context.peek(4)?) {
+            BlockHeader::Data { size, is_stored } => (size, is_stored),
+            BlockHeader::EndMark => {
+                context.skip(4)?;
+                return self.read_content_checksum(frame, offset, context);
+            }
+            BlockHeader::AfterLegacyFrame => return Ok(self.end_frame(&frame, offset, context)),
+            BlockHeader::TooLarge => return Ok(frame.fail_corrupt("invalid block size", offset, context)),
+            BlockHeader::Truncated => return frame.fail_truncated(context),
         };
-        let header = context.peek(4)?;
-        // The legacy format has no end mark. No block has the size 0, so zeros are padding.
-        if frame.is_legacy && header.iter().all(|byte| *byte == 0) {
-            return Ok(self.end_frame(&frame, offset, context));
-        }
-        let Some(size) = header.first_chunk().copied().map(u32::from_le_bytes) else { return truncated(context) };
-        // Except in the legacy format, the highest bit marks a block that is stored without compression.
-        let is_stored = !frame.is_legacy && size >> 31 != 0;
-        let size = to_usize(if frame.is_legacy { size } else { size & 0x7FFF_FFFF });
-        if frame.is_legacy && size > MAX_LEGACY_STORED_BYTES {
-            return Ok(self.end_frame(&frame, offset, context));
-        }
-        if !frame.is_legacy && size == 0 && !is_stored {
-            context.skip(4)?;
-            return self.read_content_checksum(frame, offset, context);
-        }
-        let invalid = |context: &mut DecoderContext, problem: &str| {
-            let message = format!("{problem} in lz4 frame {number}, after {} decompressed bytes", frame.written);
-            context.fail(&code::COMPRESSED_CORRUPT, offset, message);
-            Ok(State::BetweenFrames)
-        };
-        if !frame.is_legacy && size > frame.max_block_bytes {
-            return invalid(context, "invalid block size");
-        }
+
         let checksum_bytes = if frame.has_block_checksums { 4 } else { 0 };
         let block_bytes = size.saturating_add(4).saturating_add(checksum_bytes);
         let block = context.peek(block_bytes)?;
         if block.len() < block_bytes {
-            return truncated(context);
+            return frame.fail_truncated(context);
         }
         let (data, checksum) = block.get(4..).unwrap_or_default().split_at_checked(size).unwrap_or_default();
         if let Some(expected) = checksum.first_chunk().copied().map(u32::from_le_bytes)
             && expected != XxHash32::oneshot(0, data)
         {
-            return invalid(context, "block checksum mismatch");
+            return Ok(frame.fail_corrupt("block checksum mismatch", offset, context));
         }
-        let (history, free) = self.buffer.split_at_mut_checked(self.history_bytes).unwrap_or_default();
-        let free = free.get_mut(..frame.max_block_bytes).unwrap_or_default();
-        let written = match free.get_mut(..size) {
-            Some(to) if is_stored => {
-                to.copy_from_slice(data);
-                Some(size)
-            }
-            _ => decompress_into_with_dict(data, free, history).ok(),
+
+        let Some(written) = self.decode_block(data, is_stored, frame.max_block_bytes) else {
+            return Ok(frame.fail_corrupt("invalid data", offset, context));
         };
-        let Some(written) = written else { return invalid(context, "invalid data") };
         self.block_bytes = written;
         context.skip(block_bytes)?;
         Ok(State::InBlock(frame, 0))
+    }
+
+    /// Decodes a block into the buffer, after the history. Returns the length of its content, or `None` if it is
+    /// invalid.
+    fn decode_block(&mut self, data: &[u8], is_stored: bool, max_bytes: usize) -> Option<usize> {
+        let (history, free) = self.buffer.split_at_mut_checked(self.history_bytes).unwrap_or_default();
+        let free = free.get_mut(..max_bytes).unwrap_or_default();
+        if is_stored && let Some(target) = free.get_mut(..data.len()) {
+            target.copy_from_slice(data);
+            return Some(data.len());
+        }
+        decompress_into_with_dict(data, free, history).ok()
     }
 
     /// Copies the next bytes of a decompressed block to `output`.
@@ -272,7 +262,63 @@ enum HeaderError {
     Unsupported(&'static str),
 }
 
+/// The meaning of the four bytes at the place where the next block is expected.
+enum BlockHeader {
+    /// A block of `size` bytes follows. A *stored* block is not compressed.
+    Data {
+        size: usize,
+        is_stored: bool,
+    },
+    EndMark,
+    /// A legacy frame has ended, and the bytes belong to whatever follows it.
+    AfterLegacyFrame,
+    /// The size exceeds the maximum that the frame header declares.
+    TooLarge,
+    Truncated,
+}
+
 impl Lz4Frame {
+    /// Interprets `header`, which holds the next four bytes, or fewer at the end of the input.
+    fn parse_block_header(&self, header: &[u8]) -> BlockHeader {
+        const STORED_BIT: u32 = 1 << 31;
+        // The legacy format has no end mark. No block has the size 0, so zeros are padding.
+        if self.is_legacy && header.iter().all(|byte| *byte == 0) {
+            return BlockHeader::AfterLegacyFrame;
+        }
+        let Some(field) = header.first_chunk().copied().map(u32::from_le_bytes) else { return BlockHeader::Truncated };
+        if self.is_legacy {
+            let size = to_usize(field);
+            if size > MAX_LEGACY_STORED_BYTES {
+                return BlockHeader::AfterLegacyFrame;
+            }
+            return BlockHeader::Data { size, is_stored: false };
+        }
+
+        let size = to_usize(field & !STORED_BIT);
+        if field == 0 {
+            BlockHeader::EndMark
+        } else if size > self.max_block_bytes {
+            BlockHeader::TooLarge
+        } else {
+            BlockHeader::Data { size, is_stored: field & STORED_BIT != 0 }
+        }
+    }
+
+    /// Reports that the input ends inside this frame, and ends the stream.
+    fn fail_truncated(&self, context: &mut DecoderContext) -> io::Result<State> {
+        let number = context.member_count();
+        context.fail_truncated(&format!("lz4 frame {number}, after {} decompressed bytes", self.written))?;
+        Ok(State::BetweenFrames)
+    }
+
+    /// Reports a `problem` with the block at `offset`, and ends the stream.
+    fn fail_corrupt(&self, problem: &str, offset: u64, context: &mut DecoderContext) -> State {
+        let number = context.member_count();
+        let message = format!("{problem} in lz4 frame {number}, after {} decompressed bytes", self.written);
+        context.fail(&code::COMPRESSED_CORRUPT, offset, message);
+        State::BetweenFrames
+    }
+
     /// A frame of the legacy format, whose header is only a magic number.
     fn legacy() -> Self {
         Self {

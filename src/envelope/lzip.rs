@@ -112,7 +112,8 @@ impl Lzip {
     }
 }
 
-/// Decodes the dictionary size of a header: a power of two, less up to seven sixteenths of it.
+/// Decodes the dictionary size in a header: the low five bits give a power of two, and the high three bits say how many
+/// sixteenths of it to subtract.
 pub(crate) fn dictionary_size(code: u8) -> Option<u32> {
     let base = 1_u32.checked_shl((code & 0x1F).into())?;
     let size = base.checked_sub((base >> 4).checked_mul((code >> 5).into())?)?;
@@ -144,6 +145,7 @@ fn read_data(
             context.skip(member.lookahead.saturating_sub(member.decoder.unused_input().len()))?;
             return Ok(State::AwaitingTrailer(member));
         }
+        // The decoder is stuck, which is a failure without an error from the library.
         Ok(Status::Ok) if read == 0 && written == 0 => None,
         Ok(Status::Ok) => {
             context.skip(member.lookahead.saturating_sub(LOOKAHEAD_BYTES))?;

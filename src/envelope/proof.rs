@@ -56,8 +56,8 @@ pub struct Proof {
     suspect: Ranges,
     /// Zeros stand in for these bytes.
     lost: Ranges,
-    /// An unknown number of bytes is missing before each of these offsets. The length of the stream is such an offset
-    /// if its end is missing.
+    /// An unknown number of bytes is missing before each of these offsets. If the end of the stream is missing, there
+    /// is a gap at its length.
     gaps: Ranges,
 }
 

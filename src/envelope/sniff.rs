@@ -41,8 +41,8 @@ fn after_skippable_frame(head: &[u8]) -> &[u8] {
     rest.get(size..).unwrap_or_default()
 }
 
-/// Whether `head` starts a bbolt database, such as a snapshot of etcd: the magic and the version of its first meta
-/// page.
+/// Whether `head` starts a bbolt database, such as a snapshot of etcd. It is recognised by the magic number and the
+/// version in its first page.
 ///
 /// Other kinds of databases are detected by the reader of archives. This one is needed here, because a zip file counts
 /// as a layer only if it holds such a database.

@@ -144,8 +144,8 @@ impl Zstd {
             context.stop(&code::WRAPPER_UNSUPPORTED, offset, message);
             return Ok(State::BetweenFrames);
         }
-        // The window of a single-segment frame is its content size. The library gets the next size that a window
-        // descriptor can express.
+        // The window of a single-segment frame is its content size. The header for the library needs a window
+        // descriptor, so the size is rounded up to one that a descriptor can express.
         let descriptor = (0..=u8::MAX).find(|descriptor| window_size(*descriptor) >= frame.window_bytes);
         let window_bytes = descriptor.map_or(frame.window_bytes, window_size);
         if context.stop_at_window_limit(window_bytes, self.max_window_bytes) {

@@ -15,7 +15,7 @@ const MAX_CANDIDATES: usize = 64;
 /// Docker writes frames of at most 32 KiB. The limit leaves room for other writers.
 const MAX_FRAME_BYTES: u32 = 16 << 20;
 
-/// Where alignment was lost, the next frame header follows within one of Docker's frames.
+/// The search for a frame header covers this many bytes, which is the size of the largest frame that Docker writes.
 const SEARCH_BYTES: usize = (32 << 10) + HEADER_BYTES;
 
 struct DockerFrame {
@@ -93,19 +93,23 @@ pub(super) fn diagnose_missing_header(window: &[u8], is_header: IsHeader<'_>) ->
     let searched = window.get(..SEARCH_BYTES).unwrap_or(window);
     let is_frame_at = |offset: &usize| window.get(*offset..).and_then(parse_frame).is_some();
     let candidates = searched.windows(4).enumerate().filter(|(_, start)| matches!(start, [1 | 2, 0, 0, 0]));
-    candidates.map(|(offset, _)| offset).filter(is_frame_at).take(MAX_CANDIDATES).find_map(|offset| {
-        let (before, frames) = window.split_at_checked(offset)?;
-        let sequence = FrameSequence::parse(frames);
-        let undone = [before, &sequence.output].concat();
-        let is_cause =
-            sequence.is_unbroken && sequence.frame_count > 1 && restores_alignment(window, &undone, is_header);
-        is_cause.then(|| {
-            let message = format!(
-                "found {} Docker stream frames, starting {offset} bytes after this offset; remove their headers to restore the archive{}",
-                sequence.frame_count,
-                sequence.describe_errors()
-            );
-            Cause::new(&code::MANGLED_DOCKER_STREAM, message)
-        })
-    })
+    let mut offsets = candidates.map(|(offset, _)| offset).filter(is_frame_at).take(MAX_CANDIDATES);
+    offsets.find_map(|offset| diagnose_frames_at(window, offset, is_header))
+}
+
+/// Returns the cause if `window` consists of frames from `offset` on, and removing their headers aligns the archive.
+fn diagnose_frames_at(window: &[u8], offset: usize, is_header: IsHeader<'_>) -> Option<Cause> {
+    let (before, frames) = window.split_at_checked(offset)?;
+    let sequence = FrameSequence::parse(frames);
+    let undone = [before, &sequence.output].concat();
+    let is_cause = sequence.is_unbroken && sequence.frame_count > 1 && restores_alignment(window, &undone, is_header);
+    if !is_cause {
+        return None;
+    }
+    let message = format!(
+        "found {} Docker stream frames, starting {offset} bytes after this offset; remove their headers to restore the archive{}",
+        sequence.frame_count,
+        sequence.describe_errors()
+    );
+    Some(Cause::new(&code::MANGLED_DOCKER_STREAM, message))
 }

@@ -45,7 +45,7 @@ impl InputTrace {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds the causes to the last of `reports`, which is the layer's own, if the layer is damaged.
+    /// If the layer is damaged, adds the likely causes to its report, which is the last of `reports`.
     pub(crate) fn add_causes(&self, reports: &mut [LayerReport]) {
         let Some(report) = reports.last_mut().filter(|report| report.integrity != Integrity::Verified) else { return };
         let errors = report
@@ -54,8 +54,8 @@ impl InputTrace {
             .filter(|finding| finding.severity == Severity::Error && finding.code.on_error == code::OnError::Fail);
         let mut errors = errors.peekable();
         if errors.peek().is_none() {
-            // No finding reports damage. But the removal of bytes by curl can look like a wrong passphrase or an
-            // unsupported feature.
+            // No finding reports damage. The input may still have lost bytes to `curl --data`, which can look like a
+            // wrong passphrase or an unsupported feature.
             let has_error = report.findings.iter().any(|finding| finding.severity == Severity::Error);
             if has_error && let Some(cause) = self.lock().line_endings.diagnose_removed() {
                 report.findings.push(Finding::new(cause.code, Location::at(report.depth, 0), cause.message));
@@ -158,34 +158,46 @@ impl TraceData {
         if let Some(cause) = self.line_endings.diagnose() {
             findings.push(Finding::new(cause.code, Location::at(depth, 0), cause.message));
         }
-        let is_aligned = |run: &ZeroRun, unit: u64| {
-            let in_unit = |offset: u64| offset.checked_rem(unit).unwrap_or(0);
-            let starts_aligned = in_unit(run.start) == 0 || unit.saturating_sub(in_unit(run.start)) <= SLACK_BYTES;
-            starts_aligned && (run.end == self.end || in_unit(run.end) <= SLACK_BYTES)
+
+        let is_damage = |run: &&ZeroRun| {
+            // Encrypted data never contains a long run of zeros, but a compressed file full of zeros may.
+            is_encrypted || self.is_damage_in_compressed_data(run, damage_offsets)
         };
-        let has_error = |run: &ZeroRun| {
-            let last = run.end.saturating_add(SECTOR_BYTES);
-            damage_offsets.iter().any(|offset| (run.start..=last).contains(offset))
-        };
-        // Encrypted data never contains such a run, but a compressed file full of zeros may. In compressed data, a run
-        // therefore only counts if the decoder failed in it, or if all runs are complete pages. A lost page may decode
-        // without an error, so that only the checksum at the end fails.
-        let all_are_pages = self.runs.len() < MAX_RUNS && self.runs.iter().all(|run| is_aligned(run, PAGE_BYTES));
-        let is_damage = |run: &ZeroRun| {
-            (is_aligned(run, SECTOR_BYTES) && has_error(run)) || (all_are_pages && !damage_offsets.is_empty())
-        };
-        let damaged: Vec<&ZeroRun> = self.runs.iter().filter(|run| is_encrypted || is_damage(run)).collect();
-        if let Some(run) = damaged.first() {
-            let length = run.end.saturating_sub(run.start);
-            let at_end = if run.end == self.end { ", up to the end of the file" } else { "" };
-            let others = match damaged.len().saturating_sub(1) {
-                0 => String::new(),
-                others => format!("; {others} more such runs"),
-            };
-            let message = format!("{length} zeros in place of data{at_end}{others}");
-            findings.push(Finding::new(&code::MANGLED_ZEROS, Location::at(depth, run.start), message));
+        let damaged: Vec<&ZeroRun> = self.runs.iter().filter(is_damage).collect();
+        if let Some((first, others)) = damaged.split_first() {
+            let message = self.describe_zeros(first, others.len());
+            findings.push(Finding::new(&code::MANGLED_ZEROS, Location::at(depth, first.start), message));
         }
         findings
+    }
+
+    /// Whether `run` has probably overwritten compressed data. `damage_offsets` are the places where the decoder
+    /// failed.
+    fn is_damage_in_compressed_data(&self, run: &ZeroRun, damage_offsets: &[u64]) -> bool {
+        let near_run = run.start..=run.end.saturating_add(SECTOR_BYTES);
+        let has_error = damage_offsets.iter().any(|offset| near_run.contains(offset));
+        if has_error && self.is_aligned(run, SECTOR_BYTES) {
+            return true;
+        }
+        // A lost page may decode without an error, so that only the checksum at the end fails. An error anywhere is
+        // therefore enough if all runs are complete pages.
+        let all_are_pages = self.runs.len() < MAX_RUNS && self.runs.iter().all(|run| self.is_aligned(run, PAGE_BYTES));
+        all_are_pages && !damage_offsets.is_empty()
+    }
+
+    /// Whether `run` begins and ends at multiples of `unit`, within [`SLACK_BYTES`]. It may also end with the input.
+    fn is_aligned(&self, run: &ZeroRun, unit: u64) -> bool {
+        let in_unit = |offset: u64| offset.checked_rem(unit).unwrap_or(0);
+        let starts_aligned = in_unit(run.start) == 0 || unit.saturating_sub(in_unit(run.start)) <= SLACK_BYTES;
+        starts_aligned && (run.end == self.end || in_unit(run.end) <= SLACK_BYTES)
+    }
+
+    /// The message for the first damaged `run`, which `other_runs` more follow.
+    fn describe_zeros(&self, run: &ZeroRun, other_runs: usize) -> String {
+        let length = run.end.saturating_sub(run.start);
+        let at_end = if run.end == self.end { ", up to the end of the file" } else { "" };
+        let others = if other_runs == 0 { String::new() } else { format!("; {other_runs} more such runs") };
+        format!("{length} zeros in place of data{at_end}{others}")
     }
 }
 

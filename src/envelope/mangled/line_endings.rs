@@ -1,9 +1,9 @@
 //! Recognises changed line endings. A terminal converts LF to CR LF, some programs remove every CR, and `curl --data`
 //! removes every CR, LF and NUL.
 //!
-//! In compressed or encrypted data, one line feed in 256 follows a carriage return, so the odds that eight in a row do
-//! are one in 10^19. The members of a plain tar may be Windows text, so counting proves nothing there. Instead,
-//! removing the carriage returns must align the member headers again.
+//! In compressed or encrypted data, one line feed in 256 follows a carriage return, so eight CR LF pairs without a lone
+//! line feed occur by chance once in 10^19 times. The members of a plain tar may be Windows text, so counting proves
+//! nothing there. Instead, removing the carriage returns must align the member headers again.
 
 use veritar_core::{code, to_u64};
 
@@ -16,7 +16,7 @@ const MIN_LINE_FEEDS: u64 = 8;
 const MIN_BYTES_WITHOUT_RETURN: u64 = 16 << 10;
 
 /// The odds that this many random bytes contain no NUL, LF or CR are one in 10^10.
-const MIN_BYTES_WITHOUT_THREE: u64 = 2048;
+const MIN_BYTES_FOR_CURL: u64 = 2048;
 
 /// Random data must have at least this many different byte values. A thousand random bytes have about 251.
 const MIN_DISTINCT_VALUES: usize = 192;
@@ -73,7 +73,7 @@ impl LineEndingCounts {
     /// Whether there is none of the bytes that `curl --data` removes.
     fn lacks_curl_bytes(&self) -> bool {
         let is_missing = |byte: u8| self.value_counts.get(usize::from(byte)) == Some(&0);
-        self.bytes >= MIN_BYTES_WITHOUT_THREE && [0, b'\n', b'\r'].into_iter().all(is_missing)
+        self.bytes >= MIN_BYTES_FOR_CURL && [0, b'\n', b'\r'].into_iter().all(is_missing)
     }
 
     /// The cause, if binary data has none of the bytes that `curl --data` removes.
@@ -102,8 +102,8 @@ impl LineEndingCounts {
             return Some(cause);
         }
         let is_random = self.looks_random();
-        // Compressed runs make some values frequent, so such data does not look random. But unlike text, it still
-        // contains all 256 values.
+        // Very repetitive content compresses to data in which some byte values are frequent, so it does not look
+        // random. But unlike text, it still contains all 256 values.
         if (is_random || self.distinct_values() == 256)
             && let Some(cause) = self.diagnose_pairs()
         {

@@ -7,8 +7,9 @@
 //!                                                    ├─► swapped         pairs of bytes swapped by a tape drive
 //!                                                    └─► other_formats   other archives, and files that are none
 //! ```
-//! A wrong cause is worse than none. A cause is therefore only reported if the bytes name it themselves, if undoing it
-//! aligns the member headers again, or if random data would look the same less than once in 10^9 times.
+//!
+//! A wrong cause is worse than none. A cause is therefore only reported if the data has an unmistakable signature,
+//! if undoing it aligns the member headers again, or if random data would look the same less than once in 10^9 times.
 
 mod docker_stream;
 mod input_trace;
@@ -146,7 +147,8 @@ pub fn find_headers<'a>(window: &'a [u8], is_header: IsHeader<'a>) -> impl Itera
 }
 
 /// Whether undoing a suspected change aligns the member headers to blocks again. `undone` is `window` with that change
-/// undone. If there is only one header, the end of the stream must be aligned with it.
+/// undone. Alignment can only be tested between two places, so if there is only one header, the end of the stream
+/// serves as the second.
 fn restores_alignment(window: &[u8], undone: &[u8], is_header: IsHeader<'_>) -> bool {
     let use_stream_end = find_headers(undone, is_header).nth(1).is_none() && window.len() < DIAGNOSIS_BYTES;
     let offsets = |bytes: &[u8]| -> Vec<usize> {

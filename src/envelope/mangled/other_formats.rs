@@ -114,22 +114,22 @@ pub(super) fn recognise(head: &[u8]) -> Option<Cause> {
         .or_else(|| find(OTHER_FILES, &code::SOURCE_NO_ARCHIVE))
 }
 
-/// Whether a field after a magic of four bytes has a valid value.
+/// Confirms a magic number of only four bytes by checking one more field. The first byte tells which format matched.
 fn confirms_short_magic(head: &[u8]) -> bool {
     let byte = |offset: usize| head.get(offset).copied().unwrap_or(u8::MAX);
     match head {
-        // The upper byte of the required version, or of the disk number.
+        // zip: the upper byte of the required version, or of the disk number.
         [b'P', b'K', ..] => byte(5) == 0,
-        // The major version.
+        // rpm, squashfs, qcow2 and VMDK: the major version.
         [0xED, ..] => matches!(byte(4), 3 | 4),
         [b'h', ..] => byte(28) == 4,
         [b'Q', ..] => matches!(byte(7), 1..=3),
         [b'K', ..] => matches!(byte(4), 1..=3),
-        // The upper byte of the size of a document.
+        // MongoDB: the upper byte of the size of a document.
         [0x6D, ..] => byte(7) == 0,
-        // The type of the first record of a keybox.
+        // GnuPG keybox: the type of the first record.
         [0, ..] => byte(4) == 1,
-        // 32 or 64 bits.
+        // ELF: the class, 32 or 64 bits.
         [0x7F, ..] => matches!(byte(4), 1 | 2),
         _ => true,
     }

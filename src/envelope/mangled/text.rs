@@ -1,7 +1,7 @@
 //! Recognises text in place of an archive: logs, web pages, API messages, and archives that were converted to text.
 //!
-//! A message quotes at most one line of up to 60 bytes, with escapes. It only quotes kinds of text that cannot be the
-//! content of a backup.
+//! A message quotes at most one line of up to 60 bytes, with escapes. To keep secrets out of reports, it never quotes
+//! text that could be the content of a backup.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -51,7 +51,7 @@ fn diagnose_base64(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
 
 /// Recognises UTF-16 as Windows PowerShell 5 writes redirected output: each byte became a character of two bytes.
 fn diagnose_utf_16(head: &[u8]) -> Option<Cause> {
-    /// In random data, so many characters pass the test below once in 10^23 times.
+    /// Random data of this many characters passes the test below once in 10^23 times.
     const MIN_CHARACTERS: usize = 16;
     let (text, is_little_endian) = match head {
         [0xFF, 0xFE, rest @ ..] => (rest, true),
@@ -99,8 +99,8 @@ fn diagnose_latin_1(head: &[u8]) -> Option<Cause> {
         Err(error) if error.error_len().is_none() => std::str::from_utf8(head.get(..error.valid_up_to())?).ok()?,
         Err(_) => return None,
     };
-    // Half of all random bytes are above 127. A quarter are control characters in Latin-1, and an eighth in
-    // Windows-1252, whereas real text has almost none.
+    // The tests below recognise random bytes. Half of those are above 127, and at least an eighth become control
+    // characters, whereas real text has almost no control characters.
     let characters = text.chars().count();
     let count = |is_counted: fn(char) -> bool| text.chars().filter(|character| is_counted(*character)).count();
     let controls = count(|character| character.is_control() && !character.is_whitespace() && character != '\0');
@@ -130,7 +130,7 @@ fn diagnose_replacements(head: &[u8]) -> Option<Cause> {
         [0x28, 0xEF, 0xBF, 0xBD, 0x2F, 0xEF, 0xBF, 0xBD, ..] => "zstd",
         [0xEF, 0xBF, 0xBD, b'7', b'z', b'X', b'Z', ..] => "xz",
         _ => {
-            // OpenPGP packets begin with a byte that is not valid UTF-8, and so are most bytes of encrypted data.
+            // In an OpenPGP message, the first byte and many bytes of the encrypted data are invalid as UTF-8.
             let count = head.get(..256)?.windows(3).filter(|bytes| *bytes == REPLACEMENT).count();
             if count < 32 || !head.starts_with(REPLACEMENT) {
                 return None;
@@ -259,11 +259,12 @@ fn find_archive_after_text(head: &[u8], is_header: IsHeader<'_>) -> Option<(usiz
     archives.min_by_key(|(offset, _)| *offset)
 }
 
-/// The starts of lines in `text` at which an OpenPGP message may begin, which has no magic.
+/// The starts of lines in `text` at which an OpenPGP message may begin. Such a message has no magic number to search
+/// for.
 ///
 /// Trying every line would take quadratic time, because each try searches the following lines for ASCII armor.
 fn possible_message_starts(text: &[u8]) -> impl Iterator<Item = usize> {
-    /// Binary data looks like text only for a few bytes, so it begins in one of the last lines.
+    /// A binary message ends the text within a few bytes, so it can only begin in one of the last lines.
     const LAST_LINES: usize = 32;
     let line_start = |offset: usize| offset.saturating_add(1);
     let binary = memchr::memrchr_iter(b'\n', text).take(LAST_LINES).map(line_start);

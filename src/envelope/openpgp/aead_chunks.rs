@@ -52,15 +52,21 @@ pub(super) enum KeySchedule {
 impl ChunkCipher {
     /// Decrypts the chunk `index` and verifies its tag. Returns false if that fails.
     pub(super) fn decrypt(&self, index: u64, chunk: &[u8], plaintext: &mut [u8]) -> bool {
-        self.open(index, None, chunk, plaintext)
+        self.decrypt_and_verify(index, None, chunk, plaintext)
     }
 
     /// Verifies the final tag, over the number of chunks and their total length.
     pub(super) fn verify_final_tag(&self, chunks: u64, total_bytes: u64, tag: &[u8]) -> bool {
-        self.open(chunks, Some(total_bytes), tag, &mut [])
+        self.decrypt_and_verify(chunks, Some(total_bytes), tag, &mut [])
     }
 
-    fn open(&self, index: u64, total_bytes: Option<u64>, ciphertext: &[u8], plaintext: &mut [u8]) -> bool {
+    fn decrypt_and_verify(
+        &self,
+        index: u64,
+        total_bytes: Option<u64>,
+        ciphertext: &[u8],
+        plaintext: &mut [u8],
+    ) -> bool {
         let opened = self.with_key(index, total_bytes, |key, nonce, associated_data| {
             let context = self.mode.context(self.algorithm, key, associated_data, nonce)?;
             context.for_decryption()?.decrypt_verify(plaintext, ciphertext)
@@ -78,17 +84,18 @@ impl ChunkCipher {
         Ok(chunk)
     }
 
-    /// Passes the key, the nonce and the associated data of a chunk to `open`.
+    /// Calls `operation` with the key, the nonce and the associated data of the chunk `index`. If `total_bytes` is
+    /// given, it uses those of the final tag instead, which covers the total length of the plaintext.
     fn with_key(
         &self,
         index: u64,
         total_bytes: Option<u64>,
-        mut open: impl FnMut(&SessionKey, &[u8], &[u8]) -> Result<()>,
+        mut operation: impl FnMut(&SessionKey, &[u8], &[u8]) -> Result<()>,
     ) -> Result<()> {
         match &self.schedule {
             KeySchedule::Seipd2(schedule) => match total_bytes {
-                None => schedule.chunk(index, &mut open),
-                Some(total_bytes) => schedule.finalizer(index, total_bytes, &mut open),
+                None => schedule.chunk(index, &mut operation),
+                Some(total_bytes) => schedule.finalizer(index, total_bytes, &mut operation),
             },
             KeySchedule::Gnupg { key, nonce, associated_data } => {
                 let index = index.to_be_bytes();
@@ -98,7 +105,7 @@ impl ChunkCipher {
                 }
                 let total = total_bytes.map(u64::to_be_bytes);
                 let total = total.as_ref().map_or(&[][..], |total| total);
-                open(key, &nonce, &[&associated_data[..], &index, total].concat())
+                operation(key, &nonce, &[&associated_data[..], &index, total].concat())
             }
         }
     }
@@ -137,10 +144,12 @@ pub(super) struct ChunkDecryptor {
     chunks: u64,
     /// The total length of the plaintext so far.
     total_bytes: u64,
+    /// The result of the check. It is `None` until the packet has ended or a chunk has failed.
     integrity: Option<IntegrityCheck>,
 }
 
-/// The last chunk with its tag, if `rest` is the rest of a body. Returns `None` if that is only the final tag.
+/// Removes the final tag from `rest`, the end of a body, which leaves the last chunk with its own tag. Returns `None`
+/// if nothing is left.
 pub(super) fn last_chunk(rest: &[u8]) -> Option<&[u8]> {
     let (chunk, _) = rest.split_at_checked(rest.len().checked_sub(TAG_BYTES)?)?;
     (!chunk.is_empty()).then_some(chunk)
@@ -202,6 +211,8 @@ impl ChunkDecryptor {
             return Ok(None);
         }
         let Some(batch) = &self.batch else { return Ok(None) };
+
+        // Each thread decrypts a run of consecutive chunks, and stops at the first invalid one.
         let mut output = batch.buffers.buffer();
         let per_thread = chunks.div_ceil(batch.threads.max(1));
         let (cipher, chunk_bytes, first) = (&self.cipher, self.chunk_bytes, self.chunks);
@@ -218,9 +229,8 @@ impl ChunkDecryptor {
                 decrypted.take_while(|is_valid| *is_valid).count()
             })
             .collect();
-        let complete = valid_per_thread.iter().take_while(|valid| **valid == per_thread).count();
-        let next = valid_per_thread.get(complete).copied().unwrap_or(0);
-        let valid = complete.saturating_mul(per_thread).saturating_add(next);
+
+        let valid = leading_valid_chunks(&valid_per_thread, per_thread);
         if valid < chunks {
             self.integrity = Some(IntegrityCheck::Failed);
         }
@@ -231,17 +241,31 @@ impl ChunkDecryptor {
         Ok((output.used() > 0).then(|| output.freeze()))
     }
 
-    /// Decrypts the next chunk, which takes `encrypted_bytes` with its tag.
-    fn decrypt_chunk(&mut self, encrypted_bytes: usize, plaintext: &mut [u8]) {
+    /// Decrypts the next chunk, which takes `encrypted_bytes` with its tag. If the tag is wrong, this records the
+    /// failure and returns false.
+    fn decrypt_chunk(&mut self, encrypted_bytes: usize, plaintext: &mut [u8]) -> bool {
         let chunk = self.ciphertext.get(..encrypted_bytes).unwrap_or_default();
-        if self.cipher.decrypt(self.chunks, chunk, plaintext) {
-            self.chunks = self.chunks.saturating_add(1);
-            self.total_bytes = self.total_bytes.saturating_add(to_u64(plaintext.len()));
-            self.ciphertext.drain(..encrypted_bytes.min(self.ciphertext.len()));
-        } else {
+        if !self.cipher.decrypt(self.chunks, chunk, plaintext) {
             self.integrity = Some(IntegrityCheck::Failed);
+            return false;
+        }
+        self.chunks = self.chunks.saturating_add(1);
+        self.total_bytes = self.total_bytes.saturating_add(to_u64(plaintext.len()));
+        self.ciphertext.drain(..encrypted_bytes.min(self.ciphertext.len()));
+        true
+    }
+}
+
+/// Counts the chunks of a batch that come before the first invalid one. Each thread had up to `per_thread` chunks.
+fn leading_valid_chunks(valid_per_thread: &[usize], per_thread: usize) -> usize {
+    let mut total: usize = 0;
+    for &valid in valid_per_thread {
+        total = total.saturating_add(valid);
+        if valid < per_thread {
+            break;
         }
     }
+    total
 }
 
 impl BodyDecoder for ChunkDecryptor {
@@ -251,20 +275,23 @@ impl BodyDecoder for ChunkDecryptor {
         {
             return Ok(Ok(plaintext));
         }
+
+        // Without a batch, single chunks are decrypted until the buffer is full or the packet ends.
         let mut output = reader.context.buffers.buffer();
         while self.integrity.is_none() {
             let Some(encrypted_bytes) = self.read_chunk(reader)? else { break };
             let bytes = encrypted_bytes.saturating_sub(TAG_BYTES);
             if let Some(plaintext) = output.free().get_mut(..bytes) {
-                self.decrypt_chunk(encrypted_bytes, plaintext);
-                output.advance(if self.integrity.is_none() { bytes } else { 0 });
+                if self.decrypt_chunk(encrypted_bytes, plaintext) {
+                    output.advance(bytes);
+                }
             } else if output.used() > 0 {
+                // The buffer is full, so this chunk waits for the next call.
                 break;
             } else {
                 // The chunk is larger than a pooled buffer, so it gets its own allocation.
                 let mut plaintext = vec![0; bytes];
-                self.decrypt_chunk(encrypted_bytes, &mut plaintext);
-                if self.integrity.is_none() {
+                if self.decrypt_chunk(encrypted_bytes, &mut plaintext) {
                     return Ok(Ok(Bytes::from(plaintext)));
                 }
             }

@@ -36,7 +36,8 @@ const MAX_LINE_BYTES: usize = 256;
 /// Bytes of leading text to quote.
 const MAX_LEADING_BYTES: usize = 60;
 
-/// Padding is removed before decoding; writers leave arbitrary values in the unused bits.
+/// This decoder expects no padding, because the scanner removes it. It ignores the unused bits of the last digit, in
+/// which some writers leave arbitrary values.
 const BASE64: GeneralPurpose = GeneralPurpose::new(&STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
 
 /// Bytes kept of trailing text, to identify it.
@@ -118,7 +119,8 @@ impl ArmorReader {
         }
     }
 
-    /// Returns the layer, and the notes on its text; they are complete once the text was read to its end.
+    /// Returns the input layer and the notes about the armor. The notes are only complete if the text was read to its
+    /// end.
     pub(super) fn into_parts(self) -> (Box<dyn Layer>, ArmorNotes) {
         let computed = self.crc.value();
         let checksum_mismatch = self.expected_crc.filter(|crc| *crc != computed).map(|crc| (crc, computed));
@@ -209,16 +211,7 @@ impl ArmorReader {
     fn scan_line(&mut self, offset: u64, text: &[u8]) -> Result<usize, StreamError> {
         let part = text.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
         if self.state == State::AfterEnd {
-            let mut rest = part;
-            if self.trailing.is_none()
-                && let Some(first) = part.iter().position(|byte| !byte.is_ascii_whitespace())
-            {
-                self.trailing = Some((advance(offset, first), Vec::new()));
-                rest = part.get(first..).unwrap_or_default();
-            }
-            if let Some((_, head)) = &mut self.trailing {
-                head.extend(rest.iter().take(MAX_TRAILING_BYTES.saturating_sub(head.len())));
-            }
+            self.note_trailing_text(offset, part);
             return Ok(part.len());
         }
         if self.line.is_empty() {
@@ -230,6 +223,20 @@ impl ArmorReader {
             self.finish_line()?;
         }
         Ok(part.len())
+    }
+
+    /// Keeps the start of the text after the END line, without leading whitespace. `part` is its next piece.
+    fn note_trailing_text(&mut self, offset: u64, part: &[u8]) {
+        let mut rest = part;
+        if self.trailing.is_none()
+            && let Some(first) = part.iter().position(|byte| !byte.is_ascii_whitespace())
+        {
+            self.trailing = Some((advance(offset, first), Vec::new()));
+            rest = part.get(first..).unwrap_or_default();
+        }
+        if let Some((_, head)) = &mut self.trailing {
+            head.extend(rest.iter().take(MAX_TRAILING_BYTES.saturating_sub(head.len())));
+        }
     }
 
     /// Interprets a complete line outside the data.

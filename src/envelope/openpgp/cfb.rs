@@ -1,6 +1,7 @@
 //! Decrypts packet bodies in CFB mode, for SEIPD v1 and SED, and tests keys on their prefix.
 //!
-//! Such a body starts with a prefix: a random block, then a repetition of its last two bytes, the quick check.
+//! Such a body starts with a prefix: a random block, followed by a copy of its last two bytes. Comparing these two
+//! pairs of bytes is the *quick check*, which rejects most wrong keys.
 
 use std::io;
 
@@ -20,7 +21,7 @@ pub(super) const HEAD_BYTES: usize = MAX_BLOCK_BYTES + 2 + 6;
 /// segment.
 const SEGMENT_BYTES: usize = CHUNK_BYTES - 512;
 
-/// Pieces of a packet of at least this size are shared; smaller ones are copied together.
+/// Pieces of at least this size are used without a copy. Smaller ones are joined in one buffer.
 const MIN_SHARED_BYTES: usize = 4 << 10;
 
 /// Tests a key on `head`, the start of a body, first by the quick check and then by the header of the first packet.

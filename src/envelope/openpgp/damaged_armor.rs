@@ -1,7 +1,7 @@
 //! Removes the ASCII armor (the base64 text form) from a damaged message.
 //!
-//! All lines except the last have the same length, which tells how many bytes a damaged line held. Zeros take their
-//! place.
+//! All lines except the last have the same length, which tells how many bytes a damaged line held. Those bytes are
+//! replaced by zeros.
 
 use std::io;
 

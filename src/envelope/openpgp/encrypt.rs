@@ -1,5 +1,5 @@
-//! Writes a new message with the session key of another, so that every passphrase and key that opened the old one opens
-//! it.
+//! Writes a new message that reuses the session key of an old one. The same passphrases and secret keys therefore open
+//! both.
 //!
 //! The session-key packets are copied. A new random prefix, salt or nonce makes the key safe to use again.
 
@@ -106,7 +106,8 @@ fn write_packet(tag: u8, start: &[u8], out: MessageOutput<'_>, content: WriteCon
     Ok(())
 }
 
-/// Passes `content` to `write_piece` in pieces of `bytes`. The last piece is returned instead.
+/// Passes `content` to `write_piece` in pieces of `bytes`. The last piece, which may be shorter, is returned instead of
+/// being passed on.
 fn in_pieces(
     bytes: usize,
     content: WriteContent<'_>,

@@ -18,10 +18,11 @@ use super::sed::Sed;
 use super::seipd1::{Seipd1, TAIL_BYTES};
 use super::session_keys::SessionKeyPackets;
 
-/// Stands for the missing SKESK of old SED messages: IDEA with the MD5 of the passphrase (RFC 9580, section 5.7).
+/// The body of the SKESK packet that is assumed if an old SED message has none. It selects the cipher IDEA, and the MD5
+/// hash of the passphrase as the key (RFC 9580, section 5.7).
 pub(super) const IMPLICIT_SKESK: &[u8] = &[4, 1, 0, 1];
 
-/// The open packet of `reader`, which is encrypted.
+/// An encrypted packet whose header `reader` has just read.
 pub(super) struct EncryptedPacket<'a> {
     pub(super) reader: &'a mut PacketReader,
     pub(super) report: &'a mut ReportBuilder,
@@ -96,7 +97,7 @@ impl EncryptedPacket<'_> {
                 let message = format!("{} with unsupported {feature}", format.name());
                 self.report.add(&code::OPENPGP_UNSUPPORTED, offset, message);
             }
-            // If the file is truncated there, the reader has recorded that.
+            // The file itself ends inside the parameters, and the reader has already recorded the truncation.
             Err(ParameterError::Truncated) if self.reader.packet_end() == Some(StreamEnd::Failed) => {}
             Err(ParameterError::Truncated) => {
                 self.reader.record_malformed("encrypted packet is too short for its parameters");
@@ -107,6 +108,8 @@ impl EncryptedPacket<'_> {
         Ok(None)
     }
 
+    /// Tests the keys on the start of the body. If one fits, the reader continues with the decrypted packets.
+    /// Otherwise, this reports the reason and returns false.
     fn decrypt(
         mut self,
         scheme: &dyn EncryptionScheme,
@@ -115,12 +118,7 @@ impl EncryptedPacket<'_> {
     ) -> io::Result<bool> {
         let head = self.reader.read(scheme.head_bytes())?;
         if head.len() < scheme.min_body_bytes() {
-            let is_complete = self.reader.packet_end() == Some(StreamEnd::Complete);
-            if is_complete && self.report.encryption == Encryption::Unprotected {
-                self.reader.record_malformed("encrypted packet is too short for any content");
-            } else if is_complete {
-                self.report.encryption = Encryption::Decrypted(Some(IntegrityCheck::Failed));
-            }
+            self.report_short_body();
             return Ok(false);
         }
         if head.len() < scheme.head_bytes() && self.reader.packet_end() == Some(StreamEnd::Failed) {
@@ -141,8 +139,38 @@ impl EncryptedPacket<'_> {
         }
     }
 
-    /// Reads the rest of the body and reports why it could not be decrypted. If one of the rejected keys is right, the
-    /// start of the data is damaged.
+    /// Reports a body that is too short to be valid under any key.
+    fn report_short_body(&mut self) {
+        if self.reader.packet_end() != Some(StreamEnd::Complete) {
+            // The file is truncated, which the reader has already recorded.
+            return;
+        }
+        if self.report.encryption == Encryption::Unprotected {
+            self.reader.record_malformed("encrypted packet is too short for any content");
+        } else {
+            // The body has no room for its MDC or authentication tag, so no key could pass the integrity check.
+            self.report.encryption = Encryption::Decrypted(Some(IntegrityCheck::Failed));
+        }
+    }
+
+    /// Reads the body to its end, and returns its last [`TAIL_BYTES`]. `head` is the part that was already read.
+    fn read_tail(&mut self, head: Vec<u8>) -> io::Result<Vec<u8>> {
+        let mut tail = head;
+        loop {
+            let available = self.reader.available()?;
+            if available == 0 {
+                return Ok(tail);
+            }
+            let body = self.reader.buffered().get(..available).unwrap_or_default();
+            tail.extend_from_slice(body.get(available.saturating_sub(TAIL_BYTES)..).unwrap_or_default());
+            tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
+            self.reader.consume(available);
+        }
+    }
+
+    /// Reads the rest of the body and reports why it could not be decrypted. The `rejected` keys failed on the start of
+    /// the data, which also happens to the right key if that start is damaged. They therefore get a second test on the
+    /// end of the data.
     fn explain_rejection(
         &mut self,
         scheme: &dyn EncryptionScheme,
@@ -153,18 +181,9 @@ impl EncryptedPacket<'_> {
         let head_bytes = to_u64(head.len());
         // The version and parameters come before the head.
         let data_start = self.reader.body_position().saturating_sub(head_bytes);
-        let mut tail = head;
-        loop {
-            let available = self.reader.available()?;
-            if available == 0 {
-                break;
-            }
-            let body = self.reader.buffered().get(..available).unwrap_or_default();
-            tail.extend_from_slice(body.get(available.saturating_sub(TAIL_BYTES)..).unwrap_or_default());
-            tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
-            self.reader.consume(available);
-        }
+        let tail = self.read_tail(head)?;
         let data_bytes = self.reader.body_position().saturating_sub(data_start);
+
         let is_right = |key: &&CandidateKey| key.is_certain || scheme.matches_tail(key, &tail, data_bytes);
         let is_complete = self.reader.packet_end() == Some(StreamEnd::Complete);
         let right_key = if is_complete { rejected.iter().find(is_right) } else { None };

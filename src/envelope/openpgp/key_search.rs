@@ -53,25 +53,28 @@ pub(super) fn find_session_key(
         };
         return Ok(SearchResult::NotFound { reason, rejected: Vec::new() });
     }
-    let mut search = KeySearch { scheme, head, limits, attempts: 0, found: None, rejected: Vec::new(), limit: None };
+
+    let mut search =
+        KeySearch { scheme, head, limits, attempts: 0, found: None, rejected: Vec::new(), limit_message: None };
     let mut passphrases = Passphrases { provider: secrets, requested: None };
-    let secret_keys = search.try_secret_keys(packets, &mut passphrases)?;
-    if search.found.is_none() && search.limit.is_none() && !packets.skesks.is_empty() {
+    let key_stats = search.try_secret_keys(packets, &mut passphrases)?;
+    if !search.is_over() && !packets.skesks.is_empty() {
         search.try_passphrases(packets, passphrases.get()?);
-        while search.found.is_none()
-            && search.limit.is_none()
+        // If none of the known passphrases fits, the provider may prompt the user for more.
+        while !search.is_over()
             && let Some(passphrase) = passphrases.another()?
         {
             search.try_passphrases(packets, std::slice::from_ref(passphrase));
         }
     }
+
     if let Some(found) = search.found {
         return Ok(SearchResult::Found(found));
     }
-    let given = passphrases.requested.map_or(0, |passphrases| passphrases.len());
-    let reason = match search.limit {
+    let passphrase_count = passphrases.requested.map_or(0, |passphrases| passphrases.len());
+    let reason = match search.limit_message {
         Some(message) => NoKeyReason::LimitReached(message),
-        None => no_key_reason(packets, given, &secret_keys),
+        None => no_key_reason(packets, passphrase_count, &key_stats),
     };
     Ok(SearchResult::NotFound { reason, rejected: search.rejected })
 }
@@ -106,7 +109,7 @@ struct KeySearch<'a> {
     found: Option<CandidateKey>,
     rejected: Vec<CandidateKey>,
     /// Describes the limit that was reached.
-    limit: Option<String>,
+    limit_message: Option<String>,
 }
 
 /// Records what happened to the secret keys, to explain why none of them worked.
@@ -124,6 +127,11 @@ struct SecretKeyStats {
 }
 
 impl KeySearch<'_> {
+    /// Whether a key was found or a limit was reached.
+    fn is_over(&self) -> bool {
+        self.found.is_some() || self.limit_message.is_some()
+    }
+
     fn try_passphrases(&mut self, packets: &SessionKeyPackets, passphrases: &[Secret]) {
         for skesk in &packets.skesks {
             // Every pass of Argon2 over its memory counts, so that the limit also bounds the time.
@@ -131,7 +139,7 @@ impl KeySearch<'_> {
             let limit = self.limits.argon2_bytes;
             if bytes > limit {
                 let message = format!("{} processes {bytes} bytes of memory (--limit argon2-bytes={limit})", skesk.s2k);
-                self.limit.get_or_insert(message);
+                self.limit_message.get_or_insert(message);
                 continue;
             }
             for passphrase in passphrases {
@@ -200,7 +208,7 @@ impl KeySearch<'_> {
         let limit = self.limits.openpgp_session_keys;
         if self.attempts > limit {
             let message = format!("no key found in {limit} attempts (--limit openpgp-session-keys={limit})");
-            self.limit.get_or_insert(message);
+            self.limit_message.get_or_insert(message);
         }
         self.attempts <= limit
     }
@@ -220,13 +228,13 @@ impl KeySearch<'_> {
     }
 }
 
-fn no_key_reason(packets: &SessionKeyPackets, passphrases: usize, secret_keys: &SecretKeyStats) -> NoKeyReason {
+fn no_key_reason(packets: &SessionKeyPackets, passphrases: usize, key_stats: &SecretKeyStats) -> NoKeyReason {
     let recipients = if packets.pkesks.is_empty() {
         String::new()
     } else {
         format!("; recipients: {}", packets.recipients().join(", "))
     };
-    let is_locked = secret_keys.has_locked && !secret_keys.has_unlocked;
+    let is_locked = key_stats.has_locked && !key_stats.has_unlocked;
     if !packets.skesks.is_empty() || is_locked {
         let problem =
             if packets.skesks.is_empty() { "secret key is locked" } else { "message is passphrase-encrypted" };
@@ -236,15 +244,15 @@ fn no_key_reason(packets: &SessionKeyPackets, passphrases: usize, secret_keys: &
             _ => NoKeyReason::PassphraseWrong(format!("{problem}; all {passphrases} passphrases wrong{recipients}")),
         };
     }
-    if let Some(algorithm) = &secret_keys.unsupported {
+    if let Some(algorithm) = &key_stats.unsupported {
         return NoKeyReason::Unsupported(format!("PKESK for {algorithm}{recipients}"));
     }
-    let SecretKeyStats { files, unreadable_files, keys, .. } = secret_keys;
+    let SecretKeyStats { files, unreadable_files, keys, .. } = key_stats;
     let mut message = if *files == 0 {
         "message is encrypted to a public key; no secret key given".to_owned()
     } else if *keys == 0 {
         "message is encrypted to a public key; the given files contain no secret key".to_owned()
-    } else if secret_keys.has_recipient {
+    } else if key_stats.has_recipient {
         "secret key of a recipient does not decrypt the session key".to_owned()
     } else {
         format!("none of the {keys} given secret keys belongs to a recipient")

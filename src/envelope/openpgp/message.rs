@@ -153,7 +153,8 @@ impl Message {
         }
     }
 
-    /// Notes an ignored packet, unless it is one that has no meaning by design: padding, or a marker of 3 bytes.
+    /// Reports that a packet was skipped. Padding and the usual three-byte marker are not reported, because they carry
+    /// no data.
     fn note_skipped(&mut self, header: PacketHeader) {
         let tag = header.tag;
         if tag != tag::PADDING && (tag != tag::MARKER || header.length != BodyLength::Definite(3)) {
@@ -307,8 +308,8 @@ impl Message {
             self.report.encryption = Encryption::Decrypted(decryptor.integrity());
         }
         let rest = self.reader.skip_packet()?;
-        // Extra bytes after the compressed data can be a sign of damage. Inside an encrypted packet, the integrity
-        // check would reveal damage, so they count as padding.
+        // Extra bytes after the compressed data can be a sign of damage. Inside an encrypted packet, they count as
+        // harmless padding, because the integrity check would reveal any damage.
         let is_padding = matches!(self.report.encryption, Encryption::Decrypted(_));
         if rest > 0 && is_padding {
             self.note_once(&code::OPENPGP_PADDING, format!("{rest} bytes of padding after the compressed data"));

@@ -24,7 +24,8 @@ use super::session_keys::SessionKeyPackets;
 use crate::salvaged::{Collector, Salvaged};
 use crate::trust::TrustPolicy;
 
-/// A key that fails on the start of the data is tried on this many bytes, which hold three of the largest AEAD chunks.
+/// If a key fails on the start of the data, it is tried again on a sample of this size. The sample holds three of the
+/// largest AEAD chunks.
 const SAMPLE_BYTES: usize = 13 << 20;
 
 /// A run of this many zeros in ciphertext counts as damage.
@@ -189,17 +190,7 @@ impl MessageKey {
             packets.add(plaintext.get(..piece.len()).unwrap_or_default(), Condition::Unproved)?;
         }
 
-        // Ciphertext looks random, so zeros stand for bytes that could not be read. CFB also garbles the next block.
-        let garbled = |damage: Range<u64>| damage.start..damage.end.saturating_add(to_u64(2 * MAX_BLOCK_BYTES));
-        for zeros in body.zero_runs(ZERO_BYTES) {
-            packets.mark(garbled(zeros), Condition::Damaged);
-        }
-        let mut at = 0;
-        while let Some(damage) = body.first_damage(at..body.bytes.len()) {
-            at = to_usize(damage.end);
-            let condition = body.proof.condition(&damage).max(Condition::Suspect);
-            packets.mark(garbled(damage), condition);
-        }
+        mark_garbled_blocks(&body, &mut packets);
 
         let packets = packets.finish()?;
         let end = packets.bytes.len().saturating_sub(MDC_BYTES);
@@ -207,5 +198,20 @@ impl MessageKey {
             self.packet.tag == tag::SEIPD && packets.bytes.get(end..).is_some_and(|mdc| mdc.starts_with(&MDC_HEADER));
         let end = if has_mdc { end } else { packets.bytes.len() };
         Ok(Decrypted { packets: packets.slice(skipped..end), has_end: has_mdc })
+    }
+}
+
+/// Marks the parts of `plaintext` that were decrypted from damaged `ciphertext`. CFB also garbles the next block.
+fn mark_garbled_blocks(ciphertext: &Salvaged, plaintext: &mut Collector) {
+    let garbled = |damage: Range<u64>| damage.start..damage.end.saturating_add(to_u64(2 * MAX_BLOCK_BYTES));
+    // Ciphertext looks random, so zeros stand for bytes that could not be read.
+    for zeros in ciphertext.zero_runs(ZERO_BYTES) {
+        plaintext.mark(garbled(zeros), Condition::Damaged);
+    }
+    let mut at = 0;
+    while let Some(damage) = ciphertext.first_damage(at..ciphertext.bytes.len()) {
+        at = to_usize(damage.end);
+        let condition = ciphertext.proof.condition(&damage).max(Condition::Suspect);
+        plaintext.mark(garbled(damage), condition);
     }
 }

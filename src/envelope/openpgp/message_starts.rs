@@ -7,7 +7,7 @@ use super::sniff::{MessageEncoding, detect_message};
 
 const BEGIN_LINE: &[u8] = b"-----BEGIN PGP MESSAGE-----";
 
-/// At most this many session-key packets are followed from one offset.
+/// The search gives up on an offset after this many consecutive session-key packets.
 const MAX_SESSION_KEYS: usize = 256;
 
 /// The length of the session-key packets that `input` starts with, if encrypted data follows them.

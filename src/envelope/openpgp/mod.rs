@@ -34,9 +34,9 @@
 //! encrypt                 writes a new message with the key of a damaged one
 //! ```
 //!
-//! Content is handed out before the integrity check at the end of the message. Only after it has passed is the layer
-//! [`Integrity::Verified`](super::Integrity::Verified). Offsets in findings count the layer's input or, if it is
-//! armored, the decoded bytes.
+//! Content is handed out before the integrity check at the end of the message. The layer is only
+//! [`Integrity::Verified`](super::Integrity::Verified) once that check has passed. Offsets in findings count the
+//! layer's input or, if it is armored, the decoded bytes.
 
 // In the order of the list above.
 mod packet;

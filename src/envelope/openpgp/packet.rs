@@ -122,9 +122,9 @@ fn big_endian(input: &[u8], bytes: usize) -> Option<u32> {
 /// Tracks the position in a packet body.
 #[derive(Debug, Clone)]
 pub(super) struct BodyCursor {
-    /// The length of the current chunk, or of the body where it has only one.
+    /// The length of the current chunk. A body of definite length counts as one chunk.
     chunk_bytes: u64,
-    /// Bytes left in the current chunk; not counted down where the length is indeterminate.
+    /// The bytes left in the current chunk. It stays at `u64::MAX` if the length is indeterminate.
     remaining: u64,
     after_chunk: AfterChunk,
     consumed: u64,

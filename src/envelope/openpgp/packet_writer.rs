@@ -32,7 +32,7 @@ impl<W: Write> PacketWriter<W> {
         Ok(self.out)
     }
 
-    /// Writes the `length` octets of a part, and the bytes that it starts with.
+    /// Begins a part by writing its encoded `length` and the bytes that were held back for it.
     fn write_held(&mut self, length: &[u8]) -> io::Result<()> {
         self.out.write_all(&[self.tag_octet.take().as_slice(), length].concat())?;
         self.out.write_all(&self.held)?;

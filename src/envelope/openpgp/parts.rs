@@ -18,13 +18,13 @@ use crate::salvaged::{Collector, Salvaged};
 /// The length byte of a part is this value plus the binary logarithm of the length.
 pub(super) const PART: u8 = 0xE0;
 
-/// The lengths of parts that are searched for: from the least that RFC 9580 allows for the first part, to 4 MiB.
+/// The length bytes that the search looks for. They stand for parts of 512 bytes to 4 MiB.
 const USUAL_PARTS: std::ops::RangeInclusive<u8> = PART | 9..=PART | 22;
 
 /// The search only accepts a length if this many plausible lengths follow it.
 const FOLLOWING_PARTS: u32 = 6;
 
-/// A packet without its start is searched for parts within so many bytes.
+/// If the header of a packet is lost, the search for its parts covers this many bytes.
 const SEARCHED_BYTES: usize = 16 << 20;
 
 /// The kinds of unencrypted packet that carry the data of a message.
@@ -32,7 +32,7 @@ const SEARCHED_BYTES: usize = 16 << 20;
 pub(crate) enum ContentKind {
     /// The first byte of the body is the algorithm.
     Compressed,
-    /// A header that [`literal_data`] removes comes before the data.
+    /// The body begins with a header, which [`literal_data`] removes.
     Literal,
 }
 
@@ -116,8 +116,8 @@ fn part_stride(octet: u8) -> usize {
     (1_usize << (octet & 31)).saturating_add(1)
 }
 
-/// Adds all parts to `body`, starting with the length at `at`. `is_sure` says whether that length is certainly real. A
-/// part only keeps its proof if its length is certain.
+/// Adds all parts to `body`, starting with the length at `at`. `is_sure` says whether the byte at `at` is known to be a
+/// length byte, and not data. A part after an uncertain length is copied as unproved.
 fn join_parts(
     input: &Salvaged,
     mut at: usize,
@@ -127,7 +127,7 @@ fn join_parts(
 ) -> io::Result<()> {
     let bytes = &*input.bytes;
     // Parts whose position is uncertain are copied from this unproved view of the input.
-    let guessed = &input.clone().unproved();
+    let unproved = &input.clone().unproved();
     // This is the length byte that the parts of this packet normally have.
     let mut usual = 0;
     while let Some(&octet) = bytes.get(at) {
@@ -141,7 +141,8 @@ fn join_parts(
             usual = octet;
         }
 
-        let part = if is_sure { input } else { guessed };
+        // The next length byte normally follows this part directly. Otherwise, it must be searched for.
+        let part = if is_sure { input } else { unproved };
         let end = at.saturating_add(part_stride(octet));
         let is_in_place = (is_sure && input.is_proved(end..end.saturating_add(1)))
             || bytes.get(end) == Some(&usual)
@@ -155,15 +156,15 @@ fn join_parts(
 
         let part_start = body.bytes();
         body.copy(part, start..end.min(next))?;
-        let is_on_grid = next >= end && next.saturating_sub(end).is_multiple_of(part_stride(usual));
-        if next == bytes.len() || is_on_grid {
+        let is_whole_parts_later = next >= end && next.saturating_sub(end).is_multiple_of(part_stride(usual));
+        if next == bytes.len() || is_whole_parts_later {
             // No bytes were lost or added, so any lengths in between were only overwritten.
             for length in (end..next).step_by(part_stride(usual)) {
-                body.copy(guessed, length.saturating_add(1)..length.saturating_add(part_stride(usual)))?;
+                body.copy(unproved, length.saturating_add(1)..length.saturating_add(part_stride(usual)))?;
             }
         } else {
             let found = next.saturating_sub(start);
-            body.copy(guessed, end..next)?;
+            body.copy(unproved, end..next)?;
             // The bytes were lost or added at an unknown place in this part.
             body.mark_since(part_start, Condition::Suspect);
             body.add_lost(found.next_multiple_of(alignment).saturating_sub(found))?;

@@ -23,7 +23,8 @@ use super::context::{MessageContext, NextBytes, StreamEnd, StreamError};
 use super::packet::{BodyCursor, BodyLength, BodyStep, PacketHeader, ParsedHeader, Truncation, parse_header};
 use crate::layer::Layer;
 
-/// Pieces of at least this size are shared; copying smaller ones into one buffer is cheaper than handing each over.
+/// Pieces of at least this size are passed on without a copy. Smaller ones are joined in one buffer, which is cheaper
+/// than passing on each of them.
 const MIN_SHARED_BYTES: usize = 64 << 10;
 
 /// Decodes the body of a packet into another stream of packets.
@@ -120,7 +121,7 @@ impl PacketReader {
         (self.streams.into_iter().next().map(|stream| stream.source), self.context)
     }
 
-    /// The number of streams: 1 where only the input is read.
+    /// The number of nested streams, including the input.
     pub(super) fn depth(&self) -> usize {
         self.streams.len()
     }
@@ -213,7 +214,7 @@ impl PacketReader {
         shared
     }
 
-    /// Returns the next piece of the open packet's body: a large one shared, or small ones copied together.
+    /// Returns the next piece of the open packet's body. A large piece is not copied, whereas small ones are joined.
     pub(super) fn next_piece(&mut self) -> io::Result<Option<Bytes>> {
         let mut gathered = self.context.buffers.buffer();
         loop {
@@ -248,8 +249,8 @@ impl PacketReader {
         Ok(bytes)
     }
 
-    /// Reads the whole body of the open packet, which must have a definite length of at most `max_bytes`. Otherwise,
-    /// and where it is truncated, records an error and returns `None`.
+    /// Reads the whole body of the open packet, which must have a definite length of at most `max_bytes`. If it has
+    /// another length or is truncated, this records an error and returns `None`.
     pub(super) fn read_body(&mut self, header: PacketHeader, max_bytes: u64) -> io::Result<Option<Vec<u8>>> {
         let tag = header.tag;
         let BodyLength::Definite(bytes) = header.length else {
@@ -337,7 +338,7 @@ impl PacketReader {
         self.streams.first().map_or(0, |input| input.position)
     }
 
-    /// Offset in the input of the packet that is read or contains what is read.
+    /// The offset of the outermost open packet. Findings about nested packets also use this offset.
     pub(super) fn input_offset(&self) -> u64 {
         self.streams.first().map_or(0, PacketStream::packet_offset)
     }

@@ -55,7 +55,7 @@ pub(super) struct ReportBuilder {
     /// Whether the encrypted packet is of a kind without integrity protection.
     is_unprotected: bool,
     allow_unauthenticated: bool,
-    /// Whether the key was tested only by the quick check, which a wrong one can pass.
+    /// Whether the key was tested only by the quick check, a 16-bit test that a wrong key can pass by chance.
     is_key_uncertain: bool,
     pub(super) compression: Vec<&'static str>,
     literal: Option<LiteralHeader>,
@@ -206,19 +206,11 @@ impl ReportBuilder {
             self.add_armor_notes(&notes, input_bytes);
         }
         let MessageContext { input_error, inner_error, .. } = errors;
-        let is_truncated = input_error.as_ref().is_some_and(|error| error.code == &code::OPENPGP_TRUNCATED);
-        let integrity = match self.encryption {
-            Encryption::None | Encryption::Unprotected => Integrity::Absent,
-            Encryption::Decrypted(Some(IntegrityCheck::Missing)) => Integrity::Absent,
-            Encryption::Decrypted(_) if self.is_unprotected => Integrity::Absent,
-            Encryption::Locked if is_truncated => Integrity::Failed,
-            Encryption::Locked => Integrity::Unchecked,
-            Encryption::Decrypted(Some(IntegrityCheck::Passed)) if input_error.is_none() => Integrity::Verified,
-            Encryption::Decrypted(_) => Integrity::Failed,
-        };
+        let integrity = self.integrity(input_error.as_ref());
         let has_no_check = integrity == Integrity::Absent;
         let is_trusted =
             integrity == Integrity::Verified || (has_no_check && self.encryption != Encryption::Unprotected);
+
         let mut report = LayerReport::new(Format::OpenPgp, self.depth);
         report.integrity = integrity;
         report.encrypted = self.encryption != Encryption::None;
@@ -226,21 +218,10 @@ impl ReportBuilder {
         report.input_bytes = input_bytes;
         report.output_bytes = self.output_bytes;
         report.details = self.details(is_trusted);
+
         report.findings = std::mem::take(&mut self.findings);
         report.findings.extend(input_error.map(|error| self.stream_finding(error)));
-        match self.encryption {
-            Encryption::Decrypted(Some(IntegrityCheck::Failed)) => {
-                let mut message = "integrity check failed".to_owned();
-                if self.is_key_uncertain {
-                    message += "; 1 in 65,536 wrong passphrases causes this, too";
-                }
-                report.findings.push(self.finding(&code::OPENPGP_INTEGRITY, self.encrypted_offset, message));
-            }
-            Encryption::Decrypted(Some(IntegrityCheck::Missing)) if !self.is_unprotected => {
-                report.findings.push(self.no_integrity("MDC at the end of the encrypted data is missing"));
-            }
-            _ => {}
-        }
+        report.findings.extend(self.integrity_finding());
         report.findings.append(&mut self.outer_findings);
         if is_trusted {
             self.add_unverified_signatures();
@@ -248,6 +229,38 @@ impl ReportBuilder {
             report.findings.extend(inner_error.map(|error| self.stream_finding(error)));
         }
         report
+    }
+
+    /// The integrity of the layer. `input_error` is the first error in the armor or the outermost packets.
+    fn integrity(&self, input_error: Option<&StreamError>) -> Integrity {
+        let is_truncated = input_error.is_some_and(|error| error.code == &code::OPENPGP_TRUNCATED);
+        match self.encryption {
+            Encryption::None | Encryption::Unprotected => Integrity::Absent,
+            Encryption::Decrypted(Some(IntegrityCheck::Missing)) => Integrity::Absent,
+            Encryption::Decrypted(_) if self.is_unprotected => Integrity::Absent,
+            Encryption::Locked if is_truncated => Integrity::Failed,
+            Encryption::Locked => Integrity::Unchecked,
+            Encryption::Decrypted(Some(IntegrityCheck::Passed)) if input_error.is_none() => Integrity::Verified,
+            Encryption::Decrypted(_) => Integrity::Failed,
+        }
+    }
+
+    /// The finding for an integrity check that failed or is missing. A SED packet has already been reported by
+    /// [`Self::set_unprotected`].
+    fn integrity_finding(&self) -> Option<Finding> {
+        match self.encryption {
+            Encryption::Decrypted(Some(IntegrityCheck::Failed)) => {
+                let mut message = "integrity check failed".to_owned();
+                if self.is_key_uncertain {
+                    message += "; 1 in 65,536 wrong passphrases causes this, too";
+                }
+                Some(self.finding(&code::OPENPGP_INTEGRITY, self.encrypted_offset, message))
+            }
+            Encryption::Decrypted(Some(IntegrityCheck::Missing)) if !self.is_unprotected => {
+                Some(self.no_integrity("MDC at the end of the encrypted data is missing"))
+            }
+            _ => None,
+        }
     }
 
     fn add_armor_notes(&mut self, notes: &ArmorNotes, input_bytes: u64) {
@@ -271,7 +284,8 @@ impl ReportBuilder {
             let data = describe_data(head);
             let message = format!("{bytes} bytes after the ASCII armor, at byte {offset} of the text: {data}");
             let mut finding = self.finding(&code::OPENPGP_TRAILING, *offset, message);
-            // gpg ignores text around the message. Only another message would be lost.
+            // A short text after the message is only a warning, because gpg ignores it. Any other data may be a second
+            // message, whose content would be lost.
             if data == "text" && usize::try_from(bytes).is_ok_and(|bytes| bytes <= head.len()) {
                 finding.severity = Severity::Warning;
             }

@@ -72,7 +72,8 @@ struct PendingSignature {
     depth: usize,
     issuer: Option<KeyHandle>,
     hash: Option<ContentHash>,
-    /// Whether this one-pass signature ends a group. It then covers everything after it, including further signatures.
+    /// Whether this is a one-pass signature with the "last" flag. Such a signature covers everything after it,
+    /// including any further signatures.
     is_last: bool,
     /// Whether it covers further signatures. Those are not hashed, so it cannot be verified.
     covers_signatures: bool,
@@ -235,7 +236,7 @@ impl PendingSignature {
                 continue;
             }
             let signer = format!("{}{}{}", cert.fingerprint(), user_id(cert), creation_time(&signature));
-            // A forger could exchange CR and LF in such content.
+            // A text signature hashes all line ends as CR LF, so a forger could change them without invalidating it.
             let is_ambiguous =
                 hash.has_line_ends.then(|| "it is a text signature, which does not cover line ends".to_owned());
             return match is_ambiguous.or_else(|| reason_to_distrust(&signature, cert, &key.key().key_handle())) {

@@ -58,7 +58,7 @@ pub(crate) fn describe_non_message(head: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Whether `head` starts with a signature that is followed by content, as far as it shows.
+/// Whether `head` starts with a signature that is followed by content, judging only by the bytes in `head`.
 fn is_signed_message(head: &[u8]) -> bool {
     let ParsedHeader::Complete { header, used } = parse_header(head) else { return false };
     let BodyLength::Definite(bytes) = header.length else { return false };
@@ -88,14 +88,15 @@ pub(super) fn describe_data(head: &[u8]) -> &'static str {
 fn starts_message(head: &[u8]) -> bool {
     let ParsedHeader::Complete { header, used } = parse_header(head) else { return false };
     let body = head.get(used..).unwrap_or_default();
-    // Any partial length is accepted. The standard requires 512 bytes in the first chunk, but Go programs have written
-    // only one.
+    // Any partial length is accepted. The standard requires 512 bytes in the first chunk, but some Go programs write a
+    // first chunk of one byte.
     let at_least = |min: u32| match header.length {
         BodyLength::Definite(bytes) => bytes >= min,
         BodyLength::Partial(_) | BodyLength::Indeterminate => true,
     };
     let has_length_in = |range: std::ops::RangeInclusive<u32>| matches!(header.length, BodyLength::Definite(bytes) if range.contains(&bytes));
-    // After a first chunk of one byte, the next length follows.
+    // This is the second byte of the body. It is unknown if the first chunk has only one byte, because a length comes
+    // next.
     let second = match header.length {
         BodyLength::Partial(1) => None,
         _ => body.get(1).copied(),

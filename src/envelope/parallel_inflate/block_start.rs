@@ -11,8 +11,9 @@ const STORED_SEARCH_BYTES: usize = (64 << 10) + 8;
 /// The range that is searched for a dynamic block. The usual compressors write shorter blocks than this.
 const DYNAMIC_SEARCH_BYTES: usize = 256 << 10;
 
-/// Identifies the start of a block by a byte offset, because zlib-rs only tells how many bytes it has read. For both
-/// variants, only one bit is possible at that offset.
+/// Identifies the start of a block by a byte offset, because zlib-rs only tells how many bytes it has read. That is
+/// unambiguous: a stored block ends at a byte boundary, and a dynamic block is only a candidate if it can begin at
+/// exactly one bit of the byte.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BlockStart {
     /// The block follows a stored block that ends at this offset.

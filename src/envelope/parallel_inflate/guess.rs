@@ -19,9 +19,9 @@ pub(super) const WINDOW_BYTES: usize = 32 << 10;
 /// A guess ends after this much content, so that a bomb takes no more memory than other data.
 const MAX_OUTPUT_BYTES: usize = 8 << 20;
 
-/// The content of this much input at the end of a guess, its *tail*, is counted separately. At the default ratio limit,
-/// this input allows 1 MB of output. That makes up for the rest of the guess, which exceeds the ratio by less than 600
-/// KB, because deflate cannot expand by more than 1,032:1.
+/// The *tail* of a guess is this much input at its end. Its output is counted separately, so that the ratio limit
+/// behaves as it does on one thread. Deflate expands by at most 1,032:1, so the rest of a guess uses up less than 600
+/// KB of the allowance at the default limit. The input of the tail earns 1 MB, which refills the allowance.
 const TAIL_INPUT_BYTES: usize = 1 << 10;
 
 /// At most this many possible headers are tried. Random data has about seven in each kilobyte.
@@ -73,6 +73,8 @@ impl Guess {
         if tail_bytes >= CHUNK_BYTES {
             return None;
         }
+
+        // The second run stops once a full window of both outputs is equal, because all later output is then equal.
         let input = section.get(..first.position)?;
         let mut second = Run::new(section, bit, second_window)?;
         for expected in &first.output {
@@ -98,6 +100,8 @@ impl Guess {
             *target = byte;
         }
         copied.copy_from_slice(window);
+
+        // This thread and its helpers take pairs of buffers from a shared queue, and resolve them.
         let helpers = (self.second.len() / 2).min(RESOLVING_HELPERS);
         let pairs = Mutex::new(self.first.iter_mut().zip(std::mem::take(&mut self.second)));
         let next = || pairs.lock().unwrap_or_else(PoisonError::into_inner).next();

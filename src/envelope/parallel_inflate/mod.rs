@@ -26,7 +26,7 @@ use block_start::BlockStart;
 use guess::{Adopted, Guess, WINDOW_BYTES};
 use sections::Guesses;
 
-/// Guesses take up to three times the work, so fewer threads gain next to nothing (`benches/README.md`).
+/// Guessing triples the work at worst, so it is hardly faster with fewer threads than this (see `benches/README.md`).
 pub(crate) const MIN_THREADS: usize = 6;
 
 /// More threads would only wait for the thread that adopts their guesses. Each thread can hold 17 MiB.
@@ -129,7 +129,7 @@ impl ParallelInflater {
             let length = le_u16(header, header.len().saturating_sub(4));
             self.stored_end = Some(offset.saturating_add(to_u64(header.len())).saturating_add(length.into()));
         }
-        // The header of a block with codes of its own has at least 50 bits, that of one with fixed codes 3.
+        // The header of a dynamic block has at least 50 bits, so it is longer than that of a stored or a fixed block.
         let is_dynamic = header.len() > *STORED_HEADER_BYTES.end();
         self.guess.take_if(|guess| match guess.start {
             BlockStart::AfterStored(start) => start == offset && follows_stored,
@@ -140,11 +140,12 @@ impl ParallelInflater {
     /// Adopts a guess whose start has been confirmed, unless that could change the report. `used` is the number of
     /// bytes in the output buffer.
     fn adopt(&mut self, guess: Guess, context: &DecoderContext, used: usize) {
-        // Before there is a whole window, a copy that reaches too far back is an error that no guess notices.
+        // In the first 32 KiB of a member, a copy can reach back before its start. A guess would not notice that error,
+        // so none is adopted there.
         let Some(window) = self.window.last_chunk() else { return };
         // The ratio limit counts the input of each output buffer, but inside a guess that input is only estimated. The
-        // tail of the guess is counted exactly. If it lies in the last buffer, it restores the full allowance, so a
-        // bomb after the guess is stopped at the same offset as on one thread.
+        // tail of the guess is counted exactly. If the whole tail falls into the last output buffer, its input refills
+        // the allowance of the bomb guard, so a bomb after the guess is stopped at the same offset as on one thread.
         let in_last_buffer = used.saturating_add(guess.output_bytes) % CHUNK_BYTES;
         let most_output = to_u64(guess.output_bytes.saturating_add(CHUNK_BYTES).saturating_add(used));
         if guess.tail_bytes < in_last_buffer && context.is_far_from_limits(most_output) {

@@ -51,7 +51,7 @@ impl Guesses {
 /// The guesses of `threads` threads, and a layer with the same bytes and reports as `input`.
 pub(super) fn read_ahead(input: Box<dyn Layer>, threads: usize) -> (Guesses, Box<dyn Layer>) {
     let guesses = Guesses::default();
-    // A pool keeps the buffers of one guess.
+    // Each thread has its own pool, which keeps the buffers of one guess for reuse.
     let pools = (0..threads).map(|_| BufferPool::new(CHUNK_BYTES)).collect();
     let sections = Sections { input, ahead: VecDeque::new(), pools, guesses: guesses.clone() };
     (guesses, Box::new(BufferedSource::new(sections)))
@@ -90,12 +90,14 @@ impl Sections {
 
 impl ChunkStream for Sections {
     fn next(&mut self) -> io::Result<Option<Bytes>> {
-        // After damage, the rest of the input is only skipped, and nobody takes the guesses.
+        // If the previous job was not taken, the decoder has stopped at damage and only skips the rest. No more threads
+        // are started then.
         let is_decoding = self.guesses.replace(None).is_none();
         while self.ahead.len() < self.pools.len() {
             let offset = self.input.position();
             let Some(section) = self.read()? else { break };
-            // The first section needs no guess, and the last one has the end of the data.
+            // The first section needs no guess, and a guess for the last one would be dropped, because the stream ends
+            // in it.
             let is_guessed = is_decoding && offset > 0 && section.len() == SECTION_BYTES;
             let thread = if is_guessed { self.start(section.clone(), offset) } else { None };
             self.ahead.push_back((section, SectionJob(thread)));

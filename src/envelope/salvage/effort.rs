@@ -1,8 +1,9 @@
 //! Limits the work that salvaging spends on searches and on attempts that fail.
 //!
 //! Damaged input can contain a *false start*, which only looks like the start of a frame, every few bytes. Each attempt
-//! to decode one can read far beyond the next. The unit of work is the time that it takes to decode one byte. Content
-//! that is kept is not counted here, because the temporary space already limits it.
+//! to decode one can read far beyond the next false start, so the total time could be quadratic. The unit of work is
+//! the time that it takes to decode one byte. Content that is kept is not counted here, because the temporary space
+//! already limits it.
 
 use std::cell::Cell;
 

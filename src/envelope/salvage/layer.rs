@@ -97,8 +97,8 @@ impl StrictResult {
         self.content.as_ref().map_or(0, |content| content.bytes.len())
     }
 
-    /// The limit that stopped the decoder in the middle of its work. Damage can also look like a demand that exceeds a
-    /// limit, such as a huge window, but then nothing is decoded.
+    /// The limit that stopped the decoder in the middle of its work. A limit that was reached before any output is
+    /// ignored, because a damaged header can cause that, for example by declaring a huge window.
     fn limit(&self) -> Option<&Finding> {
         if self.content_bytes() == 0 {
             return None;
@@ -115,7 +115,7 @@ pub fn end_of_intact_data(report: &LayerReport) -> Option<u64> {
     let has_other_error =
         report.findings.iter().any(|finding| finding.severity == Severity::Error && !is_trailing(&finding));
     let is_intact = match report.integrity {
-        // The authentication outweighs errors such as a wrong checksum of the armor.
+        // An authenticated message is intact even if it has minor errors, such as a wrong armor checksum.
         Integrity::Verified if report.format == Format::OpenPgp => !is_cut_short(report),
         Integrity::Verified | Integrity::Absent => !has_other_error,
         Integrity::Failed | Integrity::Unchecked => false,

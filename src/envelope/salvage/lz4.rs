@@ -8,6 +8,7 @@
 
 use std::hash::Hasher as _;
 use std::io;
+use std::ops::Range;
 
 use twox_hash::XxHash32;
 use veritar_core::{Condition, bytes_at, to_u64, to_usize};
@@ -84,6 +85,95 @@ struct DeclaredBlock {
     is_stored: bool,
 }
 
+/// A block whose real extent has been found. After damage, that extent can differ from the declared one.
+struct LocatedBlock {
+    /// The offsets of the data, without the length field and the checksum.
+    data: Range<usize>,
+    is_stored: bool,
+    /// The end according to the length field, or `None` if that field is invalid.
+    declared_end: Option<usize>,
+    /// The offset of the next block or of the end mark, or `None` if neither was found.
+    next: Option<usize>,
+}
+
+/// Decodes the blocks of one frame in order, and records which parts of their content can be trusted.
+struct BlockDecoder<'a> {
+    frame: &'a Lz4Frame<'a>,
+    /// The same bytes as `frame.input`, together with what is known about their damage.
+    input: &'a Salvaged,
+    /// The checksum of the content so far.
+    checksum: XxHash32,
+    /// Holds `window_bytes` of earlier content that a block can copy from, followed by the content of that block.
+    decoded: Vec<u8>,
+    window_bytes: usize,
+    is_previous_proved: bool,
+    is_window_suspect: bool,
+}
+
+impl<'a> BlockDecoder<'a> {
+    fn new(frame: &'a Lz4Frame<'a>, input: &'a Salvaged) -> Self {
+        Self {
+            frame,
+            input,
+            checksum: XxHash32::with_seed(0),
+            decoded: Vec::new(),
+            window_bytes: 0,
+            is_previous_proved: true,
+            is_window_suspect: false,
+        }
+    }
+
+    /// Decodes `block` and adds the result to `content`.
+    fn decode(&mut self, block: &LocatedBlock, content: &mut Collector) -> io::Result<()> {
+        let frame = self.frame;
+        let data = frame.input.get(block.data.clone()).unwrap_or_default();
+        let max_window_bytes = if frame.is_linked { WINDOW_BYTES } else { 0 };
+        self.decoded.drain(..self.decoded.len().saturating_sub(max_window_bytes));
+        self.window_bytes = self.decoded.len();
+        let is_valid = frame.append_block(data, block.is_stored, &mut self.decoded);
+
+        // The checksum of a block does not cover its length field, so the block must also be valid.
+        let is_checksum_right = frame.checksum_bytes > 0
+            && bytes_at(frame.input, block.data.end) == Some(XxHash32::oneshot(0, data).to_le_bytes());
+        let is_window_proved = self.is_previous_proved || !frame.is_linked;
+        let is_proved = is_checksum_right && is_valid && frame.is_header_intact && is_window_proved;
+        self.is_previous_proved = is_proved;
+
+        let bytes = self.decoded.get(self.window_bytes..).unwrap_or_default();
+        self.checksum.write(bytes);
+        let block_start = content.bytes();
+        content.add(bytes, Condition::proved_if(is_proved))?;
+
+        if block.is_stored {
+            content.inherit_damage(self.input, block.data.clone(), block_start);
+        } else if let Some(intact_bytes) = self.bytes_before_damage(block, block_start) {
+            // Everything after the first wrong byte is suspect, because it may be a copy of wrong bytes.
+            content.mark_since(block_start.saturating_add(intact_bytes), Condition::Suspect);
+            self.is_window_suspect = frame.is_linked;
+        }
+        Ok(())
+    }
+
+    /// Returns how many bytes of the block that was just decoded come before its damage, or `None` if there is no sign
+    /// of damage. `block_start` is the offset of the block in the content.
+    fn bytes_before_damage(&self, block: &LocatedBlock, block_start: u64) -> Option<u64> {
+        if self.is_window_suspect {
+            return Some(0);
+        }
+        if let Some(damage) = self.input.first_damage(block.data.clone()) {
+            let data = self.frame.input.get(block.data.clone()).unwrap_or_default();
+            let intact_input = data.get(..to_usize(damage.start).saturating_sub(block.data.start));
+            return Some(content_length_of(intact_input.unwrap_or_default(), &self.decoded, self.window_bytes));
+        }
+        let has_wrong_length = block.next.is_some() && block.declared_end != block.next;
+        if has_wrong_length {
+            let bytes = self.decoded.get(self.window_bytes..).unwrap_or_default();
+            return Some(last_aligned_header(bytes, block_start));
+        }
+        None
+    }
+}
+
 impl<'a> Lz4Frame<'a> {
     /// Finds the next frame, and returns it with the number of bytes before it.
     fn find(input: &'a [u8]) -> Option<(Self, usize)> {
@@ -124,62 +214,19 @@ impl<'a> Lz4Frame<'a> {
     /// `blocks` holds the same bytes as `self.input`, together with what is known about their damage.
     fn salvage(&self, blocks: &Salvaged, effort: &Effort, content: &mut Collector) -> io::Result<usize> {
         let content_start = content.bytes();
-        let mut checksum = XxHash32::with_seed(0);
-        // This holds the earlier content that a block can copy from (the window), then the content of that block.
-        let mut decoded = Vec::new();
-        let mut is_proved = true;
-        let mut is_window_suspect = false;
+        let mut decoder = BlockDecoder::new(self, blocks);
         let mut at = 0_usize;
         while at < self.input.len() && !self.is_end(at) {
             let work = if self.is_linked { DECODER_SETUP_WORK >> 3 } else { BLOCK_WORK };
             if !effort.may_attempt(work) {
-                // An end beyond the input leaves a gap.
+                // The caller records a gap if the returned offset is beyond the input.
                 return Ok(self.input.len().saturating_add(1));
             }
 
-            let data_start = at.saturating_add(4);
-            let declared = self.declared_block(at);
-            let declared_end = declared.map(|block| block.end);
-            let is_stored = declared.is_some_and(|block| block.is_stored);
-            let next = self.next_block(data_start, declared_end, effort);
-            let data_end = next.map_or(self.input.len(), |next| next.saturating_sub(self.checksum_bytes));
-            let block = self.input.get(data_start..data_end).unwrap_or_default();
-
-            let max_window_bytes = if self.is_linked { WINDOW_BYTES } else { 0 };
-            decoded.drain(..decoded.len().saturating_sub(max_window_bytes));
-            let window_bytes = decoded.len();
-            let is_valid = self.append_block(block, is_stored, &mut decoded);
-            let bytes = decoded.get(window_bytes..).unwrap_or_default();
-
-            // The checksum of a block does not cover its length field, so the block must also be valid.
-            let is_checksum_right = self.checksum_bytes > 0
-                && bytes_at(self.input, data_end) == Some(XxHash32::oneshot(0, block).to_le_bytes());
-            let is_window_proved = is_proved || !self.is_linked;
-            is_proved = is_checksum_right && is_valid && self.is_header_intact && is_window_proved;
-            checksum.write(bytes);
-            let block_start = content.bytes();
-            content.add(bytes, Condition::proved_if(is_proved))?;
-
-            let has_moved = next.is_some() && declared_end != next;
-            let damage = blocks.first_damage(data_start..data_end);
-            if is_stored {
-                content.inherit_damage(blocks, data_start..data_end, block_start);
-            } else if has_moved || is_window_suspect || damage.is_some() {
-                // Everything after the first wrong byte is suspect, because it may be a copy of wrong bytes.
-                let intact_bytes = if is_window_suspect {
-                    0
-                } else if let Some(damage) = damage {
-                    let intact_input = block.get(..to_usize(damage.start).saturating_sub(data_start));
-                    content_length_of(intact_input.unwrap_or_default(), &decoded, window_bytes)
-                } else {
-                    last_aligned_header(bytes, block_start)
-                };
-                content.mark_since(block_start.saturating_add(intact_bytes), Condition::Suspect);
-                is_window_suspect = self.is_linked;
-            }
-
-            at = next.unwrap_or(self.input.len());
-            if declared_end != Some(at) {
+            let block = self.locate_block(at, effort);
+            decoder.decode(&block, content)?;
+            at = block.next.unwrap_or(self.input.len());
+            if block.declared_end != Some(at) {
                 content.add_gap();
             }
         }
@@ -189,9 +236,20 @@ impl<'a> Lz4Frame<'a> {
         if !self.has_content_checksum {
             return Ok(after_end_mark);
         }
-        let is_right = bytes_at(self.input, after_end_mark) == Some(checksum.finish_32().to_le_bytes());
+        let is_right = bytes_at(self.input, after_end_mark) == Some(decoder.checksum.finish_32().to_le_bytes());
         content.mark_since(content_start, Condition::proved_if(is_right));
         Ok(after_end_mark.saturating_add(4))
+    }
+
+    /// Finds the extent of the block whose length field is at `at`.
+    fn locate_block(&self, at: usize, effort: &Effort) -> LocatedBlock {
+        let data_start = at.saturating_add(4);
+        let declared = self.declared_block(at);
+        let declared_end = declared.map(|block| block.end);
+        let is_stored = declared.is_some_and(|block| block.is_stored);
+        let next = self.next_block(data_start, declared_end, effort);
+        let data_end = next.map_or(self.input.len(), |next| next.saturating_sub(self.checksum_bytes));
+        LocatedBlock { data: data_start..data_end, is_stored, declared_end, next }
     }
 
     /// Appends the content of `block` to `decoded`, and returns whether the block is valid. A stored block only counts

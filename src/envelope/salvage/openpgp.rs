@@ -85,7 +85,8 @@ fn literal_data(mut packets: Salvaged, context: &mut SalvageContext<'_>) -> io::
     Ok(Salvaged::default())
 }
 
-/// The length of the intact message that `input` starts with, whose packets end at `end` according to its `report`.
+/// Returns the length of the intact message at the start of `input`. `end` is the end of its packets according to
+/// `report`.
 ///
 /// Inside ASCII armor, the report counts decoded bytes, so the last line of the armor is located here instead. Returns
 /// `None` if the armor holds more than the message.

@@ -23,7 +23,7 @@ const MAX_TEXT_BYTES: usize = 64 << 20;
 /// Shorter text can be the remains of a frame that happen to be printable.
 const MIN_CERTAIN_TEXT_BYTES: usize = 8;
 
-/// Every binary format has a byte that is not text within this distance from its start.
+/// Binary data can begin with printable bytes, but never with more than this many.
 const MAX_PRINTABLE_START_BYTES: usize = 512;
 
 /// A line of base64 with this length is taken for the remains of an armored message.

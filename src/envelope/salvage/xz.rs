@@ -82,9 +82,9 @@ impl Salvage for Xz {
     }
 }
 
-/// Returns the offset where the search continues if the stream whose first block is at `start` is only an xz file
-/// inside the archive. Returns `None` for a stream of the layer itself, which is followed by another stream or by the
-/// end of the input.
+/// Checks whether the stream whose first block is at `start` is only an xz file stored inside the archive. If so, it
+/// returns the offset where the search continues. A stream of the layer itself gives `None`. It is recognised by being
+/// followed by another stream or by the end of the input.
 fn stored_file_end(input: &[u8], start: usize, effort: &Effort) -> Option<usize> {
     let rest = input.get(start..)?;
     let mut ends = memmem::find_iter(rest, b"YZ").map(|magic| magic.saturating_add(2));

@@ -107,8 +107,8 @@ fn decode_frame(frame: &Salvaged, limits: &Limits, content: &mut Collector) -> i
         return Ok(FrameEnd::Reached);
     }
 
-    // Decoding only survives damage in uncompressed blocks, where it does not spread. So only the content from the
-    // first to the last damaged input byte is suspect.
+    // The decoder only gets past damage that lies in uncompressed blocks, and such damage does not spread. So only the
+    // content from the first to the last damaged input byte is suspect.
     let first_damage = frame.first_damage(1..frame.bytes.len());
     let damage = std::iter::successors(first_damage, |last| frame.first_damage(to_usize(last.end)..frame.bytes.len()));
     if let Some(damage) = damage.reduce(|first, last| first.start..last.end) {

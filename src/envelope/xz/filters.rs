@@ -25,7 +25,7 @@ impl Filters {
         Some(Self { filters: filters?, buffer: vec![0; BUFFER_BYTES], decoded: 0, copied: 0 })
     }
 
-    /// Space for more decoded bytes. Empty until the filtered bytes have been copied.
+    /// Returns the space for more decoded bytes. Space is only reclaimed after all filtered bytes have been copied.
     pub(super) fn free(&mut self) -> &mut [u8] {
         if self.copied == self.filtered() && self.copied > 0 {
             self.buffer.copy_within(self.copied..self.decoded, 0);

@@ -5,10 +5,12 @@
 //!             └─ thread ──┐
 //!                  └─ thread ┴─► pieces, delivered when it is their turn
 //! ```
-//! `xz -T` declares the sizes of each block in its header. So the position of the next block is known, and how full the
-//! output buffer will be there. A thread makes the same decoder calls that the reader would make, with the same input
-//! windows and the same output space, and records each call as a piece. Output, findings and report therefore do not
-//! depend on the number of threads. After a header with a wrong size, all blocks are decoded by the reader.
+//!
+//! `xz -T` declares the sizes of each block in its header. These sizes tell where the next block begins, and how
+//! full the output buffer will be at that point. A thread makes the same decoder calls that the reader would make, with
+//! the same input windows and the same output space, and records each call as a piece. Output, findings and report
+//! therefore do not depend on the number of threads. After a header with a wrong size, all blocks are decoded by the
+//! reader.
 
 use std::collections::VecDeque;
 use std::io;
@@ -24,8 +26,8 @@ use super::header::BlockHeader;
 use crate::codec::{DecoderContext, WINDOW_BYTES};
 
 /// The memory for the blocks of all threads together. Each block counts with its dictionary and the larger of its
-/// compressed and decompressed data, because one shrinks while the other grows. If the input is not in memory, the data
-/// before the blocks also counts. `xz -6` writes blocks of 24 MiB with a dictionary of 8 MiB.
+/// compressed and decompressed data, because its input is freed while its output grows. If the input is not in memory,
+/// the data before the blocks also counts. `xz -6` writes blocks of 24 MiB with a dictionary of 8 MiB.
 const MAX_MEMORY_BYTES: usize = 64 << 20;
 
 /// A block is only worth a thread if it decompresses to at least this size, which takes about a millisecond.
@@ -59,7 +61,8 @@ impl ParallelBlocks {
         Self { threads, running: VecDeque::new() }
     }
 
-    /// The block at `offset`, if a thread decodes it for an output buffer with `buffer_used` bytes in it.
+    /// Takes the block at `offset` from its thread. The thread must have predicted `buffer_used`, the number of bytes
+    /// in the output buffer. If a prediction was wrong, all threads are stopped.
     pub(super) fn take(&mut self, offset: u64, buffer_used: usize) -> Option<ParallelBlock> {
         let block = self.running.pop_front()?;
         if block.offset == offset && block.buffer_used == buffer_used {
@@ -204,7 +207,7 @@ fn decode(block: Block, mut windows: VecDeque<Vec<u8>>, buffer_used: usize, max_
             free = CHUNK_BYTES;
         }
         total = total.saturating_add(content.len());
-        // The reader continues a block that is larger than its header declares.
+        // If a block is larger than its header declares, the thread hands it back, and the reader decodes the rest.
         if progress != Progress::InData || total > max_bytes {
             // Sending only fails if the reader is gone.
             let _ = sender.send(Piece { consumed, content, end: Some((block, progress)) });

@@ -342,7 +342,7 @@ impl<'a> Decoder<'a> {
         let position = self.position();
         self.oddities = self.oddities.saturating_add(1);
         self.first_oddity = self.first_oddity.or(self.last_oddities.add(position));
-        // Before the gap is inserted, the oddities are those of the damage that it will replace.
+        // Oddities are ignored while a gap is pending, because they come from the damage that the gap will replace.
         let is_new_sign = (copy_continuation | next) & DOUBT == 0 && self.gap.is_none();
         if is_new_sign && let Some(doubt) = &mut self.doubt {
             doubt.add_oddity(position);

@@ -27,9 +27,9 @@ pub(super) const GAP_MARGIN_BYTES: usize = 512;
 /// Says whether the content after the damage is still at its original distance from the content before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Alignment {
-    /// The length in the trailer is right, so copies across the damage are right, unless they look wrong.
+    /// The content has the length that the trailer states. Copies across the damage are trusted unless oddities follow.
     Kept,
-    /// A gap with the missing length was inserted. Copies across it are right, unless they still look wrong.
+    /// A gap with the missing length was inserted. Copies across it are trusted unless oddities follow.
     Restored,
     /// The stream is truncated and shows no other damage. Some compressors write short copies on purpose, so only known
     /// damage in the input counts.

@@ -46,8 +46,8 @@ const MAX_SURPLUS_BYTES: u64 = 64 << 10;
 /// Each member needs two decoders, one for each pass.
 const MEMBER_SETUP_WORK: u64 = 2 * DECODER_SETUP_WORK;
 
-/// The search tries each of these values as the distance of the gap before the first sign of damage, and combines it
-/// with each of them as the number of wrong bytes that the gap replaces.
+/// The search for a gap tries every pair of these values. One is the distance from the gap to the first sign of damage,
+/// and the other is the number of wrong bytes that the gap replaces.
 const GAP_STEPS: [u64; 9] = [0, 32, 128, 512, 1024, 2048, 4096, 8192, 16384];
 /// The search for a gap starts if this much work is affordable, even if it will take more. Otherwise, a file with one
 /// large loss could never be searched.
@@ -56,8 +56,8 @@ const MAX_RESERVED_WORK: u64 = 64 << 20;
 const TRIED_PLACES: u64 = 102;
 /// Each candidate for the gap is scored by decoding this many bytes after the first sign of damage.
 const SCORED_BYTES: u64 = 100_000;
-/// The weight of an oddity in the score, where a mark counts as one lost byte. For each copy that looks wrong, about
-/// this many bytes are wrong without showing it.
+/// The score estimates the number of wrong bytes. A mark counts as one byte, and an oddity as this many, because most
+/// wrong copies cause no oddity.
 const BYTES_PER_ODDITY: usize = 500;
 /// The search resumes decoding at least this many bytes before the first sign of damage.
 const SEARCH_LEAD_BYTES: u64 = 40_000;
@@ -265,7 +265,7 @@ impl<'a> Survey<'a> {
         })
     }
 
-    /// Searches for the gap after which the copies look most like those of a compressor. Returns `None` if no gap is
+    /// Searches for the place of the gap that leaves the fewest oddities and marks. Returns `None` if no gap is
     /// convincing, or if the search is not affordable.
     fn find_gap(&self, shift: &Shift, framing: &Framing, effort: &Effort) -> io::Result<Option<Gap>> {
         let (Some(checkpoint), Some(first_sign)) = (&self.checkpoint, self.first_sign) else { return Ok(None) };
