@@ -1,4 +1,4 @@
-//! The catalog of probes. Its texts are printed as `docs/probes.md`.
+//! The list of all probes that rules can request. `docs/probes.md` is generated from their descriptions.
 
 use crate::kind::ProbeKind;
 use crate::{

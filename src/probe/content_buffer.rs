@@ -15,12 +15,13 @@ pub struct ContentBuffer {
 }
 
 impl ContentBuffer {
-    /// A buffer limited by `--limit probe-bytes`. No memory is reserved for the size that the header claims.
+    /// Creates a buffer that is limited by `--limit probe-bytes`. It reserves no memory in advance, because the size in
+    /// the member's header cannot be trusted.
     pub fn new(input: &ProbeInput<'_>) -> Self {
         Self::with_limit(input.limits.probe_bytes)
     }
 
-    /// A buffer for at most `max_bytes`. Longer content is a `probe/too-large` fault of [`into_bytes`](Self::into_bytes).
+    /// Creates a buffer for at most `max_bytes`. If the content is longer, [`into_bytes`](Self::into_bytes) fails.
     pub fn with_limit(max_bytes: u64) -> Self {
         Self { bytes: Zeroizing::new(Vec::new()), max_bytes, is_exceeded: false }
     }
@@ -49,7 +50,7 @@ impl ContentBuffer {
     /// Returns the whole content.
     ///
     /// # Errors
-    /// A fault where the content exceeded the limit.
+    /// Returns a `probe/too-large` fault if the content exceeded the limit.
     pub fn into_bytes(self) -> Result<Zeroizing<Vec<u8>>, ContentFault> {
         if self.is_exceeded {
             let message =
@@ -60,7 +61,8 @@ impl ContentBuffer {
     }
 }
 
-/// Starts a probe that collects the whole content for `check`. Content beyond `--limit probe-bytes` is a fault instead.
+/// Starts a probe that buffers the whole content and then passes it to `check`. If the content exceeds `--limit
+/// probe-bytes`, the probe reports a fault and does not call `check`.
 pub(crate) fn check_whole(
     input: &ProbeInput<'_>,
     check: impl FnOnce(&[u8], &mut ProbeResult) + Send + 'static,

@@ -1,4 +1,4 @@
-//! Collects the faults that the content of members shows without any rule.
+//! Collects the results of the content checks that run on all members, whether or not a rule matches them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,8 @@ use crate::by_content::damage_in;
 use crate::result::{ContentFault, ProbeResult};
 use crate::sqlite::{Databases, Tagged};
 
-/// The number of members whose faults are all kept. Beyond it, only new kinds of faults are kept.
+/// The first faulty members, up to this number, are all kept. A later one is kept only if it has a new kind of fault,
+/// and it then represents all further members with that kind.
 const MAX_MEMBERS: usize = 1000;
 
 /// The result of checking one member by its content.
@@ -19,16 +20,17 @@ const MAX_MEMBERS: usize = 1000;
 pub struct CheckedContent {
     /// The kind of database or dump, if the member is one.
     pub file: Option<SingleFile>,
-    /// Its faults are damage.
+    /// The result of the check. All of its faults are damage.
     pub result: Arc<ProbeResult>,
-    /// The reasons why an inner archive is not a complete backup on its own. They do not apply to an archive that is only a
-    /// part of the backup around it.
+    /// The reasons why an inner archive is not a complete backup on its own. They do not apply to an archive that is
+    /// only a part of the backup around it.
     pub incomplete: Vec<ContentFault>,
 }
 
 /// A member whose content has faults.
 pub struct FaultyMember<T> {
-    /// The value that the caller added with the member. It is `None` if the member stands for others that were not kept.
+    /// The value that the caller passed to [`ContentResults::add`], or `None` if this member also represents others
+    /// that were not kept.
     pub tag: Option<T>,
     /// Its path in the archive.
     pub path: Vec<u8>,
@@ -40,10 +42,10 @@ pub struct FaultyMember<T> {
     pub incomplete: Vec<ContentFault>,
 }
 
-/// The results for all members of an archive.
+/// The results for all members of an archive. `T` is a tag that the caller attaches to each member.
 pub struct ContentResults<T> {
     faulty: Vec<FaultyMember<T>>,
-    /// The number of faulty members that were not kept. An earlier member without a tag has the same faults.
+    /// The number of faulty members that were dropped because a kept member represents them.
     omitted: u64,
     databases: Databases<T>,
     /// The number of intact databases and dumps of each kind.
@@ -51,7 +53,7 @@ pub struct ContentResults<T> {
 }
 
 impl<T> ContentResults<T> {
-    /// Starts without members.
+    /// Creates an empty collection.
     pub fn new(limits: &Limits) -> Self {
         Self { faulty: Vec::new(), omitted: 0, databases: Databases::new(limits), complete: BTreeMap::new() }
     }
@@ -77,7 +79,7 @@ impl<T> ContentResults<T> {
         }
     }
 
-    /// Keeps a member if it has faults, and otherwise counts it as a complete `file`.
+    /// Keeps a member if it has faults. Otherwise, counts it as an intact database or dump of the kind `file`.
     fn add_member(&mut self, member: FaultyMember<T>, file: Option<SingleFile>) {
         if member.all_faults().next().is_none() {
             if let Some(file) = file {
@@ -89,12 +91,13 @@ impl<T> ContentResults<T> {
         } else if member.all_faults().all(|fault| self.is_represented(fault)) {
             self.omitted = self.omitted.saturating_add(1);
         } else {
-            // The tag could lower the severity, which must not happen for the members that this one will stand for.
+            // This member will represent later ones. Its tag is removed, because a tag can lower the severity of the
+            // faults, and that must not apply to the other members.
             self.faulty.push(FaultyMember { tag: None, ..member });
         }
     }
 
-    /// Whether a member without a tag has a fault with the same code and severity.
+    /// Whether one of the representative members already has a fault with the same code and severity.
     fn is_represented(&self, fault: &ContentFault) -> bool {
         let severity = |fault: &ContentFault| -> Severity { fault.severity.unwrap_or(fault.code.severity) };
         let mut known = self.faulty.iter().skip(MAX_MEMBERS).flat_map(FaultyMember::all_faults);
@@ -120,7 +123,8 @@ impl<T> ContentResults<T> {
         self.omitted
     }
 
-    /// The complete ones as text, such as `1 PostgreSQL dump and 2 SQLite databases`. `None` if there are none.
+    /// Summarises the intact databases and dumps, as in `1 PostgreSQL dump and 2 SQLite databases`. Returns `None` if
+    /// there are none.
     pub fn complete(&self) -> Option<String> {
         let counts = self.complete.iter().map(|(name, count)| counted(*count, name));
         let counts: Vec<String> = counts.collect();

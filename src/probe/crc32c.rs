@@ -1,4 +1,4 @@
-//! CRC-32C, which PostgreSQL and etcd use. A checksum is a plain `u32`, and that of no bytes is 0.
+//! Computes CRC-32C, which PostgreSQL and etcd use. A checksum is a plain `u32`, and the checksum of empty input is 0.
 
 use crc_fast::{CrcAlgorithm, Digest, checksum_combine, crc32_iscsi};
 
@@ -6,7 +6,7 @@ pub(crate) fn checksum(bytes: &[u8]) -> u32 {
     crc32_iscsi(bytes)
 }
 
-/// Continues the checksum `before` over `bytes`.
+/// Extends the checksum `before`, which covers the preceding data, with `bytes`.
 pub(crate) fn append(before: u32, bytes: &[u8]) -> u32 {
     // This is cheap enough for small records: for a predefined algorithm, a digest only copies constants.
     let mut digest = Digest::new_with_init_state(CrcAlgorithm::Crc32Iscsi, u64::from(!before));

@@ -1,4 +1,4 @@
-//! Probe `digest`: a file that other members refer to by its path or its SHA-256, such as the layer of an image.
+//! The probe `digest` handles files that other members refer to by path or by SHA-256, such as the layers of an image.
 
 use sha2::{Digest as _, Sha256};
 use veritar_core::{code, last_name, to_u64};
@@ -18,7 +18,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
 struct DigestProbe {
     path: String,
     bytes: u64,
-    /// The digest that the name states.
+    /// The SHA-256 in the file name, if the file is named after its digest.
     expected: Option<[u8; 32]>,
 }
 
@@ -67,7 +67,8 @@ impl Probe for DigestProbe {
     }
 }
 
-/// Content that is only known once it is decompressed, so that nobody else has computed its SHA-256.
+/// Hashes decompressed content, so that references can name it by its SHA-256. The caller's digest cannot be used for
+/// that, because it covers the compressed bytes.
 #[derive(Default)]
 pub(crate) struct ContentDigest(Sha256);
 

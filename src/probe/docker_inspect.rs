@@ -1,5 +1,6 @@
-//! The probe `docker-inspect`: the output of `docker inspect` for a container. Of its environment and arguments, only
-//! addresses are reported.
+//! The probe `docker-inspect` checks the JSON that `docker inspect` prints for a container.
+//!
+//! The container's environment and arguments can contain secrets, so only the advertised address is reported from them.
 
 use veritar_core::{code, escaped_short, last_name};
 
@@ -24,18 +25,18 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// The container name in the file name.
+/// Returns the container name from a file name of the form `CONTAINER.json`.
 fn expected_container(input: &ProbeInput<'_>) -> Option<Vec<u8>> {
     let file = last_name(input.path);
     file.strip_suffix(b".json").filter(|name| !name.is_empty()).map(<[u8]>::to_vec)
 }
 
-/// What a value in the document is used for.
+/// The purpose for which a value in the document is read.
 #[derive(Clone, Copy, PartialEq)]
 enum Field {
     /// The description of the container as a whole.
     Container,
-    /// A field that tells a container from other objects.
+    /// A field whose presence shows that the object describes a container.
     Marker,
     Name,
     Fact(&'static str),
@@ -59,7 +60,7 @@ const FIELDS: &[(&str, Field)] = &[
     ("/Config/Env/*", Field::Argument),
 ];
 
-/// Options and variables with the advertised address, in order of preference.
+/// The command-line options and environment variables that can hold the advertised address, in order of preference.
 const ADDRESS_OPTIONS: &[&str] = &[
     "advertise-address",
     "advertise-client-urls",
@@ -68,6 +69,9 @@ const ADDRESS_OPTIONS: &[&str] = &[
     "ETCD_INITIAL_ADVERTISE_PEER_URLS",
     "ADVERTISE_ADDRESS",
 ];
+
+/// DNS does not allow longer names.
+const MAX_HOST_BYTES: usize = 255;
 
 /// The fields found in the document.
 #[derive(Default)]
@@ -79,15 +83,20 @@ struct ContainerInfo {
 }
 
 fn check(bytes: &[u8], expected_container: Option<&[u8]>, result: &mut ProbeResult) {
-    // The API returns an object, the command an array with one.
+    // Docker's API returns the description as an object, while `docker inspect` wraps it in an array. Each field is
+    // therefore looked up in both places.
     let with_prefix =
         |prefix: &'static str| FIELDS.iter().map(move |(path, field)| (format!("{prefix}{path}"), *field));
     let (pointers, fields): (Vec<JsonPointer>, Vec<Field>) = with_prefix("")
         .chain(with_prefix("/0"))
         .filter_map(|(path, field)| Some((JsonPointer::parse(&path).ok()?, field)))
         .unzip();
+
     let mut json_result = ProbeResult::default();
     let mut info = ContainerInfo::default();
+
+    // `shape` becomes `Ok` if the document is an object, or an array of exactly one object. The error describes what
+    // was found instead.
     let mut shape = Err("a plain value");
     let is_json = read_values(bytes, &pointers, &mut json_result, &mut |index, indices, value| {
         let field = fields.get(index).copied().unwrap_or(Field::Marker);
@@ -102,10 +111,12 @@ fn check(bytes: &[u8], expected_container: Option<&[u8]>, result: &mut ProbeResu
                 _ => Err("a plain value"),
             };
         } else if matches!(value, JsonValue::Object(_)) {
-            // An element is read before its array ends.
+            // This is the first element of an array. The array itself is reported afterwards, and keeps this result
+            // only if it has no other element.
             shape = Ok(());
         }
     });
+
     for fault in json_result.faults() {
         let code = if std::ptr::eq(fault.code, &code::JSON_MALFORMED) { &code::INSPECT_MALFORMED } else { fault.code };
         result.push_fault(ContentFault { code, ..fault.clone() });
@@ -113,6 +124,7 @@ fn check(bytes: &[u8], expected_container: Option<&[u8]>, result: &mut ProbeResu
     if !is_json {
         return;
     }
+
     if let Err(found) = shape {
         result.add_fault(&code::INSPECT_MALFORMED, None, format!("expected a container description, found {found}"));
     } else if !info.has_marker && info.name.is_none() {
@@ -136,23 +148,26 @@ impl ContainerInfo {
     }
 
     fn advertised_address(&self) -> Option<&str> {
-        ADDRESS_OPTIONS.iter().find_map(|option| {
-            let mut arguments = self.arguments.iter();
-            let value = loop {
-                let argument = arguments.next()?;
-                let Some(rest) = argument.trim_start_matches('-').strip_prefix(option) else { continue };
-                match rest.strip_prefix('=') {
-                    Some(value) => break value,
-                    None if rest.is_empty() => break arguments.next()?,
-                    None => {}
-                }
-            };
-            host(value)
-        })
+        ADDRESS_OPTIONS.iter().find_map(|option| host(self.option_value(option)?))
+    }
+
+    /// Finds the value of an option that is written as `--option=value`, `--option value` or `OPTION=value`.
+    fn option_value(&self, option: &str) -> Option<&str> {
+        let mut arguments = self.arguments.iter();
+        while let Some(argument) = arguments.next() {
+            let Some(rest) = argument.trim_start_matches('-').strip_prefix(option) else { continue };
+            if let Some(value) = rest.strip_prefix('=') {
+                return Some(value);
+            }
+            if rest.is_empty() {
+                return arguments.next().map(String::as_str);
+            }
+        }
+        None
     }
 }
 
-/// The host in a URL or address; of a list, the first.
+/// Extracts the host from a URL or address. If `text` is a comma-separated list, its first item is used.
 fn host(text: &str) -> Option<&str> {
     let first = text.split(',').next()?.trim();
     let rest = first.split_once("://").map_or(first, |(_, rest)| rest);
@@ -163,7 +178,7 @@ fn host(text: &str) -> Option<&str> {
         None if authority.matches(':').count() > 1 => authority,
         None => authority.split(':').next()?,
     };
-    (!host.is_empty() && host.len() < 256).then_some(host)
+    (!host.is_empty() && host.len() <= MAX_HOST_BYTES).then_some(host)
 }
 
 fn report(info: ContainerInfo, expected_container: Option<&[u8]>, result: &mut ProbeResult) {

@@ -1,4 +1,6 @@
-//! Facts about a member that can only be checked together with other members.
+//! Defines evidence: information from one member that can only be checked together with other members.
+//!
+//! The most common kinds are a [`Definition`], which says that a name exists, and a [`Reference`], which requires it.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -13,18 +15,18 @@ use crate::raft;
 use crate::result::{ContentFault, ProbeResult};
 use crate::sqlite::DatabasePart;
 
-/// A member and what a probe found in it, to compare it with others.
+/// A member and its probe result, kept for a comparison with other members.
 pub struct MemberEvidence {
-    /// Its path, perhaps clipped.
+    /// The member's path, which is shortened if it is very long.
     pub path: Vec<u8>,
     /// Its offset in the archive.
     pub offset: u64,
-    /// What the probe found.
+    /// The result that contains the evidence.
     pub result: Arc<ProbeResult>,
 }
 
 impl MemberEvidence {
-    /// A fault of this member.
+    /// Creates a fault that is located at this member.
     pub fn fault(&self, code: &'static Code, message: String) -> ComparedFault {
         ComparedFault { member: Some((self.path.clone(), Some(self.offset))), ..ComparedFault::new(code, message) }
     }
@@ -35,38 +37,38 @@ impl MemberEvidence {
 pub struct ComparedFault {
     /// The problem, with its finding code.
     pub fault: ContentFault,
-    /// Path and offset of the member to report it for.
+    /// The path and offset of the member at which the fault is reported.
     pub member: Option<(Vec<u8>, Option<u64>)>,
     /// Number of further faults with the same code and severity, which were dropped.
     pub further: u64,
 }
 
 impl ComparedFault {
-    /// A fault of no member in particular.
+    /// Creates a fault that is not located at any member.
     pub(crate) fn new(code: &'static Code, message: String) -> Self {
         Self { fault: ContentFault { code, severity: None, message, offset: None }, member: None, further: 0 }
     }
 
-    /// Says that not everything was compared.
+    /// Creates a fault which says that a limit prevented part of the comparison.
     pub fn limit_reached(message: impl Into<String>) -> Self {
         Self::new(&code::LIMIT_REACHED, message.into())
     }
 }
 
-/// What one member contributes to a check over several members.
+/// One member's contribution to a check that involves several members.
 #[derive(Debug)]
 pub enum Evidence {
     /// A name that references may lead to.
     Definition(Definition),
     /// A name that must be defined by some member.
     Reference(Reference),
-    /// What a member says about a container image.
+    /// A part of a container image.
     Image(ImagePart),
     /// A WAL file of a Raft log.
     RaftLog(Box<raft::WalFile>),
-    /// A file beside the WAL files of a Raft log.
+    /// A file in the WAL directory of a Raft log that is not itself part of the log.
     RaftLeftover(raft::Leftover),
-    /// The last entry of a Raft log that a database of etcd has.
+    /// The index of the last Raft log entry that was applied to an etcd database.
     RaftApplied(u64),
     /// A snapshot of a Raft log.
     RaftSnapshot(Box<raft::RaftSnapshot>),
@@ -74,9 +76,9 @@ pub enum Evidence {
     SwarmKey(Box<raft::SwarmKeyFile>),
     /// The public half of the first private key in a file.
     PrivateKey(PublicHalf),
-    /// The certificates of a file, in its order.
+    /// The certificates in a file, in the order in which they appear.
     Certificates(Vec<Certificate>),
-    /// Files and their checksums, as a member lists them.
+    /// The expected checksums of files, from a checksum list.
     Checksums(Box<ChecksumList>),
     /// Files and their actual checksums.
     Files(FileTable),
@@ -84,51 +86,54 @@ pub enum Evidence {
     DatabasePart(DatabasePart),
     /// A segment of PostgreSQL's WAL.
     WalSegment(Box<WalSegment>),
-    /// What a file in a data directory of PostgreSQL says about the rest of it.
+    /// A file in a PostgreSQL data directory that describes which other files the server needs.
     DataFile {
-        /// The data directory.
+        /// The directory that the file describes.
         folder: Vec<u8>,
-        /// What the file says.
+        /// The parsed content of the file.
         file: Box<DataFile>,
     },
 }
 
-/// Defines a name that references may lead to: a blob's digest, a row's key.
+/// Defines a name that other members can refer to, such as the digest of a blob or the key of a row.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Definition {
     /// The defined name.
     pub name: String,
-    /// Where the name is valid. Two registry storages in one archive may hold the same digest, and each must have it.
+    /// The namespace in which the name is defined. For example, each registry in an archive has its own, so that a blob
+    /// in one registry does not satisfy a reference in another.
     pub namespace: Vec<u8>,
     /// Size in bytes, if known.
     pub size: Option<u64>,
-    /// If set, this only links `name` into a scope (a registry repository); another member defines it without a scope.
+    /// If this is set, the definition only links `name` into a scope, such as a repository of a registry. Another
+    /// member must define the name itself, without a scope.
     pub scope: Option<String>,
-    /// Whether the name is, or may be, that of an image manifest. Such a link makes only manifests available.
+    /// Whether the name may belong to an image manifest. A link of this kind satisfies only references to manifests.
     pub is_manifest: bool,
     /// Whether the name must be unique.
     pub is_unique: bool,
-    /// If the member is a full backup: the last change in it, see [`Reference::needed_after`].
+    /// If the member is a full backup, the number of the last change that it contains. See [`Reference::needed_after`].
     pub full_up_to: Option<u64>,
 }
 
 /// Requires that a name is defined.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reference {
-    /// What is referred to, in a word or two: `layer`, `config`, `link target`.
+    /// A word or two for messages that describe the target, such as `layer`, `config` or `link target`.
     pub role: Cow<'static, str>,
     /// The name that must be defined.
     pub name: String,
-    /// Where the name is valid, as in [`Definition`].
+    /// The namespace in which the name is looked up. See [`Definition::namespace`].
     pub namespace: Vec<u8>,
     /// The size that the definition must have, if the reference states one.
     pub size: Option<u64>,
-    /// Severity if the reference is broken, instead of the code's own.
+    /// The severity of a broken reference, if it differs from the default of the finding code.
     pub severity: Option<Severity>,
-    /// The name that this reference belongs to, such as the manifest that lists a layer. The reference is checked only
-    /// if something refers to that name, and is at most as severe as the reference to it. `None` is always checked.
+    /// The name of the item that contains this reference, such as the manifest that lists a layer. The reference is
+    /// checked only if something refers to its parent, and it is never more severe than that reference. A reference
+    /// without a parent is always checked.
     pub parent: Option<String>,
-    /// The scope that needs the name, and everything that it refers to in turn.
+    /// The scope that needs this name. The scope also needs everything that the named item refers to.
     pub scope: Option<String>,
     /// Whether the name must be that of an image manifest.
     pub must_be_manifest: bool,
@@ -138,7 +143,8 @@ pub struct Reference {
     pub need: Need,
     /// Whether to report the reference if the name is defined but incomplete, such as a tag whose image lacks a layer.
     pub must_be_complete: bool,
-    /// The first change in an incremental backup. If a full backup has it, too, the reference to the previous one is not checked.
+    /// For a reference from an incremental backup to its predecessor, the number of the first change in the incremental
+    /// backup. The reference is not checked if a full backup already contains that change.
     pub needed_after: Option<u64>,
 }
 

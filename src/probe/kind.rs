@@ -10,10 +10,12 @@ use crate::result::ProbeResult;
 
 /// Checks the content of one member.
 pub trait Probe: Send {
-    /// Names the checksums that lists of the archive have used so far. Called before [`Self::update`].
+    /// Tells the probe which algorithms the archive's checksum lists have used so far. It is called before
+    /// [`Self::update`].
     fn expect_checksums(&mut self, _algorithms: ChecksumAlgorithms) {}
 
-    /// Names the number of threads of the verification. Called before [`Self::update`], if there are several.
+    /// Tells the probe how many threads the verification uses. It is called before [`Self::update`], and only if there
+    /// is more than one thread.
     fn use_threads(&mut self, _threads: usize) {}
 
     /// Takes the next piece of the content.
@@ -24,8 +26,8 @@ pub trait Probe: Send {
         0
     }
 
-    /// Takes the result of the content check, which has the user's secrets. Called before [`Self::finish`], unless the
-    /// member was excluded from that check.
+    /// Receives the decoded content from the general content check, which can decrypt it with the user's keys and
+    /// passphrases. It is called before [`Self::finish`], unless the member was excluded from that check.
     fn add_decoded(&mut self, _content: DecodedContent<'_>) {}
 
     /// Returns the result once the content is complete. Not called for a truncated member.
@@ -42,27 +44,28 @@ pub trait Probe: Send {
         Vec::new()
     }
 
-    /// Returns evidence from the path of a symbolic link and the path in the archive that it leads to. Called instead of
-    /// [`Self::finish`].
+    /// Returns evidence from the path of a symbolic link and the path in the archive that it leads to. Called instead
+    /// of [`Self::finish`].
     fn evidence_from_symlink(self: Box<Self>, _target: &[u8]) -> Vec<Evidence> {
         Vec::new()
     }
 }
 
-/// The content of a member inside its compression and encryption.
+/// The content of a member after decompression and decryption.
 #[derive(Debug, Clone, Copy)]
 pub struct DecodedContent<'a> {
     /// False if the content is known to have nothing worth restoring, such as an archive of empty directories.
     pub has_data: bool,
-    /// Up to [`Probe::wanted_decoded_bytes`] bytes. `None` unless the member has layers, and all of them are intact.
+    /// The first bytes, up to [`Probe::wanted_decoded_bytes`]. This is `None` if the member is neither compressed nor
+    /// encrypted, or if one of its layers is damaged.
     pub start: Option<&'a [u8]>,
 }
 
-/// One kind of probe: an entry of the catalog.
+/// Describes one kind of probe, and starts probes of that kind.
 pub struct ProbeKind {
     /// The name used in rule files.
     pub name: &'static str,
-    /// What it checks: `a JSON document: well-formed, …`.
+    /// A description for the documentation, such as `a JSON document: well-formed, …`.
     pub about: &'static str,
     /// Name and meaning of each setting.
     pub settings: &'static [(&'static str, &'static str)],
@@ -70,14 +73,15 @@ pub struct ProbeKind {
     pub facts: &'static [(&'static str, &'static str)],
     /// The part of the content whose SHA-256 the caller computes and compares with [`ProbeResult::expected_digest`].
     pub digest: Option<DigestScope>,
-    /// Checks the settings of a rule; the error is a lower-case fragment.
+    /// Validates the settings of a rule. The error is a lower-case phrase that the caller puts into its message.
     pub check_settings: fn(&ProbeSettings) -> Result<(), String>,
     /// Starts a probe on one member.
     pub start: fn(&ProbeInput<'_>) -> Box<dyn Probe>,
 }
 
 impl ProbeKind {
-    /// A kind without settings and facts. Its name and description are still missing.
+    /// Creates a kind with default values. It is meant for struct update syntax, where the caller sets `name` and
+    /// `about`.
     pub(crate) const fn new(start: fn(&ProbeInput<'_>) -> Box<dyn Probe>) -> Self {
         Self { name: "", about: "", settings: &[], facts: &[], digest: None, check_settings: |_| Ok(()), start }
     }
@@ -89,7 +93,7 @@ impl std::fmt::Debug for ProbeKind {
     }
 }
 
-/// Names are unique in the catalog.
+/// Kinds are compared by name, because no two kinds have the same name.
 impl PartialEq for ProbeKind {
     fn eq(&self, other: &Self) -> bool {
         self.name == other.name
@@ -99,14 +103,14 @@ impl PartialEq for ProbeKind {
 /// The part of a member's content that a digest covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DigestScope {
-    /// All of it.
+    /// The digest covers the entire content.
     WholeContent,
-    /// All but the last bytes, which hold the digest itself.
+    /// The digest covers everything except this number of bytes at the end, which hold the digest itself.
     WithoutTrailer(u64),
 }
 
 impl DigestScope {
-    /// Bytes at the end of the content that are left out.
+    /// The number of bytes at the end of the content that the digest does not cover.
     pub fn trailer_bytes(self) -> u64 {
         match self {
             Self::WholeContent => 0,
@@ -120,14 +124,14 @@ pub type ProbeSettings = BTreeMap<String, Vec<String>>;
 
 /// The member to check, and the limits of the check.
 pub struct ProbeInput<'a> {
-    /// The normalized path. That of a directory ends with a slash.
+    /// The normalized path of the member. The path of a directory ends with a slash.
     pub path: &'a [u8],
-    /// Size of the content, holes included.
+    /// The size of the content, including the holes of a sparse file.
     pub size: u64,
     /// The rule's settings.
     pub settings: &'a ProbeSettings,
     /// Bounds for memory and work.
     pub limits: &'a Limits,
-    /// When the backup is to be restored, in seconds since 1970. Without it no validity period is checked.
+    /// The time of the planned restore, in seconds since 1970. If it is `None`, expiry dates are not checked.
     pub restore_time: Option<i64>,
 }

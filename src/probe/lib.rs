@@ -4,10 +4,10 @@
 //!
 //! A [`Probe`] sees the content of one member, in pieces of any size. Its [`ProbeResult`] has three parts:
 //!
-//! - A **fault** ([`ContentFault`]) is wrong in itself, such as a database page with a wrong checksum.
+//! - A **fault** ([`ContentFault`]) is a problem within one member, such as a database page with a wrong checksum.
 //! - A **fact** is a value that rules can capture or test, such as a version number.
-//! - [`Evidence`] only has a meaning together with other members. A private key needs its certificate, and a link needs its
-//!   blob. Evidence is checked at the end of the archive.
+//! - [`Evidence`] only has a meaning together with other members. A private key needs its certificate, and a link needs
+//!   its blob. Evidence is checked at the end of the archive.
 //!
 //! [`PROBES`] lists every [`ProbeKind`]. Rules choose the probes for each member, and a [`ProbeRunner`] feeds them.
 //! [`damage_probe`] checks a database or dump without any rule, and [`ContentResults`] collects what it finds.
@@ -37,9 +37,11 @@
 //!
 //! # Design
 //!
-//! Nothing is hashed twice. A probe that needs the SHA-256 of its member asks the caller, who computes it anyway ([`DigestScope`]).
-//! Checksum files may use other algorithms, which are computed only while a rule set with `[[checksums]]` recognises the
-//! archive. CRC-32C is cheap, so it is also computed while no rule set has recognised the archive yet.
+//! Nothing is hashed twice. The caller computes the SHA-256 of every member anyway, so a probe that needs it asks for
+//! it through a [`DigestScope`].
+//!
+//! Checksum files may use other algorithms. These are computed only while the archive matches a rule set that has
+//! `[[checksums]]`. CRC-32C is the exception: it is cheap, so it is also computed before any rule set has matched.
 #![deny(clippy::as_conversions, clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::panic)]
 
 mod archive;

@@ -1,4 +1,7 @@
-//! The probe `mydumper-file`: links the files of a table with each other, and with the list of tables in `metadata`.
+//! The probe `mydumper-file` checks that a dump by mydumper, a backup tool for MySQL, has all its files.
+//!
+//! Each table has a definition (`DATABASE.TABLE-schema.sql`) and files with rows (`DATABASE.TABLE.00000.sql`). The file
+//! `metadata` lists the tables. The probe turns these relations into definitions and references.
 
 use veritar_core::{code, last_name, parent_path};
 
@@ -18,7 +21,11 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         if name == "metadata" {
             return check_whole(input, move |text, result| check_metadata(text, &directory, result));
         }
-        Box::new(NameProbe(TableFile::parse(&name).map(|file| file.evidence(&directory)).unwrap_or_default()))
+        let evidence = match TableFile::parse(&name) {
+            Some(file) => file.evidence(&directory),
+            None => Vec::new(),
+        };
+        Box::new(NameProbe(evidence))
     })
 };
 
@@ -39,6 +46,8 @@ impl<'a> TableFile<'a> {
         if let Some(table) = table.strip_suffix("-schema") {
             return Some(Self::Definition(table));
         }
+
+        // A large table is split into numbered parts, as in `shop.orders.00001.00002`. Remove the numbers.
         let is_part_number = |text: &str| text.len() >= PART_DIGITS && text.bytes().all(|byte| byte.is_ascii_digit());
         while let Some((start, last)) = table.rsplit_once('.')
             && is_part_number(last)
@@ -76,15 +85,15 @@ fn needs_definition(table: &str, directory: &[u8]) -> Evidence {
 
 /// A section of `metadata` that describes a table.
 struct ListedTable {
-    /// The name in its files, as `DATABASE.TABLE`.
+    /// The name as it appears in file names: `DATABASE.TABLE`.
     name: String,
     has_rows: bool,
     is_view_or_sequence: bool,
 }
 
 impl ListedTable {
-    /// Parses the line that starts a section, such as ``[`shop`.`orders`]``. Tables whose files have another name, because
-    /// theirs has special characters, are left out.
+    /// Parses the line that starts a section, such as ``[`shop`.`orders`]``. Returns `None` for a table with special
+    /// characters in its name, because mydumper gives its files a different name.
     fn from_heading(line: &str) -> Option<Self> {
         let quoted = line.strip_prefix('[')?.strip_suffix(']')?;
         let (database, table) = quoted.split_once('.')?;
@@ -100,7 +109,8 @@ fn listed_tables(metadata: &str) -> Vec<ListedTable> {
     let mut current: Option<ListedTable> = None;
     for line in metadata.lines() {
         if line.starts_with('[') {
-            tables.extend(std::mem::replace(&mut current, ListedTable::from_heading(line)));
+            tables.extend(current);
+            current = ListedTable::from_heading(line);
         } else if let (Some(table), Some((key, value))) = (&mut current, line.split_once('=')) {
             let is_positive = value.trim().parse::<u64>().is_ok_and(|number| number > 0);
             match key.trim() {
@@ -131,6 +141,7 @@ fn check_metadata(text: &[u8], directory: &[u8], result: &mut ProbeResult) {
     }
 }
 
+/// Ignores the content, and returns the evidence that was derived from the file name.
 struct NameProbe(Vec<Evidence>);
 
 impl Probe for NameProbe {

@@ -1,4 +1,7 @@
-//! Reads the parts of Protocol Buffers that etcd and SwarmKit use: numbers and byte strings.
+//! Reads the subset of the Protocol Buffers wire format that etcd and SwarmKit use: numbers and byte strings.
+//!
+//! A message is a sequence of fields. Each begins with a tag, which holds the field number and, in its three lowest
+//! bits, the wire type. Tags and most numbers are varints, which store seven bits in each byte.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FieldValue<'a> {
@@ -11,25 +14,30 @@ pub(crate) enum FieldValue<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Malformed;
 
+const WIRE_VARINT: u64 = 0;
+const WIRE_FIXED_64: u64 = 1;
+const WIRE_BYTES: u64 = 2;
+const WIRE_FIXED_32: u64 = 5;
+
 /// The fields of a message that are still to be read.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Fields<'a> {
-    /// Number and value of the next field, or `None` after the last.
+    /// Returns the number and value of the next field, or `None` at the end of the message.
     pub(crate) fn next(&mut self) -> Result<Option<(u64, FieldValue<'a>)>, Malformed> {
         if self.0.is_empty() {
             return Ok(None);
         }
         let tag = self.varint()?;
         let value = match tag & 7 {
-            0 => FieldValue::Number(self.varint()?),
-            1 => self.take(8).map(|_| FieldValue::Other)?,
-            2 => {
+            WIRE_VARINT => FieldValue::Number(self.varint()?),
+            WIRE_FIXED_64 => self.take(8).map(|_| FieldValue::Other)?,
+            WIRE_BYTES => {
                 let length = self.varint()?;
                 FieldValue::Bytes(self.take(usize::try_from(length).map_err(|_| Malformed)?)?)
             }
-            5 => self.take(4).map(|_| FieldValue::Other)?,
+            WIRE_FIXED_32 => self.take(4).map(|_| FieldValue::Other)?,
             _ => return Err(Malformed),
         };
         match tag >> 3 {
@@ -38,6 +46,8 @@ impl<'a> Fields<'a> {
         }
     }
 
+    /// Reads a varint. The lowest seven bits come first, and the top bit of each byte says whether another byte
+    /// follows.
     pub(crate) fn varint(&mut self) -> Result<u64, Malformed> {
         let mut number = 0;
         for shift in (0..64).step_by(7) {
@@ -65,8 +75,10 @@ impl<'a> Fields<'a> {
 /// Appends a number as [`Fields::varint`] reads it.
 pub(crate) fn push_varint(bytes: &mut Vec<u8>, mut number: u64) {
     while number > 0x7F {
-        bytes.extend(number.to_le_bytes().first().map(|low| low | 0x80));
+        let [low_byte, ..] = number.to_le_bytes();
+        bytes.push(low_byte | 0x80);
         number >>= 7;
     }
-    bytes.extend(number.to_le_bytes().first());
+    let [low_byte, ..] = number.to_le_bytes();
+    bytes.push(low_byte);
 }

@@ -1,4 +1,7 @@
-//! What a database dump restores. A complete dump can be useless: of the wrong database, or without what its tables need.
+//! Tracks which objects a database dump would restore.
+//!
+//! A complete dump can still be useless. It may have no tables because the wrong database was dumped, or it may lack
+//! the schema that its tables belong to.
 
 use std::collections::BTreeSet;
 
@@ -6,20 +9,21 @@ use veritar_core::{code, counted, escaped_short};
 
 use crate::result::ProbeResult;
 
-/// Schemas that are remembered. In a dump with more, none is known to be missing.
+/// The number of schema names that are kept. If a dump has more, missing schemas are no longer reported.
 const MAX_SCHEMAS: usize = 1 << 16;
 
+/// A summary of the objects that a dump creates.
 #[derive(Default)]
 pub(crate) struct Restored {
     pub(crate) tables: u64,
     pub(crate) has_rows: bool,
-    /// Whether there are views, functions or anything else that a database may consist of.
+    /// Whether the dump creates objects other than tables, such as views or functions.
     pub(crate) has_others: bool,
     /// The schemas that the dump creates.
     schemas: BTreeSet<Vec<u8>>,
-    /// Extensions create schemas, too.
+    /// Whether the dump installs an extension. An extension can create schemas that the dump does not mention.
     has_extension: bool,
-    /// The first schema with a table that was not created before.
+    /// The first schema that a table used before the dump had created it.
     missing_schema: Option<Vec<u8>>,
 }
 
@@ -43,7 +47,8 @@ impl Restored {
         self.has_extension = true;
     }
 
-    /// Warns of a dump that restores less than people expect. Damage explains that, too.
+    /// Warns if the dump restores less than a user would expect. A damaged dump gets no such warning, because the
+    /// damage already explains what is missing.
     pub(crate) fn report(&self, result: &mut ProbeResult) {
         if !result.faults().is_empty() {
             return;
@@ -57,7 +62,10 @@ impl Restored {
             }
             _ => {}
         }
-        if let Some(schema) = self.missing_schema.as_deref().filter(|_| !self.has_extension) {
+
+        if !self.has_extension
+            && let Some(schema) = &self.missing_schema
+        {
             let message =
                 format!("the dump has tables in the schema {}, and does not create it", escaped_short(schema));
             result.add_fault(&code::DUMP_NO_SCHEMA, None, message);

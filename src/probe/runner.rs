@@ -16,13 +16,13 @@ pub struct ProbeSpec {
     pub kind: &'static ProbeKind,
     /// Its settings.
     pub settings: ProbeSettings,
-    /// Its faults are not more severe than this.
+    /// An upper bound for the severity of the probe's faults.
     pub max_severity: Option<Severity>,
 }
 
 impl ProbeSpec {
-    /// Runs the probe on the path of a directory or a link. The content of a hard link belongs to another member. Returns `None`
-    /// for a symbolic link that means nothing to the probe.
+    /// Runs the probe on a member that has no content of its own: a directory, a symbolic link or a hard link. Returns
+    /// `None` for a symbolic link from which the probe derives no evidence.
     pub fn check_path(&self, entry: &Entry<'_>, limits: &Limits) -> Option<ProbeResult> {
         let is_directory = entry.kind == EntryKind::Directory;
         let mut path = normalized(entry.path).into_owned();
@@ -31,12 +31,16 @@ impl ProbeSpec {
         }
         let input = ProbeInput { path: &path, size: 0, settings: &self.settings, limits, restore_time: None };
         let probe = (self.kind.start)(&input);
+
         let mut result = ProbeResult::default();
         if is_directory {
             result.evidence = probe.evidence_from_directory();
         } else if entry.kind == EntryKind::Symlink {
             let target = resolve(parent_path(&path), entry.link).unwrap_or_else(|| entry.link.to_vec());
-            result.evidence = Some(probe.evidence_from_symlink(&target)).filter(|evidence| !evidence.is_empty())?;
+            result.evidence = probe.evidence_from_symlink(&target);
+            if result.evidence.is_empty() {
+                return None;
+            }
         } else {
             result.evidence = probe.evidence_from_path();
             let target = escaped_short(entry.link);
@@ -47,17 +51,17 @@ impl ProbeSpec {
     }
 }
 
-/// The probes of the current member.
+/// Feeds the content of the current member to all its probes.
 #[derive(Default)]
 pub struct ProbeRunner {
     running: Vec<Box<dyn Probe>>,
-    /// The algorithms of all lists of checksums so far.
+    /// The algorithms that the checksum lists have used so far.
     checksums: ChecksumAlgorithms,
     threads: usize,
 }
 
 impl ProbeRunner {
-    /// For a verification with `threads` threads.
+    /// Creates a runner for a verification that uses `threads` threads.
     pub fn with_threads(threads: usize) -> Self {
         Self { threads, ..Self::default() }
     }
@@ -67,14 +71,19 @@ impl ProbeRunner {
         self.running.clear();
         self.running.extend(probes.map(|(kind, input)| (kind.start)(&input)));
         if self.threads > 1 {
-            self.running.iter_mut().for_each(|probe| probe.use_threads(self.threads));
+            for probe in &mut self.running {
+                probe.use_threads(self.threads);
+            }
         }
         if !self.checksums.is_empty() {
-            self.running.iter_mut().for_each(|probe| probe.expect_checksums(self.checksums));
+            for probe in &mut self.running {
+                probe.expect_checksums(self.checksums);
+            }
         }
     }
 
-    /// Tells all probes which checksums a list outside the archive uses.
+    /// Adds algorithms that the probes of all later members must compute, for example because a checksum list outside
+    /// the archive uses them.
     pub fn expect_checksums(&mut self, algorithms: ChecksumAlgorithms) {
         self.checksums = self.checksums.union(algorithms);
     }
@@ -114,8 +123,11 @@ impl ProbeRunner {
     /// incomplete.
     pub fn end(&mut self, is_complete: bool) -> Vec<ProbeResult> {
         let running = std::mem::take(&mut self.running);
-        let results: Vec<ProbeResult> =
-            if is_complete { running.into_iter().map(Probe::finish).collect() } else { Vec::new() };
+        if !is_complete {
+            return Vec::new();
+        }
+
+        let results: Vec<ProbeResult> = running.into_iter().map(Probe::finish).collect();
         for evidence in results.iter().flat_map(|result| &result.evidence) {
             if let Evidence::Checksums(list) = evidence {
                 self.expect_checksums(list.algorithms);

@@ -17,18 +17,18 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     ..ProbeKind::new(|_| Box::new(SecretsProbe(SecretScanner::default())))
 };
 
-/// Bytes scanned of each member: keys and tokens are in small files, or at the start.
+/// Only this many bytes at the start of each member are scanned. Keys and tokens are usually in small files.
 pub const SCANNED_BYTES: usize = 64 << 10;
 
-/// Bytes scanned after a label: header fields, and the beginning of the key.
+/// The number of bytes that are scanned after a PEM label. It is enough for the header fields and the start of the key.
 const MAX_BLOCK_BYTES: usize = 2 << 10;
 
-/// Base64 characters that must follow a label. Text about keys, such as documentation, has none.
+/// At least this many Base64 characters must follow a label. That rules out documentation that only mentions the label.
 const MIN_KEY_CHARACTERS: usize = 16;
 
 const BEGIN: &[u8] = b"-----BEGIN ";
 
-/// Label, and description of the key unencrypted and encrypted.
+/// Each PEM label, followed by the descriptions of an unencrypted and of an encrypted key with that label.
 const KEYS: &[(&[u8], &str, &str)] = &[
     (b"PRIVATE KEY", "private key", "private key, encrypted"),
     (b"ENCRYPTED PRIVATE KEY", "private key, encrypted", "private key, encrypted"),
@@ -45,7 +45,7 @@ pub struct SecretScanner {
     token_finder: Finder<'static>,
     /// The first bytes of the member, if they came in several pieces.
     head: Vec<u8>,
-    /// Bytes of the current member to scan.
+    /// The number of bytes to scan in the current member.
     head_bytes: usize,
     is_done: bool,
     found: Vec<&'static str>,
@@ -113,11 +113,15 @@ impl SecretScanner {
     }
 
     fn scan_buffered(&mut self) {
-        if std::mem::replace(&mut self.is_done, true) {
+        if self.is_done {
             return;
         }
+        self.is_done = true;
+
         let mut head = std::mem::take(&mut self.head);
         self.scan(&head);
+
+        // The buffer only needs to be zeroed if it holds a secret.
         if self.found.is_empty() {
             head.clear();
         } else {
@@ -146,7 +150,7 @@ impl SecretScanner {
     }
 }
 
-/// Scans a PEM block, given the bytes from its label on.
+/// Reports the kind of key in a PEM block. `block` starts right after `-----BEGIN `.
 fn scan_block(block: &[u8], add: &mut dyn FnMut(&'static str)) {
     let known = KEYS.iter().find_map(|(label, plain, encrypted)| {
         let body = block.strip_prefix(*label)?.strip_prefix(b"-----")?;
@@ -160,14 +164,16 @@ fn scan_block(block: &[u8], add: &mut dyn FnMut(&'static str)) {
         if let Some(value) = line.strip_prefix(b"Proc-Type:") {
             is_encrypted |= value.ends_with(b"ENCRYPTED");
         } else if let Some(value) = line.strip_prefix(b"raft-dek:") {
-            // "CA" encodes the algorithm field of the record, which is left out if the key is not encrypted.
+            // This header holds a protobuf record in Base64. The record starts with "CA" if it has an algorithm field,
+            // which is only the case for an encrypted key.
             let is_raft_key_encrypted = value.trim_ascii_start().starts_with(b"CA");
             raft_key = Some(if is_raft_key_encrypted { "Swarm raft key, encrypted" } else { "Swarm raft key" });
         } else if !line.is_empty() && !line.contains(&b':') {
             if !is_base64(line, MIN_KEY_CHARACTERS) {
                 return;
             }
-            // "openssh-key-v1", followed by the name of the cipher, which is "none" if the key is not encrypted.
+            // An OpenSSH key starts with "openssh-key-v1" and the name of its cipher, both in Base64 here. The cipher
+            // of an unencrypted key is "none".
             let is_openssh = line.starts_with(b"b3BlbnNzaC1rZXktdjEA");
             is_encrypted |= is_openssh && !line.starts_with(b"b3BlbnNzaC1rZXktdjEAAAAABG5vbmU");
             add(if is_encrypted { encrypted } else { plain });
@@ -194,6 +200,7 @@ fn next_line(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     Some((line.strip_suffix(b"\r").unwrap_or(line), rest))
 }
 
+/// Whether `bytes` starts with at least `min_length` Base64 characters.
 fn is_base64(bytes: &[u8], min_length: usize) -> bool {
     let start = bytes.get(..min_length);
     start.is_some_and(|start| start.iter().all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(byte)))
@@ -202,9 +209,11 @@ fn is_base64(bytes: &[u8], min_length: usize) -> bool {
 /// Recognises a Swarm token at the start of `bytes`.
 fn recognise_token(bytes: &[u8]) -> Option<&'static str> {
     if let Some(key) = bytes.strip_prefix(b"SWMKEY-1-") {
-        // 32 bytes in base64.
+        // The key has 32 bytes, which are 43 characters in Base64.
         return is_base64(key, 43).then_some("Swarm unlock key");
     }
+
+    // A join token consists of the digest of the cluster's CA (50 characters) and a secret (25 characters).
     let is_base36 = |bytes: &[u8]| bytes.iter().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit());
     let (ca_digest, rest) = bytes.strip_prefix(b"SWMTKN-1-")?.split_at_checked(50)?;
     let secret = rest.strip_prefix(b"-")?.get(..25)?;

@@ -1,10 +1,10 @@
-//! Reads the settings of probes that have one value. An error is a lower-case fragment.
+//! Parses probe settings that take a single value. Errors are lower-case phrases that the caller puts into its message.
 
 use std::str::FromStr;
 
 use crate::kind::ProbeSettings;
 
-/// Whether a setting is there. It can only be `word`.
+/// Returns whether the setting `name` is present. If it is, its value must be `word`.
 pub(crate) fn has_word(settings: &ProbeSettings, name: &str, word: &str) -> Result<bool, String> {
     match settings.get(name).map(Vec::as_slice) {
         None => Ok(false),
@@ -13,8 +13,14 @@ pub(crate) fn has_word(settings: &ProbeSettings, name: &str, word: &str) -> Resu
     }
 }
 
-/// The value of a setting, which must be `what`, such as "a number".
+/// Parses the setting `name`, if it is present. `what` describes a valid value for the error message, such as "a
+/// number".
 pub(crate) fn value<T: FromStr>(settings: &ProbeSettings, name: &str, what: &str) -> Result<Option<T>, String> {
-    let parse = |values: &[String]| if let [value] = values { value.parse().ok() } else { None };
-    settings.get(name).map(|values| parse(values).ok_or_else(|| format!("`{name}` must be {what}"))).transpose()
+    let Some(values) = settings.get(name) else { return Ok(None) };
+    if let [text] = values.as_slice()
+        && let Ok(value) = text.parse()
+    {
+        return Ok(Some(value));
+    }
+    Err(format!("`{name}` must be {what}"))
 }

@@ -1,4 +1,7 @@
-//! Probe `swarm-state`: reads the two small JSON files in which Docker keeps a Swarm node's addresses and its managers.
+//! The probe `swarm-state` checks the two small JSON files in which Docker stores the addresses of a Swarm node and the
+//! managers that the node knows.
+//!
+//! The Docker engine is written in Go, so the checks follow the rules of Go's JSON decoder.
 
 use serde_json::{Map, Value};
 use veritar_core::code::{self, Severity};
@@ -26,10 +29,10 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// Docker recommends at most seven managers. The facts name no more than this many.
+/// At most this many managers are reported as facts. Docker recommends no more than seven.
 const MAX_MANAGERS: usize = 64;
 
-/// The file that a name stands for. The engine reads each into another type, and does not start if the content has the other one.
+/// The two state files. The engine expects a different JSON type in each, and does not start if the type is wrong.
 #[derive(Clone, Copy)]
 enum StateFile {
     /// `docker-state.json`, an object.
@@ -76,7 +79,7 @@ fn read_content(file: Option<StateFile>, content: &Value, result: &mut ProbeResu
     }
 }
 
-/// A field, the test whether Go can read a value into it, and the name of that type.
+/// The name of a field, a function that tests whether a value has the field's type, and that type's name for messages.
 type Field = (&'static str, fn(&Value) -> bool, &'static str);
 
 /// The fields of `docker-state.json`. `null` counts as missing.
@@ -103,13 +106,16 @@ fn is_u32(value: &Value) -> bool {
     value.as_u64().is_some_and(|number| u32::try_from(number).is_ok())
 }
 
-/// Reports fields with a wrong type, for which the engine rejects the whole file. Returns whether all are right.
+/// Reports fields of the wrong type, because they make the engine reject the whole file. Returns true if there are
+/// none.
 fn check_types(object: &Map<String, Value>, fields: &[Field], result: &mut ProbeResult) -> bool {
     let mut is_valid = true;
     for (name, value) in object.iter().filter(|(_, value)| !value.is_null()) {
         // Go ignores the case of names.
         let field = fields.iter().find(|(known, ..)| known.eq_ignore_ascii_case(name));
-        if let Some((name, _, expected)) = field.filter(|(_, is_readable, _)| !is_readable(value)) {
+        if let Some((name, has_right_type, expected)) = field
+            && !has_right_type(value)
+        {
             result.add_fault(&code::SWARM_STATE_DAMAGED, None, format!("{name} is not {expected}"));
             is_valid = false;
         }
@@ -138,6 +144,15 @@ fn read_node_state(state: &Map<String, Value>, result: &mut ProbeResult) {
             result.add_fact(fact, address);
         }
     }
+
+    check_addresses(state, result);
+    if state.get("JoinInProgress") == Some(&Value::Bool(true)) {
+        result.add_fault(&code::SWARM_JOIN_IN_PROGRESS, None, "JoinInProgress is true");
+    }
+}
+
+/// Checks that the node has the addresses that it needs to start.
+fn check_addresses(state: &Map<String, Value>, result: &mut ProbeResult) {
     let listen = text(state, "ListenAddr").unwrap_or_default();
     if !listen.is_empty() && !has_port(listen) {
         let message = "ListenAddr is not an address with a port; the manager cannot start";
@@ -149,18 +164,18 @@ fn read_node_state(state: &Map<String, Value>, result: &mut ProbeResult) {
     } else {
         for field in ["AdvertiseAddr", "ListenAddr", "LocalAddr"] {
             // Nodes that joined a swarm may have an empty LocalAddr.
-            let is_missing = text(state, field).is_none_or(|address| field == "ListenAddr" && address.is_empty());
+            let is_missing = match text(state, field) {
+                Some(address) => field == "ListenAddr" && address.is_empty(),
+                None => true,
+            };
             if is_missing {
                 report_missing(field, result);
             }
         }
     }
-    if state.get("JoinInProgress") == Some(&Value::Bool(true)) {
-        result.add_fault(&code::SWARM_JOIN_IN_PROGRESS, None, "JoinInProgress is true");
-    }
 }
 
-/// Whether Go splits an address into host and port. The port may be empty, and an IPv6 address needs brackets.
+/// Whether Go can split the address into a host and a port. The port may be empty, and an IPv6 address needs brackets.
 fn has_port(address: &str) -> bool {
     let Some((host, port)) = address.rsplit_once(':') else { return false };
     let is_plain = |text: &str| !text.contains(['[', ']']);
@@ -171,7 +186,8 @@ fn has_port(address: &str) -> bool {
     is_host && is_plain(port)
 }
 
-/// Only a warning, because the engine starts nevertheless, and other versions of Docker may use other fields.
+/// Reports a missing field. This is only a warning, because the engine still starts, and other versions of Docker may
+/// use different fields.
 fn report_missing(field: &str, result: &mut ProbeResult) {
     result.push_fault(ContentFault {
         code: &code::SWARM_STATE_DAMAGED,

@@ -1,4 +1,5 @@
-//! The probe `text`: a member that people read. Messages give the first byte that does not belong there, and no text.
+//! The probe `text` checks that a member is plain text. Its messages locate the first invalid byte, but never quote the
+//! text.
 
 use veritar_core::{code, to_u64};
 
@@ -28,42 +29,49 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// Characters of a line that are kept for a fact.
+/// Only about this many bytes of a line are kept to extract a fact from it.
 const MAX_LINE_BYTES: usize = 1024;
 
 #[derive(Default)]
 struct Settings {
     is_ascii_only: bool,
     refuses_empty: bool,
-    /// Name of each fact, and the start of its line.
+    /// The name of each fact, and the prefix of the line that holds its value.
     facts: Vec<(String, String)>,
 }
 
 impl Settings {
     fn parse(settings: &ProbeSettings) -> Result<Self, String> {
-        let is_second = |key: &str, words: [&str; 2]| match settings.get(key).map(Vec::as_slice) {
-            None => Ok(false),
-            Some([word]) if words.contains(&&**word) => Ok(word.as_str() == words[1]),
-            Some(_) => Err(format!("`{key}` must be {:?} or {:?}", words[0], words[1])),
-        };
-        let fact = |text: &String| match text.split_once('=') {
-            Some((name, start)) if !name.is_empty() => Ok((name.to_owned(), start.to_owned())),
-            _ => Err(format!("{text:?} is not NAME=START")),
-        };
-        Ok(Self {
-            facts: settings.get("facts").into_iter().flatten().map(fact).collect::<Result<_, _>>()?,
-            is_ascii_only: is_second("encoding", ["utf-8", "ascii"])?,
-            refuses_empty: is_second("empty", ["allowed", "refused"])?,
-        })
+        let mut facts = Vec::new();
+        for text in settings.get("facts").into_iter().flatten() {
+            match text.split_once('=') {
+                Some((name, start)) if !name.is_empty() => facts.push((name.to_owned(), start.to_owned())),
+                _ => return Err(format!("{text:?} is not NAME=START")),
+            }
+        }
+
+        let is_ascii_only = chooses_alternative(settings, "encoding", "utf-8", "ascii")?;
+        let refuses_empty = chooses_alternative(settings, "empty", "allowed", "refused")?;
+        Ok(Self { is_ascii_only, refuses_empty, facts })
+    }
+}
+
+/// Parses a setting that has two possible values, and returns whether it is set to `alternative`.
+fn chooses_alternative(settings: &ProbeSettings, key: &str, default: &str, alternative: &str) -> Result<bool, String> {
+    match settings.get(key).map(Vec::as_slice) {
+        None => Ok(false),
+        Some([word]) if word == default => Ok(false),
+        Some([word]) if word == alternative => Ok(true),
+        Some(_) => Err(format!("`{key}` must be {default:?} or {alternative:?}")),
     }
 }
 
 #[derive(Default)]
 struct TextProbe {
     settings: Settings,
-    /// Bytes checked so far, without those in `partial`.
+    /// The number of bytes checked so far, not counting `partial`.
     offset: u64,
-    /// The beginning of a character that the last piece cut, up to three bytes.
+    /// The first bytes (at most three) of a character that continues in the next piece of the content.
     partial: Vec<u8>,
     /// Offset and description of the first byte that is not text.
     invalid: Option<(u64, String)>,
@@ -82,9 +90,9 @@ struct LineEnds {
     lf: u64,
     crlf: u64,
     cr: u64,
-    /// The last character was CR, which may be half a CRLF.
+    /// Whether the last character was a CR, which may be the first half of a CRLF.
     is_after_cr: bool,
-    /// Something follows the last line end.
+    /// Whether any text follows the last line end.
     is_line_open: bool,
 }
 
@@ -122,7 +130,7 @@ impl LineEnds {
 }
 
 impl TextProbe {
-    /// Checks whole characters, up to the first that is not text.
+    /// Checks decoded characters, and stops at the first one that is not allowed in text.
     fn check_characters(&mut self, text: &str) {
         for (position, character) in text.char_indices() {
             let offset = || self.offset.saturating_add(to_u64(position));
@@ -173,9 +181,9 @@ impl TextProbe {
         self.line.clear();
     }
 
-    /// Checks bytes that begin with a character, and keeps the rest of one that is cut at their end.
+    /// Checks bytes that start at a character boundary. An incomplete character at their end is saved in `partial`.
     fn check_bytes(&mut self, bytes: &[u8]) {
-        let (text, rest, is_cut) = match std::str::from_utf8(bytes) {
+        let (text, rest, may_continue) = match std::str::from_utf8(bytes) {
             Ok(text) => (text, &[][..], true),
             Err(error) => {
                 let (valid, rest) = bytes.split_at_checked(error.valid_up_to()).unwrap_or((&[], bytes));
@@ -186,7 +194,7 @@ impl TextProbe {
         if self.invalid.is_some() {
             return;
         }
-        if is_cut {
+        if may_continue {
             self.partial.extend_from_slice(rest);
         } else {
             self.report_encoding();
@@ -202,7 +210,7 @@ impl TextProbe {
 impl Probe for TextProbe {
     fn update(&mut self, bytes: &[u8]) {
         let mut rest = bytes;
-        // Complete the character that was cut, byte by byte.
+        // First complete the character that the previous piece ended in, one byte at a time.
         while !self.partial.is_empty() && self.invalid.is_none() {
             let Some((next, later)) = rest.split_first() else { return };
             let mut character = std::mem::take(&mut self.partial);
@@ -224,9 +232,11 @@ impl Probe for TextProbe {
             result.add_fault(&code::TEXT_NOT_TEXT, *offset, format!("not a text file: {problem} at offset {offset}"));
             return result;
         }
+
         if self.offset == 0 && self.settings.refuses_empty {
             result.add_fault(&code::TEXT_EMPTY, None, "file is empty");
         }
+
         self.line_ends.finish();
         self.finish_line();
         for (name, value) in std::mem::take(&mut self.found) {

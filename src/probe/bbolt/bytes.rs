@@ -1,9 +1,11 @@
-//! Short forms of keys, and the hash that bbolt uses.
+//! Reduces keys to prefixes and hashes, so that they can be compared without being kept in memory.
 
 /// The first eight bytes of a key, padded with zeros, as a number that sorts like the key.
 pub(super) fn key_prefix(key: &[u8]) -> u64 {
     let mut padded = [0; 8];
-    padded.iter_mut().zip(key).for_each(|(to, from)| *to = *from);
+    for (to, from) in padded.iter_mut().zip(key) {
+        *to = *from;
+    }
     u64::from_be_bytes(padded)
 }
 
@@ -12,7 +14,7 @@ pub(super) fn key_hash(key: &[u8]) -> u32 {
     key.iter().fold(0x811C_9DC5, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193))
 }
 
-/// 64-bit FNV-1a.
+/// Computes 64-bit FNV-1a, which is also the checksum of bbolt's meta pages.
 pub(crate) fn fnv1a<'a>(bytes: impl IntoIterator<Item = &'a u8>) -> u64 {
     let hash = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01B3);
     bytes.into_iter().fold(0xCBF2_9CE4_8422_2325, hash)

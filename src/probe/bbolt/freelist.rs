@@ -5,7 +5,8 @@ use veritar_core::{le_u64, to_u64, to_usize};
 
 use super::page::{FREELIST, HEADER_BYTES, PageHeader};
 
-/// A count in the header that is too small for the real one, which is the first number of the list.
+/// The page header has this count if the real count does not fit into 16 bits. The real count is then the first number
+/// of the list.
 const COUNT_FOLLOWS: u16 = 0xFFFF;
 const NUMBER_BYTES: usize = 8;
 
@@ -30,17 +31,19 @@ pub(super) enum FreelistError {
 /// The freelist that the current meta page refers to.
 #[derive(Debug, Default)]
 pub(super) struct Freelist {
-    /// Whether its first page was reached.
+    /// Whether the reader has reached the first page of the list.
     pub(super) is_found: bool,
     pub(super) error: Option<FreelistError>,
     pub(super) free_pages: Vec<u32>,
-    /// Pages that the list itself occupies.
+    /// The number of pages that the list itself occupies.
     pub(super) span: u64,
+    /// The maximum number of free pages that are kept.
     limit: u64,
-    /// Pages of the database.
+    /// The number of pages in the database.
     page_count: u64,
+    /// Whether the length of the list is known yet.
     has_count: bool,
-    /// Bytes after the page header.
+    /// The number of bytes that the list's pages have after the page header.
     size: u64,
     /// Numbers still to be read.
     remaining: u64,
@@ -53,8 +56,11 @@ impl Freelist {
         self.is_found = true;
         self.span = u64::from(header.overflow).saturating_add(1);
         self.size = self.span.saturating_mul(page_size).saturating_sub(to_u64(HEADER_BYTES));
-        (self.page_count, self.limit) = (page_count, limit);
-        (self.remaining, self.has_count) = (u64::from(header.count), header.count != COUNT_FOLLOWS);
+        self.page_count = page_count;
+        self.limit = limit;
+        self.remaining = u64::from(header.count);
+        self.has_count = header.count != COUNT_FOLLOWS;
+
         if header.number != number || header.flags != FREELIST {
             self.fail(FreelistError::NotAFreelist);
         } else if number.saturating_add(self.span) > page_count {
@@ -62,6 +68,7 @@ impl Freelist {
         } else if self.has_count {
             self.set_count(self.remaining, self.size);
         } else {
+            // Only the count is known to follow.
             self.remaining = 1;
         }
     }
@@ -83,7 +90,7 @@ impl Freelist {
         self.remaining > 0
     }
 
-    /// Takes the next bytes. They are whole numbers, because page sizes are multiples of 512.
+    /// Reads the next page of the list. No number is split between two pages, because page sizes are multiples of 512.
     pub(super) fn feed(&mut self, bytes: &[u8]) {
         for number in bytes.chunks_exact(NUMBER_BYTES) {
             if self.remaining == 0 {

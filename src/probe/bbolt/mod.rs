@@ -1,10 +1,14 @@
-//! Probe `bbolt`: checks a bbolt database, the B+ tree in a file of pages that etcd and Docker Swarm use.
+//! The probe `bbolt` checks a bbolt database, the embedded key-value store that etcd and Docker Swarm use.
+//!
+//! The file consists of pages. Keys are grouped into buckets, which can be nested, and each bucket is a B+ tree of
+//! branch pages and leaf pages. Two meta pages point to the root bucket, and a freelist names the unused pages.
 //!
 //! ```text
 //!   bytes ──► meta: the current root ──► page, freelist: parse every page ──► tree: check the pages in use
 //! ```
-//! It finds what `bbolt check` finds, but in one pass over a stream. Only the meta pages have checksums. Damage to
-//! other pages shows where their structure differs from what bbolt writes. The content of free pages is ignored.
+//!
+//! The probe finds the same errors as `bbolt check`, but in one pass over a stream. Only the meta pages have checksums,
+//! so damage to another page is only noticed if it changes the page's structure. Free pages are ignored.
 
 mod bytes;
 mod freelist;
@@ -77,14 +81,14 @@ impl Probe for BboltProbe {
 /// Names of buckets and keys that the caller wants details of.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct TrackedNames {
-    /// Buckets of the root.
+    /// The names of top-level buckets.
     pub(crate) buckets: &'static [&'static [u8]],
     /// Keys whose values are kept if they are small and in one of these buckets.
     pub(crate) keys: &'static [&'static [u8]],
 }
 
 impl TrackedNames {
-    /// Index of the bucket plus 1; 0 where it is not tracked.
+    /// Returns the position of the bucket in [`Self::buckets`], counted from 1, or 0 if the bucket is not tracked.
     fn bucket_id(&self, name: &[u8]) -> u8 {
         (1_u8..).zip(self.buckets).find(|(_, tracked)| **tracked == name).map_or(0, |(id, _)| id)
     }
@@ -99,8 +103,8 @@ pub(crate) trait KeySummary: Copy + Default + std::fmt::Debug + Send {
     /// How much of each value [`Self::add`] needs, in bytes; 0 if it is not needed at all.
     const VALUE_BYTES: u64;
 
-    /// Adds the next key of the page, with the first bytes of its value and the size of the whole value. What must be kept of the key
-    /// itself is appended to `records`.
+    /// Adds the next key of the page, given the first bytes of its value and the size of the whole value. An
+    /// implementation can append data about the key to `records`, and read it back with [`Database::records`].
     fn add(&mut self, key: &[u8], value_start: &[u8], value_bytes: u64, records: &mut Vec<u8>);
 
     /// Adds the summary of the next page.
@@ -115,21 +119,22 @@ impl KeySummary for () {
     fn append(&mut self, (): Self) {}
 }
 
+/// The result of checking the structure of a database.
 #[derive(Debug)]
 pub(crate) struct Database<'a, S: KeySummary> {
     pub(crate) page_size: u64,
-    /// The high-water mark.
+    /// The number of pages that were ever used, which bbolt calls the high-water mark.
     pub(crate) page_count: u64,
     pub(crate) txid: u64,
-    /// `None` without a freelist.
+    /// The number of free pages, or `None` if the database stores no freelist.
     pub(crate) free_pages: Option<u64>,
     pub(crate) buckets: u64,
     /// Keys in all buckets, not counting the names of buckets.
     pub(crate) keys: u64,
-    /// Keys in the buckets of the root, not counting nested buckets.
+    /// The number of keys directly in the top-level buckets.
     pub(crate) root_bucket_keys: u64,
     tracked_buckets: Vec<TrackedBucket<S>>,
-    /// Bucket ID, index of the key, and value.
+    /// The values of tracked keys, each with the ID of its bucket and the index of its key.
     values: Vec<(u8, usize, Vec<u8>)>,
     /// Whether every page in use was read and has no error.
     pub(crate) is_complete: bool,
@@ -158,13 +163,13 @@ impl<S: KeySummary> Database<'_, S> {
         values.next().map(|(.., value)| value.as_slice())
     }
 
-    /// What was kept of single keys, for each page in use.
+    /// Returns the data that [`KeySummary::add`] has recorded, as one slice for each leaf page in use.
     pub(crate) fn records(&self) -> impl Iterator<Item = &[u8]> {
         let pages = self.reader.pages.iter().zip(&self.uses).filter(|(_, page_use)| **page_use == PageUse::Tree);
         pages.filter(|(page, _)| page.page_type == PageType::Leaf).map(|(page, _)| self.reader.records_of(*page))
     }
 
-    /// Whether single keys were left out because there were too many.
+    /// Whether some records were dropped because they needed too much memory.
     pub(crate) fn has_dropped_records(&self) -> bool {
         self.reader.has_dropped_records
     }
@@ -182,7 +187,7 @@ impl<S: KeySummary> Database<'_, S> {
     }
 }
 
-/// Checks a database that was read to its end. `None` where it has no valid meta page.
+/// Checks a database that was read to its end. Returns `None` if it has no valid meta page.
 pub(crate) fn check_database<'a, S: KeySummary>(
     reader: &'a DatabaseReader<S>,
     result: &mut ProbeResult,
@@ -202,7 +207,7 @@ pub(crate) fn check_database<'a, S: KeySummary>(
     Some(TreeCheck::new(reader, &meta, result).run(is_truncated))
 }
 
-/// Returns the current meta page, and reports what is wrong with either.
+/// Returns the current meta page, and reports any problems with the two meta pages.
 fn check_metas<S: KeySummary>(reader: &DatabaseReader<S>, result: &mut ProbeResult) -> Option<meta::Meta> {
     let page_size = reader.meta.as_ref().map_or(0, |meta| meta.page_size);
     let Some(meta) = reader.meta.clone().or_else(|| reader.any_valid_meta()) else {

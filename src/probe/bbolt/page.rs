@@ -9,7 +9,7 @@ use veritar_core::{le_u16, le_u32, le_u64, to_u64, to_usize};
 use super::bytes::{key_hash, key_prefix};
 use super::{KeySummary, TrackedNames};
 
-/// Bytes of a page header and of a bucket header.
+/// The size of a page header. A bucket header has the same size.
 pub(super) const HEADER_BYTES: usize = 16;
 const ELEMENT_BYTES: u64 = 16;
 
@@ -18,7 +18,7 @@ pub(super) const LEAF: u16 = 2;
 pub(super) const META: u16 = 4;
 pub(super) const FREELIST: u16 = 16;
 
-/// bbolt's own limit.
+/// bbolt does not allow longer keys.
 const MAX_KEY_BYTES: u64 = 32_768;
 /// Larger values of tracked keys are skipped.
 const MAX_VALUE_BYTES: u64 = 64;
@@ -28,7 +28,7 @@ pub(super) struct PageHeader {
     pub(super) number: u64,
     pub(super) flags: u16,
     pub(super) count: u16,
-    /// Further pages that this one continues in.
+    /// The number of overflow pages, which directly follow this page and hold the rest of its content.
     pub(super) overflow: u32,
 }
 
@@ -43,7 +43,7 @@ impl PageHeader {
     }
 }
 
-/// What is wrong with a branch or leaf page. A number is the index of an element.
+/// A structural error in a branch or leaf page. The number in a variant is the index of the faulty element.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub(super) enum PageError {
     #[error("its overflow pages reach past the last page")]
@@ -77,23 +77,23 @@ pub(super) enum PageError {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Child {
     pub(super) page: u32,
-    /// Hash of the key, which is the first key of that page.
+    /// The hash of the branch's key, which must equal the first key of the child page.
     pub(super) key_hash: u32,
 }
 
 /// A bucket in a leaf page. `id` is its [`TrackedNames::bucket_id`].
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Bucket {
-    /// With pages of its own.
+    /// A bucket that has its own pages.
     Tree { root: u32, id: u8 },
-    /// A small one, stored in the leaf itself.
+    /// A small bucket whose only page is stored inside the value.
     Inline { keys: u16, id: u8 },
 }
 
 /// A small value of a tracked key.
 #[derive(Debug, Clone)]
 pub(super) struct TrackedValue {
-    /// The inline bucket that holds it; 0 for the bucket of the page itself.
+    /// The ID of the inline bucket that holds the value, or 0 if the value is directly in the page.
     pub(super) bucket: u8,
     /// Index in [`TrackedNames::keys`].
     pub(super) key: usize,
@@ -104,13 +104,14 @@ pub(super) struct TrackedValue {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Table,
-    /// The bytes of the first element, which must be zeros where the header counts none.
+    /// The space for the first element in a page whose header counts no elements. It must contain only zeros.
     Empty,
     Key,
     BucketHeader,
     InlineHeader,
+    /// The value of the tracked key with this index.
     Value(usize),
-    /// The start of a value, as long as the summary needs.
+    /// The first [`KeySummary::VALUE_BYTES`] of a value.
     ValueStart,
     Done,
 }
@@ -130,7 +131,7 @@ pub(super) struct PageParser<S: KeySummary> {
     tracked: TrackedNames,
     is_leaf: bool,
     is_inline: bool,
-    /// Bytes of the page, header and overflow pages included.
+    /// The size of the page, including its header and its overflow pages.
     size: u64,
     pub(super) count: u16,
     table: Vec<u8>,
@@ -146,7 +147,7 @@ pub(super) struct PageParser<S: KeySummary> {
     next_offset: u64,
     previous_key: Vec<u8>,
     bucket_id: u8,
-    /// The page inside an inline bucket, with its offset.
+    /// While an inline bucket is being read, the offset of its page and the parser for that page.
     inline: Option<(u64, Box<Self>)>,
     pub(super) error: Option<PageError>,
     /// Prefixes of the first and last key.
@@ -158,7 +159,7 @@ pub(super) struct PageParser<S: KeySummary> {
     pub(super) values: Vec<TrackedValue>,
     /// Summary of the page's own keys.
     pub(super) summary: S,
-    /// What is kept of the page's own keys, and of those in its inline buckets.
+    /// The data that [`KeySummary::add`] has recorded for the keys of this page and of its inline buckets.
     pub(super) records: Vec<u8>,
     /// Summaries of tracked inline buckets, by bucket.
     pub(super) inline_summaries: Vec<(u8, S)>,
@@ -199,8 +200,13 @@ impl<S: KeySummary> PageParser<S> {
     /// Starts a page of `size` bytes. Buffers of the previous page are reused.
     pub(super) fn start(&mut self, header: PageHeader, size: u64) {
         self.is_leaf = header.flags == LEAF;
-        (self.size, self.count, self.index) = (size, header.count, 0);
-        (self.error, self.inline, self.first_key, self.last_key) = (None, None, 0, 0);
+        self.size = size;
+        self.count = header.count;
+        self.index = 0;
+        self.error = None;
+        self.inline = None;
+        self.first_key = 0;
+        self.last_key = 0;
         self.table.clear();
         self.partial.clear();
         self.previous_key.clear();
@@ -210,6 +216,7 @@ impl<S: KeySummary> PageParser<S> {
         self.summary = S::default();
         self.records.clear();
         self.inline_summaries.clear();
+
         let table_bytes = u64::from(header.count).saturating_mul(ELEMENT_BYTES);
         self.next_offset = table_bytes.saturating_add(to_u64(HEADER_BYTES));
         if self.next_offset > size {
@@ -225,7 +232,9 @@ impl<S: KeySummary> PageParser<S> {
     }
 
     fn wait_for(&mut self, state: State, offset: u64, bytes: u64) {
-        (self.state, self.item_offset, self.item_bytes) = (state, offset, to_usize(bytes));
+        self.state = state;
+        self.item_offset = offset;
+        self.item_bytes = to_usize(bytes);
     }
 
     /// Ends the page. Nothing that was read from it is used.
@@ -253,6 +262,8 @@ impl<S: KeySummary> PageParser<S> {
                 self.finish_inline();
                 continue;
             }
+
+            // Find the part of the awaited item that is in `bytes`. If the item is incomplete, save that part.
             let mut partial = std::mem::take(&mut self.partial);
             let from = to_usize(self.item_offset.saturating_add(to_u64(partial.len())).saturating_sub(offset));
             let missing = self.item_bytes.saturating_sub(partial.len());
@@ -262,6 +273,7 @@ impl<S: KeySummary> PageParser<S> {
                 self.partial = partial;
                 return false;
             };
+
             if partial.is_empty() {
                 self.take_item(item);
             } else {
@@ -280,7 +292,7 @@ impl<S: KeySummary> PageParser<S> {
                 self.table.extend_from_slice(item);
                 self.start_element();
             }
-            // bbolt allocates pages zeroed.
+            // bbolt fills new pages with zeros, so other bytes here mean that the count is wrong.
             State::Empty if item.iter().any(|byte| *byte != 0) => self.fail(PageError::Uncounted),
             State::Empty => self.start_element(),
             State::Key => self.take_key(item),
@@ -310,6 +322,9 @@ impl<S: KeySummary> PageParser<S> {
         }
         let row_offset = u64::from(self.index).saturating_mul(ELEMENT_BYTES);
         let row = self.table.get(to_usize(row_offset)..).unwrap_or_default();
+
+        // A leaf element has flags, position, key size and value size. A branch element has position, key size and the
+        // number of the child page.
         let position;
         if self.is_leaf {
             let flags = le_u32(row, 0);
@@ -324,7 +339,8 @@ impl<S: KeySummary> PageParser<S> {
             let key_bytes = u64::from(le_u32(row, 4));
             self.element = Element { is_bucket: false, key_bytes, value_bytes: 0, child: le_u64(row, 8) };
         }
-        // Positions count from the element's own row.
+
+        // The position is relative to the element's own row in the table.
         let start = row_offset.saturating_add(to_u64(HEADER_BYTES)).saturating_add(u64::from(position));
         let end = start.saturating_add(self.element.key_bytes).saturating_add(self.element.value_bytes);
         if end > self.size {
@@ -345,10 +361,12 @@ impl<S: KeySummary> PageParser<S> {
         }
         self.last_key = key_prefix(key);
         if self.index == 0 {
-            (self.first_key, self.first_key_hash) = (self.last_key, key_hash(key));
+            self.first_key = self.last_key;
+            self.first_key_hash = key_hash(key);
         }
         self.previous_key.clear();
         self.previous_key.extend_from_slice(key);
+
         let value_offset = self.next_offset.saturating_sub(self.element.value_bytes);
         if self.element.is_bucket {
             // bbolt never inlines a bucket that holds buckets.
@@ -358,11 +376,14 @@ impl<S: KeySummary> PageParser<S> {
             self.bucket_id = self.tracked.bucket_id(key);
             return self.wait_for(State::BucketHeader, value_offset, to_u64(HEADER_BYTES));
         }
+
         if !self.is_leaf {
-            // A number that does not fit is past every page.
+            // A number that does not fit becomes `u32::MAX`, which is later reported as out of range.
             let page = u32::try_from(self.element.child).unwrap_or(u32::MAX);
             self.children.push(Child { page, key_hash: key_hash(key) });
-        } else if let Some(key) = self.tracked.key_index(key).filter(|_| self.element.value_bytes <= MAX_VALUE_BYTES) {
+        } else if let Some(key) = self.tracked.key_index(key)
+            && self.element.value_bytes <= MAX_VALUE_BYTES
+        {
             return self.wait_for(State::Value(key), value_offset, self.element.value_bytes);
         } else if S::VALUE_BYTES > 0 {
             let needed_bytes = self.element.value_bytes.min(S::VALUE_BYTES);
@@ -402,6 +423,7 @@ impl<S: KeySummary> PageParser<S> {
         if inline.error.is_some() || inline.next_offset != inline.size {
             return self.fail(PageError::InlineBucket(self.index));
         }
+
         let bucket = self.bucket_id;
         self.buckets.push(Bucket::Inline { keys: inline.count, id: bucket });
         if bucket > 0 {

@@ -1,7 +1,7 @@
 //! Reads a database as it streams by: finds the two meta pages, then keeps a few dozen bytes for each page.
 //!
-//! Which pages are in use is known only at the end, so every page is parsed. The header of a free page may still claim
-//! overflow pages that hold something else by now.
+//! Every page is parsed, because it is only known at the end which pages are in use. A free page can have a stale
+//! header that claims overflow pages which have since been reused. Several parsers may therefore read the same bytes.
 
 use std::collections::BTreeMap;
 
@@ -14,19 +14,21 @@ use super::page::{
 };
 use super::{KeySummary, TrackedNames};
 
-/// References kept for each page that the limit allows: a branch of 4096 bytes may have 250.
+/// The number of references (to child pages and buckets) is limited to this multiple of the page limit. It is an
+/// average: a single branch page of 4096 bytes can have 250.
 const REFERENCES_PER_PAGE: u64 = 8;
-/// Keeps the number of references within `u32`.
+/// An upper bound for the page limit, which keeps the number of references within `u32`.
 const MAX_PAGES: u64 = 1 << 28;
-/// Tracked values that are kept. Free pages hold old copies of them.
+/// The number of tracked values that are kept. A limit is needed because free pages can hold many old copies.
 const MAX_VALUES: usize = 1 << 16;
-/// Bytes of the records of single keys that are kept. etcd has about 15 for each: enough for a database of 8 GiB with objects of Kubernetes.
+/// The memory for the data that [`KeySummary::add`] records. etcd needs about 15 bytes for each key, so this is enough
+/// for a Kubernetes database of 8 GiB.
 const MAX_RECORD_BYTES: usize = 64 << 20;
 
 /// The type of a page by its header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum PageType {
-    /// The header does not have the number of this page: zeros, or the middle of another page.
+    /// The page does not start with its own number. It is probably unused or an overflow page.
     #[default]
     Unknown,
     Meta,
@@ -36,6 +38,7 @@ pub(super) enum PageType {
     InvalidFlags,
 }
 
+/// The information that is kept for every page.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct PageInfo<S> {
     pub(super) page_type: PageType,
@@ -43,10 +46,10 @@ pub(super) struct PageInfo<S> {
     /// Whether a branch or leaf was parsed to its end.
     pub(super) is_parsed: bool,
     pub(super) count: u16,
-    /// Range in `children` of a branch, or in `buckets` of a leaf.
+    /// The start of this page's range in the reader's `children` (for a branch) or `buckets` (for a leaf).
     first_reference: u32,
     references: u16,
-    /// Range in `records`.
+    /// The start of this page's range in the reader's `records`.
     first_record: u32,
     record_bytes: u32,
     pub(super) overflow: u32,
@@ -72,6 +75,7 @@ enum Stage {
 #[derive(Debug)]
 struct OpenPage<S: KeySummary> {
     number: u64,
+    /// The parser for this page.
     parser: PageParser<S>,
 }
 
@@ -88,7 +92,7 @@ pub(crate) struct DatabaseReader<S: KeySummary = ()> {
     /// The meta pages as parsed. Until the page size is known, the second is `None`.
     pub(super) metas: [Option<Result<Meta, MetaError>>; 2],
     pub(super) has_valid_headers: [bool; 2],
-    /// The newer valid one.
+    /// The current meta page, which is the newer one of those that are valid.
     pub(super) meta: Option<Meta>,
     page_size: usize,
     /// The part of a page that has arrived.
@@ -99,14 +103,14 @@ pub(crate) struct DatabaseReader<S: KeySummary = ()> {
     records: Vec<u8>,
     /// Whether records were left out because of [`MAX_RECORD_BYTES`].
     pub(super) has_dropped_records: bool,
-    /// By page, and by the inline bucket in it.
+    /// The tracked values, by page number and the ID of the inline bucket (or 0).
     pub(super) values: BTreeMap<(u32, u8), Vec<TrackedValue>>,
     /// Summaries of tracked inline buckets, by page and bucket.
     pub(super) inline_summaries: BTreeMap<(u32, u8), S>,
     value_count: usize,
     /// Whether tracked values were left out because of [`MAX_VALUES`].
     pub(super) has_dropped_values: bool,
-    /// Reused for all pages without overflow pages.
+    /// This parser is reused for all pages that have no overflow pages.
     parser: PageParser<S>,
     open_pages: Vec<OpenPage<S>>,
     pub(super) freelist: Freelist,
@@ -177,8 +181,10 @@ impl<S: KeySummary> DatabaseReader<S> {
         taken
     }
 
-    /// The first meta page holds the page size, which is the offset of the second. If the first is invalid, the second
-    /// is searched at each power of two.
+    /// Parses the candidate for a meta page at `offset`, and decides where to read next.
+    ///
+    /// The first meta page states the page size, which is also the offset of the second. If the first is invalid, the
+    /// second is searched at each power of two.
     fn take_meta(&mut self, offset: u64, bytes: &[u8]) {
         let parsed = meta::parse(bytes);
         let [first, second] = &mut self.metas;
@@ -189,6 +195,7 @@ impl<S: KeySummary> DatabaseReader<S> {
             *first = Some(parsed);
             return;
         }
+
         let check_size = |meta: Meta| {
             if meta.page_size == offset { Ok(meta) } else { Err(MetaError::PageSize(meta.page_size)) }
         };
@@ -217,7 +224,7 @@ impl<S: KeySummary> DatabaseReader<S> {
         self.bytes
     }
 
-    /// For files that end before the second meta page.
+    /// Returns any valid meta page. This is needed if the file ends before the second meta page.
     pub(super) fn any_valid_meta(&self) -> Option<Meta> {
         self.metas.iter().find_map(|meta| meta.as_ref()?.as_ref().ok()).cloned()
     }
@@ -254,6 +261,7 @@ impl<S: KeySummary> DatabaseReader<S> {
 
     fn take_page(&mut self, number: u64, bytes: &[u8]) {
         self.continue_open_pages(number, bytes);
+
         let header = PageHeader::parse(bytes);
         let page_type = match header.flags {
             _ if header.number != number => PageType::Unknown,
@@ -265,14 +273,22 @@ impl<S: KeySummary> DatabaseReader<S> {
         };
         let index = self.pages.len();
         self.pages.push(PageInfo { page_type, count: header.count, overflow: header.overflow, ..PageInfo::default() });
+
         let page_size = to_u64(self.page_size);
         if self.meta.as_ref().is_some_and(|meta| meta.freelist == Some(number)) {
             self.freelist.start(header, number, page_size, self.page_count(), self.max_pages);
             self.freelist.feed(bytes.get(HEADER_BYTES..).unwrap_or_default());
         }
-        if !matches!(page_type, PageType::Branch | PageType::Leaf) {
-            return;
+
+        if matches!(page_type, PageType::Branch | PageType::Leaf) {
+            self.parse_tree_page(index, header, bytes);
         }
+    }
+
+    /// Parses a branch or leaf page. If it continues in overflow pages, its parser is kept until they arrive.
+    fn parse_tree_page(&mut self, index: usize, header: PageHeader, bytes: &[u8]) {
+        let number = header.number;
+        let page_size = to_u64(self.page_size);
         let span = u64::from(header.overflow).saturating_add(1);
         if number.saturating_add(span) > self.page_count() {
             self.set_error(index, PageError::Overflow);
@@ -314,7 +330,8 @@ impl<S: KeySummary> DatabaseReader<S> {
         self.open_pages = open_pages;
     }
 
-    /// Of pages that claim the same bytes, the last was written last: past the limit, the first is dropped.
+    /// Adds a page that waits for its overflow pages. If too many are waiting, the earliest is dropped: when several
+    /// pages claim the same bytes, the last one was written most recently.
     fn add_open_page(&mut self, page: OpenPage<S>) {
         if self.open_pages.len() >= self.max_overlaps && !self.open_pages.is_empty() {
             let dropped = self.open_pages.remove(0);
@@ -325,7 +342,8 @@ impl<S: KeySummary> DatabaseReader<S> {
 
     fn set_error(&mut self, index: usize, error: PageError) {
         if let Some(page) = self.pages.get_mut(index) {
-            (page.error, page.is_parsed) = (Some(error), true);
+            page.error = Some(error);
+            page.is_parsed = true;
         }
     }
 
@@ -338,10 +356,15 @@ impl<S: KeySummary> DatabaseReader<S> {
             self.stage = Stage::Done;
             return;
         }
+
         let Some(page) = self.pages.get_mut(index) else { return };
-        (page.error, page.is_parsed) = (parser.error, true);
-        (page.first_key, page.last_key) = (parser.first_key, parser.last_key);
-        (page.first_key_hash, page.summary) = (parser.first_key_hash, parser.summary);
+        page.error = parser.error;
+        page.is_parsed = true;
+        page.first_key = parser.first_key;
+        page.last_key = parser.last_key;
+        page.first_key_hash = parser.first_key_hash;
+        page.summary = parser.summary;
+
         if self.records.len().saturating_add(parser.records.len()) > MAX_RECORD_BYTES {
             self.has_dropped_records = true;
         } else {
@@ -349,6 +372,7 @@ impl<S: KeySummary> DatabaseReader<S> {
             page.record_bytes = u32::try_from(parser.records.len()).unwrap_or(u32::MAX);
             self.records.extend_from_slice(&parser.records);
         }
+
         if page.page_type == PageType::Branch {
             page.first_reference = u32::try_from(self.children.len()).unwrap_or(u32::MAX);
             page.references = u16::try_from(parser.children.len()).unwrap_or(u16::MAX);
@@ -358,6 +382,12 @@ impl<S: KeySummary> DatabaseReader<S> {
             page.references = u16::try_from(parser.buckets.len()).unwrap_or(u16::MAX);
             self.buckets.extend_from_slice(&parser.buckets);
         }
+
+        self.store_tracked(index, parser);
+    }
+
+    /// Keeps the tracked values and inline buckets of a page. Those of the root page are exempt from the limit.
+    fn store_tracked(&mut self, index: usize, parser: &mut PageParser<S>) {
         let is_root = self.meta.as_ref().is_some_and(|meta| to_usize(meta.root) == index);
         let page = u32::try_from(index).unwrap_or(u32::MAX);
         for value in parser.values.drain(..) {
@@ -397,7 +427,7 @@ impl<S: KeySummary> DatabaseReader<S> {
     }
 }
 
-fn range<T>(all: &[T], first: u32, count: impl Into<u64>) -> &[T] {
-    let rest = all.get(to_usize(u64::from(first))..);
+fn range<T>(items: &[T], first: u32, count: impl Into<u64>) -> &[T] {
+    let rest = items.get(to_usize(u64::from(first))..);
     rest.and_then(|rest| rest.get(..to_usize(count))).unwrap_or_default()
 }

@@ -29,9 +29,9 @@ struct PendingBucket {
     root: u32,
     /// The page that refers to it; `None` for the meta page.
     referrer: Option<u32>,
-    /// As in [`Bucket`].
+    /// The ID of a tracked bucket, or 0 if the bucket is not tracked.
     id: u8,
-    /// 0 for the root bucket.
+    /// The nesting depth: 0 for the root bucket, and 1 for the top-level buckets in it.
     depth: u32,
 }
 
@@ -41,7 +41,7 @@ pub(super) struct TreeCheck<'a, 'r, S: KeySummary> {
     result: &'a mut ProbeResult,
     pending: VecDeque<PendingBucket>,
     database: Database<'r, S>,
-    /// The tree has an error, or not all of it was read.
+    /// Whether the tree has an error or was not read completely.
     is_incomplete: bool,
 }
 
@@ -80,13 +80,16 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
     fn fault(&mut self, code: &'static Code, page: u32, message: String) {
         self.is_incomplete = true;
         let offset = u64::from(page).checked_mul(self.meta.page_size);
-        self.result.add_fault(code, offset.filter(|offset| *offset < self.reader.bytes()), message);
+        let offset_in_file = offset.filter(|offset| *offset < self.reader.bytes());
+        self.result.add_fault(code, offset_in_file, message);
     }
 
     /// Visits the pages of a bucket in the order of their keys.
     fn check_bucket(&mut self, bucket: PendingBucket) {
         let mut tracked = TrackedBucket { id: bucket.id, keys: 0, summary: S::default() };
         let mut previous_key = 0;
+
+        // Each item is a page, the page that refers to it, and the hash that its first key must have.
         let mut stack = vec![(bucket.root, bucket.referrer, None)];
         while let Some((number, referrer, key_hash)) = stack.pop() {
             let Some(page) = self.visit(number, referrer) else { continue };
@@ -95,6 +98,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
                 let message = format!("page {number}: its first key is not the one in branch page {branch}");
                 self.fault(&code::BBOLT_TREE, number, message);
             }
+
             if page.count > 0 {
                 if page.first_key < previous_key {
                     let message = format!("page {number}: keys do not follow those of the previous page");
@@ -102,6 +106,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
                 }
                 previous_key = if page.page_type == PageType::Leaf { page.last_key } else { page.first_key };
             }
+
             let reader = self.reader;
             let children = reader.children_of(page).iter().rev();
             stack.extend(children.map(|child| (child.page, Some(number), Some(child.key_hash))));
@@ -123,6 +128,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         let keys = u64::from(page.count).saturating_sub(to_u64(buckets.len()));
         self.database.keys = self.database.keys.saturating_add(keys);
         self.database.buckets = self.database.buckets.saturating_add(to_u64(buckets.len()));
+
         if bucket.depth == 0 && keys > 0 {
             let message = format!("page {number}: the root holds a key that is not a bucket");
             self.fault(&code::BBOLT_TREE, number, message);
@@ -130,6 +136,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         if bucket.depth == 1 && bucket.id > 0 {
             self.keep_values(number, 0, bucket.id);
         }
+
         for inner in buckets {
             match *inner {
                 Bucket::Tree { root, id } => {
@@ -149,11 +156,16 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         }
     }
 
-    /// Keeps the values found in `page`, or in the inline bucket `inline` of it, for the tracked bucket `id`.
+    /// Keeps the tracked values of `page` as values of the bucket `id`. `inline` is the ID of the inline bucket to take
+    /// them from, or 0 for the values directly in the page.
     fn keep_values(&mut self, page: u32, inline: u8, id: u8) {
-        let values = self.reader.values.get(&(page, inline)).filter(|_| id > 0);
-        let values = values.into_iter().flatten().map(|value| (id, value.key, value.bytes.clone()));
-        self.database.values.extend(values);
+        if id == 0 {
+            return;
+        }
+        let Some(values) = self.reader.values.get(&(page, inline)) else { return };
+        for value in values {
+            self.database.values.push((id, value.key, value.bytes.clone()));
+        }
     }
 
     fn add_root_bucket(&mut self, bucket: TrackedBucket<S>) {
@@ -163,9 +175,12 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         }
     }
 
-    /// Checks a page of the tree and marks it as used. `None` where its references cannot be followed.
+    /// Checks a page of the tree and marks it as used. Returns `None` if its references cannot be followed.
     fn visit(&mut self, number: u32, referrer: Option<u32>) -> Option<PageInfo<S>> {
-        let from = referrer.map_or_else(|| "meta page".to_owned(), |page| format!("page {page}"));
+        let from = match referrer {
+            Some(page) => format!("page {page}"),
+            None => "meta page".to_owned(),
+        };
         if !(2..self.meta.page_count).contains(&u64::from(number)) {
             let message = format!("{from} refers to page {number}, outside the data pages 2 to {}", self.last_page());
             self.fault(&code::BBOLT_TREE, referrer.unwrap_or(0), message);
@@ -175,6 +190,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
             self.is_incomplete = true;
             return None;
         };
+
         let problem = match page.page_type {
             PageType::Branch | PageType::Leaf => None,
             PageType::Unknown => Some("whose header has another page number"),
@@ -194,6 +210,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
             self.fault(&code::LIMIT_REACHED, number, format!("page {number}: {error}"));
             return None;
         }
+
         let overflow = if page.error == Some(PageError::Overflow) { 0 } else { page.overflow };
         if let Err(used) = self.mark(u64::from(number), u64::from(overflow).saturating_add(1), PageUse::Tree) {
             let message = format!("{from} refers to page {number}, but page {used} is already in use");
@@ -212,7 +229,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         self.meta.page_count.saturating_sub(1)
     }
 
-    /// Marks `count` pages from `first` on. The error is the first of them that is already in use.
+    /// Marks `count` pages, starting at `first`. If one of them is already in use, returns its number as the error.
     fn mark(&mut self, first: u64, count: u64, new: PageUse) -> Result<(), usize> {
         let pages = self.database.uses.iter_mut().enumerate().skip(to_usize(first)).take(to_usize(count));
         for (number, page_use) in pages {
@@ -224,7 +241,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         Ok(())
     }
 
-    /// Every page must be either in use or free.
+    /// Checks that every page is either in use or on the freelist, and never both.
     fn check_freelist(&mut self) {
         let Some(number) = self.meta.freelist else { return };
         let page = u32::try_from(number).unwrap_or(u32::MAX);
@@ -243,6 +260,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
             self.is_incomplete = true;
             return;
         }
+
         if let Err(used) = self.mark(number, list.span, PageUse::Freelist) {
             let message = format!("freelist on page {page} reaches over page {used}, which is in use");
             self.fault(&code::BBOLT_FREELIST, page, message);

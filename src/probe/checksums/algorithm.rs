@@ -1,4 +1,4 @@
-//! Sets of checksum algorithms, and the digests of a member with all of them.
+//! Defines sets of checksum algorithms, and a hasher that computes all digests of such a set in one pass.
 
 use md5::Md5;
 use sha1::Sha1;
@@ -8,40 +8,46 @@ use veritar_core::ChecksumAlgorithm;
 
 use crate::crc32c;
 
-/// A set of algorithms.
+/// A set of checksum algorithms, stored as one bit for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ChecksumAlgorithms(u8);
 
 impl ChecksumAlgorithms {
-    /// The algorithms with these names. The error is a lower-case fragment.
+    /// Parses the names of algorithms. The error is a lower-case phrase.
     pub(crate) fn parse(names: &[String]) -> Result<Self, String> {
-        names.iter().try_fold(Self::default(), |all, name| match ChecksumAlgorithm::from_name(name) {
-            Some(algorithm) => Ok(all.with(algorithm)),
-            None => Err(format!("{name:?} is no algorithm; use crc32c, md5, sha1, sha224, sha256, sha384 or sha512")),
-        })
+        let mut algorithms = Self::default();
+        for name in names {
+            let Some(algorithm) = ChecksumAlgorithm::from_name(name) else {
+                return Err(format!(
+                    "{name:?} is no algorithm; use crc32c, md5, sha1, sha224, sha256, sha384 or sha512"
+                ));
+            };
+            algorithms = algorithms.with(algorithm);
+        }
+        Ok(algorithms)
     }
 
-    /// The set with one more algorithm.
+    /// Returns this set with `algorithm` added.
     pub fn with(self, algorithm: ChecksumAlgorithm) -> Self {
         Self(self.0 | bit(algorithm))
     }
 
-    /// The set without an algorithm.
+    /// Returns this set with `algorithm` removed.
     pub fn without(self, algorithm: ChecksumAlgorithm) -> Self {
         Self(self.0 & !bit(algorithm))
     }
 
-    /// The algorithms of both.
+    /// Returns the algorithms that are in either set.
     pub fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// Whether it has no algorithm.
+    /// Whether the set contains no algorithm.
     pub fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// Its algorithms.
+    /// Iterates over the algorithms, from the weakest to the strongest.
     pub fn iter(self) -> impl Iterator<Item = ChecksumAlgorithm> {
         ChecksumAlgorithm::ALL.into_iter().filter(move |algorithm| self.0 & bit(*algorithm) != 0)
     }
@@ -82,7 +88,7 @@ impl State {
 
     fn finish(self) -> Vec<u8> {
         match self {
-            // PostgreSQL prints the bytes as they are in the memory of its machine.
+            // PostgreSQL writes a CRC in the byte order of its machine, which is nearly always little-endian.
             Self::Crc32c(checksum) => checksum.to_le_bytes().to_vec(),
             Self::Digest(hasher) => hasher.finalize().into_vec(),
         }
@@ -105,12 +111,12 @@ impl ChecksumHasher {
         }
     }
 
-    /// The digests, the weakest first.
+    /// Returns the digests, from the weakest algorithm to the strongest.
     pub(super) fn finish(self) -> Vec<(ChecksumAlgorithm, Vec<u8>)> {
         self.0.into_iter().map(|(algorithm, state)| (algorithm, state.finish())).collect()
     }
 
-    /// The digest of a hasher with one algorithm.
+    /// Returns the digest of a hasher that was created with a single algorithm.
     pub fn finish_one(self) -> Vec<u8> {
         self.finish().pop().map(|(_, digest)| digest).unwrap_or_default()
     }

@@ -1,28 +1,30 @@
-//! All files of an archive with their digests, to compare them with lists that may come later.
+//! Records the files of an archive with their digests, because the checksum list that names them may come later.
 
 use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, parent_path, to_usize};
 
-use super::{BackupPart, Content, FileTable, resolve};
+use super::{BackupPart, FileContent, FileTable, resolve};
 use crate::evidence::Evidence;
 use crate::result::ProbeResult;
 
-/// Memory for the files of an archive that no rule set recognises yet. Few archives have checksums.
+/// The memory that files may use before any rule set has recognised the archive. It is small, because most archives
+/// turn out to have no checksum list.
 const MAX_EARLY_BYTES: usize = 16 << 20;
 
-/// Collects the members of an archive up to a limit of memory.
+/// Collects the members of an archive, up to a memory limit.
 #[derive(Debug, Default)]
 pub struct ArchiveFiles {
     members: FileTable,
-    /// Files that were not added, because nothing needed them then.
+    /// The number of files that were not recorded, because no rule needed them when they were read.
     skipped: u64,
     max_bytes: usize,
     is_full: bool,
-    /// The archives of the same PostgreSQL backup beside this one, by the start of their names. `None` if that is not known.
-    beside: Option<Vec<String>>,
+    /// The other archives of the same PostgreSQL backup that are in the same directory, each by its
+    /// [`BackupPart::stem`]. This is `None` if the other archives are unknown.
+    sibling_archives: Option<Vec<String>>,
 }
 
 impl ArchiveFiles {
-    /// Starts without files.
+    /// Creates an empty collection.
     pub fn new(limits: &Limits) -> Self {
         let max_bytes = to_usize(limits.checksum_bytes);
         Self { max_bytes, ..Self::default() }
@@ -33,16 +35,19 @@ impl ArchiveFiles {
         let sha256 = result.sha256.as_ref().map(|digest| (ChecksumAlgorithm::Sha256, digest.as_slice()));
         for evidence in &result.evidence {
             let Evidence::Files(files) = evidence else { continue };
-            for file in files.iter().filter(|_| !self.is_full) {
-                let Content::Digests(digests) = file.content else { continue };
+            if self.is_full {
+                break;
+            }
+            for file in files.iter() {
+                let FileContent::Digests(digests) = file.content else { continue };
                 self.members.add(file.path, file.size, offset, digests.iter().chain(sha256));
             }
         }
-        self.limit();
+        self.enforce_limit();
     }
 
-    /// Adds a member whose content is not compared: an archive that is read as a folder, a link, a directory. It replaces what was at
-    /// its path.
+    /// Adds a member whose content is not compared, such as a link, a directory, or an inner archive that is treated as
+    /// a directory. It replaces any earlier member with the same path.
     pub fn add_other(&mut self, path: &[u8], entry: &Entry<'_>) {
         let target = match entry.kind {
             // The target of a hard link is relative to the archive.
@@ -52,7 +57,7 @@ impl ArchiveFiles {
         };
         if !self.is_full {
             self.members.add_other(path, entry, target.as_deref());
-            self.limit();
+            self.enforce_limit();
         }
     }
 
@@ -61,20 +66,20 @@ impl ArchiveFiles {
         self.members.held_bytes() < MAX_EARLY_BYTES
     }
 
-    /// Whether there is room for more directories and links while no rule set recognises the archive. They are far fewer
-    /// than the files, and a server does not start without some of them.
+    /// Like [`Self::has_early_room`], but for directories and links. They get extra room, because there are few of them
+    /// and a PostgreSQL server needs some of them to start.
     pub fn has_early_room_for_directories(&self) -> bool {
         self.members.held_bytes() < MAX_EARLY_BYTES.saturating_mul(2)
     }
 
-    /// States which parts of a PostgreSQL backup are in archives beside this one.
+    /// Records which other archives of a PostgreSQL backup are in the same directory as this one.
     pub fn set_beside(&mut self, parts: &[BackupPart]) {
-        self.beside = Some(parts.iter().map(|part| part.stem().to_owned()).collect());
+        self.sibling_archives = Some(parts.iter().map(|part| part.stem().to_owned()).collect());
     }
 
-    /// Whether the archive `STEM.tar` is beside this one; `None` if that is not known.
-    pub(super) fn is_beside(&self, stem: &str) -> Option<bool> {
-        self.beside.as_ref().map(|beside| beside.iter().any(|known| known == stem))
+    /// Whether `STEM.tar` is in the same directory as this archive. Returns `None` if that is unknown.
+    pub(crate) fn has_sibling(&self, stem: &str) -> Option<bool> {
+        self.sibling_archives.as_ref().map(|sibling_archives| sibling_archives.iter().any(|known| known == stem))
     }
 
     /// Counts a file that is not added.
@@ -82,8 +87,8 @@ impl ArchiveFiles {
         self.skipped = self.skipped.saturating_add(1);
     }
 
-    /// Frees the memory at the limit. Nothing can be compared then.
-    fn limit(&mut self) {
+    /// Drops all files once they exceed the memory limit. No comparison is possible after that.
+    fn enforce_limit(&mut self) {
         if self.members.held_bytes() > self.max_bytes {
             self.is_full = true;
             self.members = FileTable::default();
@@ -94,7 +99,7 @@ impl ArchiveFiles {
         &self.members
     }
 
-    pub(super) fn skipped(&self) -> u64 {
+    pub(crate) fn skipped(&self) -> u64 {
         self.skipped
     }
 

@@ -1,6 +1,8 @@
-//! The `backup_manifest` of PostgreSQL: a JSON document with a line for each file, and a digest of itself at its end.
+//! Parses PostgreSQL's `backup_manifest`, a JSON document that lists the files of a backup and the WAL (write-ahead
+//! log) that it needs. Its last line holds the SHA-256 of all lines before it.
 //!
-//! It may have a million files, so each object of its lists is parsed alone. What remains is a small document.
+//! A manifest can list a million files, so it is not parsed as one document. Each object in its lists is parsed
+//! separately and replaced by `0`. The remaining text, called the skeleton, is small and is parsed at the end.
 
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
@@ -9,19 +11,22 @@ use veritar_core::{ChecksumAlgorithm, bytes_from_hex, hex};
 /// Maximum size of one file's object. Paths have at most 4 KiB.
 const MAX_OBJECT_BYTES: usize = 64 << 10;
 
-/// WAL that a restore needs.
+/// The objects in the lists are at this depth: inside the document, inside a list, and inside their own braces.
+const OBJECT_DEPTH: usize = 3;
+
+/// A range of WAL that a restore needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WalRange {
-    /// The timeline.
+    /// The timeline, which is a branch of the server's history. Each recovery starts a new one.
     pub timeline: u32,
-    /// Where replay starts.
+    /// The position at which replay starts.
     pub start: u64,
-    /// Where the backup is consistent.
+    /// The position up to which the WAL must be replayed to make the backup consistent.
     pub end: u64,
 }
 
 /// An object in the lists of the manifest.
-pub(super) enum Item {
+pub(super) enum ManifestItem {
     File { path: Vec<u8>, size: u64, digest: Option<(ChecksumAlgorithm, Vec<u8>)> },
     Wal(WalRange),
 }
@@ -29,12 +34,13 @@ pub(super) enum Item {
 /// Splits a manifest into the objects of its lists, and computes its digest.
 #[derive(Default)]
 pub(super) struct ManifestReader {
+    /// The number of brackets and braces that are open.
     depth: usize,
-    is_string: bool,
+    is_in_string: bool,
     is_escaped: bool,
     /// The object of a list that is being read.
     object: Vec<u8>,
-    /// Everything else, with `0` for each object.
+    /// The document without the objects in its lists, each of which is replaced by `0`.
     skeleton: Vec<u8>,
     digest: ManifestDigest,
     is_too_large: bool,
@@ -44,7 +50,7 @@ pub(super) struct ManifestReader {
 struct RawItem {
     #[serde(rename = "Path")]
     path: Option<String>,
-    /// In hexadecimal, for names that are not UTF-8.
+    /// The path in hexadecimal, which is used instead of `Path` if the name is not UTF-8.
     #[serde(rename = "Encoded-Path")]
     encoded_path: Option<String>,
     #[serde(rename = "Size")]
@@ -74,44 +80,48 @@ struct Skeleton {
 }
 
 impl ManifestReader {
-    /// Takes the next piece, and passes each object of a list on. `None` stands for one that makes no sense.
-    pub(super) fn update(&mut self, bytes: &[u8], mut add: impl FnMut(Option<Item>)) {
+    /// Reads the next piece of the manifest, and calls `add` for each complete object, or with `None` for an invalid
+    /// one.
+    pub(super) fn update(&mut self, bytes: &[u8], mut add: impl FnMut(Option<ManifestItem>)) {
         self.digest.update(bytes);
         for byte in bytes {
-            let is_inside = self.depth >= 3;
-            if self.is_string {
+            let was_in_object = self.depth >= OBJECT_DEPTH;
+            if self.is_in_string {
                 let is_end = *byte == b'"' && !self.is_escaped;
                 self.is_escaped = *byte == b'\\' && !self.is_escaped;
-                self.is_string = !is_end;
+                self.is_in_string = !is_end;
             } else {
                 match byte {
-                    b'"' => self.is_string = true,
+                    b'"' => self.is_in_string = true,
                     b'{' | b'[' => self.depth = self.depth.saturating_add(1),
                     b'}' | b']' => self.depth = self.depth.saturating_sub(1),
                     byte if byte.is_ascii_whitespace() => continue,
                     _ => {}
                 }
             }
-            let target = if is_inside || self.depth >= 3 { &mut self.object } else { &mut self.skeleton };
-            if target.len() < MAX_OBJECT_BYTES || !is_inside {
+
+            let target =
+                if was_in_object || self.depth >= OBJECT_DEPTH { &mut self.object } else { &mut self.skeleton };
+            if target.len() < MAX_OBJECT_BYTES || !was_in_object {
                 target.push(*byte);
             } else {
                 self.is_too_large = true;
             }
-            if is_inside && self.depth < 3 {
+
+            if was_in_object && self.depth < OBJECT_DEPTH {
                 self.skeleton.push(b'0');
-                add(item(&self.object));
+                add(parse_item(&self.object));
                 self.object.clear();
             }
         }
     }
 
-    /// Memory for what is not in a list.
+    /// The memory that the skeleton uses.
     pub(super) fn held_bytes(&self) -> usize {
         self.skeleton.len()
     }
 
-    /// Checks the document as a whole. The error is a lower-case fragment.
+    /// Checks the structure, version and checksum of the manifest. The error is a lower-case phrase.
     pub(super) fn finish(self) -> Result<(), String> {
         if self.is_too_large {
             return Err(format!("an entry has more than {MAX_OBJECT_BYTES} bytes"));
@@ -129,10 +139,14 @@ impl ManifestReader {
     }
 }
 
-fn item(object: &[u8]) -> Option<Item> {
+fn parse_item(object: &[u8]) -> Option<ManifestItem> {
     let raw: RawItem = serde_json::from_slice(object).ok()?;
     if let Some(timeline) = raw.timeline {
-        return Some(Item::Wal(WalRange { timeline, start: parse_lsn(&raw.start?)?, end: parse_lsn(&raw.end?)? }));
+        return Some(ManifestItem::Wal(WalRange {
+            timeline,
+            start: parse_lsn(&raw.start?)?,
+            end: parse_lsn(&raw.end?)?,
+        }));
     }
     let path = match (raw.path, raw.encoded_path) {
         (Some(path), _) => path.into_bytes(),
@@ -148,22 +162,23 @@ fn item(object: &[u8]) -> Option<Item> {
         }
         _ => None,
     };
-    Some(Item::File { path, size: raw.size?, digest })
+    Some(ManifestItem::File { path, size: raw.size?, digest })
 }
 
-/// A position in the WAL, such as `0/3000028`.
+/// Parses a log sequence number (LSN), which is a position in the WAL such as `0/3000028`.
 pub(crate) fn parse_lsn(text: &str) -> Option<u64> {
     let (high, low) = text.split_once('/')?;
     let (high, low) = (u32::from_str_radix(high, 16).ok()?, u32::from_str_radix(low, 16).ok()?);
     Some(u64::from(high) << 32 | u64::from(low))
 }
 
-/// The SHA-256 of all lines but the last, which holds it.
+/// Computes the SHA-256 of all lines except the last. A line is therefore hashed only when the next one is complete.
 #[derive(Default)]
 struct ManifestDigest {
     hasher: Sha256,
-    /// The last complete line, and the one after it.
+    /// The last complete line.
     last: Vec<u8>,
+    /// The line that is being read.
     current: Vec<u8>,
 }
 
@@ -176,7 +191,7 @@ impl ManifestDigest {
                 std::mem::swap(&mut self.last, &mut self.current);
                 self.current.clear();
             } else if self.current.len() > MAX_OBJECT_BYTES {
-                // This cannot be the last line of a manifest.
+                // A line this long cannot be the checksum line, so it need not be held back.
                 self.hasher.update(&self.last);
                 self.hasher.update(&self.current);
                 self.last.clear();

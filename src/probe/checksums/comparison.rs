@@ -1,35 +1,35 @@
-//! Compares the files of an archive with all lists of checksums in it.
+//! Compares the files of an archive with all checksum lists in it, and reports missing, changed and unlisted files.
 
 use std::sync::Arc;
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Limits, escaped_short, hex, last_name, normalized, parent_path, split_path, to_usize};
 
-use super::data_directory::DataDirectories;
-use super::disk::{Disk, Found};
+use super::disk::{Disk, RestoredFile};
 use super::relocation::{below, relocated};
-use super::{ArchiveFiles, ChecksumList, Content, DigestNeed, File, FileTable, resolve};
+use super::{ArchiveFiles, ChecksumList, DigestNeed, File, FileContent, FileTable, resolve};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
-use crate::postgres::{self, WalSegment, check_wal};
+use crate::postgres::{self, DataDirectories, WalSegment, check_wal};
 use crate::restored::no_rows;
 use crate::result::ProbeResult;
 
-/// Faults of one code that are kept. More say nothing new.
+/// A comparison keeps at most this many faults. More would tell the user nothing new.
 const MAX_FAULTS: usize = 1_000;
 
-/// Complete lists that may name a file, on average. More are a waste of time.
+/// A complete list is compared with every file in its directory. To bound that work, each file may be examined for this
+/// many lists on average.
 const MAX_LISTS_OF_A_FILE: usize = 64;
 
 /// Collects lists in any order, and compares all files of the archive with them.
 pub struct ChecksumComparison {
-    /// Lists, inner archives and WAL.
+    /// The members that provide evidence: checksum lists, inner archives and files of PostgreSQL.
     sources: Vec<MemberEvidence>,
     held_bytes: usize,
     max_bytes: usize,
 }
 
 impl ChecksumComparison {
-    /// Starts without lists.
+    /// Creates a comparison without any lists.
     pub fn new(limits: &Limits) -> Self {
         let max_bytes = to_usize(limits.checksum_bytes);
         Self { sources: Vec::new(), held_bytes: 0, max_bytes }
@@ -53,7 +53,7 @@ impl ChecksumComparison {
         }
     }
 
-    /// Compares everything, once the archive was read to its end.
+    /// Runs all comparisons. Call it after the archive was read to its end.
     pub fn finish(&self, archive: &ArchiveFiles) -> Vec<ComparedFault> {
         let mut faults = Faults::default();
         if archive.is_full() || self.held_bytes.saturating_add(archive.members().held_bytes()) > self.max_bytes {
@@ -61,22 +61,32 @@ impl ChecksumComparison {
             faults.add(&code::LIMIT_REACHED, None, message);
             return faults.0;
         }
+
         let disk = Disk::new(archive, &self.sources);
         let directories = DataDirectories::new(&self.sources);
         directories.check(&disk, archive, &mut faults);
-        let is_part = disk.has_start(b"PG_") || !disk.wal(b"").is_empty();
-        if archive.is_beside("base") == Some(false) && is_part && !directories.are_known() {
+
+        // The archive of a tablespace starts with a directory `PG_VERSION_DATE`, and `pg_wal.tar` contains WAL. Neither
+        // can be restored without `base.tar`.
+        let is_part_of_backup = disk.has_prefix(b"PG_") || !disk.wal(b"").is_empty();
+        if archive.has_sibling("base") == Some(false) && is_part_of_backup && !directories.are_known() {
             let message = "base.tar is missing beside this archive, which has only a part of the backup".to_owned();
             faults.add(&code::CHECKSUM_MISSING, None, message);
         }
+
         let mut max_lookups = disk.len().saturating_add(1).saturating_mul(MAX_LISTS_OF_A_FILE);
         for source in &self.sources {
             for evidence in &source.result.evidence {
                 let Evidence::Checksums(list) = evidence else { continue };
+
+                // A manifest is outdated if a server has run in its directory since the backup was made.
                 let is_manifest = list.digests == DigestNeed::Recommended;
-                if is_manifest && list.complete_folder.as_ref().is_some_and(|folder| directories.is_stopped(folder)) {
+                if is_manifest
+                    && list.complete_folder.as_ref().is_some_and(|directory| directories.is_stopped(directory))
+                {
                     continue;
                 }
+
                 let comparison = ListComparison {
                     source,
                     list,
@@ -88,7 +98,7 @@ impl ChecksumComparison {
                 let lookups = comparison.lookups();
                 if lookups > max_lookups {
                     let message = "checksums not compared: too many lists for the same files".to_owned();
-                    faults.add(&code::LIMIT_REACHED, Some((source.path.clone(), Some(source.offset))), message);
+                    faults.add_for(source, &code::LIMIT_REACHED, message);
                     return faults.0;
                 }
                 max_lookups = max_lookups.saturating_sub(lookups);
@@ -99,63 +109,89 @@ impl ChecksumComparison {
     }
 }
 
-/// One list and all files.
+/// Compares one checksum list with the files of the archive.
 struct ListComparison<'a, 'f> {
     source: &'a MemberEvidence,
     list: &'a ChecksumList,
     disk: &'a Disk<'a>,
     directories: &'a DataDirectories<'a>,
-    /// Files that were not kept.
+    /// The number of files in the archive that were not recorded. If it is not 0, a listed file that cannot be found is
+    /// not necessarily missing.
     skipped: u64,
     faults: &'f mut Faults,
 }
 
-/// How a file was compared.
+/// The extent to which a listed file could be compared.
 #[derive(PartialEq, Eq)]
 enum Compared {
+    /// The file was compared, and any mismatch was reported.
     Yes,
-    /// The list has no checksum of it.
+    /// The list has no checksum for the file.
     WithoutChecksum,
-    /// The list has only checksums that were not computed.
+    /// The list uses only algorithms that were not computed for the file.
     No,
 }
 
+/// Counts the listed files by the outcome of their comparison.
+#[derive(Default)]
+struct Counts {
+    compared: u64,
+    not_computed: u64,
+    without_checksum: u64,
+    /// The files whose paths lead out of the archive.
+    outside: u64,
+}
+
 impl<'a> ListComparison<'a, '_> {
-    /// Files to look at besides those in the list.
+    /// The number of files that the comparison examines in addition to the listed ones.
     fn lookups(&self) -> usize {
-        let folder = self.list.complete_folder.as_deref().map_or(0, |folder| self.disk.below(folder).len());
+        let directory = self.list.complete_folder.as_deref().map_or(0, |directory| self.disk.below(directory).len());
         let wal = if self.list.wal_ranges.is_empty() { 0 } else { self.disk.len() };
-        folder.saturating_add(wal)
+        directory.saturating_add(wal)
     }
 
     fn compare(mut self) {
-        let (mut compared, mut not_computed, mut without_checksum) = (0_u64, 0_u64, 0_u64);
-        let (mut tables, mut has_rows) = (0_u64, false);
-        let is_by_people = self.list.digests == DigestNeed::Required;
+        // People write checksum files from any working directory, while PostgreSQL's lists always have the right paths.
+        let may_be_relocated = self.list.digests == DigestNeed::Required;
         let relocated =
-            if is_by_people { relocated(&normalized(&self.source.path), self.list, self.disk) } else { None };
+            if may_be_relocated { relocated(&normalized(&self.source.path), self.list, self.disk) } else { None };
         let files = relocated.as_ref().unwrap_or(&self.list.files);
+
+        let mut counts = Counts { outside: self.list.outside, ..Counts::default() };
+        self.compare_relative_paths(files, &mut counts);
+        self.compare_absolute_paths(&mut counts);
+        self.report_not_compared(&counts);
+        self.find_unlisted(files);
+
+        // Only the table of contents of a PostgreSQL dump is an ordered list.
+        if self.list.is_ordered {
+            self.check_order();
+            self.find_dumps_without_contents();
+            self.check_has_rows(files);
+        }
+        if !self.list.wal_ranges.is_empty() {
+            self.check_wal_ranges();
+        }
+    }
+
+    /// Finds a listed file, either under its listed path or with one of the list's optional suffixes.
+    fn find_file(&self, path: &[u8]) -> Option<RestoredFile<'a>> {
+        let with_suffix = |suffix: &&str| self.disk.file(&[path, suffix.as_bytes()].concat());
+        self.disk.file(path).or_else(|| self.list.optional_suffixes.iter().find_map(with_suffix))
+    }
+
+    fn compare_relative_paths(&mut self, files: &FileTable, counts: &mut Counts) {
         for listed in files.iter() {
-            let with_suffix = |suffix: &&str| self.disk.file(&[listed.path, suffix.as_bytes()].concat());
-            let found =
-                self.disk.file(listed.path).or_else(|| self.list.optional_suffixes.iter().find_map(with_suffix));
-            let name = |found: Found<'a>| last_name(found.file.path);
-            if let Some(found) = found.filter(|_| self.list.is_ordered)
-                && let Some(is_filled) = postgres::has_rows(name(found), found.file.size.unwrap_or(u64::MAX))
-            {
-                tables = tables.saturating_add(1);
-                has_rows |= is_filled;
-            }
-            let count = match found {
+            let count = match self.find_file(listed.path) {
                 Some(found) => match self.compare_file(listed, found) {
-                    Compared::Yes => &mut compared,
-                    Compared::WithoutChecksum => &mut without_checksum,
-                    Compared::No => &mut not_computed,
+                    Compared::Yes => &mut counts.compared,
+                    Compared::WithoutChecksum => &mut counts.without_checksum,
+                    Compared::No => &mut counts.not_computed,
                 },
-                None if self.skipped > 0 => &mut not_computed,
+                None if self.skipped > 0 => &mut counts.not_computed,
                 None => {
-                    let is_other = self.disk.at(listed.path).is_some();
-                    let state = if is_other { "not a regular file after a restore" } else { "missing" };
+                    let path_exists = self.disk.at(listed.path).is_some();
+                    let state = if path_exists { "not a regular file after a restore" } else { "missing" };
                     let message = format!("{} is listed, but {state}", escaped_short(listed.path));
                     self.add_to_list(&code::CHECKSUM_MISSING, message);
                     continue;
@@ -163,61 +199,86 @@ impl<'a> ListComparison<'a, '_> {
             };
             *count = count.saturating_add(1);
         }
-        let mut elsewhere = self.list.outside;
+    }
+
+    /// Compares the files that are listed with absolute paths. Such a file is not reported as missing, because the
+    /// archive need not start at the root directory.
+    fn compare_absolute_paths(&mut self, counts: &mut Counts) {
         for listed in self.list.absolute.iter() {
             let result = self.disk.file(listed.path).map(|found| self.compare_file(listed, found));
             let count = match result {
-                Some(Compared::Yes) => &mut compared,
-                Some(Compared::WithoutChecksum) => &mut without_checksum,
-                _ => &mut elsewhere,
+                Some(Compared::Yes) => &mut counts.compared,
+                Some(Compared::WithoutChecksum) => &mut counts.without_checksum,
+                Some(Compared::No) | None => &mut counts.outside,
             };
             *count = count.saturating_add(1);
         }
-        let skipped = match self.skipped {
+    }
+
+    /// Adds one fault for each reason why listed files were not compared.
+    fn report_not_compared(&mut self, counts: &Counts) {
+        let reason = match self.skipped {
             0 => "the list comes after them, and has digests that are not computed by default; pack the list first",
             _ => "they came before the archive was recognised; name the rule set with --rules",
         };
-        let (is_required, without) = match self.list.digests {
-            DigestNeed::Required => (true, "the list has no checksums of them; write it again with checksums"),
-            _ => (false, "the manifest has no checksums; run pg_basebackup without --manifest-checksums=NONE"),
-        };
-        for (count, reason, is_error) in [
-            (not_computed, skipped, true),
-            (without_checksum, without, is_required),
-            (self.list.unsupported, "unknown algorithm", compared == 0),
-            (elsewhere, "their names lead out of the archive", compared == 0),
-        ] {
-            if count > 0 {
-                let severity = if is_error { Severity::Error } else { Severity::Warning };
-                let message = format!("{count} listed files not compared: {reason}");
-                self.add_to_list(&code::CHECKSUM_NOT_COMPARED, message);
-                self.faults.set_last_severity(severity);
+        self.add_not_compared(counts.not_computed, reason, Severity::Error);
+
+        if self.list.digests == DigestNeed::Required {
+            let reason = "the list has no checksums of them; write it again with checksums";
+            self.add_not_compared(counts.without_checksum, reason, Severity::Error);
+        } else {
+            let reason = "the manifest has no checksums; run pg_basebackup without --manifest-checksums=NONE";
+            self.add_not_compared(counts.without_checksum, reason, Severity::Warning);
+        }
+
+        // The remaining reasons are errors only if the list verified nothing at all.
+        let severity = if counts.compared == 0 { Severity::Error } else { Severity::Warning };
+        self.add_not_compared(self.list.unsupported, "unknown algorithm", severity);
+        self.add_not_compared(counts.outside, "their names lead out of the archive", severity);
+    }
+
+    fn add_not_compared(&mut self, count: u64, reason: &str, severity: Severity) {
+        if count > 0 {
+            self.add_to_list(&code::CHECKSUM_NOT_COMPARED, format!("{count} listed files not compared: {reason}"));
+            self.faults.set_last_severity(severity);
+        }
+    }
+
+    /// Reports a PostgreSQL dump in which the data files of all tables are empty.
+    fn check_has_rows(&mut self, files: &FileTable) {
+        let mut tables = 0_u64;
+        for listed in files.iter() {
+            let Some(found) = self.find_file(listed.path) else { continue };
+            // A file of unknown size is assumed to have rows.
+            let size = found.file.size.unwrap_or(u64::MAX);
+            match postgres::has_rows(last_name(found.file.path), size) {
+                Some(true) => return,
+                Some(false) => tables = tables.saturating_add(1),
+                None => {}
             }
         }
-        self.find_unlisted(files);
-        if self.list.is_ordered {
-            self.check_order();
-            self.find_dumps_without_contents();
-            if tables > 0 && !has_rows {
-                self.add_to_list(&code::DUMP_NO_ROWS, no_rows(tables));
-            }
+        if tables > 0 {
+            self.add_to_list(&code::DUMP_NO_ROWS, no_rows(tables));
         }
-        if !self.list.wal_ranges.is_empty() {
-            let folder = self.list.complete_folder.as_deref().unwrap_or_default();
-            for (code, message) in check_wal(&self.list.wal_ranges, self.disk.wal(folder)) {
-                self.add_to_list(code, message);
-                if code == &code::POSTGRES_WAL_MISSING && self.directories.has_wal_archive(folder) {
-                    self.faults.set_last_severity(Severity::Warning);
-                }
+    }
+
+    /// Checks the WAL that a backup manifest requires. Missing WAL is only a warning if the server has a WAL archive.
+    fn check_wal_ranges(&mut self) {
+        let directory = self.list.complete_folder.as_deref().unwrap_or_default();
+        for (code, message) in check_wal(&self.list.wal_ranges, self.disk.wal(directory)) {
+            self.add_to_list(code, message);
+            if code == &code::POSTGRES_WAL_MISSING && self.directories.has_wal_archive(directory) {
+                self.faults.set_last_severity(Severity::Warning);
             }
         }
     }
 
+    /// Adds a fault that is located at the list itself.
     fn add_to_list(&mut self, code: &'static Code, message: String) {
-        self.faults.add(code, Some((self.source.path.clone(), Some(self.source.offset))), message);
+        self.faults.add_for(self.source, code, message);
     }
 
-    fn compare_file(&mut self, listed: File<'_>, found: Found<'_>) -> Compared {
+    fn compare_file(&mut self, listed: File<'_>, found: RestoredFile<'_>) -> Compared {
         let list = escaped_short(&self.source.path);
         if let (Some(expected), Some(size)) = (listed.size, found.file.size)
             && expected != size
@@ -226,17 +287,20 @@ impl<'a> ListComparison<'a, '_> {
             self.faults.add(&code::CHECKSUM_MISMATCH, Some(found.member()), message);
             return Compared::Yes;
         }
-        let (Content::Digests(expected), Content::Digests(actual)) = (listed.content, found.file.content) else {
+
+        let (FileContent::Digests(expected), FileContent::Digests(actual)) = (listed.content, found.file.content)
+        else {
             return Compared::Yes;
         };
         if expected.iter().next().is_none() {
             return if self.list.digests == DigestNeed::None { Compared::Yes } else { Compared::WithoutChecksum };
         }
+
         let mut result = Compared::No;
         for (algorithm, expected) in expected.iter() {
             let Some((_, actual)) = actual.iter().find(|(known, _)| *known == algorithm) else { continue };
             result = Compared::Yes;
-            // A PostgreSQL server with big-endian numbers writes its CRC the other way round.
+            // A big-endian PostgreSQL server writes the four bytes of a CRC in reverse order.
             let is_reversed = expected.len() == 4 && expected.iter().eq(actual.iter().rev());
             if expected != actual && !is_reversed {
                 let (name, actual, expected) = (algorithm.as_str(), hex(actual), hex(expected));
@@ -248,24 +312,32 @@ impl<'a> ListComparison<'a, '_> {
         result
     }
 
-    /// Reports a dump that was packed again. pg_restore takes names as they are, and does not go back. Only `--format tar` writes a script;
-    /// dumps in a directory are extracted first.
+    /// Reports a PostgreSQL dump that was extracted and packed again. pg_restore cannot read such a tar, because it
+    /// compares names literally and never seeks backwards.
+    ///
+    /// This only concerns `pg_dump --format tar`, which is recognised by its `restore.sql`. A dump in directory format
+    /// is extracted before it is restored, so its order does not matter.
     fn check_order(&mut self) {
         let script = resolve(parent_path(&self.source.path), b"restore.sql");
         if script.and_then(|script| self.disk.at(&script)).is_none() {
             return;
         }
-        let (path, mut last) = (escaped_short(&self.source.path), self.source.offset);
-        let mut problem = (*normalized(&self.source.path) != *self.source.path)
-            .then(|| format!("its table of contents has the name {path}"));
-        // The files of large objects have an order of their own.
+
+        let mut problem = None;
+        if *normalized(&self.source.path) != *self.source.path {
+            let path = escaped_short(&self.source.path);
+            problem = Some(format!("its table of contents has the name {path}"));
+        }
+
+        let mut previous_offset = self.source.offset;
+        // Only the data files of tables are checked. The files of large objects follow a different order.
         for listed in self.list.files.iter().filter(|file| file.path.ends_with(b".dat")) {
             let Some(found) = self.disk.file(listed.path) else { continue };
-            if found.file.offset < last {
+            if found.file.offset < previous_offset {
                 let name = escaped_short(listed.path);
                 problem.get_or_insert_with(|| format!("{name} comes earlier than its table of contents says"));
             }
-            last = found.file.offset;
+            previous_offset = found.file.offset;
         }
         if let Some(problem) = problem {
             let message = format!("dump was packed again, and pg_restore cannot read it: {problem}");
@@ -273,22 +345,27 @@ impl<'a> ListComparison<'a, '_> {
         }
     }
 
-    /// Reports dumps in a directory beside this one whose table of contents is missing. Only the files beside a complete one tell what they are.
+    /// Reports sibling directories that have the data files of a dump, but no table of contents. Names such as
+    /// `1234.dat` prove little by themselves, so this is only checked next to a dump that has its table of contents.
     fn find_dumps_without_contents(&mut self) {
-        let own = normalized(&self.source.path);
-        let (own, name) = split_path(&own);
+        let list_path = normalized(&self.source.path);
+        let (list_directory, name) = split_path(&list_path);
         let is_data = |name: &[u8]| postgres::has_rows(name, 0).is_some();
-        let parent = parent_path(own);
-        let mut folders: Vec<&[u8]> = Vec::new();
+        let parent = parent_path(list_directory);
+        let mut directories: Vec<&[u8]> = Vec::new();
         for found in self.disk.below(parent) {
-            let folder = parent_path(found.file.path);
-            let is_beside = folder != own && !folder.is_empty() && parent_path(folder) == parent;
-            if is_beside && folders.last() != Some(&folder) && below(found.file.path, folder).is_some_and(is_data) {
-                folders.push(folder);
+            let directory = parent_path(found.file.path);
+            let is_sibling = directory != list_directory && !directory.is_empty() && parent_path(directory) == parent;
+            if is_sibling
+                && directories.last() != Some(&directory)
+                && below(found.file.path, directory).is_some_and(is_data)
+            {
+                directories.push(directory);
             }
         }
-        for folder in folders {
-            let contents = [folder, b"/", name].concat();
+
+        for directory in directories {
+            let contents = [directory, b"/", name].concat();
             if self.disk.at(&contents).is_none() {
                 let message = format!("{} is missing, so pg_restore cannot read this dump", escaped_short(&contents));
                 self.faults.add(&code::CHECKSUM_MISSING, None, message);
@@ -298,22 +375,27 @@ impl<'a> ListComparison<'a, '_> {
 
     /// Reports files that a complete list does not name.
     fn find_unlisted(&mut self, files: &FileTable) {
-        let Some(folder) = &self.list.complete_folder else { return };
-        // A tablespace may be behind a link.
-        let path = |file: File<'_>| {
+        let Some(directory) = &self.list.complete_folder else { return };
+        // A listed path can lead through a symbolic link, as it does for a tablespace. Collect the paths that the files
+        // really have in the archive.
+        let actual_path = |file: File<'_>| {
             let found = self.disk.at(file.path).or_else(|| self.disk.file(file.path));
             found.map(|found| found.file.path)
         };
-        let mut listed: Vec<&[u8]> = files.iter().filter_map(path).collect();
+        let mut listed: Vec<&[u8]> = files.iter().filter_map(actual_path).collect();
         listed.sort_unstable();
-        for found in self.disk.below(folder) {
+
+        for found in self.disk.below(directory) {
             let path = found.file.path;
-            let Some(inside) = below(path, folder).filter(|_| matches!(found.file.content, Content::Digests(_))) else {
+            if !matches!(found.file.content, FileContent::Digests(_)) {
                 continue;
-            };
-            let is_exempt = |name: &&str| inside == name.as_bytes() || below(inside, name.as_bytes()).is_some();
+            }
+            let Some(relative_path) = below(path, directory) else { continue };
+
+            let is_exempt =
+                |name: &&str| relative_path == name.as_bytes() || below(relative_path, name.as_bytes()).is_some();
             let name = last_name(path);
-            // Lists are not in themselves, and neither are their signatures. macOS adds `._` files.
+            // A list names neither itself nor its signature, and macOS adds `._` files while it packs an archive.
             if name.starts_with(b"._")
                 || listed.binary_search(&path).is_ok()
                 || self.list.unlisted.iter().any(is_exempt)
@@ -327,22 +409,23 @@ impl<'a> ListComparison<'a, '_> {
     }
 }
 
+/// The faults of a comparison, up to [`MAX_FAULTS`].
 #[derive(Default)]
-pub(super) struct Faults(Vec<ComparedFault>);
+pub(crate) struct Faults(Vec<ComparedFault>);
 
 impl Faults {
-    /// Adds one about the file `source`.
-    pub(super) fn add_for(&mut self, source: &MemberEvidence, code: &'static Code, message: String) {
+    /// Adds a fault that is located at the member `source`.
+    pub(crate) fn add_for(&mut self, source: &MemberEvidence, code: &'static Code, message: String) {
         self.add(code, Some((source.path.clone(), Some(source.offset))), message);
     }
 
-    pub(super) fn add(&mut self, code: &'static Code, member: Option<(Vec<u8>, Option<u64>)>, message: String) {
+    pub(crate) fn add(&mut self, code: &'static Code, member: Option<(Vec<u8>, Option<u64>)>, message: String) {
         if self.0.len() < MAX_FAULTS {
             self.0.push(ComparedFault { member, ..ComparedFault::new(code, message) });
         }
     }
 
-    pub(super) fn set_last_severity(&mut self, severity: Severity) {
+    pub(crate) fn set_last_severity(&mut self, severity: Severity) {
         if let Some(last) = self.0.last_mut() {
             last.fault.severity = Some(severity);
         }

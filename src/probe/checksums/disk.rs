@@ -1,5 +1,7 @@
-//! What is on disk after a restore: a later member replaces an earlier one, whatever it is, and a hard link keeps the content that its
-//! target had at that moment.
+//! Models the files that would be on disk after the archive and its inner archives are extracted.
+//!
+//! A later member replaces an earlier one with the same path, whatever their types are. A hard link keeps the content
+//! that its target had when the link was extracted.
 
 use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
@@ -7,89 +9,78 @@ use std::collections::{HashMap, HashSet};
 
 use veritar_core::{composed, escaped_short, last_name, normalized, parent_path};
 
-use super::{ArchiveFiles, Content, File, FileTable};
+use super::{ArchiveFiles, File, FileContent};
 use crate::evidence::{Evidence, MemberEvidence};
 use crate::postgres::WalSegment;
 
-/// Symbolic links that are followed for one file.
+/// The number of symbolic links that are followed to find one file. It also bounds the number of directories that are
+/// tried for a link.
 const MAX_LINKS: usize = 40;
 
-/// The restored files.
-pub(super) struct Disk<'a> {
-    /// One for each path, sorted by it.
-    files: Vec<Found<'a>>,
-    /// The files whose paths have accents, by their composed paths. Only needed if a list has them composed otherwise.
-    accented: OnceCell<HashMap<Cow<'a, [u8]>, Found<'a>>>,
-    /// The last link that was followed: the files of a folder need the same one.
+/// The files after a restore, for lookups by path.
+pub(crate) struct Disk<'a> {
+    /// The final file at each path, sorted by path.
+    files: Vec<RestoredFile<'a>>,
+    /// The files with non-ASCII paths, keyed by the composed Unicode form of the path. A list may encode accents
+    /// differently from the archive. The map is built on first use.
+    accented: OnceCell<HashMap<Cow<'a, [u8]>, RestoredFile<'a>>>,
+    /// A cache of the last directory link that was resolved. Successive lookups usually go through the same link.
     last_link: RefCell<Option<FollowedLink<'a>>>,
-    /// The paths of lists, inner archives and WAL.
+    /// The paths of the members that provide evidence, such as checksum lists, inner archives and WAL.
     sources: HashSet<Cow<'a, [u8]>>,
-    /// The WAL of PostgreSQL, with its path.
+    /// The WAL segments of PostgreSQL, each with its path.
     wal: Vec<(&'a [u8], &'a WalSegment)>,
 }
 
-/// A file of the archive.
+/// A file of the archive or of one of its inner archives.
 #[derive(Clone, Copy)]
-pub(super) struct Found<'a> {
-    pub(super) file: File<'a>,
-    /// The inner archive that it is in.
-    inside: Option<&'a MemberEvidence>,
-    /// Where its content comes from: the number of the inner archive, and the offset there.
-    origin: (Option<usize>, u64),
+pub(crate) struct RestoredFile<'a> {
+    pub(crate) file: File<'a>,
+    /// The inner archive that contains the file, if any.
+    inner_archive: Option<&'a MemberEvidence>,
+    origin: Origin,
 }
 
-/// A link to a folder, and where that folder was packed.
+/// Identifies the member that a file's content comes from. For a hard link, that is the link's target.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Origin {
+    /// The index of the inner archive among the sources, or `None` for the outer archive.
+    inner_archive: Option<usize>,
+    /// The offset of the member in that archive.
+    offset: u64,
+}
+
+/// A symbolic link to a directory, and the path of that directory in the archive if it was found.
 struct FollowedLink<'a> {
     path: &'a [u8],
-    folder: Option<Vec<u8>>,
+    directory: Option<Vec<u8>>,
 }
 
 impl<'a> Disk<'a> {
-    pub(super) fn new(archive: &'a ArchiveFiles, sources: &'a [MemberEvidence]) -> Self {
-        let outer = archive.members().iter().map(|file| Found { file, inside: None, origin: (None, file.offset) });
-        let mut extracted: Vec<Found<'a>> = outer.collect();
-        // Digests may be ready only after the next members were added.
+    pub(crate) fn new(archive: &'a ArchiveFiles, sources: &'a [MemberEvidence]) -> Self {
+        let mut extracted = Vec::new();
+        for file in archive.members().iter() {
+            let origin = Origin { inner_archive: None, offset: file.offset };
+            extracted.push(RestoredFile { file, inner_archive: None, origin });
+        }
+        // A file is added when its digests are ready, which can be after later members. Restore the archive's order.
         extracted.sort_by_key(|found| found.file.offset);
-        let order = sorted(&extracted);
-        let is_replaced = |source: &MemberEvidence| {
-            let last = last_before(&extracted, &order, &normalized(&source.path), usize::MAX);
-            last.is_some_and(|last| last.file.offset != source.offset)
-        };
-        let standing: Vec<_> = sources.iter().enumerate().filter(|(_, source)| !is_replaced(source)).collect();
-        let mut segments = HashMap::new();
-        for (number, source) in standing {
-            let tables = source.result.evidence.iter().filter_map(|evidence| match evidence {
-                Evidence::Files(files) => Some(files),
-                _ => None,
-            });
-            let before = extracted.len();
-            extracted.extend(tables.flat_map(FileTable::iter).map(|file| Found {
-                file,
-                inside: Some(source),
-                origin: (Some(number), file.offset),
-            }));
-            let is_packed = extracted.len() > before;
-            for evidence in &source.result.evidence {
-                if let Evidence::WalSegment(segment) = evidence {
-                    let origin = if is_packed { (Some(number), segment.offset) } else { (None, source.offset) };
-                    segments.insert(origin, &**segment);
-                }
+
+        let segments = extract_sources(sources, &mut extracted);
+        let order = positions_by_path(&extracted);
+        resolve_hard_links(&mut extracted, &order);
+        let files = last_file_of_each_path(&extracted, &order);
+
+        let mut wal = Vec::new();
+        for found in &files {
+            // PostgreSQL finds a segment by its name, so a hard link with another name does not count.
+            if let Some(&segment) = segments.get(&found.origin)
+                && escaped_short(last_name(found.file.path)) == segment.name
+            {
+                wal.push((found.file.path, segment));
             }
         }
-        let order = sorted(&extracted);
-        resolve_hard_links(&mut extracted, &order);
-        let last = order.iter().enumerate().filter_map(|(at, position)| {
-            let found = extracted.get(*position)?;
-            let next = order.get(at.saturating_add(1)).and_then(|next| extracted.get(*next));
-            next.is_none_or(|next| next.file.path != found.file.path).then_some(*found)
-        });
-        let files: Vec<Found<'a>> = last.collect();
-        let segment = |found: &Found<'a>| {
-            let segment = *segments.get(&found.origin)?;
-            let name = last_name(found.file.path);
-            (escaped_short(name) == segment.name).then_some((found.file.path, segment))
-        };
-        let wal = files.iter().filter_map(segment).collect();
+
         Self {
             files,
             accented: OnceCell::new(),
@@ -100,160 +91,248 @@ impl<'a> Disk<'a> {
     }
 
     /// The number of files.
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.files.len()
     }
 
-    /// What is at `path`.
-    pub(super) fn at(&self, path: &[u8]) -> Option<Found<'a>> {
+    /// Returns the file, directory or link at `path`, without following symbolic links.
+    pub(crate) fn at(&self, path: &[u8]) -> Option<RestoredFile<'a>> {
         match self.files.binary_search_by(|found| found.file.path.cmp(path)) {
             Ok(index) => self.files.get(index).copied(),
             Err(_) if path.is_ascii() => None,
             Err(_) => {
-                let accented = || self.files.iter().filter(|found| !found.file.path.is_ascii());
-                let index = || accented().map(|found| (composed(found.file.path), *found)).collect();
-                self.accented.get_or_init(index).get(&composed(path)).copied()
+                let accented = self.accented.get_or_init(|| {
+                    let files = self.files.iter().filter(|found| !found.file.path.is_ascii());
+                    files.map(|found| (composed(found.file.path), *found)).collect()
+                });
+                accented.get(&composed(path)).copied()
             }
         }
     }
 
-    /// The file at `path`, after symbolic links.
-    pub(super) fn file(&self, path: &[u8]) -> Option<Found<'a>> {
+    /// Returns the regular file at `path`, following symbolic links.
+    pub(crate) fn file(&self, path: &[u8]) -> Option<RestoredFile<'a>> {
         let mut found = self.at(path).or_else(|| self.behind_link(path))?;
         for _ in 0..MAX_LINKS {
             match found.file.content {
-                Content::Digests(_) => return Some(found),
-                Content::Symlink(target) => found = self.at(target)?,
-                Content::HardLink(_) | Content::Nothing { .. } => return None,
+                FileContent::Digests(_) => return Some(found),
+                FileContent::Symlink(target) => found = self.at(target)?,
+                FileContent::HardLink(_) | FileContent::Nothing { .. } => return None,
             }
         }
         None
     }
 
-    /// The file at `path` if one of its folders is a link to a folder that was packed under another path.
-    fn behind_link(&self, path: &[u8]) -> Option<Found<'a>> {
-        let slashes = path.iter().enumerate().filter(|(_, byte)| **byte == b'/').map(|(at, _)| at);
-        let folders = slashes.filter_map(|slash| path.split_at_checked(slash));
-        let (link, target, rest) = folders.take(MAX_LINKS).find_map(|(folder, rest)| match self.at(folder)?.file {
-            File { path, content: Content::Symlink(target), .. } => Some((path, target, rest)),
-            _ => None,
+    /// Looks up a path in which one of the parent directories is a symbolic link to another directory in the archive.
+    fn behind_link(&self, path: &[u8]) -> Option<RestoredFile<'a>> {
+        let slashes = memchr::memchr_iter(b'/', path);
+        let (link, target, rest) = slashes.take(MAX_LINKS).find_map(|slash| {
+            let (parent, rest) = path.split_at_checked(slash)?;
+            let parent = self.at(parent)?.file;
+            let FileContent::Symlink(target) = parent.content else { return None };
+            Some((parent.path, target, rest))
         })?;
+
         let mut last = self.last_link.borrow_mut();
         if last.as_ref().is_none_or(|known| known.path != link) {
-            *last = Some(FollowedLink { path: link, folder: self.packed_folder(link, target) });
+            *last = Some(FollowedLink { path: link, directory: self.packed_directory(link, target) });
         }
-        let folder = last.as_ref()?.folder.as_deref()?;
-        self.at(&[folder, rest].concat())
+        let directory = last.as_ref()?.directory.as_deref()?;
+        self.at(&[directory, rest].concat())
     }
 
-    /// The folder that a link leads to. The archive may begin at any folder above, or the link may lead to the place of a restore.
-    fn packed_folder(&self, link: &[u8], target: &[u8]) -> Option<Vec<u8>> {
-        let ends = std::iter::successors(Some(target), |path| {
-            path.iter().position(|byte| *byte == b'/').and_then(|slash| path.get(slash.saturating_add(1)..))
-        });
-        let above =
-            std::iter::successors(Some(parent_path(link)), |folder| (!folder.is_empty()).then(|| parent_path(folder)));
-        ends.take(MAX_LINKS).find_map(|end| {
-            let folders = above.clone().take(MAX_LINKS).map(|folder| match folder {
-                [] => end.to_vec(),
-                _ => [folder, b"/", end].concat(),
-            });
-            folders.into_iter().find(|folder| !self.below(folder).is_empty())
-        })
+    /// Finds the directory in the archive that a link points to.
+    ///
+    /// The target is a path on the original or the restored machine, and the archive may start at any of its parent
+    /// directories. So each suffix of the target is tried below each parent directory of the link.
+    fn packed_directory(&self, link: &[u8], target: &[u8]) -> Option<Vec<u8>> {
+        for suffix in path_suffixes(target).take(MAX_LINKS) {
+            for parent in ancestors(parent_path(link)).take(MAX_LINKS) {
+                let candidate = joined(parent, suffix);
+                if !self.below(&candidate).is_empty() {
+                    return Some(candidate);
+                }
+            }
+        }
+        None
     }
 
-    /// Everything in `folder` and below.
-    pub(super) fn below(&self, folder: &[u8]) -> &[Found<'a>] {
-        if folder.is_empty() {
+    /// Returns everything in `directory` and its subdirectories.
+    pub(crate) fn below(&self, directory: &[u8]) -> &[RestoredFile<'a>] {
+        if directory.is_empty() {
             return &self.files;
         }
-        let folder = [folder, b"/"].concat();
-        let start = self.files.partition_point(|found| found.file.path < folder.as_slice());
+        let directory = [directory, b"/"].concat();
+        let start = self.files.partition_point(|found| found.file.path < directory.as_slice());
         let rest = self.files.get(start..).unwrap_or_default();
-        rest.get(..rest.partition_point(|found| found.file.path.starts_with(&folder))).unwrap_or_default()
+        rest.get(..rest.partition_point(|found| found.file.path.starts_with(&directory))).unwrap_or_default()
     }
 
-    /// The first path that starts with `start`.
-    pub(super) fn first_with(&self, start: &[u8]) -> Option<&'a [u8]> {
+    /// Returns the first path, in sorted order, that begins with `start`.
+    pub(crate) fn first_with_prefix(&self, start: &[u8]) -> Option<&'a [u8]> {
         let first = self.files.partition_point(|found| found.file.path < start);
         self.files.get(first).map(|found| found.file.path).filter(|path| path.starts_with(start))
     }
 
-    /// Whether there is such a path.
-    pub(super) fn has_start(&self, start: &[u8]) -> bool {
-        self.first_with(start).is_some()
+    /// Whether any path begins with `start`.
+    pub(crate) fn has_prefix(&self, start: &[u8]) -> bool {
+        self.first_with_prefix(start).is_some()
     }
 
-    /// Whether `path` is a list, an archive that was read or WAL, or a signature beside one of them, such as `SHA256SUMS.asc`.
-    pub(super) fn is_source(&self, path: &[u8]) -> bool {
-        let name = path.len().saturating_sub(last_name(path).len());
-        let dots = path.iter().enumerate().skip(name).filter(|(_, byte)| **byte == b'.').map(|(at, _)| at);
-        dots.rev()
-            .take(2)
-            .chain([path.len()])
-            .any(|end| path.get(..end).is_some_and(|start| self.sources.contains(start)))
+    /// Whether `path` is a member that provides evidence, or such a member's path with up to two more extensions. The
+    /// latter covers signatures, such as `SHA256SUMS.asc`.
+    pub(crate) fn is_source(&self, path: &[u8]) -> bool {
+        let name_start = path.len().saturating_sub(last_name(path).len());
+        let dots_from_end = memchr::memrchr_iter(b'.', path).take_while(|dot| *dot >= name_start);
+        let mut without_extensions = dots_from_end.take(2).filter_map(|dot| path.get(..dot));
+        without_extensions.any(|stem| self.sources.contains(stem)) || self.sources.contains(path)
     }
 
-    /// The WAL that a server in `folder` replays. It may also be elsewhere, with a link to it, but not in the data
-    /// directory of another server.
-    pub(super) fn wal(&self, folder: &[u8]) -> Vec<&'a WalSegment> {
-        let own = if folder.is_empty() { b"pg_wal/".to_vec() } else { [folder, b"/pg_wal/"].concat() };
-        let has_own = self.wal.iter().any(|(path, _)| path.starts_with(&own));
-        let is_replayed = |path: &[u8]| path.starts_with(&own) || !has_own && !self.is_wal_of_other(path, folder);
+    /// Returns the WAL segments that a server with the data directory `directory` would replay.
+    ///
+    /// These are normally the segments in its `pg_wal`. If there are none, `pg_wal` may be a link, so all segments
+    /// count that are not in another server's data directory.
+    pub(crate) fn wal(&self, directory: &[u8]) -> Vec<&'a WalSegment> {
+        let pg_wal = inside(directory, "pg_wal/");
+        let has_own_wal = self.wal.iter().any(|(path, _)| path.starts_with(&pg_wal));
+        let is_replayed =
+            |path: &[u8]| if has_own_wal { path.starts_with(&pg_wal) } else { !self.is_wal_of_other(path, directory) };
         self.wal.iter().filter(|(path, _)| is_replayed(path)).map(|(_, segment)| *segment).collect()
     }
 
-    /// Whether the WAL segment at `path` is in a data directory other than `folder`.
-    fn is_wal_of_other(&self, path: &[u8], folder: &[u8]) -> bool {
+    /// Whether the WAL segment at `path` is in a data directory other than `directory`.
+    fn is_wal_of_other(&self, path: &[u8], directory: &[u8]) -> bool {
         let owner = parent_path(parent_path(path));
         let is_data_directory = self.at(&inside(owner, "PG_VERSION")).is_some();
-        is_data_directory && owner != folder && parent_path(path) == inside(owner, "pg_wal")
+        is_data_directory && owner != directory && parent_path(path) == inside(owner, "pg_wal")
     }
 }
 
-impl Found<'_> {
-    /// Path and offset of the member to report it for.
-    pub(super) fn member(&self) -> (Vec<u8>, Option<u64>) {
-        match self.inside {
+impl RestoredFile<'_> {
+    /// Returns the path and offset at which a fault of this file is reported. For a file in an inner archive, that is
+    /// the location of the inner archive.
+    pub(crate) fn member(&self) -> (Vec<u8>, Option<u64>) {
+        match self.inner_archive {
             Some(source) => (source.path.clone(), Some(source.offset)),
             None => (self.file.path.to_vec(), Some(self.file.offset)),
         }
     }
 
-    /// The start of a message: the path, where the location names only the inner archive.
-    pub(super) fn subject(&self) -> String {
-        self.inside.map_or_else(String::new, |_| format!("{}: ", escaped_short(self.file.path)))
+    /// Returns the prefix for a message about this file. A file in an inner archive must be named in the message,
+    /// because the location only names the inner archive.
+    pub(crate) fn subject(&self) -> String {
+        if self.inner_archive.is_some() { format!("{}: ", escaped_short(self.file.path)) } else { String::new() }
     }
 }
 
-/// The path of a file in a folder.
-pub(super) fn inside(folder: &[u8], name: &str) -> Vec<u8> {
-    if folder.is_empty() { name.into() } else { [folder, b"/", name.as_bytes()].concat() }
+/// Returns the path of `name` in `directory`.
+pub(crate) fn inside(directory: &[u8], name: &str) -> Vec<u8> {
+    joined(directory, name.as_bytes())
 }
 
-/// The positions of all files, sorted by path. Those of one path stay in their order.
-fn sorted(extracted: &[Found<'_>]) -> Vec<usize> {
+/// Joins two paths with a slash. An empty `directory` stands for the root of the archive.
+pub(crate) fn joined(directory: &[u8], name: &[u8]) -> Vec<u8> {
+    if directory.is_empty() { name.to_vec() } else { [directory, b"/", name].concat() }
+}
+
+/// Yields `a/b/c`, `b/c` and `c` for the path `a/b/c`.
+pub(crate) fn path_suffixes(path: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::successors(Some(path), |path| {
+        let slash = memchr::memchr(b'/', path)?;
+        path.get(slash.saturating_add(1)..)
+    })
+}
+
+/// Yields `a/b`, `a` and the empty path for the directory `a/b`.
+pub(super) fn ancestors(directory: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::successors(Some(directory), |path| if path.is_empty() { None } else { Some(parent_path(path)) })
+}
+
+/// Appends the files of inner archives to `extracted`, and returns all WAL segments by their origin. A source is
+/// ignored if a later member has replaced it.
+fn extract_sources<'a>(
+    sources: &'a [MemberEvidence],
+    extracted: &mut Vec<RestoredFile<'a>>,
+) -> HashMap<Origin, &'a WalSegment> {
+    let order = positions_by_path(extracted);
+    let is_replaced = |source: &MemberEvidence| {
+        let last = last_before(extracted, &order, &normalized(&source.path), usize::MAX);
+        last.is_some_and(|last| last.file.offset != source.offset)
+    };
+    let remaining: Vec<_> = sources.iter().enumerate().filter(|(_, source)| !is_replaced(source)).collect();
+
+    let mut segments = HashMap::new();
+    for (index, source) in remaining {
+        let mut is_inner_archive = false;
+        for evidence in &source.result.evidence {
+            let Evidence::Files(files) = evidence else { continue };
+            for file in files.iter() {
+                let origin = Origin { inner_archive: Some(index), offset: file.offset };
+                extracted.push(RestoredFile { file, inner_archive: Some(source), origin });
+                is_inner_archive = true;
+            }
+        }
+
+        for evidence in &source.result.evidence {
+            let Evidence::WalSegment(segment) = evidence else { continue };
+            let origin = if is_inner_archive {
+                Origin { inner_archive: Some(index), offset: segment.offset }
+            } else {
+                Origin { inner_archive: None, offset: source.offset }
+            };
+            segments.insert(origin, &**segment);
+        }
+    }
+    segments
+}
+
+/// Returns the file that is extracted last to each path. `order` comes from [`positions_by_path`].
+fn last_file_of_each_path<'a>(extracted: &[RestoredFile<'a>], order: &[usize]) -> Vec<RestoredFile<'a>> {
+    let mut files: Vec<RestoredFile<'a>> = Vec::new();
+    for found in order.iter().filter_map(|position| extracted.get(*position)) {
+        match files.last_mut() {
+            Some(previous) if previous.file.path == found.file.path => *previous = *found,
+            _ => files.push(*found),
+        }
+    }
+    files
+}
+
+/// Returns the indexes into `extracted`, sorted by path. Files with the same path keep their order of extraction.
+fn positions_by_path(extracted: &[RestoredFile<'_>]) -> Vec<usize> {
     let mut order: Vec<usize> = (0..extracted.len()).collect();
     order.sort_by_key(|position| extracted.get(*position).map(|found| found.file.path));
     order
 }
 
-/// What was at `path` before the file at `position` was extracted.
-fn last_before<'a>(extracted: &[Found<'a>], order: &[usize], path: &[u8], position: usize) -> Option<Found<'a>> {
+/// Returns the file that was at `path` just before the file with the index `position` was extracted.
+fn last_before<'a>(
+    extracted: &[RestoredFile<'a>],
+    order: &[usize],
+    path: &[u8],
+    position: usize,
+) -> Option<RestoredFile<'a>> {
     let key = |position: usize| extracted.get(position).map(|found| (found.file.path, position));
     let end = order.partition_point(|other| key(*other) < Some((path, position)));
     let last = extracted.get(*order.get(end.checked_sub(1)?)?)?;
     (last.file.path == path).then_some(*last)
 }
 
-fn resolve_hard_links(extracted: &mut [Found<'_>], order: &[usize]) {
+/// Gives each hard link the content that its target had when the link was extracted.
+fn resolve_hard_links(extracted: &mut [RestoredFile<'_>], order: &[usize]) {
     for position in 0..extracted.len() {
-        let Some(Content::HardLink(target)) = extracted.get(position).map(|found| found.file.content) else { continue };
+        let Some(FileContent::HardLink(target)) = extracted.get(position).map(|found| found.file.content) else {
+            continue;
+        };
         let target = last_before(extracted, order, target, position);
-        if let Some(link) = extracted.get_mut(position) {
-            link.file.content = target.map_or(Content::Nothing { mode: 0 }, |target| target.file.content);
-            link.file.size = target.and_then(|target| target.file.size);
-            link.origin = target.map_or(link.origin, |target| target.origin);
+        let Some(link) = extracted.get_mut(position) else { continue };
+        if let Some(target) = target {
+            link.file.content = target.file.content;
+            link.file.size = target.file.size;
+            link.origin = target.origin;
+        } else {
+            link.file.content = FileContent::Nothing { mode: 0 };
+            link.file.size = None;
         }
     }
 }

@@ -1,13 +1,14 @@
-//! The probe `checksums`: a file that lists the checksums of others.
+//! The probe `checksums` parses a checksum list, such as `SHA256SUMS`, an mtree specification, a BagIt manifest or
+//! PostgreSQL's `backup_manifest`. The resulting [`ChecksumList`] is compared with the files at the end of the archive.
 
 use std::collections::BTreeSet;
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, Limits, TextDecoder, split_path, to_usize};
 
-use super::backup_manifest::{Item, ManifestReader};
-use super::mtree::Mtree;
-use super::{ChecksumAlgorithms, Content, File, FileTable, WalRange, resolve};
+use super::backup_manifest::{ManifestItem, ManifestReader};
+use super::mtree::{InvalidLine, Mtree};
+use super::{ChecksumAlgorithms, File, FileContent, FileTable, WalRange, resolve};
 use crate::evidence::Evidence;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
 use crate::result::{ContentFault, ProbeResult};
@@ -31,16 +32,18 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     ..ProbeKind::new(|input| Box::new(ListProbe::new(input)))
 };
 
-/// What `pg_verifybackup` ignores, too: these files change after the backup, or are checked in another way.
+/// The files that `pg_verifybackup` does not compare with the manifest. They change after the backup, or are checked in
+/// another way.
 const UNLISTED_BY_POSTGRES: &[&str] =
     &["backup_manifest", "pg_wal", "postgresql.auto.conf", "recovery.signal", "standby.signal"];
 
 /// The files that a member lists.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct ChecksumList {
-    /// Each with its path in the archive.
+    /// The files that are listed with relative paths. The table holds their paths in the archive.
     pub files: FileTable,
-    /// Files with an absolute name. The archive may be made from another folder.
+    /// The files that are listed with absolute paths. They may not be found, because the archive need not start at the
+    /// root directory.
     pub absolute: FileTable,
     /// Number of names that lead out of the archive.
     pub outside: u64,
@@ -48,33 +51,33 @@ pub struct ChecksumList {
     pub unsupported: u64,
     /// The algorithms of all files.
     pub algorithms: ChecksumAlgorithms,
-    /// The folder in which every file must be listed, if any.
+    /// The directory in which every file must be listed, if any.
     pub complete_folder: Option<Vec<u8>>,
-    /// Files in that folder that need not be listed, with everything below them.
+    /// The files and subdirectories of that directory that need not be listed.
     pub unlisted: &'static [&'static str],
     /// A listed file may have one of these suffixes in addition to its listed name.
     pub optional_suffixes: &'static [&'static str],
-    /// Whether it needs checksums.
+    /// Whether the list is expected to have a checksum for each file.
     pub digests: DigestNeed,
     /// Whether the list and its data files must keep their names and their order, so that `pg_restore` can read them.
     pub is_ordered: bool,
-    /// WAL of PostgreSQL that is needed in addition.
+    /// The ranges of PostgreSQL's WAL that a restore needs in addition to the files.
     pub wal_ranges: Vec<WalRange>,
 }
 
 /// Whether a list needs a checksum of each file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum DigestNeed {
-    /// It only says which files there are.
+    /// The list only names the files that must exist.
     #[default]
     None,
-    /// An option of the program that writes the list leaves them out.
+    /// The list normally has checksums, but its writer has an option to omit them. This is PostgreSQL's manifest.
     Recommended,
-    /// Files without one are not verified.
+    /// It is an error if a listed file has no checksum.
     Required,
 }
 
-/// A file that `pg_basebackup --format tar` writes beside the manifest.
+/// One of the archives that `pg_basebackup --format tar` writes into the same directory as the manifest.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BackupPart {
     /// `base.tar`, with everything but tablespaces.
@@ -89,7 +92,7 @@ pub enum BackupPart {
 }
 
 impl BackupPart {
-    /// The name of its archive up to the first dot.
+    /// The file name of the archive up to the first dot.
     pub fn stem(&self) -> &str {
         match self {
             Self::Base { .. } => "base",
@@ -98,12 +101,14 @@ impl BackupPart {
         }
     }
 
-    /// The part in a file of this name, compressed or not.
+    /// Recognises a part by its file name, which may have the suffix of a compression format.
     pub fn from_file_name(name: &str) -> Option<Self> {
         let (stem, suffix) = name.split_once('.')?;
         let is_tar = matches!(suffix.split('.').next(), Some("tar" | "tgz"));
+        if !is_tar {
+            return None;
+        }
         match stem {
-            _ if !is_tar => None,
             "base" => Some(Self::Base { has_wal: true }),
             "pg_wal" => Some(Self::Wal),
             oid if !oid.is_empty() && oid.bytes().all(|byte| byte.is_ascii_digit()) => {
@@ -115,43 +120,44 @@ impl BackupPart {
 }
 
 enum Format {
-    /// Not known before the first line.
+    /// The first line that is not blank has not been read yet.
     Unknown,
+    /// One checksum and name on each line, as `sha256sum` writes them.
     Sums,
     Mtree(Mtree),
     Manifest(Box<ManifestReader>),
 }
 
 struct ListProbe {
-    /// The folder that names are relative to.
-    folder: Vec<u8>,
+    /// The directory that names are relative to.
+    directory: Vec<u8>,
     format: Format,
     is_bagit: bool,
     decoder: TextDecoder,
-    /// Decoded text up to the next line feed.
+    /// The part of the current line that has been decoded so far.
     line: Vec<u8>,
     lines: ChecksumLines,
     list: ChecksumList,
     invalid_lines: u64,
     max_line_bytes: usize,
     max_bytes: usize,
-    is_truncated: bool,
+    is_over_limit: bool,
 }
 
 impl ListProbe {
     fn new(input: &ProbeInput<'_>) -> Self {
         let Limits { path_bytes, checksum_bytes, .. } = *input.limits;
-        let (folder, name) = split_path(input.path);
+        let (directory, name) = split_path(input.path);
         let is_manifest = name == b"backup_manifest";
         let is_bagit = name.starts_with(b"manifest-") && name.ends_with(b".txt");
-        // dpkg keeps these files in folders of their own, and lists paths from the root.
-        let root = [&b"DEBIAN"[..], b"var/lib/dpkg/info"].into_iter().find_map(|own| folder.strip_suffix(own));
-        let root = root.filter(|root| (root.is_empty() || root.ends_with(b"/")) && name.ends_with(b"md5sums"));
-        let folder = root.map_or(folder, |root| root.strip_suffix(b"/").unwrap_or(root)).to_vec();
-        let complete_folder = match (is_manifest, is_bagit, input.settings.contains_key("complete")) {
-            (false, true, _) => resolve(&folder, b"data"),
-            (true, ..) | (_, _, true) => Some(folder.clone()),
-            _ => None,
+        let directory = dpkg_root(directory, name).unwrap_or(directory).to_vec();
+
+        let complete_folder = if is_bagit {
+            resolve(&directory, b"data")
+        } else if is_manifest || input.settings.contains_key("complete") {
+            Some(directory.clone())
+        } else {
+            None
         };
         let list = ChecksumList {
             complete_folder,
@@ -160,7 +166,7 @@ impl ListProbe {
             ..ChecksumList::default()
         };
         Self {
-            folder,
+            directory,
             format: if is_manifest { Format::Manifest(Box::default()) } else { Format::Unknown },
             is_bagit,
             decoder: TextDecoder::default(),
@@ -168,10 +174,10 @@ impl ListProbe {
             lines: ChecksumLines::default(),
             list,
             invalid_lines: 0,
-            // A name may be escaped, and has a digest beside it.
+            // Escaping can make a name four times as long, and the line also holds a digest.
             max_line_bytes: to_usize(path_bytes.saturating_mul(4)).saturating_add(1_024),
             max_bytes: to_usize(checksum_bytes),
-            is_truncated: false,
+            is_over_limit: false,
         }
     }
 
@@ -191,25 +197,26 @@ impl ListProbe {
             match mtree.line(line) {
                 Ok(Some(file)) if !file.is_optional => {
                     let digests = file.digests.iter().map(|(algorithm, digest)| (*algorithm, digest.as_slice()));
-                    self.list.add(&self.folder, &file.path, file.size, digests);
+                    self.list.add(&self.directory, &file.path, file.size, digests);
                 }
                 Ok(_) => {}
-                Err(()) => self.invalid_lines = self.invalid_lines.saturating_add(1),
+                Err(InvalidLine) => self.invalid_lines = self.invalid_lines.saturating_add(1),
             }
             return;
         }
-        let read = self.lines.line(line);
+
+        let parsed = self.lines.line(line);
         if matches!(self.format, Format::Unknown) {
-            if Mtree::is_start(line) && !matches!(read, ChecksumLine::File(_)) {
+            if Mtree::is_start(line) && !matches!(parsed, ChecksumLine::File(_)) {
                 self.format = Format::Mtree(Mtree::default());
-                self.list.complete_folder = Some(self.folder.clone());
+                self.list.complete_folder = Some(self.directory.clone());
                 return self.read_line(line);
             }
-            if read != ChecksumLine::Blank {
+            if parsed != ChecksumLine::Blank {
                 self.format = Format::Sums;
             }
         }
-        self.add(read);
+        self.add(parsed);
     }
 
     fn add(&mut self, line: ChecksumLine) {
@@ -221,13 +228,13 @@ impl ListProbe {
                     return;
                 };
                 let name = if self.is_bagit { unescape_percent(file.name.trim_ascii_start()) } else { file.name };
-                self.list.add(&self.folder, &name, None, std::iter::once((*algorithm, digest.as_slice())));
+                self.list.add(&self.directory, &name, None, std::iter::once((*algorithm, digest.as_slice())));
             }
             ChecksumLine::File(_) | ChecksumLine::Invalid => self.invalid_lines = self.invalid_lines.saturating_add(1),
         }
     }
 
-    /// Reads decoded text.
+    /// Splits decoded text into lines, and parses each complete line.
     fn read_text(&mut self, text: &[u8]) {
         for piece in text.split_inclusive(|byte| *byte == b'\n') {
             let line = piece.strip_suffix(b"\n").unwrap_or(piece);
@@ -242,10 +249,10 @@ impl ListProbe {
 }
 
 impl ChecksumList {
-    /// Adds a file by its name relative to `folder`.
+    /// Adds a file by its name relative to `directory`.
     fn add<'d>(
         &mut self,
-        folder: &[u8],
+        directory: &[u8],
         name: &[u8],
         size: Option<u64>,
         digests: impl Iterator<Item = (ChecksumAlgorithm, &'d [u8])> + Clone,
@@ -253,14 +260,14 @@ impl ChecksumList {
         for (algorithm, _) in digests.clone() {
             self.algorithms = self.algorithms.with(algorithm);
         }
-        match resolve(folder, name) {
+        match resolve(directory, name) {
             None => self.outside = self.outside.saturating_add(1),
             Some(path) if name.starts_with(b"/") => self.absolute.add(&path, size, 0, digests),
             Some(path) => self.files.add(&path, size, 0, digests),
         }
     }
 
-    /// The archives that the files of a backup's manifest are in.
+    /// For a `backup_manifest`, returns the archives that must contain the listed files.
     pub fn parts(&self) -> BTreeSet<BackupPart> {
         let part = |file: File<'_>| match file.path.strip_prefix(b"pg_tblspc/") {
             None => BackupPart::Base { has_wal: true },
@@ -272,22 +279,20 @@ impl ChecksumList {
         self.files.iter().map(part).collect()
     }
 
-    /// Reduces the manifest of a whole backup to what is in one of its archives, with the paths that files have there.
+    /// Reduces the manifest of a whole backup to the files and WAL ranges that belong in the archive `part`. Paths
+    /// become relative to that archive.
     pub fn reduce_to(&mut self, part: &BackupPart) {
-        let tablespace = match part {
-            BackupPart::Tablespace(oid) => format!("pg_tblspc/{oid}/").into_bytes(),
-            BackupPart::Base { .. } | BackupPart::Wal => Vec::new(),
-        };
-        let mut files = FileTable::default();
-        for file in self.files.iter() {
-            let path = file.path.strip_prefix(&*tablespace);
-            let is_in_base = !file.path.starts_with(b"pg_tblspc/");
-            let Some(path) = path.filter(|_| !tablespace.is_empty() || is_in_base) else { continue };
-            if let (Content::Digests(digests), false) = (file.content, *part == BackupPart::Wal) {
-                files.add(path, file.size, 0, digests.iter());
+        self.files = match part {
+            BackupPart::Base { .. } => {
+                self.select_files(|path| if path.starts_with(b"pg_tblspc/") { None } else { Some(path) })
             }
-        }
-        self.files = files;
+            BackupPart::Tablespace(oid) => {
+                let prefix = format!("pg_tblspc/{oid}/");
+                self.select_files(|path| path.strip_prefix(prefix.as_bytes()))
+            }
+            BackupPart::Wal => FileTable::default(),
+        };
+
         match part {
             BackupPart::Base { has_wal: true } => {}
             BackupPart::Base { has_wal: false } | BackupPart::Tablespace(_) => self.wal_ranges.clear(),
@@ -295,7 +300,20 @@ impl ChecksumList {
         }
     }
 
-    /// Memory that it uses.
+    /// Copies the files for which `new_path` returns a path, and stores them under that path.
+    fn select_files(&self, new_path: impl Fn(&[u8]) -> Option<&[u8]>) -> FileTable {
+        let mut files = FileTable::default();
+        for file in self.files.iter() {
+            if let Some(path) = new_path(file.path)
+                && let FileContent::Digests(digests) = file.content
+            {
+                files.add(path, file.size, 0, digests.iter());
+            }
+        }
+        files
+    }
+
+    /// The memory that the list uses, in bytes.
     pub fn held_bytes(&self) -> usize {
         self.files.held_bytes().saturating_add(self.absolute.held_bytes())
     }
@@ -303,29 +321,30 @@ impl ChecksumList {
 
 impl Probe for ListProbe {
     fn update(&mut self, bytes: &[u8]) {
-        if self.is_truncated {
+        if self.is_over_limit {
             return;
         }
         if let Format::Manifest(reader) = &mut self.format {
-            let (list, folder, invalid) = (&mut self.list, &self.folder, &mut self.invalid_lines);
+            let (list, directory, invalid) = (&mut self.list, &self.directory, &mut self.invalid_lines);
             reader.update(bytes, |item| match item {
-                Some(Item::File { path, size, digest }) => {
+                Some(ManifestItem::File { path, size, digest }) => {
                     let first = path.split(|byte| *byte == b'/').next().unwrap_or_default();
                     if !UNLISTED_BY_POSTGRES.iter().any(|name| name.as_bytes() == first) {
                         let digest = digest.iter().map(|(algorithm, digest)| (*algorithm, digest.as_slice()));
-                        list.add(folder, &path, Some(size), digest);
+                        list.add(directory, &path, Some(size), digest);
                     }
                 }
-                Some(Item::Wal(range)) => list.wal_ranges.push(range),
+                Some(ManifestItem::Wal(range)) => list.wal_ranges.push(range),
                 None => *invalid = invalid.saturating_add(1),
             });
-            self.is_truncated = self.list.held_bytes().saturating_add(reader.held_bytes()) > self.max_bytes;
+            self.is_over_limit = self.list.held_bytes().saturating_add(reader.held_bytes()) > self.max_bytes;
             return;
         }
+
         let mut text = Vec::with_capacity(bytes.len());
         self.decoder.update(bytes, &mut text);
         self.read_text(&text);
-        self.is_truncated = self.list.held_bytes() > self.max_bytes;
+        self.is_over_limit = self.list.held_bytes() > self.max_bytes;
     }
 
     fn finish(mut self: Box<Self>) -> ProbeResult {
@@ -337,13 +356,16 @@ impl Probe for ListProbe {
         }
         let last = self.lines.finish();
         self.add(last);
+
         let mut result = ProbeResult::default();
-        if self.is_truncated {
+        if self.is_over_limit {
             let message = "checksums not compared: the list is too long (--limit checksum-bytes=N)";
             result.add_fault(&code::LIMIT_REACHED, None, message);
             return result;
         }
+
         let files = self.list.files.len().saturating_add(self.list.absolute.len());
+        let is_manifest = matches!(self.format, Format::Manifest(_));
         let format = match self.format {
             Format::Manifest(reader) => {
                 if let Err(message) = reader.finish() {
@@ -354,10 +376,11 @@ impl Probe for ListProbe {
             Format::Mtree(_) => "mtree",
             Format::Sums | Format::Unknown => "checksums",
         };
+
         let is_empty = files == 0 && self.list.unsupported == 0 && self.list.outside == 0;
-        if self.invalid_lines > 0 || is_empty && format != "backup-manifest" {
-            // `sha256sum --check` also accepts some invalid lines, but not a file without any valid one.
-            let is_partly_valid = files > 0 && format != "backup-manifest";
+        if self.invalid_lines > 0 || (is_empty && !is_manifest) {
+            // `sha256sum --check` tolerates invalid lines as long as one line is valid, so that case is only a warning.
+            let is_partly_valid = files > 0 && !is_manifest;
             let message = match self.invalid_lines {
                 0 => "list of checksums is empty".to_owned(),
                 count => format!("damaged list of checksums: {count} invalid entries, {files} valid ones"),
@@ -365,12 +388,25 @@ impl Probe for ListProbe {
             let severity = is_partly_valid.then_some(Severity::Warning);
             result.push_fault(ContentFault { code: &code::CHECKSUM_LIST, severity, message, offset: None });
         }
+
         result.add_fact("format", format);
         result.add_fact("files", files.to_string());
-        self.list.algorithms.iter().for_each(|algorithm| result.add_fact("algorithm", algorithm.as_str()));
+        for algorithm in self.list.algorithms.iter() {
+            result.add_fact("algorithm", algorithm.as_str());
+        }
         result.evidence.push(Evidence::Checksums(Box::new(self.list)));
         result
     }
+}
+
+/// If the list is one of dpkg's `md5sums` files, returns the root directory that its paths are relative to. dpkg keeps
+/// these lists in `DEBIAN` or `var/lib/dpkg/info` below that root.
+fn dpkg_root<'p>(directory: &'p [u8], name: &[u8]) -> Option<&'p [u8]> {
+    if !name.ends_with(b"md5sums") {
+        return None;
+    }
+    let root = directory.strip_suffix(b"DEBIAN").or_else(|| directory.strip_suffix(b"var/lib/dpkg/info"))?;
+    if root.is_empty() { Some(root) } else { root.strip_suffix(b"/") }
 }
 
 /// Replaces `%0A`, `%0D` and `%25`, which BagIt writes for line ends and percent signs.
@@ -378,15 +414,14 @@ fn unescape_percent(name: &[u8]) -> Vec<u8> {
     let mut plain = Vec::with_capacity(name.len());
     let mut rest = name;
     while let Some((byte, after)) = rest.split_first() {
-        let digits = after.first_chunk::<2>().filter(|_| *byte == b'%').map(|digits| digits.to_ascii_uppercase());
-        let decoded = match digits.as_deref() {
-            Some(b"0A") => Some(b'\n'),
-            Some(b"0D") => Some(b'\r'),
-            Some(b"25") => Some(b'%'),
-            _ => None,
+        let (decoded, remaining) = match (byte, after) {
+            (b'%', [b'0', b'A' | b'a', remaining @ ..]) => (b'\n', remaining),
+            (b'%', [b'0', b'D' | b'd', remaining @ ..]) => (b'\r', remaining),
+            (b'%', [b'2', b'5', remaining @ ..]) => (b'%', remaining),
+            _ => (*byte, after),
         };
-        plain.push(decoded.unwrap_or(*byte));
-        rest = if decoded.is_some() { after.get(2..).unwrap_or_default() } else { after };
+        plain.push(decoded);
+        rest = remaining;
     }
     plain
 }

@@ -1,4 +1,4 @@
-//! The digests of a member that a list of checksums may name.
+//! Computes the digests of an ordinary member, so that they can be compared with a checksum list later.
 
 use std::sync::Arc;
 
@@ -11,7 +11,8 @@ use crate::kind::{DigestScope, Probe, ProbeKind, ProbeSettings};
 use crate::result::ProbeResult;
 use crate::runner::ProbeSpec;
 
-/// Not in the catalogue: a `[[checksums]]` rule requests it for every member.
+/// This probe is not in the catalogue, because rule files cannot name it. A `[[checksums]]` rule requests it for every
+/// member.
 static KIND: ProbeKind = ProbeKind {
     name: "member-checksums",
     about: "the digests of a member, to compare them with a list",
@@ -24,10 +25,10 @@ static KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// The probe that computes these digests of a member. The error is a lower-case fragment.
+/// Returns a probe that computes a member's digests with the algorithms in `names`.
 ///
 /// # Errors
-/// A name is not that of an algorithm.
+/// Returns a lower-case phrase if one of the names is not a known algorithm.
 pub fn member_probe(names: Vec<String>) -> Result<Arc<ProbeSpec>, String> {
     let settings = ProbeSettings::from([("algorithms".to_owned(), names)]);
     (KIND.check_settings)(&settings)?;
@@ -46,6 +47,8 @@ struct MemberProbe {
 }
 
 impl MemberProbe {
+    /// Returns the hasher. It is created on first use, because [`Probe::expect_checksums`] can still add algorithms
+    /// before that.
     fn hasher(&mut self) -> &mut ChecksumHasher {
         // The caller adds SHA-256.
         let algorithms = self.algorithms.without(ChecksumAlgorithm::Sha256);
@@ -63,8 +66,10 @@ impl Probe for MemberProbe {
     }
 
     fn finish(mut self: Box<Self>) -> ProbeResult {
+        // An empty member has not created the hasher yet.
         self.hasher();
         let digests = self.hasher.take().map(ChecksumHasher::finish).unwrap_or_default();
+
         let mut files = FileTable::default();
         let digests = digests.iter().map(|(algorithm, digest)| (*algorithm, digest.as_slice()));
         files.add(&self.path, Some(self.size), 0, digests);

@@ -1,20 +1,22 @@
-//! Checksum files in archives, and the members that they list.
+//! Compares checksum lists in an archive, such as `SHA256SUMS`, with the members that they name.
 //!
 //! ```text
 //!   SHA256SUMS, backup_manifest ──► probe `checksums` ──► ChecksumList ──┐
 //!   every member ──► its digests ──────────────────────► ArchiveFiles ───┼──► ChecksumComparison ──► faults
 //!   inner archives ──► PackedFiles ───────────────────────► FileTable ───┘
 //! ```
-//! A list may stand before or after its members, so the comparison waits for the end of the archive. SHA-256 comes from the caller,
-//! who computes it anyway. Other digests are computed for members of archives that a rule set with `[[checksums]]` recognises. `disk` tells which
-//! of several members with the same path counts.
+//!
+//! A list can come before or after the members that it names, so the comparison waits for the end of the archive. If
+//! several members have the same path, [`disk`] determines which one a restore would leave behind.
+//!
+//! The caller supplies the SHA-256 of each member, because it computes that anyway. Other digests are computed only if
+//! the archive matches a rule set with `[[checksums]]`.
 
 mod algorithm;
 mod archive_files;
 mod backup_manifest;
 mod comparison;
-mod data_directory;
-mod databases;
+
 mod disk;
 mod list;
 mod member;
@@ -29,21 +31,26 @@ pub use archive_files::ArchiveFiles;
 pub(crate) use backup_manifest::WalRange;
 pub(crate) use backup_manifest::parse_lsn;
 pub use comparison::ChecksumComparison;
+pub(crate) use comparison::Faults;
+pub(crate) use disk::{Disk, inside, joined, path_suffixes};
 pub use list::BackupPart;
 pub(crate) use list::KIND;
 pub(crate) use list::{ChecksumList, DigestNeed};
 pub use member::member_probe;
 pub(crate) use packed::PackedFiles;
-pub(crate) use table::{Content, File, FileTable};
+pub(crate) use table::{File, FileContent, FileTable};
 
-/// The path of `name`, which is relative to `folder` unless it begins with a slash. `None` if it leads out of the archive.
-pub(crate) fn resolve(folder: &[u8], name: &[u8]) -> Option<Vec<u8>> {
-    let folder = if name.starts_with(b"/") { &[] } else { folder };
+/// Resolves `name` against `directory`, and removes `.` and `..`. A name that begins with a slash is relative to the
+/// root of the archive. Returns `None` if the result is the root itself or lies outside the archive.
+pub(crate) fn resolve(directory: &[u8], name: &[u8]) -> Option<Vec<u8>> {
+    let directory = if name.starts_with(b"/") { &[] } else { directory };
     let mut parts: Vec<&[u8]> = Vec::new();
-    for part in folder.split(|byte| *byte == b'/').chain(name.split(|byte| *byte == b'/')) {
+    for part in directory.split(|byte| *byte == b'/').chain(name.split(|byte| *byte == b'/')) {
         match part {
             b"" | b"." => {}
-            b".." => drop(parts.pop()?),
+            b".." => {
+                parts.pop()?;
+            }
             _ => parts.push(part),
         }
     }
@@ -56,7 +63,7 @@ mod tests {
 
     #[test]
     fn names_are_relative_to_the_list() {
-        for (folder, name, expected) in [
+        for (directory, name, expected) in [
             ("", "a", Some("a")),
             ("x/y", "a", Some("x/y/a")),
             ("x/y", "./a//b/.", Some("x/y/a/b")),
@@ -67,8 +74,8 @@ mod tests {
             ("", ".", None),
             ("x", "/../a", None),
         ] {
-            let path = resolve(folder.as_bytes(), name.as_bytes());
-            assert_eq!(path.as_deref(), expected.map(str::as_bytes), "{name} in {folder}");
+            let path = resolve(directory.as_bytes(), name.as_bytes());
+            assert_eq!(path.as_deref(), expected.map(str::as_bytes), "{name} in {directory}");
         }
     }
 }

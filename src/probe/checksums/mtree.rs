@@ -1,15 +1,18 @@
-//! Specifications of `mtree`, as NetBSD's program and libarchive write them.
+//! Parses `mtree` specifications, as NetBSD's `mtree` and libarchive write them.
+//!
+//! A specification describes a directory tree with one entry on each line, such as `a.txt type=file size=3 sha256=…`.
+//! An entry for a directory makes it the current directory, `..` leaves it again, and `/set` defines default values.
 
 use veritar_core::{ChecksumAlgorithm, bytes_from_hex};
 
-/// Folders below which a specification may descend.
+/// The deepest nesting of directories that a specification may have.
 const MAX_DEPTH: usize = 1_024;
 
 /// Reads a specification line by line.
 #[derive(Debug, Default)]
 pub(super) struct Mtree {
-    /// Folders that relative entries are in.
-    folders: Vec<Vec<u8>>,
+    /// The components of the current directory.
+    directories: Vec<Vec<u8>>,
     /// The type that `/set` gives to entries.
     default_type: Vec<u8>,
     /// The start of a line that continues on the next.
@@ -26,26 +29,32 @@ pub(super) struct MtreeFile {
     pub(super) is_optional: bool,
 }
 
+/// A line is not valid in a specification.
+#[derive(Debug)]
+pub(super) struct InvalidLine;
+
 impl Mtree {
     /// Whether a line can be the first of a specification, after comments.
     pub(super) fn is_start(line: &[u8]) -> bool {
         line.starts_with(b"#mtree") || line.starts_with(b"/set ") || line.windows(6).any(|part| part == b" type=")
     }
 
-    /// Reads a line without its line feed. The error says that it makes no sense.
-    pub(super) fn line(&mut self, line: &[u8]) -> Result<Option<MtreeFile>, ()> {
+    /// Parses a line without its line feed. Returns the file that it describes, if it describes a regular file.
+    pub(super) fn line(&mut self, line: &[u8]) -> Result<Option<MtreeFile>, InvalidLine> {
         let line = line.trim_ascii();
         if let Some(start) = line.strip_suffix(b"\\") {
             self.continued.extend_from_slice(start);
             self.continued.push(b' ');
             return Ok(None);
         }
-        let mut whole = std::mem::take(&mut self.continued);
-        whole.extend_from_slice(line);
-        if whole.starts_with(b"#") {
+
+        let mut full_line = std::mem::take(&mut self.continued);
+        full_line.extend_from_slice(line);
+        if full_line.starts_with(b"#") {
             return Ok(None);
         }
-        let mut words = whole.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+
+        let mut words = full_line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
         match words.next() {
             None => Ok(None),
             Some(b"/set") => {
@@ -60,12 +69,19 @@ impl Mtree {
                 }
                 Ok(None)
             }
-            Some(b"..") => self.folders.pop().map(|_| None).ok_or(()),
+            Some(b"..") => {
+                self.directories.pop().ok_or(InvalidLine)?;
+                Ok(None)
+            }
             Some(name) => self.entry(&unescape(name), words),
         }
     }
 
-    fn entry<'w>(&mut self, name: &[u8], words: impl Iterator<Item = &'w [u8]>) -> Result<Option<MtreeFile>, ()> {
+    fn entry<'w>(
+        &mut self,
+        name: &[u8],
+        words: impl Iterator<Item = &'w [u8]>,
+    ) -> Result<Option<MtreeFile>, InvalidLine> {
         let mut kind = self.default_type.clone();
         let mut file = MtreeFile { path: Vec::new(), size: None, digests: Vec::new(), is_optional: false };
         for word in words {
@@ -80,29 +96,36 @@ impl Mtree {
                         continue;
                     };
                     let digest = bytes_from_hex(value).filter(|digest| digest.len() == algorithm.digest_bytes());
-                    file.digests.push((algorithm, digest.ok_or(())?));
+                    file.digests.push((algorithm, digest.ok_or(InvalidLine)?));
                 }
             }
         }
-        // A name with a slash is a whole path, and does not change the folder.
+
+        // A name with a slash is a full path, and does not change the current directory.
         let is_relative = !name.iter().skip(1).any(|byte| *byte == b'/');
         if kind == b"dir" && is_relative {
-            if self.folders.len() >= MAX_DEPTH {
-                return Err(());
+            if self.directories.len() >= MAX_DEPTH {
+                return Err(InvalidLine);
             }
-            self.folders.push(name.to_vec());
+            self.directories.push(name.to_vec());
         }
-        let is_file = kind == b"file" || kind.is_empty() && !file.digests.is_empty();
+
+        let is_file = kind == b"file" || (kind.is_empty() && !file.digests.is_empty());
         if !is_file {
             return Ok(None);
         }
-        let folders = self.folders.iter().map(Vec::as_slice).filter(|_| is_relative);
-        file.path = folders.chain([name]).collect::<Vec<_>>().join(&b'/');
+
+        let mut components: Vec<&[u8]> = Vec::new();
+        if is_relative {
+            components.extend(self.directories.iter().map(Vec::as_slice));
+        }
+        components.push(name);
+        file.path = components.join(&b'/');
         Ok(Some(file))
     }
 }
 
-/// Replaces the escapes of `vis`: octal numbers, and letters as in C.
+/// Decodes the escapes of BSD's `vis`: a backslash followed by three octal digits, or by a letter as in C.
 fn unescape(name: &[u8]) -> Vec<u8> {
     let mut plain = Vec::with_capacity(name.len());
     let mut rest = name;

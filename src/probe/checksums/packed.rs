@@ -1,4 +1,4 @@
-//! The files of an inner archive, with the paths that they have once it is extracted.
+//! Records the files of an inner archive under the paths that they will have once it is extracted.
 
 use std::sync::{Arc, OnceLock};
 
@@ -10,26 +10,28 @@ use crate::evidence::Evidence;
 use crate::kind::ProbeInput;
 use crate::postgres::{WalReader, WalSegment, is_data_file, read_data_file};
 
-/// Digests that are computed if no list has been read yet. PostgreSQL uses the first by default.
-const DEFAULT: [ChecksumAlgorithm; 2] = [ChecksumAlgorithm::Crc32c, ChecksumAlgorithm::Sha256];
+/// The algorithms that are computed if no checksum list has been read yet. CRC-32C is PostgreSQL's default.
+const DEFAULT_ALGORITHMS: [ChecksumAlgorithm; 2] = [ChecksumAlgorithm::Crc32c, ChecksumAlgorithm::Sha256];
 
-/// Bytes of a file in a data directory of PostgreSQL that are kept to read it.
+/// PostgreSQL's control and configuration files are buffered up to about this size, so that they can be parsed.
 const MAX_DATA_FILE_BYTES: usize = 1 << 20;
 
-/// Collects the digests of all files of an inner archive, and what PostgreSQL needs to start from them.
+/// Collects the digests of all files in an inner archive. It also parses any WAL segments and control files of
+/// PostgreSQL among them.
 #[derive(Default)]
 pub(crate) struct PackedFiles {
-    folder: Vec<u8>,
-    /// Those of all lists so far, if there was one.
-    known: Arc<OnceLock<ChecksumAlgorithms>>,
-    default: ChecksumAlgorithms,
+    /// The directory that the inner archive is extracted to.
+    directory: Vec<u8>,
+    /// The algorithms of the checksum lists before this archive. It is unset if there were none.
+    listed_algorithms: Arc<OnceLock<ChecksumAlgorithms>>,
+    default_algorithms: ChecksumAlgorithms,
     files: FileTable,
     segments: Vec<WalSegment>,
     data_files: Vec<Evidence>,
     current: Option<CurrentFile>,
     wal: Option<WalReader>,
     max_bytes: usize,
-    is_truncated: bool,
+    is_over_limit: bool,
 }
 
 struct CurrentFile {
@@ -37,21 +39,27 @@ struct CurrentFile {
     size: u64,
     offset: u64,
     hasher: ChecksumHasher,
-    /// The content of a file that tells what PostgreSQL needs.
+    /// The content so far, if this is a control or configuration file of PostgreSQL.
     data: Option<Vec<u8>>,
 }
 
 impl PackedFiles {
-    /// `into` is the folder that the archive is extracted to, relative to its own. `{name}` in it is the archive's name up to the
-    /// first dot.
-    pub(crate) fn new(input: &ProbeInput<'_>, into: &str, known: Arc<OnceLock<ChecksumAlgorithms>>) -> Self {
+    /// `into` is the directory that the archive is extracted to, relative to the directory that contains the archive.
+    /// In `into`, `{name}` stands for the archive's name up to the first dot.
+    pub(crate) fn new(
+        input: &ProbeInput<'_>,
+        into: &str,
+        listed_algorithms: Arc<OnceLock<ChecksumAlgorithms>>,
+    ) -> Self {
         let name = last_name(input.path);
         let stem = String::from_utf8_lossy(name.split(|byte| *byte == b'.').next().unwrap_or_default());
-        let own = input.path.strip_suffix(name).unwrap_or_default();
+        let parent = input.path.strip_suffix(name).unwrap_or_default();
         Self {
-            folder: resolve(own, into.replace("{name}", &stem).as_bytes()).unwrap_or_default(),
-            known,
-            default: DEFAULT.into_iter().fold(ChecksumAlgorithms::default(), ChecksumAlgorithms::with),
+            directory: resolve(parent, into.replace("{name}", &stem).as_bytes()).unwrap_or_default(),
+            listed_algorithms,
+            default_algorithms: DEFAULT_ALGORITHMS
+                .into_iter()
+                .fold(ChecksumAlgorithms::default(), ChecksumAlgorithms::with),
             max_bytes: to_usize(input.limits.checksum_bytes),
             ..Self::default()
         }
@@ -60,18 +68,22 @@ impl PackedFiles {
     pub(crate) fn entry(&mut self, entry: &Entry<'_>) {
         self.current = None;
         self.wal = None;
-        // Programs remove slashes at the start of a name.
-        let inside = |name: &[u8]| resolve(&self.folder, &normalized(name));
-        let Some(path) = inside(entry.path).filter(|path| *path != self.folder && !self.is_truncated) else { return };
+        // Like tar, treat an absolute name as relative to the directory of the extraction.
+        let extracted_path = |name: &[u8]| resolve(&self.directory, &normalized(name));
+        let Some(path) = extracted_path(entry.path) else { return };
+        if path == self.directory || self.is_over_limit {
+            return;
+        }
+
         if entry.kind.is_file() {
             self.wal = WalReader::for_path(&path);
-            let hasher = ChecksumHasher::new(self.known.get().copied().unwrap_or(self.default));
+            let hasher = ChecksumHasher::new(self.listed_algorithms.get().copied().unwrap_or(self.default_algorithms));
             let data = is_data_file(&path).then(Vec::new);
             self.current = Some(CurrentFile { path, size: entry.size, offset: entry.offset, hasher, data });
             return;
         }
         let target = match entry.kind {
-            EntryKind::Hardlink => inside(entry.link),
+            EntryKind::Hardlink => extracted_path(entry.link),
             EntryKind::Symlink => resolve(parent_path(&path), entry.link),
             _ => None,
         };
@@ -91,26 +103,37 @@ impl PackedFiles {
     }
 
     pub(crate) fn end(&mut self, is_complete: bool) {
-        let Some(CurrentFile { path, size, offset, hasher, data }) = self.current.take().filter(|_| is_complete) else {
+        let Some(CurrentFile { path, size, offset, hasher, data }) = self.current.take() else { return };
+        if !is_complete {
             return;
-        };
+        }
+
         let digests = hasher.finish();
         let digests = digests.iter().map(|(algorithm, digest)| (*algorithm, digest.as_slice()));
         self.files.add(&path, Some(size), offset, digests);
-        let data_file = data.and_then(|data| read_data_file(&path, &data).ok().flatten());
-        self.data_files.extend(data_file.and_then(|file| Evidence::of_data_file(&path, file)));
-        self.segments.extend(self.wal.take().map(|wal| {
+
+        if let Some(data) = data
+            && let Ok(Some(file)) = read_data_file(&path, &data)
+        {
+            self.data_files.extend(Evidence::of_data_file(&path, file));
+        }
+        if let Some(wal) = self.wal.take() {
             let mut segment = wal.finish();
             segment.offset = offset;
-            segment
-        }));
-        self.is_truncated = self.files.held_bytes() > self.max_bytes;
+            self.segments.push(segment);
+        }
+        self.is_over_limit = self.files.held_bytes() > self.max_bytes;
     }
 
-    /// What was found; `None` if there are too many files.
+    /// Returns everything that was collected, or `None` if the files exceeded the memory limit.
     pub(crate) fn into_evidence(self) -> Option<Vec<Evidence>> {
-        let segments = self.segments.into_iter().map(|segment| Evidence::WalSegment(Box::new(segment)));
-        let others = segments.chain(self.data_files);
-        (!self.is_truncated).then(|| std::iter::once(Evidence::Files(self.files)).chain(others).collect())
+        if self.is_over_limit {
+            return None;
+        }
+
+        let mut evidence = vec![Evidence::Files(self.files)];
+        evidence.extend(self.segments.into_iter().map(|segment| Evidence::WalSegment(Box::new(segment))));
+        evidence.extend(self.data_files);
+        Some(evidence)
     }
 }

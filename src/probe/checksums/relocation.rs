@@ -1,52 +1,76 @@
-//! Lists whose names are not relative to their own folder: `sha256sum photos/* >photos/sums`, a folder that was renamed since then, or
-//! whole paths of Windows.
+//! Finds the files of a checksum list whose names are not relative to the list's own directory.
+//!
+//! This happens after `sha256sum photos/* >photos/sums`, when a directory was renamed after the list was written, or
+//! when the list has absolute Windows paths.
 
 use std::borrow::Cow;
 
 use veritar_core::{parent_path, unix_name};
 
-use super::disk::Disk;
-use super::{ChecksumList, Content, FileTable};
+use super::disk::{Disk, ancestors, joined};
+use super::{ChecksumList, FileContent, FileTable};
 
-/// Folders above that of a list in which its files are looked for.
-const MAX_FOLDERS: usize = 16;
+/// The number of parent directories of the list in which its files are searched.
+const MAX_PARENTS: usize = 16;
 
-/// The files of a list with the paths at which the archive has them. `None` if the names are right, or if no file is found.
+/// A way to map the names in a list to paths in the archive.
+struct Relocation<'a> {
+    /// The directory that the names are relative to.
+    directory: &'a [u8],
+    /// The length of the prefix that is removed from each name.
+    prefix_bytes: usize,
+}
+
+impl Relocation<'_> {
+    fn apply(&self, name: &[u8]) -> Vec<u8> {
+        joined(self.directory, name.get(self.prefix_bytes..).unwrap_or_default())
+    }
+}
+
+/// Returns the files of the list at `path` with corrected paths. Returns `None` if the paths need no correction, or if
+/// no correction finds any file.
 pub(super) fn relocated(path: &[u8], list: &ChecksumList, disk: &Disk<'_>) -> Option<FileTable> {
     if list.files.iter().any(|file| disk.at(file.path).is_some()) {
         return None;
     }
-    let folder = parent_path(path);
+
+    let directory = parent_path(path);
     let names: Vec<Cow<'_, [u8]>> =
-        list.files.iter().map(|file| unix_name(below(file.path, folder).unwrap_or(file.path))).collect();
-    // The whole names below a folder, or the names without the folder that all of them begin with.
-    let own = [(folder, 0), (folder, common_folder_bytes(&names))];
-    let above = std::iter::successors(Some(folder), |folder| (!folder.is_empty()).then(|| parent_path(folder))).skip(1);
-    let places = own.into_iter().chain(above.take(MAX_FOLDERS).map(|folder| (folder, 0)));
-    let join = |(folder, skipped): (&[u8], usize), name: &[u8]| {
-        let name = name.get(skipped..).unwrap_or_default();
-        if folder.is_empty() { name.to_vec() } else { [folder, b"/", name].concat() }
-    };
-    let mut places = places.filter(|place| names.iter().any(|name| disk.at(&join(*place, name)).is_some()));
-    let place = places.next()?;
+        list.files.iter().map(|file| unix_name(below(file.path, directory).unwrap_or(file.path))).collect();
+
+    // Try the list's own directory, first with the full names and then without their common prefix. After that, try
+    // each parent directory. The first candidate that finds any file is used.
+    let mut candidates = vec![
+        Relocation { directory, prefix_bytes: 0 },
+        Relocation { directory, prefix_bytes: common_directory_bytes(&names) },
+    ];
+    for parent in ancestors(directory).skip(1).take(MAX_PARENTS) {
+        candidates.push(Relocation { directory: parent, prefix_bytes: 0 });
+    }
+    let finds_a_file = |candidate: &Relocation<'_>| names.iter().any(|name| disk.at(&candidate.apply(name)).is_some());
+    let relocation = candidates.into_iter().find(finds_a_file)?;
+
     let mut files = FileTable::default();
     for (file, name) in list.files.iter().zip(&names) {
-        let digests = if let Content::Digests(digests) = file.content { Some(digests) } else { None };
-        files.add(&join(place, name), file.size, 0, digests.into_iter().flat_map(|digests| digests.iter()));
+        let new_path = relocation.apply(name);
+        match file.content {
+            FileContent::Digests(digests) => files.add(&new_path, file.size, 0, digests.iter()),
+            _ => files.add(&new_path, file.size, 0, []),
+        }
     }
     Some(files)
 }
 
-/// The rest of `path` below `folder`.
-pub(super) fn below<'p>(path: &'p [u8], folder: &[u8]) -> Option<&'p [u8]> {
-    if folder.is_empty() { Some(path) } else { path.strip_prefix(folder)?.strip_prefix(b"/") }
+/// Returns `path` relative to `directory`, or `None` if it is not inside that directory.
+pub(super) fn below<'p>(path: &'p [u8], directory: &[u8]) -> Option<&'p [u8]> {
+    if directory.is_empty() { Some(path) } else { path.strip_prefix(directory)?.strip_prefix(b"/") }
 }
 
-/// Length of the folder that all names begin with, and of its slash.
-fn common_folder_bytes(names: &[Cow<'_, [u8]>]) -> usize {
+/// Returns the length of the directory prefix that all names share, including its final slash.
+fn common_directory_bytes(names: &[Cow<'_, [u8]>]) -> usize {
     let Some((first, others)) = names.split_first() else { return 0 };
     let common = others.iter().fold(first.len(), |common, name| {
-        let same = first.iter().zip(name.iter()).take_while(|(one, other)| one == other).count();
+        let same = first.iter().zip(name.iter()).take_while(|(left, right)| left == right).count();
         common.min(same)
     });
     let slash = first.get(..common).and_then(|start| start.iter().rposition(|byte| *byte == b'/'));

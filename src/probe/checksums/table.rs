@@ -1,19 +1,20 @@
-//! Files with their sizes and digests, in little memory: a cluster of databases may have a million files.
+//! Stores files with their sizes and digests compactly, because a database server can have a million files.
 
 use veritar_core::{ChecksumAlgorithm, Entry, EntryKind};
 
-/// A list of files. It stops growing at its limit.
+/// A list of files whose paths and digests share one buffer. Callers limit its size with [`Self::held_bytes`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FileTable {
-    /// For each file its path, then what [`Content`] says.
+    /// The path of each file, followed by its digests or, for a link, by its target.
     bytes: Vec<u8>,
     rows: Vec<Row>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Row {
-    /// End of the path, and of the whole row, in [`FileTable::bytes`].
+    /// The end of the file's path in [`FileTable::bytes`]. The path starts where the previous row ends.
     path_end: usize,
+    /// The end of the file's digests or link target in [`FileTable::bytes`].
     end: usize,
     size: Option<u64>,
     offset: u64,
@@ -37,29 +38,29 @@ pub struct File<'t> {
     pub size: Option<u64>,
     /// Offset of the member in the archive; 0 if it has none.
     pub offset: u64,
-    /// What is known of its content.
-    pub content: Content<'t>,
+    /// The digests of a regular file, or the target of a link.
+    pub content: FileContent<'t>,
 }
 
-/// What is known of a file's content.
+/// Describes the content of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Content<'t> {
-    /// It is that of the file that has this path at the end.
+pub enum FileContent<'t> {
+    /// A symbolic link. It has the content of the file that is at this path once everything is extracted.
     Symlink(&'t [u8]),
-    /// It is that of the file that has this path when the link is extracted.
+    /// A hard link. It has the content of the file that is at this path when the link is extracted.
     HardLink(&'t [u8]),
-    /// There is none: a directory, a device or a pipe, with these permissions.
+    /// A directory, device or pipe, which has permissions but no content.
     Nothing { mode: u32 },
-    /// Its digests.
+    /// A regular file with these digests.
     Digests(PackedDigests<'t>),
 }
 
-/// Digests one after the other, each after the number of its algorithm.
+/// A sequence of digests. Each is preceded by one byte, the index of its algorithm in [`ChecksumAlgorithm::ALL`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PackedDigests<'t>(&'t [u8]);
 
 impl FileTable {
-    /// Memory that it uses.
+    /// The memory that the table uses, in bytes.
     pub fn held_bytes(&self) -> usize {
         self.bytes.capacity().saturating_add(self.rows.capacity().saturating_mul(size_of::<Row>()))
     }
@@ -105,10 +106,10 @@ impl FileTable {
                 size: row.size,
                 offset: row.offset,
                 content: match row.kind {
-                    RowKind::File => Content::Digests(PackedDigests(rest)),
-                    RowKind::HardLink => Content::HardLink(rest),
-                    RowKind::Symlink => Content::Symlink(rest),
-                    RowKind::Other { mode } => Content::Nothing { mode },
+                    RowKind::File => FileContent::Digests(PackedDigests(rest)),
+                    RowKind::HardLink => FileContent::HardLink(rest),
+                    RowKind::Symlink => FileContent::Symlink(rest),
+                    RowKind::Other { mode } => FileContent::Nothing { mode },
                 },
             }
         })

@@ -16,7 +16,8 @@ use std::collections::BTreeMap;
 pub(super) struct VolumeList {
     /// The SHA-1 of each volume, as hexadecimal digits.
     pub(super) sha1_digests: Vec<String>,
-    /// Whether the list of files was reached, which follows the volumes since duplicity 0.7.
+    /// Whether the line `Filelist` was reached, which proves that the list of volumes is complete. duplicity writes it
+    /// since version 0.7.
     pub(super) has_end: bool,
 }
 

@@ -1,7 +1,11 @@
-//! The probe `duplicity`: the manifests, volumes and signature files of duplicity.
+//! The probe `duplicity` checks the manifests, volumes and signature files of the backup program duplicity.
 //!
-//! A backup set has one manifest, one signature file and at least one volume. A chain is a full set and the incremental
-//! sets after it. The names of the files link the sets, and the manifest has the SHA-1 of each volume.
+//! Each run of duplicity writes a backup set: one manifest, one signature file and at least one volume with the data. A
+//! chain is a full set and the incremental sets after it. The file names link the sets, and the manifest has the SHA-1
+//! of each volume.
+//!
+//! The probe sees one file at a time. It expresses what each file provides and needs as definitions and references,
+//! which are matched by name at the end of the archive.
 
 mod manifest;
 mod name;
@@ -29,21 +33,22 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
 /// The part of a manifest that is read. It is enough for about 80,000 volumes.
 const MAX_MANIFEST_BYTES: usize = 16 << 20;
 
-/// The question that the evidence of a file answers.
+/// The check that the rule asks for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Check {
-    /// Are all files of each chain there?
+    /// Checks that no file of any chain is missing.
     Chain,
-    /// Does the newest chain hold any files?
+    /// Checks that the newest chain has backed up at least one file.
     Files,
 }
 
 struct DuplicityProbe {
     check: Check,
     file: Option<SetFile>,
-    /// The start of a manifest. `None` as long as it could not be decrypted.
+    /// The start of the text, if the file is a manifest. For an encrypted manifest, it is `None` until decryption
+    /// succeeds.
     manifest: Option<Vec<u8>>,
-    /// Hashes a volume.
+    /// The hasher, if the file is a volume whose digest is needed.
     sha1: Option<Sha1>,
     has_data: bool,
 }
@@ -68,11 +73,12 @@ impl DuplicityProbe {
         self.file.as_ref().is_some_and(|file| file.role == FileRole::Manifest && file.is_encrypted)
     }
 
-    /// Returns the links between a file and the other files of its chain that follow from its name.
+    /// Returns the definitions and references that follow from a file's name and link it to the rest of its chain.
     fn chain_evidence(file: &SetFile) -> Vec<Evidence> {
         let backup = format!("backup of {}", file.time.text);
         let signatures = format!("signatures of {}", file.time.text);
-        // Interrupted runs leave files without a manifest. They no longer matter after the next full backup.
+        // An interrupted run leaves files without a manifest. They stop mattering after the next full backup, so a
+        // reference with this value in `needed_after` is only checked if there is no later full backup.
         let in_newest_chain = Some(file.time.number.saturating_add(1));
         let needs_manifest = Reference { needed_after: in_newest_chain, ..reference("manifest", &backup) };
 
@@ -120,17 +126,18 @@ impl DuplicityProbe {
         }
     }
 
-    /// Returns the evidence that a chain has files. A volume without any passes the question on to the next set.
+    /// Returns the evidence for [`Check::Files`]. A volume with data shows that its chain has files. An empty first
+    /// volume refers to the next set instead, which must then have files.
     fn files_evidence(&self, file: &SetFile) -> Vec<Evidence> {
         let since = |time: &BackupTime| format!("any backup since {}", time.text);
-        let own_name = since(file.previous.as_ref().unwrap_or(&file.time));
+        let defined_name = since(file.previous.as_ref().unwrap_or(&file.time));
         let needs_files = reference("files", &since(&file.time));
 
         match (file.role, &file.previous) {
-            (FileRole::Volume(_), _) if self.has_data => vec![Evidence::Definition(definition(&own_name))],
+            (FileRole::Volume(_), _) if self.has_data => vec![Evidence::Definition(definition(&defined_name))],
             (FileRole::Volume(1), Some(_)) => vec![
-                Evidence::Definition(definition(&own_name)),
-                Evidence::Reference(Reference { parent: Some(own_name), ..needs_files }),
+                Evidence::Definition(definition(&defined_name)),
+                Evidence::Reference(Reference { parent: Some(defined_name), ..needs_files }),
             ],
             (FileRole::Volume(1), None) => {
                 let in_newest_chain = Some(file.time.number.saturating_add(1));
@@ -174,7 +181,8 @@ impl DuplicityProbe {
         }
     }
 
-    /// Requires that the listed volumes exist with their digests, and that the set has no further ones.
+    /// Returns references which require that each listed volume exists and has its digest, and definitions which show
+    /// that it is listed.
     fn volume_evidence(file: &SetFile, list: &VolumeList) -> Vec<Evidence> {
         let mut evidence = Vec::from(enable_references_below(&volume_list_name(file)));
         for (number, sha1) in (1_u64..).zip(&list.sha1_digests) {
@@ -189,16 +197,18 @@ impl DuplicityProbe {
     }
 }
 
-/// Makes the references count that have `name` as their parent. This avoids findings that only follow from a missing or
-/// unreadable file.
+/// Activates the references that have `name` as their parent, by defining that name and referring to it. If the file
+/// that would do so is missing or unreadable, those references stay inactive and cause no follow-up findings.
 fn enable_references_below(name: &str) -> [Evidence; 2] {
     [Evidence::Definition(definition(name)), Evidence::Reference(reference("file", name))]
 }
 
+/// The name that a manifest defines for each volume that it lists.
 fn listing_name(file: &SetFile, volume: u64) -> String {
     format!("volume {volume} of {}", file.time.text)
 }
 
+/// The name that a volume defines once its SHA-1 has been computed.
 fn hashed_name(file: &SetFile, volume: u64) -> String {
     format!("SHA-1 of {}", file.volume_name(volume))
 }
@@ -207,10 +217,12 @@ fn name_with_digest(file: &SetFile, volume: u64, sha1: &str) -> String {
     format!("{} with the SHA-1 {sha1}", file.volume_name(volume))
 }
 
+/// The name that shows that a set will be restored. Both its signature file and the next manifest define it.
 fn confirmation_name(time: &BackupTime) -> String {
     format!("signatures of {}, or a later backup", time.text)
 }
 
+/// The name that a manifest defines once its list of volumes has been read.
 fn volume_list_name(file: &SetFile) -> String {
     format!("volumes of {}", file.time.text)
 }

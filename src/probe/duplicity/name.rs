@@ -13,7 +13,7 @@ pub(super) enum FileRole {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct BackupTime {
     pub(super) text: String,
-    /// The digits as one number, which has the order of the times.
+    /// The digits as one number, so that a later time has a greater number.
     pub(super) number: u64,
 }
 

@@ -1,4 +1,7 @@
-//! Active alarms. They stay active after a restore.
+//! Reports alarms that were active when the snapshot was taken.
+//!
+//! etcd raises an alarm when it runs out of space or detects corruption, and then refuses writes. The alarm is stored
+//! in the database, so it is still active after a restore.
 
 use veritar_core::code::{self, Severity};
 
@@ -8,7 +11,8 @@ use crate::bbolt::Database;
 use crate::protobuf::{FieldValue, Fields};
 use crate::result::{ContentFault, ProbeResult};
 
-/// Numbers in an `AlarmMember` message of etcd.
+/// The number of the field that holds the alarm type in etcd's `AlarmMember` message. The next two constants are its
+/// values.
 const ALARM_FIELD: u64 = 2;
 const NO_SPACE: u64 = 1;
 const CORRUPT: u64 = 2;
@@ -20,7 +24,7 @@ pub(super) struct Alarms {
 }
 
 impl Alarms {
-    /// Parses a key of the bucket `alarm`: a message with the ID of a member and its alarm.
+    /// Parses a key of the bucket `alarm`. The key is a protobuf message with the ID of a cluster member and its alarm.
     pub(super) fn parse(key: &[u8]) -> Self {
         let mut alarms = Self::default();
         let mut fields = Fields(key);
@@ -45,7 +49,11 @@ pub(super) fn check(database: &Database<'_, Revisions>, result: &mut ProbeResult
     }
     if alarms.is_full {
         let message = "etcd alarm NOSPACE is active: a restored etcd refuses writes until `etcdctl alarm disarm`";
-        let (severity, message) = (Some(Severity::Warning), message.to_owned());
-        result.push_fault(ContentFault { code: &code::ETCD_ALARM, severity, message, offset: None });
+        result.push_fault(ContentFault {
+            code: &code::ETCD_ALARM,
+            severity: Some(Severity::Warning),
+            message: message.to_owned(),
+            offset: None,
+        });
     }
 }

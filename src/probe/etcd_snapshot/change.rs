@@ -1,4 +1,7 @@
-//! One record of the bucket `key`: a change of a key, which is a put or a deletion.
+//! Parses the records of the bucket `key`.
+//!
+//! Each record describes one change: a put or a deletion of an etcd key. The record is stored under the revision of the
+//! change, and its value is a `KeyValue` protobuf message that names the etcd key.
 
 use veritar_core::{to_u64, to_usize};
 
@@ -6,13 +9,14 @@ use super::kubernetes::Namespaces;
 use crate::bbolt::fnv1a;
 use crate::protobuf::{Fields, push_varint};
 
-/// Bytes of a revision: two numbers with `_` in between.
+/// A stored revision consists of two big-endian numbers of eight bytes with `_` between them.
 const REVISION_BYTES: usize = 17;
-/// Suffix of the revision if it deletes a key.
+/// The revision of a deletion has this suffix, for "tombstone".
 const DELETION_MARK: &[u8] = b"t";
-/// With longer names, the numbers after the name may be past what is read of a record.
+/// Only the start of each record is read. After a longer key name, the version may lie beyond that part.
 const MAX_NAME_BYTES: usize = 450;
 
+/// Identifies a change. `main` counts the write transactions, and `sub` counts the changes within one transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(super) struct Revision {
     pub(super) main: u64,
@@ -23,7 +27,7 @@ impl Revision {
     /// An empty store is at revision 1, so that the first change is 2.
     pub(super) const START: Self = Self { main: 1, sub: 0 };
 
-    /// The revision, and whether it deletes its key.
+    /// Parses a key of the bucket. Returns the revision, and whether the change is a deletion.
     pub(super) fn parse(key: &[u8]) -> Option<(Self, bool)> {
         let (revision, mark) = key.split_at_checked(REVISION_BYTES)?;
         let (main, rest) = revision.split_first_chunk()?;
@@ -42,19 +46,22 @@ impl Revision {
         }
     }
 
-    /// The last main revision with a missing change before `next`; 0 if there is none.
+    /// If there is a gap between this revision and `next`, returns the last main revision that lacks a change.
+    /// Otherwise, returns 0.
     pub(super) fn missing_before(self, next: Self) -> u64 {
-        match next.sub {
-            _ if self.is_followed_by(next) => 0,
-            0 => next.main.saturating_sub(1),
-            _ => next.main,
+        if self.is_followed_by(next) {
+            0
+        } else if next.sub == 0 {
+            next.main.saturating_sub(1)
+        } else {
+            next.main
         }
     }
 }
 
-/// What is kept of a change.
+/// The parts of a change that the checks need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Change {
+pub(super) struct KeyChange {
     main: u64,
     sub: u32,
     /// Number of changes since the key was created; 0 for a deletion.
@@ -64,14 +71,14 @@ pub(super) struct Change {
     pub(super) namespaces: Namespaces,
 }
 
-impl Change {
-    /// A change of which only the revision is known.
+impl KeyChange {
+    /// Creates a change for which only the revision is known.
     pub(super) fn at(revision: Revision) -> Self {
         Self { main: revision.main, sub: revision.sub, version: 0, key: 0, namespaces: Namespaces::default() }
     }
 
-    /// Parses a `KeyValue` message of etcd. `start` is the beginning of the message, `bytes` its full length. `None` if the
-    /// message is malformed or names another revision.
+    /// Parses a `KeyValue` message of etcd. `start` is the beginning of the message, `bytes` its full length. `None` if
+    /// the message is malformed or names another revision.
     pub(super) fn parse(revision: Revision, is_deletion: bool, start: &[u8], bytes: u64) -> Option<Self> {
         let change = Self::at(revision);
         // `etcdutl snapshot restore --bump-revision` writes an empty record.
@@ -93,7 +100,8 @@ impl Change {
         Some(Self { version, key: fnv1a(record.key), namespaces: Namespaces::of(record.key), ..change })
     }
 
-    /// Appends it to `records` in about 15 bytes: a large database has millions of them.
+    /// Appends the change to `records`. The encoding takes only about 15 bytes, because a large database has millions
+    /// of changes.
     pub(super) fn write(&self, records: &mut Vec<u8>) {
         records.extend(self.key.to_le_bytes());
         records.push(self.namespaces.0);
@@ -102,7 +110,7 @@ impl Change {
         }
     }
 
-    /// Reads what [`Self::write`] has written, and removes it from `records`.
+    /// Decodes the first change in `records`, and advances the slice past it.
     fn read(records: &mut &[u8]) -> Option<Self> {
         let (key, rest) = records.split_first_chunk()?;
         let (namespaces, rest) = rest.split_first()?;
@@ -124,7 +132,8 @@ impl Change {
     }
 }
 
-/// Tags of a `KeyValue` message, in the order in which it is written. Fields of zeros are left out.
+/// The protobuf tags of a `KeyValue` message, in the order in which etcd writes them. Fields with the value zero are
+/// omitted.
 const KEY_TAG: u64 = 0x0A;
 const CREATED_TAG: u64 = 0x10;
 const MODIFIED_TAG: u64 = 0x18;
@@ -137,12 +146,13 @@ struct KeyValue<'a> {
     key: &'a [u8],
     revision: u64,
     version: u64,
-    /// Whether the numbers are past what was read.
+    /// Whether the revision or version may lie beyond the part of the message that was read.
     is_truncated: bool,
 }
 
 impl<'a> KeyValue<'a> {
-    /// `None` if the message is malformed or longer than `bytes`.
+    /// Parses `start`, which is the beginning of a message with the length `bytes`. Returns `None` if the message is
+    /// malformed, or if a field extends beyond that length.
     fn parse(start: &'a [u8], bytes: u64) -> Option<Self> {
         let is_truncated = to_u64(start.len()) < bytes;
         let mut record = Self::default();
@@ -153,16 +163,22 @@ impl<'a> KeyValue<'a> {
             };
             match tag {
                 KEY_TAG | VALUE_TAG => {
-                    let end = to_u64(start.len().saturating_sub(fields.0.len())).saturating_add(number);
-                    match fields.0.split_at_checked(to_usize(number)) {
-                        _ if end > bytes => return None,
-                        Some((key, rest)) => {
-                            record.key = if tag == KEY_TAG { key } else { record.key };
-                            fields = Fields(rest);
-                        }
-                        None if tag == KEY_TAG => return Some(Self { is_truncated, ..record }),
-                        None => break,
+                    // For these two fields, `number` is the length of the bytes that follow.
+                    let offset = to_u64(start.len().saturating_sub(fields.0.len()));
+                    if offset.saturating_add(number) > bytes {
+                        return None;
                     }
+                    let Some((content, rest)) = fields.0.split_at_checked(to_usize(number)) else {
+                        // The field extends beyond `start`. The numbers come after the key, but before the value.
+                        if tag == KEY_TAG {
+                            record.is_truncated = is_truncated;
+                        }
+                        break;
+                    };
+                    if tag == KEY_TAG {
+                        record.key = content;
+                    }
+                    fields = Fields(rest);
                 }
                 MODIFIED_TAG => record.revision = number,
                 VERSION_TAG => record.version = number,
@@ -181,7 +197,7 @@ mod tests {
     #[test]
     fn changes_are_read_as_they_were_written() {
         let numbers = [0, 1, 0x7F, 0x80, 0x3FFF, 0x4000, u32::MAX];
-        let change = |number: u32| Change {
+        let change = |number: u32| KeyChange {
             main: u64::MAX >> number.count_ones(),
             sub: number,
             version: !number,
@@ -191,6 +207,6 @@ mod tests {
         let changes = numbers.map(change);
         let mut records = Vec::new();
         changes.iter().for_each(|change| change.write(&mut records));
-        assert_eq!(Change::read_all(&records).collect::<Vec<_>>(), changes);
+        assert_eq!(KeyChange::read_all(&records).collect::<Vec<_>>(), changes);
     }
 }

@@ -8,7 +8,8 @@ use super::{BUCKETS, CLUSTER, CONSISTENT_INDEX, FINISHED_COMPACTION, KEY, META, 
 use crate::bbolt::Database;
 use crate::result::ProbeResult;
 
-/// Needs a database without errors. `is_snapshot` is false for a file that was copied from a data directory.
+/// Checks the content of a database. A database whose structure is damaged is skipped. `is_snapshot` is false for a
+/// file that was copied from a data directory.
 pub(super) fn check(database: &Database<'_, Revisions>, is_snapshot: bool, result: &mut ProbeResult) {
     if !database.is_complete {
         return;
@@ -17,7 +18,7 @@ pub(super) fn check(database: &Database<'_, Revisions>, is_snapshot: bool, resul
         result.add_fault(&code::ETCD_NO_KEYS, None, "bucket `key` is missing");
         return;
     };
-    // The first versions of etcd 3 kept the cluster version elsewhere.
+    // The bucket `cluster` is optional, because the first versions of etcd 3 did not have it.
     for (id, name) in (1..).zip(BUCKETS).filter(|(id, _)| *id != CLUSTER) {
         if database.bucket(id).is_none() {
             let message =
@@ -29,6 +30,7 @@ pub(super) fn check(database: &Database<'_, Revisions>, is_snapshot: bool, resul
         let message = "the two meta pages differ, although `snapshot save` writes them with the same content";
         result.add_fault(&code::ETCD_INCONSISTENT, None, message);
     }
+
     if keys.summary.has_other_keys() {
         result.add_fault(&code::ETCD_INCONSISTENT, None, "bucket `key` has a key that is no revision");
     }
@@ -36,8 +38,11 @@ pub(super) fn check(database: &Database<'_, Revisions>, is_snapshot: bool, resul
         let message = format!("the record of revision {revision} is damaged");
         result.add_fault(&code::ETCD_INCONSISTENT, None, message);
     }
+
     alarm::check(database, result);
-    // The bucket `meta` is small, so it is in the root page, unless that page was split.
+
+    // The values of `meta` are normally in the root page, whose values are always kept. If that page was split, the
+    // reader may have dropped them, and the remaining checks are impossible.
     if database.value(META, CONSISTENT_INDEX).is_none() && database.has_dropped_values() {
         return;
     }
@@ -47,7 +52,7 @@ pub(super) fn check(database: &Database<'_, Revisions>, is_snapshot: bool, resul
     check_history(database, keys.summary, result);
 }
 
-/// Finds missing changes.
+/// Reports changes that are missing although no compaction can have removed them.
 fn check_history(database: &Database<'_, Revisions>, revisions: Revisions, result: &mut ProbeResult) {
     let compactions = [SCHEDULED_COMPACTION, FINISHED_COMPACTION];
     let compactions = compactions.iter().filter_map(|key| main_revision(database.value(META, *key)?));

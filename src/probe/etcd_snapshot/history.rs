@@ -1,61 +1,72 @@
-//! Finds missing changes that leave no gap in the revisions, because a compaction may have removed them.
+//! Finds missing changes by following the history of each key.
+//!
+//! A compaction removes old changes, so gaps in the revisions before it prove nothing. It keeps the latest version of
+//! every live key, however, so each later change must still find its predecessor.
 
 use veritar_core::{code, to_u64};
 
-use super::change::{Change, Revision};
+use super::change::{KeyChange, Revision};
 use super::kubernetes::Namespaces;
 use super::revisions::Revisions;
 use crate::bbolt::Database;
 use crate::result::ProbeResult;
 
-/// Bytes of the records whose changes are compared at once. They take twice as much then, whatever the size of the database.
+/// The changes are processed in batches of about this many encoded bytes. Decoded, a batch takes twice as much memory,
+/// regardless of the size of the database.
 const BYTES_AT_ONCE: u64 = 2 << 20;
 
-/// What the changes in use show.
+/// A summary of the histories of all keys.
 #[derive(Debug, Default)]
 pub(super) struct History {
     /// Number of keys that are not deleted.
     pub(super) live_keys: u64,
     namespaces: Namespaces,
-    /// The first change that needs an earlier version of its key which is missing.
+    /// The earliest change whose key lacks the previous version.
     without_previous: Option<Revision>,
 }
 
 impl History {
-    /// Compares the changes of each key. Up to the main revision `compacted`, only the latest one is kept, and none of a deleted key. `None`
-    /// if there are too many to tell.
+    /// Compares the changes of each key. Returns `None` if the database had too many changes to keep them all.
+    ///
+    /// `compacted` is the main revision of the last compaction. Up to that revision, etcd keeps only the latest change
+    /// of each key, and nothing of a deleted key.
     pub(super) fn read(database: &Database<'_, Revisions>, compacted: u64) -> Option<Self> {
         if database.has_dropped_records() {
             return None;
         }
+
+        // The batches are chosen by the hash of the key, so that all changes of a key are in the same batch.
         let bytes: usize = database.records().map(<[u8]>::len).sum();
         let parts = to_u64(bytes).div_ceil(BYTES_AT_ONCE).max(1);
         let (mut history, mut changes) = (Self::default(), Vec::new());
         for part in 0..parts {
-            let is_in_part = |change: &Change| change.key.checked_rem(parts) == Some(part);
+            let is_in_part = |change: &KeyChange| change.key.checked_rem(parts) == Some(part);
             changes.clear();
-            changes.extend(database.records().flat_map(Change::read_all).filter(is_in_part));
+            changes.extend(database.records().flat_map(KeyChange::read_all).filter(is_in_part));
             changes.sort_unstable_by_key(|change| (change.key, change.revision()));
-            changes.chunk_by(|one, other| one.key == other.key).for_each(|changes| history.add(changes, compacted));
+            for changes_of_key in changes.chunk_by(|left, right| left.key == right.key) {
+                history.add(changes_of_key, compacted);
+            }
         }
         Some(history)
     }
 
     /// Adds all changes of one key, in their order.
-    fn add(&mut self, changes: &[Change], compacted: u64) {
+    fn add(&mut self, changes: &[KeyChange], compacted: u64) {
         let Some(last) = changes.last() else { return };
         if last.key == 0 {
-            // A change of an unknown key may be its only one.
+            // The keys of these changes are unknown, so each change is counted as a separate key.
             self.live_keys = self.live_keys.saturating_add(to_u64(changes.len()));
             return;
         }
         let mut previous = 0;
         for change in changes {
             let revision = change.revision();
-            // A new key has version 1, and a deletion has none.
+            // A key starts at version 1, and each put increments it. A deletion has version 0.
             let follows = previous > 0 && (change.version == 0 || change.version.checked_sub(1) == Some(previous));
             if !follows && change.version != 1 && revision.main > compacted {
-                self.without_previous = self.without_previous.into_iter().chain([revision]).min();
+                let earliest = self.without_previous.unwrap_or(revision).min(revision);
+                self.without_previous = Some(earliest);
             }
             previous = change.version;
         }
@@ -66,7 +77,7 @@ impl History {
     }
 }
 
-/// Checks the changes in use against each other. `compacted` is as in [`History::read`].
+/// Reports missing versions of keys and missing Kubernetes namespaces. See [`History::read`] for `compacted`.
 pub(super) fn check_versions(database: &Database<'_, Revisions>, compacted: u64, result: &mut ProbeResult) {
     let Some(history) = History::read(database, compacted) else { return };
     if let Some(revision) = history.without_previous {

@@ -1,5 +1,7 @@
-//! Probe `etcd-increment`: the snapshots of etcd-backup-restore, `Full-0-LAST-TIME` and `Incr-FIRST-LAST-TIME`, with the first and last
-//! revision in them. A restore takes the latest full one, and then all incremental ones.
+//! The probe `etcd-increment` checks the snapshots that the tool etcd-backup-restore writes.
+//!
+//! They are named `Full-0-LAST-TIME` or `Incr-FIRST-LAST-TIME`, where `FIRST` and `LAST` are the revisions that they
+//! contain. A restore needs the latest full snapshot and all incremental snapshots after it.
 
 use veritar_core::{code, last_name};
 
@@ -73,22 +75,25 @@ impl SnapshotName {
     fn evidence(&self) -> Vec<Evidence> {
         let name = |revision: u64| format!("revision {revision}");
         let full_up_to = self.is_full.then_some(self.last);
-        let own = Definition { name: name(self.last), full_up_to, ..Definition::default() };
-        let previous = Reference {
-            role: "previous snapshot".into(),
-            name: name(self.first.saturating_sub(1)),
-            needed_after: Some(self.first),
-            ..Reference::default()
-        };
-        let previous = (!self.is_full).then_some(Evidence::Reference(previous));
-        previous.into_iter().chain([Evidence::Definition(own)]).collect()
+
+        let mut evidence = Vec::new();
+        if !self.is_full {
+            evidence.push(Evidence::Reference(Reference {
+                role: "previous snapshot".into(),
+                name: name(self.first.saturating_sub(1)),
+                needed_after: Some(self.first),
+                ..Reference::default()
+            }));
+        }
+        evidence.push(Evidence::Definition(Definition { name: name(self.last), full_up_to, ..Definition::default() }));
+        evidence
     }
 }
 
 struct IncrementProbe {
     name: Option<SnapshotName>,
     end: LastBytes,
-    /// Checks a snapshot whose compression is not one of veritar's layers.
+    /// Decompresses and checks a snapshot in zlib or LZW format, which veritar's envelope does not decode.
     decoder: Option<Box<dyn Probe>>,
 }
 
@@ -109,11 +114,13 @@ impl Probe for IncrementProbe {
             return result;
         };
         result.evidence = name.evidence();
-        // The digest of a compressed snapshot is in its content, and that of a full one is checked with its database.
+        // Only an uncompressed incremental snapshot is checked here. A compressed one is checked after decompression,
+        // and a full one by the probe `etcd-snapshot`.
         if !name.is_full && name.compression == Compression::None {
-            match self.end.bytes.checked_sub(DIGEST_BYTES) {
-                Some(1..) => result.expected_digest = Some(self.end.expected_digest()),
-                _ => result.add_fault(&code::ETCD_DIGEST, None, "no SHA-256 at the end: the snapshot is truncated"),
+            if self.end.bytes > DIGEST_BYTES {
+                result.expected_digest = Some(self.end.expected_digest());
+            } else {
+                result.add_fault(&code::ETCD_DIGEST, None, "no SHA-256 at the end: the snapshot is truncated");
             }
         }
         result

@@ -1,10 +1,12 @@
-//! Finds missing namespaces in the etcd of a Kubernetes cluster. Unlike revisions, they also show what is missing before
-//! the last compaction, where etcd keeps no trace of deleted keys.
+//! Finds missing namespaces in the etcd database of a Kubernetes cluster.
+//!
+//! If a namespace has objects, its own key must exist. Unlike the checks of revisions, this can reveal a key that was
+//! lost from the compacted part of the history.
 
 const NAMESPACES: &[u8] = b"/registry/namespaces/";
 
-/// Keys of objects in namespaces start with one of these, the namespace, and a slash. Events are left out: they may
-/// outlive their namespace.
+/// The key of an object in a namespace consists of one of these prefixes, the namespace, a slash and a name. Events are
+/// not listed, because they can outlive their namespace.
 const NAMESPACED: &[&[u8]] = &[
     b"/registry/configmaps/",
     b"/registry/daemonsets/",
@@ -25,17 +27,19 @@ const NAMESPACED: &[&[u8]] = &[
 /// finalizers.
 const PERMANENT: [&str; 3] = ["default", "kube-system", "kube-public"];
 
-/// What keys show about namespaces: a bit for each of [`PERMANENT`] that exists, one for each that has objects, and [`Self::ANY`].
+/// Bit flags that summarise what a set of keys reveals about the [`PERMANENT`] namespaces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Namespaces(pub(super) u8);
 
 impl Namespaces {
-    /// There is a namespace.
+    /// This bit is set if any namespace exists.
     const ANY: u8 = 1;
+    /// The first of three bits, one for each permanent namespace, that say that the namespace exists.
     const EXISTS: u8 = 1 << 1;
+    /// The first of three bits, one for each permanent namespace, that say that the namespace has objects.
     const HAS_OBJECTS: u8 = 1 << 4;
 
-    /// What the name of one key shows.
+    /// Returns the flags for a single key.
     pub(super) fn of(key: &[u8]) -> Self {
         let bit = |first: u8, namespace: &[u8]| {
             let index = PERMANENT.iter().position(|name| name.as_bytes() == namespace);
@@ -44,24 +48,33 @@ impl Namespaces {
         if let Some(namespace) = key.strip_prefix(NAMESPACES) {
             return Self(Self::ANY | bit(Self::EXISTS, namespace));
         }
-        let object = NAMESPACED.iter().find_map(|prefix| key.strip_prefix(*prefix));
-        let namespace =
-            object.and_then(|object| Some(object.split_at(object.iter().position(|byte| *byte == b'/')?).0));
-        Self(namespace.map_or(0, |namespace| bit(Self::HAS_OBJECTS, namespace)))
+
+        let Some(object) = NAMESPACED.iter().find_map(|prefix| key.strip_prefix(*prefix)) else {
+            return Self::default();
+        };
+        let Some(slash) = object.iter().position(|byte| *byte == b'/') else { return Self::default() };
+        let (namespace, _name) = object.split_at(slash);
+        Self(bit(Self::HAS_OBJECTS, namespace))
     }
 
     pub(super) fn or(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// A namespace that is missing although it has objects and cannot be deleted. Expects what all keys show that are not deleted.
+    /// Returns a permanent namespace that has objects but does not exist. `self` must be the combined flags of all live
+    /// keys.
     pub(super) fn missing(self) -> Option<&'static str> {
         // The API server can keep all namespaces in another etcd (`--etcd-servers-overrides`).
         if self.0 & Self::ANY == 0 {
             return None;
         }
-        let is_missing =
-            |index: &usize| self.0 & (Self::HAS_OBJECTS << index) > 0 && self.0 & (Self::EXISTS << index) == 0;
-        (0..PERMANENT.len()).find(is_missing).and_then(|index| PERMANENT.get(index)).copied()
+        for (index, name) in PERMANENT.into_iter().enumerate() {
+            let has_objects = self.0 & (Self::HAS_OBJECTS << index) != 0;
+            let exists = self.0 & (Self::EXISTS << index) != 0;
+            if has_objects && !exists {
+                return Some(name);
+            }
+        }
+        None
     }
 }

@@ -1,7 +1,8 @@
-//! Probe `etcd-snapshot`: checks a snapshot of etcd, which is a bbolt database followed by its SHA-256.
+//! The probe `etcd-snapshot` checks a snapshot of etcd, which is a bbolt database followed by its SHA-256.
 //!
-//! It makes the checks of `etcdctl snapshot restore` and reports the figures of `etcdctl snapshot status`. The digest may
-//! have been computed after the damage, so [`consistency`] also checks the content.
+//! The probe makes the same checks as `etcdctl snapshot restore`, and reports the same figures as `etcdctl snapshot
+//! status`. A correct digest does not prove that the database was intact when the snapshot was taken, so
+//! [`consistency`] also checks the content of its buckets (bbolt's tables).
 
 mod alarm;
 mod change;
@@ -26,10 +27,11 @@ pub(crate) use trailer::TrailerProbe;
 
 /// Bytes of the SHA-256 at the end.
 const DIGEST_BYTES: u64 = 32;
-/// etcd expects a digest where the size modulo 512 is 32.
+/// A database is a multiple of this size. etcd concludes that a digest is appended if 32 bytes remain.
 const SECTOR_BYTES: u64 = 512;
 
-/// etcd creates these buckets whenever it starts. The ID of a bucket is its position here, from 1.
+/// etcd creates these buckets whenever it starts. The constants below are bucket IDs: positions in this list, counted
+/// from 1.
 const BUCKETS: &[&[u8]] = &[
     b"key",
     b"meta",
@@ -107,7 +109,7 @@ fn min_keys(settings: &ProbeSettings) -> Result<u64, String> {
     value(settings, "min-keys", "a number").map(Option::unwrap_or_default)
 }
 
-/// The SHA-256 at the end of a snapshot.
+/// Keeps the last 32 bytes of a stream, which are the SHA-256 of a snapshot.
 #[derive(Default)]
 struct LastBytes {
     digest: [u8; 32],
@@ -122,7 +124,9 @@ impl LastBytes {
             self.digest = *last;
         } else {
             self.digest.rotate_left(bytes.len());
-            self.digest.iter_mut().rev().zip(bytes.iter().rev()).for_each(|(to, from)| *to = *from);
+            for (to, from) in self.digest.iter_mut().rev().zip(bytes.iter().rev()) {
+                *to = *from;
+            }
         }
     }
 
@@ -154,27 +158,17 @@ impl Probe for EtcdSnapshotProbe {
         let mut result = ProbeResult::default();
         let size = self.reader.bytes();
         let database = check_database(&self.reader, &mut result);
+
         let has_no_buckets_of_etcd = |database: &Database<'_, Revisions>| {
             database.is_complete && [KEY, MEMBERS, CLUSTER].into_iter().all(|id| database.bucket(id).is_none())
         };
-        let is_of_other_program = result.faults().is_empty()
+        let is_from_other_program = result.faults().is_empty()
             && size.is_multiple_of(SECTOR_BYTES)
             && database.as_ref().is_some_and(has_no_buckets_of_etcd);
-        result.add_fact("writer", if is_of_other_program { "other" } else { "etcd" });
-        // A missing digest is worth reporting only for a database.
-        let is_database = database.is_some();
-        match size.checked_rem(SECTOR_BYTES).filter(|_| size > 0 && self.has_digest) {
-            Some(DIGEST_BYTES) => result.expected_digest = Some(self.end.expected_digest()),
-            Some(0) if is_database => {
-                let message =
-                    "no SHA-256 at the end: `etcdctl snapshot restore` refuses it without `--skip-hash-check`";
-                result.add_fault(&code::ETCD_NO_DIGEST, size, message);
-            }
-            Some(extra) if is_database => {
-                let message = format!("{extra} bytes after the last 512-byte block, expected a SHA-256 of 32 bytes");
-                result.add_fault(&code::ETCD_DIGEST, size.saturating_sub(extra), message);
-            }
-            _ => {}
+        result.add_fact("writer", if is_from_other_program { "other" } else { "etcd" });
+
+        if self.has_digest && size > 0 {
+            self.check_trailer(size, database.is_some(), &mut result);
         }
         if let Some(database) = database {
             add_facts(&database, &mut result);
@@ -186,11 +180,30 @@ impl Probe for EtcdSnapshotProbe {
 }
 
 impl EtcdSnapshotProbe {
+    /// Uses the size of the file to decide whether it ends with a digest. A missing digest is only reported if the file
+    /// is a database at all.
+    fn check_trailer(&self, size: u64, is_database: bool, result: &mut ProbeResult) {
+        match size % SECTOR_BYTES {
+            DIGEST_BYTES => result.expected_digest = Some(self.end.expected_digest()),
+            0 if is_database => {
+                let message =
+                    "no SHA-256 at the end: `etcdctl snapshot restore` refuses it without `--skip-hash-check`";
+                result.add_fault(&code::ETCD_NO_DIGEST, size, message);
+            }
+            extra if is_database => {
+                let message = format!("{extra} bytes after the last 512-byte block, expected a SHA-256 of 32 bytes");
+                result.add_fault(&code::ETCD_DIGEST, size.saturating_sub(extra), message);
+            }
+            _ => {}
+        }
+    }
+
+    /// Enforces the setting `min-keys`.
     fn check_keys(&self, database: &Database<'_, Revisions>, result: &mut ProbeResult) {
         if self.min_keys == 0 || !database.is_complete || database.bucket(KEY).is_none() {
             return;
         }
-        // What is compacted does not change the number of keys.
+        // The number of live keys does not depend on the last compaction, so any revision can be passed for it.
         let Some(History { live_keys: keys, .. }) = History::read(database, u64::MAX) else { return };
         result.add_fact("live-keys", keys.to_string());
         if keys < self.min_keys {
@@ -200,7 +213,7 @@ impl EtcdSnapshotProbe {
     }
 }
 
-/// Most facts need a database without errors.
+/// Adds the facts about the database. Most of them are only available if its structure is intact.
 fn add_facts(database: &Database<'_, Revisions>, result: &mut ProbeResult) {
     result.add_fact("size", database.page_count.saturating_mul(database.page_size).to_string());
     result.add_fact("txid", database.txid.to_string());
@@ -216,7 +229,9 @@ fn add_facts(database: &Database<'_, Revisions>, result: &mut ProbeResult) {
     for (fact, key) in [("consistent-index", CONSISTENT_INDEX), ("term", TERM)] {
         if let Some(number) = database.value(META, key).and_then(number) {
             result.add_fact(fact, number.to_string());
-            result.evidence.extend((key == CONSISTENT_INDEX).then_some(Evidence::RaftApplied(number)));
+            if key == CONSISTENT_INDEX {
+                result.evidence.push(Evidence::RaftApplied(number));
+            }
         }
     }
     for (fact, bucket, key) in
@@ -229,7 +244,7 @@ fn add_facts(database: &Database<'_, Revisions>, result: &mut ProbeResult) {
     }
 }
 
-/// A number as etcd stores it.
+/// Decodes a number that etcd has stored as eight big-endian bytes.
 fn number(value: &[u8]) -> Option<u64> {
     value.try_into().ok().map(u64::from_be_bytes)
 }

@@ -2,31 +2,33 @@
 //! revision, and numbers its changes from 0. Only a compaction leaves gaps, and only up to the revision it names.
 
 use super::alarm::Alarms;
-use super::change::{Change, Revision};
+use super::change::{KeyChange, Revision};
 use crate::bbolt::KeySummary;
 
-/// The main revision in a value of the bucket `meta`.
+/// Parses a revision that is stored as a value in the bucket `meta`, and returns its main part.
 pub(super) fn main_revision(value: &[u8]) -> Option<u64> {
     Revision::parse(value).map(|(revision, _)| revision.main)
 }
 
-/// Summary of successive records, kept for every page.
+/// A summary of consecutive records. The bbolt reader keeps one for every page, and joins them in key order.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Revisions {
-    /// Zeros if there is no record.
+    /// The first revision. This and `last` are zero if there are no records.
     first: Revision,
     last: Revision,
-    /// The last main revision with a missing change between them; 0 if there is none.
+    /// The last main revision between `first` and `last` that lacks a change, or 0 if there is no gap.
     missing: u64,
     /// Main revision of the first damaged record; 0 if there is none.
     damaged: u64,
+    /// Whether any key is not a revision.
     has_other_keys: bool,
-    /// Alarms in keys that are no revisions.
+    /// The alarms found in keys that are not revisions. This is only meaningful for the bucket `alarm`.
     alarms: Alarms,
 }
 
 impl KeySummary for Revisions {
-    /// Enough for the name of the key and the three numbers after it. Longer names are not checked.
+    /// This is enough for the name of an etcd key and the three numbers after it. Records with longer names are not
+    /// checked.
     const VALUE_BYTES: u64 = 512;
 
     fn add(&mut self, key: &[u8], value_start: &[u8], value_bytes: u64, records: &mut Vec<u8>) {
@@ -35,10 +37,12 @@ impl KeySummary for Revisions {
             self.alarms = self.alarms.or(Alarms::parse(key));
             return;
         };
-        let change = Change::parse(revision, is_deletion, value_start, value_bytes);
+        let change = KeyChange::parse(revision, is_deletion, value_start, value_bytes);
         let damaged = if change.is_none() { revision.main } else { 0 };
         self.append(Self { first: revision, last: revision, damaged, ..Self::default() });
-        change.iter().for_each(|change| change.write(records));
+        if let Some(change) = change {
+            change.write(records);
+        }
     }
 
     fn append(&mut self, next: Self) {
@@ -49,9 +53,12 @@ impl KeySummary for Revisions {
         } else if !next.is_empty() {
             self.missing = self.missing.max(self.last.missing_before(next.first)).max(next.missing);
             self.last = next.last;
-            self.damaged = if self.damaged > 0 { self.damaged } else { next.damaged };
+            if self.damaged == 0 {
+                self.damaged = next.damaged;
+            }
         }
-        (self.has_other_keys, self.alarms) = (has_other_keys, alarms);
+        self.has_other_keys = has_other_keys;
+        self.alarms = alarms;
     }
 }
 
@@ -67,7 +74,7 @@ impl Revisions {
 
     /// Main revision of the first damaged record.
     pub(super) fn damaged(&self) -> Option<u64> {
-        Some(self.damaged).filter(|main| *main > 0)
+        (self.damaged > 0).then_some(self.damaged)
     }
 
     pub(super) fn has_other_keys(&self) -> bool {
@@ -80,7 +87,8 @@ impl Revisions {
 
     /// The last main revision with a missing change, if it is later than the last compaction.
     pub(super) fn missing_after(&self, compacted: u64) -> Option<u64> {
-        let before = if self.is_empty() { 0 } else { Revision::START.missing_before(self.first) };
-        Some(self.missing.max(before)).filter(|main| *main > compacted)
+        let missing_before_first = if self.is_empty() { 0 } else { Revision::START.missing_before(self.first) };
+        let missing = self.missing.max(missing_before_first);
+        (missing > compacted).then_some(missing)
     }
 }

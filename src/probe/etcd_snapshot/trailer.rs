@@ -1,4 +1,5 @@
-//! Checks the SHA-256 at the end of a snapshot that had to be decompressed, so that nobody else has hashed it.
+//! Verifies the SHA-256 at the end of a compressed snapshot. The probes here hash the content themselves, because the
+//! caller's digest covers the compressed bytes.
 
 use flate2::{Decompress, FlushDecompress, Status};
 use sha2::{Digest as _, Sha256};
@@ -9,10 +10,10 @@ use super::DIGEST_BYTES;
 use crate::kind::Probe;
 use crate::result::ProbeResult;
 
-/// The output of one step of a decoder.
+/// The size of the buffer for decompressed data.
 const OUTPUT_BYTES: usize = 64 << 10;
 
-/// Content that ends with the SHA-256 of everything before it.
+/// Checks that content ends with the SHA-256 of everything before it.
 #[derive(Default)]
 pub(crate) struct TrailerProbe {
     sha256: Sha256,
@@ -39,7 +40,8 @@ impl Probe for TrailerProbe {
     }
 }
 
-/// The same in a zlib stream. Deflate expands at most 1,032 times, so this needs no limit on the ratio.
+/// Decompresses a zlib stream for a [`TrailerProbe`]. Deflate expands data at most 1,032 times, so no limit on the
+/// ratio is needed.
 pub(super) struct ZlibTrailerProbe {
     decoder: Decompress,
     state: StreamState,
@@ -91,8 +93,8 @@ impl Probe for ZlibTrailerProbe {
     }
 }
 
-/// The same in the LZW format of Go's standard library, which has no header and no checksum. It expands at most about
-/// 2,700 times, so this needs no limit on the ratio either.
+/// Decompresses an LZW stream for a [`TrailerProbe`]. This is the format of Go's standard library, which has no header
+/// and no checksum. It expands data at most about 2,700 times, so no limit on the ratio is needed.
 pub(super) struct LzwTrailerProbe {
     decoder: weezl::decode::Decoder,
     state: StreamState,

@@ -1,6 +1,8 @@
-//! The probe `json`: a JSON document with values that a rule requires, reports as facts, or follows to other members.
+//! The probe `json` checks a JSON or YAML document. A rule can require values in it, report them as facts, or treat
+//! them as references to other members.
 //!
-//! Rules name the values by pointers; no product is known here. Messages quote no values.
+//! Rules select values with JSON pointers, so this module knows nothing about specific products. Messages never quote
+//! values, because they may be secrets.
 
 mod pointer;
 mod read;
@@ -21,7 +23,7 @@ use crate::settings::has_word;
 /// Maximum number of references in one document. They take more memory here than in the reference graph.
 const MAX_REFERENCES: u64 = 1_000_000;
 
-/// Longer strings are neither names nor facts.
+/// A longer string is not accepted as a name or a fact.
 const MAX_TEXT_BYTES: usize = 4 << 10;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
@@ -64,34 +66,48 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// What a value is used for.
+/// The purpose for which the value at a pointer is read.
 enum Purpose {
-    /// The whole document, which must be an object.
+    /// The value is the whole document, which must be an object.
     Object,
-    /// With its index among the required values, and its pointer as text.
-    Required(usize, String),
+    /// The value must exist. `index` is the position of `pointer` in the setting `required`.
+    Required { index: usize, pointer: String },
+    /// The value is reported as the fact with this name.
     Fact(String),
+    /// The value is a URL, whose scheme is reported as the fact with this name.
     Scheme(String),
-    /// Index of the name, and index of the value in the name.
-    Defines(usize, usize),
-    /// Position in the list of `unique`, and the pointer as text.
-    Unique(usize, String),
+    /// The value fills the placeholder number `part` in the template number `name` of the setting `defines`.
+    Defines { name: usize, part: usize },
+    /// The value must be unique. `index` is the position of `pointer` in the setting `unique`.
+    Unique { index: usize, pointer: String },
+    /// The value is the size of the item that the document defines.
     Size,
-    /// These three have the index of the reference, and the depth of the element that holds it.
-    Refers(usize, usize),
-    RefersSize(usize, usize),
-    Unless(usize, usize),
+    /// The value is the name of another member.
+    Refers(ReferenceId),
+    /// The value is the size of the member that is referred to.
+    RefersSize(ReferenceId),
+    /// The value makes a reference optional, unless it is empty.
+    Unless(ReferenceId),
+}
+
+/// Identifies one pointer of the setting `refers`.
+#[derive(Clone, Copy)]
+struct ReferenceId {
+    /// The position of the pointer in the setting.
+    index: usize,
+    /// The depth of the element that the pointer's last `*` matches. Values in the same element form one reference.
+    depth: usize,
 }
 
 impl Purpose {
-    /// What is expected, for messages.
+    /// Describes the expected value, for messages.
     fn describe(&self) -> String {
         match self {
             Self::Object => "an object with members".to_owned(),
-            Self::Required(_, pointer) => format!("a value at {}", escaped_short(pointer.as_bytes())),
+            Self::Required { pointer, .. } => format!("a value at {}", escaped_short(pointer.as_bytes())),
             Self::Fact(name) | Self::Scheme(name) => format!("a value for the fact {}", escaped_short(name.as_bytes())),
-            Self::Defines(..) => "a name for `defines`".to_owned(),
-            Self::Unique(..) => "a value for `unique`".to_owned(),
+            Self::Defines { .. } => "a name for `defines`".to_owned(),
+            Self::Unique { .. } => "a value for `unique`".to_owned(),
             Self::Size => "a number for `size`".to_owned(),
             Self::Refers(..) | Self::Unless(..) => "a name for `refers`".to_owned(),
             Self::RefersSize(..) => "a number for `refers-size`".to_owned(),
@@ -104,11 +120,11 @@ impl Purpose {
 struct Query {
     is_yaml: bool,
     pointers: Vec<JsonPointer>,
-    /// One for each pointer.
+    /// The purpose of the pointer with the same index.
     purposes: Vec<Purpose>,
-    /// One for each reference.
+    /// The role of each pointer in `refers`, such as `layer`.
     roles: Vec<String>,
-    /// The literal text before, between and after the values of each name.
+    /// For each template in `defines`, the literal text before, between and after its placeholders.
     names: Vec<Vec<String>>,
 }
 
@@ -116,17 +132,15 @@ impl Query {
     fn new(settings: &ProbeSettings) -> Result<Self, String> {
         let mut query = Self::default();
         let values = |name: &str| settings.get(name).map(Vec::as_slice).unwrap_or_default();
-        let parse_single = |text: &String| {
-            let pointer = JsonPointer::parse(text)?;
-            pointer.is_single().then_some(pointer).ok_or_else(|| format!("`*` is not allowed here: {text:?}"))
-        };
+
         for (index, text) in values("required").iter().enumerate() {
-            query.add(parse_single(text)?, Purpose::Required(index, text.clone()));
+            query.add(parse_single(text)?, Purpose::Required { index, pointer: text.clone() });
         }
         if has_word(settings, "object", "required")? {
             query.add(JsonPointer::parse("")?, Purpose::Object);
         }
         query.is_yaml = has_word(settings, "syntax", "yaml")?;
+
         for setting in ["facts", "schemes"] {
             for text in values(setting) {
                 let (name, pointer) = split_name(text).ok_or_else(|| format!("{text:?} is not NAME=POINTER"))?;
@@ -135,33 +149,25 @@ impl Query {
                 query.add(JsonPointer::parse(pointer)?, purpose);
             }
         }
+
         for text in values("defines") {
             let (pointers, texts) = split_template(text)?;
             for (part, pointer) in pointers.iter().enumerate() {
-                query.add(parse_single(pointer)?, Purpose::Defines(query.names.len(), part));
+                query.add(parse_single(pointer)?, Purpose::Defines { name: query.names.len(), part });
             }
             query.names.push(texts);
         }
+
         for (index, text) in values("unique").iter().enumerate() {
-            query.add(parse_single(text)?, Purpose::Unique(index, text.clone()));
+            query.add(parse_single(text)?, Purpose::Unique { index, pointer: text.clone() });
         }
         match values("size") {
             [] => {}
             [text] => query.add(parse_single(text)?, Purpose::Size),
             _ => return Err("`size` must be one pointer".to_owned()),
         }
-        let exemptions = values("unless").iter().map(parse_single).collect::<Result<Vec<_>, _>>()?;
-        let sizes = values("refers-size").iter().map(parse_single).collect::<Result<Vec<_>, _>>()?;
-        for (index, text) in values("refers").iter().enumerate() {
-            let (role, pointer) = split_name(text).unwrap_or(("reference", text));
-            let pointer = JsonPointer::parse(pointer)?;
-            let element = pointer.up_to_last_star();
-            let depth = element.depth();
-            query.add(pointer, Purpose::Refers(index, depth));
-            sizes.iter().for_each(|size| query.add(element.join(size), Purpose::RefersSize(index, depth)));
-            exemptions.iter().for_each(|value| query.add(element.join(value), Purpose::Unless(index, depth)));
-            query.roles.push(role.to_owned());
-        }
+        query.add_references(values("refers"), values("refers-size"), values("unless"))?;
+
         for (name, needed) in [("size", "defines"), ("refers-size", "refers"), ("unless", "refers")] {
             if !values(name).is_empty() && values(needed).is_empty() {
                 return Err(format!("`{name}` has no effect without `{needed}`"));
@@ -170,10 +176,42 @@ impl Query {
         Ok(query)
     }
 
+    /// Adds the pointers of `refers`, and for each of them those of `refers-size` and `unless`.
+    fn add_references(&mut self, refers: &[String], sizes: &[String], unless: &[String]) -> Result<(), String> {
+        let exemptions = unless.iter().map(|text| parse_single(text)).collect::<Result<Vec<_>, _>>()?;
+        let sizes = sizes.iter().map(|text| parse_single(text)).collect::<Result<Vec<_>, _>>()?;
+
+        for (index, text) in refers.iter().enumerate() {
+            let (role, pointer) = split_name(text).unwrap_or(("reference", text));
+            let pointer = JsonPointer::parse(pointer)?;
+            let element = pointer.up_to_last_star();
+            let id = ReferenceId { index, depth: element.depth() };
+
+            self.add(pointer, Purpose::Refers(id));
+            for size in &sizes {
+                self.add(element.join(size), Purpose::RefersSize(id));
+            }
+            for exemption in &exemptions {
+                self.add(element.join(exemption), Purpose::Unless(id));
+            }
+            self.roles.push(role.to_owned());
+        }
+        Ok(())
+    }
+
     fn add(&mut self, pointer: JsonPointer, purpose: Purpose) {
         self.pointers.push(pointer);
         self.purposes.push(purpose);
     }
+}
+
+/// Parses a pointer that may match only one value.
+fn parse_single(text: &str) -> Result<JsonPointer, String> {
+    let pointer = JsonPointer::parse(text)?;
+    if !pointer.is_single() {
+        return Err(format!("`*` is not allowed here: {text:?}"));
+    }
+    Ok(pointer)
 }
 
 /// Splits `{/a}:{/b}` into its pointers, and the texts before, between and after them.
@@ -209,6 +247,27 @@ struct FoundReference {
     is_optional: bool,
 }
 
+/// A value that must be unique among the documents in a directory.
+struct UniqueValue {
+    /// The position of `pointer` in the setting `unique`. The earliest pointer that matches is used.
+    index: usize,
+    pointer: String,
+    /// The value as text. It is empty if the pointer selects the whole document.
+    text: String,
+}
+
+impl UniqueValue {
+    fn definition(&self, document: &[u8], directory: &[u8]) -> Definition {
+        let (name, value) = match self.pointer.as_str() {
+            "" => ("content".to_owned(), document),
+            pointer => (format!("value at {}", escaped_short(pointer.as_bytes())), self.text.as_bytes()),
+        };
+        // Messages show the name, and the value may be a secret. So a hash of the value goes into the namespace.
+        let namespace = [directory, b"\0", blake3::hash(value).as_bytes()].concat();
+        Definition { name, namespace, is_unique: true, ..Definition::default() }
+    }
+}
+
 /// The values found in a document.
 #[derive(Default)]
 struct FoundValues {
@@ -217,16 +276,15 @@ struct FoundValues {
     /// Indices of the required values that exist.
     required: Vec<usize>,
     facts: Vec<(String, String)>,
-    /// The values in names, by the indexes of the name and of the value in it.
+    /// The values for the templates of `defines`, by the index of the template and of the placeholder.
     names: BTreeMap<(usize, usize), String>,
-    /// The unique value: position and text of its pointer, and the value, which is empty for a whole document.
-    key: Option<(usize, String, String)>,
+    unique: Option<UniqueValue>,
     size: Option<u64>,
-    /// By the index of the reference in the settings, and the positions of the element that holds it.
+    /// The references, keyed by [`ReferenceId::index`] and the positions that lead to the element with the reference.
     references: BTreeMap<(usize, Vec<usize>), FoundReference>,
     max_references: u64,
     has_more_references: bool,
-    /// Describes the last value if it did not serve its purpose.
+    /// A description of the last value, if it had the wrong type or was too long for its purpose.
     unexpected: Option<String>,
 }
 
@@ -234,55 +292,54 @@ impl FoundValues {
     fn add(&mut self, purpose: &Purpose, positions: &[usize], value: JsonValue<'_>) {
         match purpose {
             Purpose::Object => self.has_members = matches!(value, JsonValue::Object(1..)),
-            Purpose::Required(index, _) if value != JsonValue::Null => self.required.push(*index),
-            Purpose::Required(..) => {}
+            Purpose::Required { index, .. } if value != JsonValue::Null => self.required.push(*index),
+            Purpose::Required { .. } => {}
             Purpose::Fact(name) => {
                 if let Some(text) = self.text(value) {
                     self.facts.push((name.clone(), text));
                 }
             }
             Purpose::Scheme(name) => {
-                let text = self.text(value).unwrap_or_default();
-                self.facts.extend(text.split_once(':').map(|(scheme, _)| (name.clone(), scheme.to_owned())));
+                if let Some(url) = self.text(value)
+                    && let Some((scheme, _)) = url.split_once(':')
+                {
+                    self.facts.push((name.clone(), scheme.to_owned()));
+                }
             }
-            Purpose::Defines(name, part) => {
-                let text = self.text(value);
-                self.names.extend(text.map(|text| ((*name, *part), text)));
+            Purpose::Defines { name, part } => {
+                if let Some(text) = self.text(value) {
+                    self.names.insert((*name, *part), text);
+                }
             }
-            Purpose::Unique(position, pointer) => {
+            Purpose::Unique { index, pointer } => {
                 let value = match value {
                     _ if pointer.is_empty() => "",
                     JsonValue::String(text) | JsonValue::Number(text) => text,
                     _ => return,
                 };
-                if self.key.as_ref().is_none_or(|(known, ..)| position < known) {
-                    self.key = Some((*position, pointer.clone(), value.to_owned()));
+                if self.unique.as_ref().is_none_or(|known| *index < known.index) {
+                    self.unique = Some(UniqueValue { index: *index, pointer: pointer.clone(), text: value.to_owned() });
                 }
             }
             Purpose::Size => self.size = self.number(value),
-            Purpose::Refers(index, depth) => {
+            Purpose::Refers(id) => {
                 let name = self.text(value);
-                self.update_reference(*index, *depth, positions, |reference| reference.name = name);
+                self.update_reference(*id, positions, |reference| reference.name = name);
             }
-            Purpose::RefersSize(index, depth) => {
+            Purpose::RefersSize(id) => {
                 let size = self.number(value);
-                self.update_reference(*index, *depth, positions, |reference| reference.size = size);
+                self.update_reference(*id, positions, |reference| reference.size = size);
             }
-            Purpose::Unless(index, depth) if !value.is_empty() => {
-                self.update_reference(*index, *depth, positions, |reference| reference.is_optional = true);
+            Purpose::Unless(id) if !value.is_empty() => {
+                self.update_reference(*id, positions, |reference| reference.is_optional = true);
             }
             Purpose::Unless(..) => {}
         }
     }
 
-    fn update_reference(
-        &mut self,
-        index: usize,
-        depth: usize,
-        positions: &[usize],
-        update: impl FnOnce(&mut FoundReference),
-    ) {
-        let key = (index, positions.get(..depth).unwrap_or_default().to_vec());
+    /// Applies `update` to the reference that the value at `positions` belongs to, and creates it if necessary.
+    fn update_reference(&mut self, id: ReferenceId, positions: &[usize], update: impl FnOnce(&mut FoundReference)) {
+        let key = (id.index, positions.get(..id.depth).unwrap_or_default().to_vec());
         let count = to_u64(self.references.len());
         if count < self.max_references || self.references.contains_key(&key) {
             update(self.references.entry(key).or_default());
@@ -291,7 +348,8 @@ impl FoundValues {
         }
     }
 
-    /// A plain value as text; `None` for null and an empty string.
+    /// Converts a scalar to text. Returns `None` for null and for an empty string, and also sets `unexpected` for a
+    /// value that cannot be converted.
     fn text(&mut self, value: JsonValue<'_>) -> Option<String> {
         match value {
             JsonValue::String(text) if text.len() > MAX_TEXT_BYTES => {
@@ -308,7 +366,7 @@ impl FoundValues {
         }
     }
 
-    /// A size in bytes; `None` for null.
+    /// Converts a value to a size. Returns `None` for null, and also sets `unexpected` for a value that is not a size.
     fn number(&mut self, value: JsonValue<'_>) -> Option<u64> {
         let size = match value {
             JsonValue::Number(text) => text.parse().ok(),
@@ -321,10 +379,10 @@ impl FoundValues {
     }
 }
 
-/// The first document of YAML as JSON, or where it is invalid.
+/// Converts the first document of a YAML file to JSON. The error says where the YAML is invalid.
 fn from_yaml(bytes: &[u8]) -> Result<Vec<u8>, String> {
     let documents: Vec<serde_json::Value> = serde_saphyr::from_slice_multiple(bytes).map_err(|error| {
-        // The message may quote the document.
+        // The parser's own message is not used, because it may quote the document.
         let place = error.location().map(|at| format!(" at line {}, column {}", at.line(), at.column()));
         format!("invalid YAML{}", place.unwrap_or_default())
     })?;
@@ -338,8 +396,9 @@ fn check(bytes: &[u8], query: &Query, max_references: u64, directory: &[u8], res
         Ok(json) => json.as_deref().unwrap_or(bytes),
         Err(problem) => return result.add_fault(&code::JSON_MALFORMED, None, problem.clone()),
     };
+
     let mut found = FoundValues { max_references, ..FoundValues::default() };
-    // One for each pointer, however many values it matches.
+    // Only the first unexpected value is reported for each pointer.
     let mut unexpected: BTreeMap<usize, String> = BTreeMap::new();
     let is_json = read_values(bytes, &query.pointers, result, &mut |index, positions, value| {
         if let Some(purpose) = query.purposes.get(index) {
@@ -349,23 +408,30 @@ fn check(bytes: &[u8], query: &Query, max_references: u64, directory: &[u8], res
             }
         }
     });
-    if is_json {
-        for (index, description) in unexpected {
-            let expected = query.purposes.get(index).map(Purpose::describe).unwrap_or_default();
-            result.add_fault(&code::JSON_UNFIT, None, format!("expected {expected}, found {description}"));
-        }
-        if let Some((_, pointer, value)) = found.key.take() {
-            let (name, value) = match pointer.as_str() {
-                "" => ("content".to_owned(), bytes),
-                pointer => (format!("value at {}", escaped_short(pointer.as_bytes())), value.as_bytes()),
-            };
-            // The value is part of the namespace, because messages show the name, and the value may be a secret.
-            let namespace = [directory, b"\0", blake3::hash(value).as_bytes()].concat();
-            let definition = Definition { name, namespace, is_unique: true, ..Definition::default() };
-            result.evidence.push(Evidence::Definition(definition));
-        }
-        report(query, found, result);
+    if !is_json {
+        return;
     }
+
+    for (index, description) in unexpected {
+        let expected = query.purposes.get(index).map(Purpose::describe).unwrap_or_default();
+        result.add_fault(&code::JSON_UNFIT, None, format!("expected {expected}, found {description}"));
+    }
+    if let Some(unique) = &found.unique {
+        result.evidence.push(Evidence::Definition(unique.definition(bytes, directory)));
+    }
+    report(query, found, result);
+}
+
+/// Builds a name from the literal `texts` of template number `index` and the values between them. Returns `None` if the
+/// document lacks one of the values.
+fn fill_template(texts: &[String], index: usize, values: &BTreeMap<(usize, usize), String>) -> Option<String> {
+    let mut texts = texts.iter();
+    let mut name = texts.next().cloned().unwrap_or_default();
+    for (part, text) in texts.enumerate() {
+        name.push_str(values.get(&(index, part))?);
+        name.push_str(text);
+    }
+    Some(name)
 }
 
 /// Reports missing values, facts, and the evidence to check against other members.
@@ -374,30 +440,28 @@ fn report(query: &Query, found: FoundValues, result: &mut ProbeResult) {
         result.add_fault(&code::JSON_EMPTY, None, "JSON document has no content: expected an object with members");
     }
     for purpose in &query.purposes {
-        if let Purpose::Required(index, pointer) = purpose
+        if let Purpose::Required { index, pointer } = purpose
             && !found.required.contains(index)
         {
             let message = format!("no value at {}", escaped_short(pointer.as_bytes()));
             result.add_fault(&code::JSON_MEMBER_MISSING, None, message);
         }
     }
+
     for (name, value) in found.facts {
         result.add_fact(name, value);
     }
     for (index, texts) in query.names.iter().enumerate() {
-        let mut texts = texts.iter();
-        let mut name = texts.next().cloned().unwrap_or_default();
-        let is_whole = texts.enumerate().all(|(part, text)| {
-            let value = found.names.get(&(index, part));
-            value.inspect(|value| name.extend([value.as_str(), text.as_str()])).is_some()
-        });
-        if is_whole {
+        if let Some(name) = fill_template(texts, index, &found.names) {
             let definition = Definition { name, size: found.size, ..Definition::default() };
             result.evidence.push(Evidence::Definition(definition));
         }
     }
+
     for ((index, _), reference) in found.references {
-        if let (Some(name), false) = (reference.name, reference.is_optional) {
+        if !reference.is_optional
+            && let Some(name) = reference.name
+        {
             let role = query.roles.get(index).cloned().unwrap_or_default().into();
             let reference = Reference { role, name, size: reference.size, ..Reference::default() };
             result.evidence.push(Evidence::Reference(reference));

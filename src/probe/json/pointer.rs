@@ -1,13 +1,14 @@
-//! JSON pointers (RFC 6901), in which a step `*` matches every element.
+//! Parses JSON pointers (RFC 6901), such as `/layers/0/digest`. As an extension, the step `*` matches every element of
+//! an array and every member of an object.
 
 /// The path to a value in a JSON document, or to several.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct JsonPointer {
-    steps: Vec<Step>,
+    steps: Vec<PointerStep>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Step {
+enum PointerStep {
     /// The object member of this name, or the array element of this index.
     Name(String),
     /// `*`: every member or element.
@@ -18,15 +19,15 @@ impl JsonPointer {
     /// Parses a pointer.
     ///
     /// # Errors
-    /// A lower-case fragment.
+    /// Returns a lower-case phrase if the pointer does not begin with a slash or has an invalid escape.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         if text.is_empty() {
             return Ok(Self { steps: Vec::new() });
         }
         let steps = text.strip_prefix('/').ok_or_else(|| format!("JSON pointer {text:?} must begin with a slash"))?;
         let steps = steps.split('/').map(|step| match step {
-            "*" => Ok(Step::Any),
-            _ => unescape(step).map(Step::Name).ok_or_else(|| {
+            "*" => Ok(PointerStep::Any),
+            _ => unescape(step).map(PointerStep::Name).ok_or_else(|| {
                 format!("invalid JSON pointer {text:?}: write `~0` for a tilde, and `~1` for a slash in a name")
             }),
         });
@@ -38,23 +39,24 @@ impl JsonPointer {
         self.steps.len()
     }
 
-    /// Whether it matches at most one value, having no `*`.
+    /// Whether the pointer has no `*`, and therefore matches at most one value.
     pub(crate) fn is_single(&self) -> bool {
-        !self.steps.contains(&Step::Any)
+        !self.steps.contains(&PointerStep::Any)
     }
 
     /// Whether the step at `depth` matches the member or element called `name`.
     pub(crate) fn step_matches(&self, depth: usize, name: &str) -> bool {
         match self.steps.get(depth) {
-            Some(Step::Name(expected)) => expected == name,
-            Some(Step::Any) => true,
+            Some(PointerStep::Name(expected)) => expected == name,
+            Some(PointerStep::Any) => true,
             None => false,
         }
     }
 
-    /// The pointer up to its last `*`, or to the whole document if it has none.
+    /// Returns the steps up to and including the last `*`. Without a `*`, the result points to the whole document.
     pub(crate) fn up_to_last_star(&self) -> Self {
-        let length = self.steps.iter().rposition(|step| *step == Step::Any).map_or(0, |last| last.saturating_add(1));
+        let length =
+            self.steps.iter().rposition(|step| *step == PointerStep::Any).map_or(0, |last| last.saturating_add(1));
         Self { steps: self.steps.get(..length).unwrap_or_default().to_vec() }
     }
 

@@ -15,12 +15,12 @@ use crate::result::ProbeResult;
 pub(crate) enum JsonValue<'a> {
     Null,
     Bool(bool),
-    /// Whole numbers up to 2^53 have neither point nor exponent.
+    /// A number as text. Whole numbers up to 2^53 are written without a decimal point or exponent.
     Number(&'a str),
     String(&'a str),
-    /// With the number of elements.
+    /// An array with this number of elements.
     Array(usize),
-    /// With the number of members.
+    /// An object with this number of members.
     Object(usize),
 }
 
@@ -43,12 +43,12 @@ impl JsonValue<'_> {
     }
 }
 
-/// Called with the index of the pointer that matched, the position of each step in its array or object, and the value.
-/// An array or object comes after the values inside it.
+/// A callback for each matching value. Its arguments are the index of the pointer, the path to the value as positions
+/// in the enclosing arrays and objects, and the value itself. An array or object is reported after the values in it.
 pub(crate) type OnValue<'a> = dyn FnMut(usize, &[usize], JsonValue<'_>) + 'a;
 
-/// Reads `bytes` and passes the values that `pointers` match to `on_value`. Returns false, and adds a fault, if they
-/// are not a JSON document.
+/// Parses `bytes` and calls `on_value` for each value that one of `pointers` matches. If the bytes are not valid JSON,
+/// it adds a fault and returns false.
 pub(crate) fn read_values(
     bytes: &[u8],
     pointers: &[JsonPointer],
@@ -69,11 +69,13 @@ pub(crate) fn read_values(
         result.add_fault(&code::JSON_MALFORMED, 0, format!("invalid JSON: file {found}"));
         return false;
     }
+
     let mut reader = Reader { pointers, on_value, result, path: String::new(), positions: Vec::new(), duplicates: 0 };
     let active = (0..pointers.len()).collect();
     let mut deserializer = serde_json::Deserializer::from_str(text);
     let read = Node { reader: &mut reader, active }.deserialize(&mut deserializer);
     let Err(error) = read.and_then(|()| deserializer.end()) else { return true };
+
     let message = error.to_string();
     let (code, problem) = if UNSUPPORTED.iter().any(|known| message.starts_with(known)) {
         (&code::JSON_BEYOND, "JSON not read to its end")
@@ -84,31 +86,34 @@ pub(crate) fn read_values(
     false
 }
 
-/// Errors of serde_json for documents that the grammar allows: nested too deep, a number too large for a float, half a
-/// surrogate pair.
+/// serde_json reports these errors for valid JSON that it cannot handle: very deep nesting, a number too large for a
+/// float, or half of a surrogate pair.
 const UNSUPPORTED: &[&str] =
     &["recursion limit", "number out of range", "lone leading surrogate", "unexpected end of hex escape"];
 
-/// The offset of a line and column, both counted from 1.
+/// Converts a line and column, both counted from 1, to a byte offset.
 fn offset_of(bytes: &[u8], line: usize, column: usize) -> Option<u64> {
     let lines = bytes.split_inclusive(|byte| *byte == b'\n').take(line.saturating_sub(1));
     let start: usize = lines.map(<[u8]>::len).sum();
     u64::try_from(start.saturating_add(column.saturating_sub(1)).min(bytes.len())).ok()
 }
 
+/// The state that is shared while one document is read.
 struct Reader<'r, 'v> {
     pointers: &'r [JsonPointer],
     on_value: &'r mut OnValue<'v>,
     result: &'r mut ProbeResult,
     /// Pointer to the current value, in text form.
     path: String,
+    /// The same path as positions in the enclosing arrays and objects.
     positions: Vec<usize>,
     duplicates: u64,
 }
 
-/// The value to read next, and the pointers that match it or a value inside it.
+/// A serde visitor for the next value.
 struct Node<'n, 'r, 'v> {
     reader: &'n mut Reader<'r, 'v>,
+    /// The indexes of the pointers that match this value or could match a value inside it.
     active: Vec<usize>,
 }
 
@@ -122,7 +127,8 @@ impl<'r, 'v> Node<'_, 'r, 'v> {
         }
     }
 
-    /// Reads the member `name`, or without a name the element, at `position`.
+    /// Calls `read` with the visitor for the child at `position`. `name` is the child's key in an object, or `None` in
+    /// an array.
     fn read_child<E>(
         &mut self,
         name: Option<&str>,
@@ -135,11 +141,13 @@ impl<'r, 'v> Node<'_, 'r, 'v> {
             Some(name) => push_step(&mut self.reader.path, name),
             None => write!(self.reader.path, "/{position}").unwrap_or_default(),
         }
+
         // An element's name is its position, which was just written after the slash.
         let name = name.or_else(|| self.reader.path.get(parent_length.saturating_add(1)..)).unwrap_or_default();
         let matches =
             |index: &&usize| self.reader.pointers.get(**index).is_some_and(|pointer| pointer.step_matches(depth, name));
         let active = self.active.iter().filter(matches).copied().collect();
+
         self.reader.positions.push(position);
         read(Node { reader: self.reader, active })?;
         self.reader.positions.pop();
@@ -149,7 +157,7 @@ impl<'r, 'v> Node<'_, 'r, 'v> {
 
     fn report_duplicate(&mut self, name: &str) {
         self.reader.duplicates = self.reader.duplicates.saturating_add(1);
-        // The result keeps no more; formatting them all would take time.
+        // A `ProbeResult` keeps only eight faults of each code, so formatting more would waste time.
         if self.reader.duplicates <= 8 {
             let path = if self.reader.path.is_empty() { "/" } else { &self.reader.path };
             let (name, path) = (escaped_short(name.as_bytes()), escaped_short(path.as_bytes()));
@@ -226,7 +234,7 @@ impl<'de> Visitor<'de> for Node<'_, '_, '_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut object: A) -> Result<(), A::Error> {
-        // Hashes of the names: a false duplicate needs about 2^32 members in one object.
+        // Only hashes of the names are kept. A collision is unlikely unless an object has about 2^32 members.
         let mut known = HashSet::new();
         let mut length: usize = 0;
         while let Some(name) = object.next_key::<String>()? {

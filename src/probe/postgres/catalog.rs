@@ -1,34 +1,36 @@
-//! The system tables that say which databases and tables a PostgreSQL server has (`src/include/catalog/pg_database.h` and `pg_class.h`).
+//! Reads the rows of `pg_database` and `pg_class`, the system tables that list a server's databases and tables
+//! (`src/include/catalog/pg_database.h` and `pg_class.h`).
 //!
-//! Any file may have them: `VACUUM FULL` gives them new ones, and `pg_filenode.map` has the numbers of these.
+//! These tables have no fixed file names, because `VACUUM FULL` moves them to new files. So rows are collected from
+//! every file that looks like one of them, and `pg_filenode.map` later says which files are the real ones.
 
 use veritar_core::{bytes_at, le_u16, to_usize};
 
 const PAGE_BYTES: usize = 8_192;
 
-/// Columns of `pg_class`, in PostgreSQL 12 to 17 and in 18.
+/// `pg_class` has 33 columns in PostgreSQL 12 to 17, and 34 in PostgreSQL 18.
 const TABLE_COLUMNS: std::ops::RangeInclusive<u16> = 33..=34;
-/// Columns of `pg_database`, with some to spare.
+/// The number of columns of `pg_database` varies between versions, so this range is generous.
 const DATABASE_COLUMNS: std::ops::RangeInclusive<u16> = 12..=24;
 
-/// A database or table, if its row is in the file that the map names.
+/// A row of `pg_database` or `pg_class`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CatalogRow {
-    /// The number of a database, or of a table's file; 0 if `pg_filenode.map` has that.
+    /// For a database, its OID. For a table, the number of its file, or 0 if that number is in `pg_filenode.map`.
     pub number: u32,
-    /// The number of a table.
+    /// The OID of a table.
     pub table: u32,
-    /// Its name.
+    /// The name of the database or table.
     pub name: String,
-    /// The tablespace of a table, if that is another than its database has.
+    /// The OID of a table's tablespace, or 0 if the table is in the tablespace of its database.
     pub space: u32,
     /// The pages that a table had when they were last counted.
     pub pages: u32,
-    /// Whether it has a page as soon as it exists, like every index.
+    /// Whether this is an index or a sequence. These have a page from the moment they are created.
     pub is_never_empty: bool,
 }
 
-/// Collects the rows of a file that may be one of these tables.
+/// Collects the rows of a file that may be `pg_database` or `pg_class`.
 pub(super) struct CatalogReader {
     columns: std::ops::RangeInclusive<u16>,
     read: fn(&[u8]) -> Option<CatalogRow>,
@@ -36,9 +38,10 @@ pub(super) struct CatalogReader {
 }
 
 impl CatalogReader {
-    /// `folder` is the name of the folder with the file: only `global` has databases.
-    pub(super) fn in_folder(folder: &[u8]) -> Self {
-        match folder {
+    /// `directory` is the name of the file's directory. `pg_database` is in `global`, and `pg_class` is everywhere
+    /// else.
+    pub(super) fn in_directory(directory: &[u8]) -> Self {
+        match directory {
             b"global" => Self { columns: DATABASE_COLUMNS, read: database, rows: Vec::new() },
             _ => Self { columns: TABLE_COLUMNS, read: table, rows: Vec::new() },
         }
@@ -47,10 +50,13 @@ impl CatalogReader {
     /// Takes the next page of the file.
     pub(super) fn page(&mut self, page: &[u8]) {
         debug_assert_eq!(page.len(), PAGE_BYTES);
+
+        // The page header of 24 bytes is followed by one line pointer for each row. The field at offset 12 (`pd_lower`)
+        // says where the pointers end.
         let pointers = page.get(24..usize::from(le_u16(page, 12))).unwrap_or_default();
         for pointer in pointers.as_chunks::<4>().0 {
             match row(page, u32::from_le_bytes(*pointer)) {
-                // Nearly all pages are those of other tables.
+                // The page belongs to another table, as nearly all pages do.
                 Some((columns, _)) if !self.columns.contains(&columns) => return,
                 Some((_, Some(values))) => self.rows.extend((self.read)(values)),
                 _ => {}
@@ -59,61 +65,87 @@ impl CatalogReader {
     }
 }
 
-/// The number of columns and, if it is valid, the values of the row that a line pointer leads to (`src/include/storage/itemid.h`,
-/// `src/include/access/htup_details.h`). Rows that were changed or deleted, or whose transaction is not known to be committed, are not.
+/// Follows a line pointer, and returns the row's number of columns and its values (`src/include/storage/itemid.h`,
+/// `src/include/access/htup_details.h`).
+///
+/// The values are `None` if the row was updated or deleted, or if its transaction is not known to be committed.
 fn row(page: &[u8], pointer: u32) -> Option<(u16, Option<&[u8]>)> {
     const IN_USE: u32 = 1;
     const COLUMNS: u16 = 0x07ff;
     const CREATOR_COMMITTED: u16 = 0x0100;
     const NOT_DELETED: u16 = 0x0800;
-    /// Before PostgreSQL 12, the number was not a column, but stood right before the first one.
+    /// Before PostgreSQL 12, the OID was not a column, but was stored just before the first column.
     const HIDDEN_NUMBER: u16 = 0x0008;
-    let (start, bytes) = (to_usize(pointer & 0x7fff), to_usize(pointer >> 17));
-    let row = page.get(start..)?.get(..bytes).filter(|_| pointer >> 15 & 3 == IN_USE)?;
-    let columns = u16::from_le_bytes(bytes_at(row, 18)?) & COLUMNS;
-    let flags = u16::from_le_bytes(bytes_at(row, 20)?);
-    let is_valid = flags & CREATOR_COMMITTED != 0 && flags & NOT_DELETED != 0;
+    /// The offsets of `t_infomask2`, `t_infomask` and `t_hoff` in the row header.
+    const COLUMNS_AT: usize = 18;
+    const FLAGS_AT: usize = 20;
+    const HEADER_LENGTH_AT: usize = 22;
+
+    // A line pointer has 15 bits for the offset, 2 bits for the state and 15 bits for the length.
+    let offset = to_usize(pointer & 0x7fff);
+    let state = (pointer >> 15) & 3;
+    let length = to_usize(pointer >> 17);
+    if state != IN_USE {
+        return None;
+    }
+
+    let row = page.get(offset..)?.get(..length)?;
+    let columns = u16::from_le_bytes(bytes_at(row, COLUMNS_AT)?) & COLUMNS;
+    let flags = u16::from_le_bytes(bytes_at(row, FLAGS_AT)?);
     let hidden_bytes = if flags & HIDDEN_NUMBER == 0 { 0 } else { 4 };
-    let start = usize::from(*row.get(22)?).checked_sub(hidden_bytes)?;
-    Some((columns, row.get(start..).filter(|_| is_valid)))
+    let values_start = usize::from(*row.get(HEADER_LENGTH_AT)?).checked_sub(hidden_bytes)?;
+
+    let is_valid = flags & CREATOR_COMMITTED != 0 && flags & NOT_DELETED != 0;
+    let values = if is_valid { row.get(values_start..) } else { None };
+    Some((columns, values))
 }
 
-/// The limit of connections to a database that is half deleted, so that it may have no folder, and its place since PostgreSQL 15 and before.
+/// PostgreSQL sets a database's connection limit to this value while it drops the database. The directory of such a
+/// database may already be gone.
 const HALF_DELETED: i32 = -2;
+/// The offset of the connection limit in a row: 80 since PostgreSQL 15, and 208 before.
 const CONNECTION_LIMITS: [usize; 2] = [80, 208];
 
+/// Parses a row of `pg_database`. Returns `None` for a database that is being dropped.
 fn database(values: &[u8]) -> Option<CatalogRow> {
     let limits = CONNECTION_LIMITS.into_iter().filter_map(|at| bytes_at(values, at));
-    (!limits.map(i32::from_le_bytes).any(|limit| limit == HALF_DELETED)).then(|| numbered(values))?
+    let is_half_deleted = limits.map(i32::from_le_bytes).any(|limit| limit == HALF_DELETED);
+    if is_half_deleted { None } else { oid_and_name(values) }
 }
 
-fn numbered(values: &[u8]) -> Option<CatalogRow> {
+/// Parses the two columns that both tables start with: the OID, and a name of 64 bytes that is padded with zeros.
+fn oid_and_name(values: &[u8]) -> Option<CatalogRow> {
     let (number, rest) = values.split_first_chunk()?;
     let name = rest.get(..64)?.split(|byte| *byte == 0).next()?;
     let name = String::from_utf8_lossy(name).into_owned();
     Some(CatalogRow { number: u32::from_le_bytes(*number), name, ..CatalogRow::default() })
 }
 
-/// A table that has a file of its own.
+/// Parses a row of `pg_class`. Returns `None` unless the row describes an object that must have a file.
 fn table(values: &[u8]) -> Option<CatalogRow> {
-    /// The file, the tablespace, and the pages.
+    /// The offset of `relfilenode`, which is followed by `reltablespace` and `relpages`.
     const FILE: usize = 88;
-    /// Whether it has indexes and is shared, then how long it lasts, and its kind. PostgreSQL 18 has one more number before them.
+    /// The possible offsets of four one-byte columns: `relhasindex`, `relisshared`, `relpersistence` and `relkind`.
+    /// They come four bytes later in PostgreSQL 18.
     const KINDS: [usize; 2] = [112, 116];
+
     let [file, space, pages] = *values.get(FILE..)?.as_chunks::<4>().0.first_chunk()?;
     let kind = KINDS.into_iter().find_map(|at| match bytes_at(values, at)? {
-        [0 | 1, 0, duration @ (b'p' | b'u' | b't'), kind] => Some((duration, kind)),
+        [0 | 1, 0, persistence @ (b'p' | b'u' | b't'), kind] => Some((persistence, kind)),
         _ => None,
     });
-    // Tables, indexes, sequences, materialised views and large values. Files of temporary tables have other names, and those of unlogged ones
-    // are empty after a crash.
-    let (duration, kind) = kind?;
-    let pages = match (duration, kind) {
+
+    // The kinds with files are tables (r), indexes (i), sequences (S), materialised views (m) and TOAST tables (t). A
+    // permanent object (p) keeps its pages, while an unlogged one (u) is empty after a crash. Temporary objects are
+    // ignored, because their files have other names.
+    let (persistence, kind) = kind?;
+    let pages = match (persistence, kind) {
         (b'p', b'r' | b'i' | b'S' | b'm' | b't') => u32::from_le_bytes(pages),
         (b'u', b'r' | b'i' | b'S' | b'm' | b't') => 0,
         _ => return None,
     };
+
     let (number, space) = (u32::from_le_bytes(file), u32::from_le_bytes(space));
-    let CatalogRow { number: table, name, .. } = numbered(values)?;
+    let CatalogRow { number: table, name, .. } = oid_and_name(values)?;
     Some(CatalogRow { number, table, name, space, pages, is_never_empty: matches!(kind, b'i' | b'S') })
 }

@@ -1,4 +1,5 @@
-//! The probe `postgres-control`: the file `global/pg_control` (`src/include/catalog/pg_control.h`).
+//! The probe `postgres-control` checks `global/pg_control` (`src/include/catalog/pg_control.h`). This file records
+//! whether the server was stopped, and where in the WAL its last checkpoint is.
 
 use veritar_core::{bytes_at, code};
 
@@ -25,27 +26,32 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// The state of the server, a number that follows an identifier and two versions.
+/// The offset of the server's state, which follows the system identifier and two version numbers.
 const STATE: usize = 16;
-/// Position of the last checkpoint, then a copy of it: where replay starts, and the timeline.
+/// The offset of the WAL position of the last checkpoint.
 const CHECKPOINT: usize = 32;
+/// The offset of the WAL position at which replay starts. This field and the next belong to a copy of the checkpoint.
 const REDO: usize = 40;
 const TIMELINE: usize = 48;
-/// The number that each server writes to show how it stores fractions. What follows the copy of the checkpoint has the same distance from it in all
-/// versions: it is at 200 in PostgreSQL 11, at 208 in 12 to 18, and at 216 in 19.
+/// Every server writes this number to record its floating-point format.
+///
+/// It serves as an anchor here. Its offset depends on the version (200 in PostgreSQL 11, 208 in 12 to 18, and 216 in
+/// 19), but the fields around it keep their distance from it.
 const FLOAT_FORMAT: f64 = 1_234_567.0;
 const FLOAT_FORMAT_AT: std::ops::RangeInclusive<usize> = 192..=256;
-/// Until where a standby has to replay the WAL before its files fit each other: so many bytes before that number.
+/// The distance back from the anchor to the WAL position that a standby must reach before its files are consistent.
 const MIN_RECOVERY_BEFORE: usize = 72;
-/// After it.
+/// The distance from the anchor to the size of a WAL segment.
 const SEGMENT_BYTES_AFTER: usize = 20;
+/// The distance from the anchor to the version of the page checksums, which is 0 if they are off.
 const PAGE_CHECKSUMS_AFTER: usize = 44;
 
-/// `DB_SHUTDOWNED` and `DB_SHUTDOWNED_IN_RECOVERY`, the state of a standby.
+/// The state `DB_SHUTDOWNED` of a stopped primary server.
 const SHUT_DOWN: u32 = 1;
+/// The state `DB_SHUTDOWNED_IN_RECOVERY` of a stopped standby.
 const SHUT_DOWN_STANDBY: u32 = 2;
 
-/// Where the CRC-32C of the bytes before it can be: at 288 in PostgreSQL 13 to 17.
+/// The offsets at which the CRC-32C is searched. It covers all bytes before it, and is at 288 in PostgreSQL 13 to 17.
 const CHECKSUMS: std::ops::RangeInclusive<usize> = 200..=400;
 
 fn check(path: &[u8], bytes: &[u8], result: &mut ProbeResult) {
@@ -61,7 +67,7 @@ fn check(path: &[u8], bytes: &[u8], result: &mut ProbeResult) {
     }
 }
 
-/// What the control file says.
+/// The fields of the control file that the checks need.
 pub(super) struct ControlFile {
     is_stopped: bool,
     has_page_checksums: Option<bool>,
@@ -75,39 +81,43 @@ impl ControlFile {
         DataFile::Control { wal: self.wal, is_standby: self.is_standby }
     }
 
-    /// `None` if the checksum is wrong. Numbers have the byte order of the server.
+    /// Returns `None` if no checksum matches. The file has the byte order of the server, which the checksum reveals.
     pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
-        let is_little = CHECKSUMS.step_by(4).find_map(|end| {
+        let is_little_endian = CHECKSUMS.step_by(4).find_map(|end| {
             let (checksum, stored) = (crc32c::checksum(bytes.get(..end)?), bytes_at(bytes, end)?);
-            let is_little = stored == checksum.to_le_bytes();
-            (is_little || stored == checksum.to_be_bytes()).then_some(is_little)
+            let is_little_endian = stored == checksum.to_le_bytes();
+            (is_little_endian || stored == checksum.to_be_bytes()).then_some(is_little_endian)
         })?;
-        let number = |at: usize| {
+
+        let read_u32 = |at: usize| {
             let bytes = bytes_at(bytes, at)?;
-            Some(if is_little { u32::from_le_bytes(bytes) } else { u32::from_be_bytes(bytes) })
+            Some(if is_little_endian { u32::from_le_bytes(bytes) } else { u32::from_be_bytes(bytes) })
         };
-        let long = |at: usize| {
+        let read_u64 = |at: usize| {
             let bytes = bytes_at(bytes, at)?;
-            Some(if is_little { u64::from_le_bytes(bytes) } else { u64::from_be_bytes(bytes) })
+            Some(if is_little_endian { u64::from_le_bytes(bytes) } else { u64::from_be_bytes(bytes) })
         };
-        let is_standby = number(STATE)? == SHUT_DOWN_STANDBY;
-        let is_stopped = is_standby || number(STATE)? == SHUT_DOWN;
-        let layout = FLOAT_FORMAT_AT.step_by(8).find(|at| long(*at) == Some(FLOAT_FORMAT.to_bits()));
-        let after = |bytes: usize| number(layout?.saturating_add(bytes));
+
+        let is_standby = read_u32(STATE)? == SHUT_DOWN_STANDBY;
+        let is_stopped = is_standby || read_u32(STATE)? == SHUT_DOWN;
+        let anchor = FLOAT_FORMAT_AT.step_by(8).find(|at| read_u64(*at) == Some(FLOAT_FORMAT.to_bits()));
+        let after_anchor = |bytes: usize| read_u32(anchor?.saturating_add(bytes));
+
         let wal = || {
-            let (start, timeline) = (long(REDO)?, number(TIMELINE)?);
-            let min_recovery = layout?.saturating_sub(MIN_RECOVERY_BEFORE);
-            let last = if is_standby { long(min_recovery)?.saturating_sub(1) } else { 0 };
-            let end = long(CHECKPOINT)?.max(start).max(last).saturating_add(1);
-            let file = segment_name(timeline, start, after(SEGMENT_BYTES_AFTER)?);
+            let (start, timeline) = (read_u64(REDO)?, read_u32(TIMELINE)?);
+            let min_recovery = anchor?.saturating_sub(MIN_RECOVERY_BEFORE);
+            let last_to_replay = if is_standby { read_u64(min_recovery)?.saturating_sub(1) } else { 0 };
+            let end = read_u64(CHECKPOINT)?.max(start).max(last_to_replay).saturating_add(1);
+            let file = segment_name(timeline, start, after_anchor(SEGMENT_BYTES_AFTER)?);
             Some(StartWal { range: WalRange { timeline, start, end }, file })
         };
-        Some(Self {
-            is_stopped,
-            is_standby,
-            // Pages and WAL with another byte order are not read.
-            has_page_checksums: after(PAGE_CHECKSUMS_AFTER).filter(|_| is_little).map(|version| version != 0),
-            wal: if is_stopped && is_little { wal() } else { None },
-        })
+
+        // The pages and the WAL of a big-endian server are not checked.
+        if !is_little_endian {
+            return Some(Self { is_stopped, is_standby, has_page_checksums: None, wal: None });
+        }
+        let has_page_checksums = after_anchor(PAGE_CHECKSUMS_AFTER).map(|version| version != 0);
+        let wal = if is_stopped { wal() } else { None };
+        Some(Self { is_stopped, is_standby, has_page_checksums, wal })
     }
 }

@@ -3,17 +3,19 @@
 use memchr::memchr_iter;
 use veritar_core::to_u64;
 
-/// Rows that come in pieces. Tabs and line ends in values are escaped, so that each line is a row.
+/// Checks that all rows have the same number of columns. Tabs and line ends inside values are escaped, so each line is
+/// one row, and each tab separates two columns.
 #[derive(Debug, Default)]
 pub(crate) struct CopyRows {
-    /// Whether the current line ends the statement, and is no row.
+    /// Whether the current line is the rest of the `COPY` statement rather than a row.
     is_statement: bool,
-    /// Columns of each row; if the statement does not name them, those of the first row.
+    /// The expected number of columns. If the statement does not list the columns, the first row sets it.
     columns: Option<u64>,
-    /// Rows that are complete.
+    /// The number of complete rows.
     rows: u64,
-    /// Tabs in the current row, and its first bytes.
+    /// The number of tabs in the current line.
     tabs: u64,
+    /// The first bytes of the current line, to recognise [`END`].
     start: Vec<u8>,
     is_ended: bool,
     wrong: Option<WrongRow>,
@@ -32,7 +34,7 @@ pub(crate) struct WrongRow {
 const END: &[u8] = b"\\.";
 
 impl CopyRows {
-    /// The rows after a statement that ends on the current line.
+    /// Starts in the line of a `COPY` statement. The rows begin on the next line.
     pub(crate) fn after_statement(columns: Option<u64>) -> Self {
         Self { is_statement: true, columns, ..Self::default() }
     }

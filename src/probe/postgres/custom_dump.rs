@@ -4,8 +4,9 @@
 //! header │ table of contents │ rows of a table │ … │ large objects
 //! rows:    type, number, chunks up to an empty one
 //! ```
-//! Each entry of the table of contents that has data must have its block, where it says, and each block must be complete and
-//! decompress. pg_restore checks the same while it restores.
+//!
+//! The table of contents has an entry for each database object. For every entry with data, there must be a block at the
+//! stated offset, and that block must be complete and must decompress. pg_restore makes the same checks.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{escaped_short, to_u64, to_usize};
 use veritar_envelope::LineEndingCounts;
 
-use super::dump_head::{FORMAT_CUSTOM, Fields, Header, TocEntry};
+use super::dump_head::{DumpHeader, FORMAT_CUSTOM, Fields, TocEntry};
 use super::rows::RowsProbe;
 use super::rows_decoder::RowsDecoder;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
@@ -39,32 +40,34 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
 const ROWS_BLOCK: u8 = 1;
 const LARGE_OBJECTS_BLOCK: u8 = 3;
 
-/// Whether an entry has data, and whether its offset is known: it is not if pg_dump wrote to a pipe.
+/// The entry has data at a known offset. If pg_dump writes to a pipe, it cannot fill in the offsets.
 const OFFSET_SET: u8 = 2;
+/// The entry has no data block.
 const NO_DATA: u8 = 3;
 
-/// Bytes in which line ends are counted.
+/// Line ends are counted in this many bytes at the start, to recognise a dump that was damaged by line end conversion.
 const HEAD_BYTES: usize = 32 << 10;
 
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 enum State {
     #[default]
     AwaitingHeader,
-    /// Entries of the table of contents that are left.
+    /// This many entries of the table of contents are still to be read.
     AwaitingEntry(u32),
     AwaitingBlock,
-    /// The number of the next large object, or zero.
+    /// The next field is the OID of a large object, or zero at the end of the block.
     AwaitingLargeObject,
     AwaitingChunk,
+    /// This many bytes of the current chunk are still to be read.
     InChunk(u64),
-    /// After the last block, in a copy of the table of contents that nobody needs.
+    /// The rest is a second copy of the table of contents, which is ignored.
     InSecondContents,
-    /// After damage, or in trailing data.
+    /// Parsing has stopped because of damage or trailing data.
     Ended,
 }
 
-/// The rows of a table that the table of contents names.
-struct Data {
+/// A data block that the table of contents announces.
+struct ExpectedBlock {
     name: String,
     offset: Option<u64>,
 }
@@ -74,29 +77,32 @@ struct CustomDumpProbe {
     state: State,
     /// The offset of the next byte to parse.
     offset: u64,
-    /// Bytes of an item that is not complete, and the number that is needed to try again.
+    /// The start of an item that is not complete yet. An item is the header, an entry, or another unit that is parsed
+    /// at once.
     pending: Vec<u8>,
+    /// Parsing is retried when `pending` has this length. It doubles on each attempt, which keeps the total work
+    /// linear.
     needed: usize,
     max_item_bytes: usize,
     max_blocks: u64,
     version: u8,
     offset_bytes: usize,
-    /// Entries of the table of contents.
+    /// The number of entries in the table of contents.
     entries: u32,
     blocks: u64,
-    /// Data whose block was not found yet, by the number of the entry.
-    missing: BTreeMap<u32, Data>,
-    /// The name and the offset of the current block, and whether it has large objects.
-    block: String,
+    /// The blocks that have not been found yet, by the number of their entry.
+    missing: BTreeMap<u32, ExpectedBlock>,
+    /// The name of the current block, for messages.
+    block_name: String,
     block_offset: u64,
     has_large_objects: bool,
     decoder: RowsDecoder,
     rows: RowsProbe,
-    /// If the dump is in UTF-8.
+    /// Validates the rows, if the dump declares UTF-8 as its encoding.
     utf8: Option<Utf8Check>,
     restored: Restored,
     result: ProbeResult,
-    /// Line ends in the first bytes, where `pg_dump` writes statements.
+    /// The line ends at the start of the dump, where the table of contents holds SQL statements.
     line_ends: LineEndingCounts,
 }
 
@@ -120,7 +126,7 @@ impl Probe for CustomDumpProbe {
     fn finish(mut self: Box<Self>) -> ProbeResult {
         self.parse_pending();
         let line_ends = std::mem::take(&mut self.line_ends);
-        let mut result = self.judge();
+        let mut result = self.check_end();
         if !result.faults().is_empty()
             && let Some(cause) = line_ends.diagnose_pairs()
         {
@@ -131,8 +137,8 @@ impl Probe for CustomDumpProbe {
 }
 
 impl CustomDumpProbe {
-    /// Judges the end of the dump.
-    fn judge(mut self) -> ProbeResult {
+    /// Checks that the dump ended between two blocks and that no block is missing.
+    fn check_end(mut self) -> ProbeResult {
         let end = self.offset.saturating_add(to_u64(self.pending.len()));
         match self.state {
             State::Ended => return self.result,
@@ -142,13 +148,15 @@ impl CustomDumpProbe {
                 return self.result;
             }
             State::AwaitingBlock if self.pending.is_empty() => {}
+            // The dump ends within the first bytes of the second table of contents.
             State::AwaitingBlock if self.missing.is_empty() && self.pending.first() == Some(&0) => {}
             _ => {
-                let message = format!("dump is truncated after {end} bytes, in {}", self.block);
+                let message = format!("dump is truncated after {end} bytes, in {}", self.block_name);
                 self.result.add_fault(&code::POSTGRES_BLOCK, end, message);
                 return self.result;
             }
         }
+
         if let Some(data) = self.missing.values().next() {
             let message = match self.missing.len() {
                 1 => format!("{} is missing", data.name),
@@ -176,16 +184,16 @@ impl CustomDumpProbe {
         self.pending = pending;
     }
 
-    /// Parses as many items as `bytes` hold, and returns their length.
+    /// Parses all complete items in `bytes`, and returns the number of bytes consumed.
     fn parse(&mut self, bytes: &[u8]) -> usize {
         let mut parsed = 0_usize;
         while let Some(rest) = bytes.get(parsed..).filter(|rest| !rest.is_empty()) {
             if matches!(self.state, State::InSecondContents | State::Ended) {
                 return bytes.len();
             }
-            // Whether an item exceeds the limit must not depend on the pieces.
+            // The parser never sees more than the limit, so the result does not depend on how the input is split.
             let item = rest.get(..self.max_item_bytes).unwrap_or(rest);
-            let Some(length) = self.step(item) else {
+            let Some(length) = self.parse_item(item) else {
                 if item.len() >= self.max_item_bytes {
                     let message = format!(
                         "content not checked: an entry is larger than {} bytes; raise --limit probe-bytes=N",
@@ -202,8 +210,8 @@ impl CustomDumpProbe {
         parsed
     }
 
-    /// Parses the item that starts with `bytes`, and returns its length; `None` if it is not complete.
-    fn step(&mut self, bytes: &[u8]) -> Option<usize> {
+    /// Parses the item at the start of `bytes`. Returns its length, or `None` if it is incomplete.
+    fn parse_item(&mut self, bytes: &[u8]) -> Option<usize> {
         let mut fields = Fields { rest: bytes };
         match self.state {
             State::AwaitingHeader => self.read_header(&mut fields)?,
@@ -213,40 +221,51 @@ impl CustomDumpProbe {
                 self.state = if fields.number()? == 0 { State::AwaitingBlock } else { self.begin_chunks() };
             }
             State::AwaitingChunk => match u64::try_from(fields.number()?) {
-                Ok(0) if !self.decoder.is_complete() => self.end_block(&format!("{} ends early", self.block)),
+                Ok(0) if !self.decoder.is_complete() => {
+                    self.end_with_block_fault(&format!("{} ends early", self.block_name))
+                }
                 Ok(0) if self.has_large_objects => self.state = State::AwaitingLargeObject,
                 Ok(0) => self.end_rows(),
                 Ok(length) => self.state = State::InChunk(length),
-                Err(_) => self.end_block(&format!("{} is damaged: a chunk has a negative length", self.block)),
-            },
-            State::InChunk(left) => {
-                let length = to_usize(left).min(bytes.len());
-                self.state = match left.saturating_sub(to_u64(length)) {
-                    0 => State::AwaitingChunk,
-                    left => State::InChunk(left),
-                };
-                let Self { decoder, rows, utf8, has_large_objects, .. } = self;
-                let is_valid = decoder.read(bytes.get(..length)?, &mut |content| {
-                    if !*has_large_objects {
-                        rows.update(content);
-                        utf8.iter_mut().for_each(|utf8| utf8.update(content));
-                    }
-                });
-                if !is_valid {
-                    // Where the decoder notices it depends on the pieces.
-                    let message = format!("{} does not decompress", self.block);
-                    self.result.add_fault(&code::POSTGRES_BLOCK, self.block_offset, message);
-                    self.state = State::Ended;
+                Err(_) => {
+                    self.end_with_block_fault(&format!("{} is damaged: a chunk has a negative length", self.block_name))
                 }
-                return Some(length);
-            }
+            },
+            State::InChunk(left) => return self.read_chunk(bytes, left),
             State::InSecondContents | State::Ended => return Some(bytes.len()),
         }
         bytes.len().checked_sub(fields.rest.len())
     }
 
+    /// Decompresses and checks up to `left` bytes of the current chunk. Returns the number of bytes consumed.
+    fn read_chunk(&mut self, bytes: &[u8], left: u64) -> Option<usize> {
+        let length = to_usize(left).min(bytes.len());
+        self.state = match left.saturating_sub(to_u64(length)) {
+            0 => State::AwaitingChunk,
+            left => State::InChunk(left),
+        };
+
+        let is_valid = self.decoder.read(bytes.get(..length)?, &mut |content| {
+            if self.has_large_objects {
+                return;
+            }
+            self.rows.update(content);
+            if let Some(utf8) = &mut self.utf8 {
+                utf8.update(content);
+            }
+        });
+        if !is_valid {
+            // The fault is located at the start of the block, because the offset at which the decoder fails depends on
+            // how the input is split.
+            let message = format!("{} does not decompress", self.block_name);
+            self.result.add_fault(&code::POSTGRES_BLOCK, self.block_offset, message);
+            self.state = State::Ended;
+        }
+        Some(length)
+    }
+
     fn read_header(&mut self, fields: &mut Fields<'_>) -> Option<()> {
-        let header = match Header::read(fields, FORMAT_CUSTOM)? {
+        let header = match DumpHeader::read(fields, FORMAT_CUSTOM)? {
             Ok(header) => header,
             Err(problem) => {
                 self.end_with(&code::POSTGRES_TOC, format!("damaged table of contents: {problem}"));
@@ -268,6 +287,7 @@ impl CustomDumpProbe {
         if entry.kind == b"ENCODING" && memmem::find(entry.statement, b"'UTF8'").is_some() {
             self.utf8 = Some(Utf8Check::default());
         }
+
         let offset_state = fields.byte()?;
         let offset = fields.bytes(self.offset_bytes)?;
         if entry.has_data && offset_state != NO_DATA {
@@ -277,9 +297,11 @@ impl CustomDumpProbe {
                 self.end_with(&code::LIMIT_REACHED, message);
                 return Some(());
             }
+
+            // The offset is little-endian, and the header states its width.
             let offset = offset.iter().rev().fold(0_u64, |number, byte| number << 8 | u64::from(*byte));
             let name = format!("{} {}", escaped_short(entry.kind), escaped_short(entry.tag));
-            let data = Data { name, offset: (offset_state == OFFSET_SET).then_some(offset) };
+            let data = ExpectedBlock { name, offset: (offset_state == OFFSET_SET).then_some(offset) };
             self.missing.insert(u32::try_from(entry.number).ok()?, data);
         }
         self.state = match left.saturating_sub(1) {
@@ -304,32 +326,37 @@ impl CustomDumpProbe {
                 });
                 self.state = State::Ended;
             } else {
-                self.end_block(&format!("invalid block after {}", self.block));
+                self.end_with_block_fault(&format!("invalid block after {}", self.block_name));
             }
             return Some(());
         }
+
         let number = fields.number()?;
         let data = u32::try_from(number).ok().and_then(|number| self.missing.remove(&number));
         let Some(data) = data.filter(|data| data.offset.is_none_or(|offset| offset == self.offset)) else {
-            self.end_block(&format!("block {number} is not where the table of contents says"));
+            self.end_with_block_fault(&format!("block {number} is not where the table of contents says"));
             return Some(());
         };
-        (self.block, self.block_offset) = (data.name, self.offset);
+
+        self.block_name = data.name;
+        self.block_offset = self.offset;
         self.blocks = self.blocks.saturating_add(1);
         self.has_large_objects = kind == LARGE_OBJECTS_BLOCK;
         self.state = if self.has_large_objects { State::AwaitingLargeObject } else { self.begin_chunks() };
         Some(())
     }
 
-    /// The rows of each table, and each large object, are compressed alone.
+    /// Prepares for the chunks of the next table or large object, each of which is compressed separately.
     fn begin_chunks(&mut self) -> State {
         self.decoder.reset();
         self.rows = RowsProbe::default();
-        self.utf8.iter_mut().for_each(|utf8| *utf8 = Utf8Check::default());
+        if let Some(utf8) = &mut self.utf8 {
+            *utf8 = Utf8Check::default();
+        }
         State::AwaitingChunk
     }
 
-    /// Judges the rows of a table after their last chunk.
+    /// Checks the rows of a table after its last chunk.
     fn end_rows(&mut self) {
         self.state = State::AwaitingBlock;
         self.restored.has_rows |= self.rows.has_rows();
@@ -338,11 +365,11 @@ impl CustomDumpProbe {
             None => self.rows.problem(),
         };
         if let Some((code, problem)) = problem {
-            self.result.add_fault(code, self.block_offset, format!("{}: {problem}", self.block));
+            self.result.add_fault(code, self.block_offset, format!("{}: {problem}", self.block_name));
         }
     }
 
-    fn end_block(&mut self, problem: &str) {
+    fn end_with_block_fault(&mut self, problem: &str) {
         self.end_with(&code::POSTGRES_BLOCK, problem.to_owned());
     }
 

@@ -1,6 +1,7 @@
-//! The probe `postgres-data-file`: files in a data directory that tell what else a server needs to start there.
+//! The probe `postgres-data-file` parses the small files in a data directory that determine what else a server needs to
+//! start, such as `backup_label` and `tablespace_map`.
 
-use veritar_core::{bytes_at, code};
+use veritar_core::{bytes_at, code, le_u32};
 
 use super::catalog::CatalogRow;
 use super::control::ControlFile;
@@ -21,26 +22,26 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// What a file says about the data directory that it is in.
+/// The parsed content of a file that describes its data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DataFile {
     /// `global/pg_control`.
     Control {
         /// The WAL that a stopped server starts from.
         wal: Option<StartWal>,
-        /// Whether it was a standby, whose files fit each other only after the WAL was replayed.
+        /// Whether the server was a standby. Its files are only consistent after the WAL has been replayed.
         is_standby: bool,
     },
     /// `backup_label`.
     Label {
         /// The WAL that the server starts from.
         wal: StartWal,
-        /// Only in an incremental backup: where the WAL of the backup before it starts.
+        /// For an incremental backup, the WAL position at which the previous backup starts.
         previous: Option<u64>,
-        /// Whether a standby was copied, whose WAL has no record of the end.
+        /// Whether the backup was taken from a standby. Its WAL then has no record that marks the end of the backup.
         is_of_standby: bool,
     },
-    /// `pg_filenode.map`: numbers of system tables, and of their files beside it.
+    /// `pg_filenode.map`, which pairs the OID of each core system table with the number of its file.
     FileMap(Vec<(u32, u32)>),
     /// A file with rows of a system table.
     Catalog {
@@ -48,19 +49,19 @@ pub enum DataFile {
         number: u32,
         rows: Vec<CatalogRow>,
     },
-    /// `tablespace_map`: number and folder of each tablespace that is in an archive of its own.
+    /// `tablespace_map`, which has the OID and path of each tablespace that is stored in a separate archive.
     Tablespaces(Vec<(u32, String)>),
     /// Settings of the server.
     Settings {
-        /// Whether it archives its WAL, or is told how to restore it.
+        /// Whether the server archives its WAL or has a command to restore archived WAL.
         has_wal_archive: bool,
-        /// Whether they name another file than `pg_hba.conf`.
+        /// Whether `hba_file` is set, so that the server does not need `pg_hba.conf` in the data directory.
         has_hba_file: bool,
     },
 }
 
 impl DataFile {
-    /// Memory that it uses besides its own size.
+    /// The heap memory that the rows use.
     pub(crate) fn held_bytes(&self) -> usize {
         let Self::Catalog { rows, .. } = self else { return 0 };
         rows.iter().map(|row| size_of::<CatalogRow>().saturating_add(row.name.len())).fold(0, usize::saturating_add)
@@ -70,13 +71,14 @@ impl DataFile {
 /// The WAL that a server starts from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StartWal {
-    /// From where replay starts to the last checkpoint.
+    /// The range from the start of replay to the last checkpoint.
     pub range: WalRange,
     /// The name of the first segment.
     pub file: String,
 }
 
-/// Files that [`read`] understands, with their paths in the data directory. The last one is in several folders of it.
+/// The files that [`read`] parses, relative to the data directory. `pg_filenode.map` is the exception: it is in
+/// `global` and in the directory of each database.
 const NAMES: [&str; 6] = [
     "global/pg_control",
     "backup_label",
@@ -86,44 +88,46 @@ const NAMES: [&str; 6] = [
     "pg_filenode.map",
 ];
 
-/// The data directory that `path` is in, and the name of the file there.
+/// Splits a path that ends with one of [`NAMES`] into the directory and that name.
 fn split(path: &[u8]) -> Option<(&[u8], &'static str)> {
     NAMES.iter().find_map(|name| {
-        let folder = path.strip_suffix(name.as_bytes())?;
-        (folder.is_empty() || folder.ends_with(b"/")).then(|| (folder.strip_suffix(b"/").unwrap_or(folder), *name))
+        let directory = path.strip_suffix(name.as_bytes())?;
+        let directory = if directory.is_empty() { directory } else { directory.strip_suffix(b"/")? };
+        Some((directory, *name))
     })
 }
 
-/// Whether the file says something about its data directory.
+/// Whether [`read`] can parse the file at `path`.
 pub(crate) fn is_data_file(path: &[u8]) -> bool {
     split(path).is_some()
 }
 
-/// What a file of this path and content says. The error is a lower-case fragment.
+/// Parses a file according to its name. Returns `None` for an unknown name or a damaged control file. The error is a
+/// lower-case phrase that says why the server would refuse the file.
 pub(crate) fn read(path: &[u8], content: &[u8]) -> Result<Option<DataFile>, &'static str> {
     let text = || String::from_utf8_lossy(content);
-    Ok(match split(path) {
-        Some((_, "global/pg_control")) => ControlFile::parse(content).map(ControlFile::into_data_file),
-        Some((_, "backup_label")) => Some(
-            label(&text())
-                .ok_or("it does not begin with where the WAL starts, or was changed by a terminal or an editor")?,
-        ),
-        Some((_, "tablespace_map")) => {
-            let line = |line: &str| {
-                line.split_once(' ').and_then(|(number, path)| Some((number.parse().ok()?, path.to_owned())))
-            };
-            Some(DataFile::Tablespaces(text().lines().filter_map(line).collect()))
-        }
-        Some((_, "pg_filenode.map")) => Some(DataFile::FileMap(file_map(content).ok_or("its checksum is wrong")?)),
-        Some(_) => Some(settings(&text())),
-        None => None,
-    })
+    let Some((_, name)) = split(path) else { return Ok(None) };
+    let file = match name {
+        "global/pg_control" => return Ok(ControlFile::parse(content).map(ControlFile::into_data_file)),
+        "backup_label" => label(&text())
+            .ok_or("it does not begin with where the WAL starts, or was changed by a terminal or an editor")?,
+        "tablespace_map" => DataFile::Tablespaces(text().lines().filter_map(tablespace).collect()),
+        "pg_filenode.map" => DataFile::FileMap(file_map(content).ok_or("its checksum is wrong")?),
+        _ => settings(&text()),
+    };
+    Ok(Some(file))
+}
+
+/// Parses a line of `tablespace_map`, such as `16384 /srv/tables`.
+fn tablespace(line: &str) -> Option<(u32, String)> {
+    let (number, path) = line.split_once(' ')?;
+    Some((number.parse().ok()?, path.to_owned()))
 }
 
 impl Evidence {
-    /// What the file `path` says about its data directory.
+    /// Wraps the parsed content of the file at `path` as evidence about its directory.
     pub(crate) fn of_data_file(path: &[u8], file: DataFile) -> Option<Self> {
-        split(path).map(|(folder, _)| Self::DataFile { folder: folder.to_vec(), file: Box::new(file) })
+        split(path).map(|(directory, _)| Self::DataFile { folder: directory.to_vec(), file: Box::new(file) })
     }
 }
 
@@ -150,7 +154,7 @@ fn label(text: &str) -> Option<DataFile> {
     Some(DataFile::Label { wal: StartWal { range: WalRange { timeline, start, end }, file }, previous, is_of_standby })
 }
 
-/// The last value of a setting counts.
+/// Parses a configuration file. If a setting occurs more than once, its last value applies.
 fn settings(text: &str) -> DataFile {
     let value = |name: &str| {
         let mut values = text.lines().filter_map(|line| {
@@ -165,19 +169,20 @@ fn settings(text: &str) -> DataFile {
     DataFile::Settings { has_wal_archive, has_hba_file: !value("hba_file").is_empty() }
 }
 
-/// The numbers in `pg_filenode.map` (`src/backend/utils/cache/relmapper.c`). `None` if no checksum matches.
+/// Parses `pg_filenode.map` (`src/backend/utils/cache/relmapper.c`). Returns `None` if its checksum is wrong.
 fn file_map(content: &[u8]) -> Option<Vec<(u32, u32)>> {
-    /// Where the checksum is, in PostgreSQL 16 and in those before it.
+    /// The offset of the checksum: 520 since PostgreSQL 16, and 504 before.
     const CHECKSUMS: [usize; 2] = [520, 504];
     let number = |at: usize| bytes_at(content, at).map(u32::from_le_bytes);
     let checksum = |end: usize| content.get(..end).map(crc32c::checksum);
     if !CHECKSUMS.into_iter().any(|end| checksum(end) == number(end)) {
-        // Numbers in another byte order are not read.
+        // The map of a big-endian server is valid, but it is treated as empty.
         let is_of_other_order = |end: usize| checksum(end) == number(end).map(u32::swap_bytes);
-        return CHECKSUMS.into_iter().any(is_of_other_order).then(Vec::new);
+        return if CHECKSUMS.into_iter().any(is_of_other_order) { Some(Vec::new()) } else { None };
     }
+
+    // The file has a magic number, the number of pairs, and then the pairs.
     let count = usize::try_from(number(4)?).ok()?;
     let (pairs, _) = content.get(8..)?.as_chunks::<8>();
-    let pairs = pairs.iter().take(count).map(|pair| u64::from_le_bytes(*pair));
-    pairs.map(|pair| Some((u32::try_from(pair & u64::from(u32::MAX)).ok()?, u32::try_from(pair >> 32).ok()?))).collect()
+    Some(pairs.iter().take(count).map(|pair| (le_u32(pair, 0), le_u32(pair, 4))).collect())
 }

@@ -1,51 +1,57 @@
-//! The header and the table of contents of dumps by `pg_dump`, which all its formats but SQL share (`src/bin/pg_dump/pg_backup_archiver.c`).
+//! Parses the header and the table of contents of a dump by `pg_dump` (`src/bin/pg_dump/pg_backup_archiver.c`). They
+//! are the same in all formats except plain SQL.
 //!
-//! Everything is read by functions that return `None` where the bytes end too early.
+//! Every parsing function here returns `None` if the input ends too early.
 
 use crate::restored::Restored;
 use crate::result::ProbeResult;
 
-/// The format in the header.
+/// The values of the header's format field.
 pub(super) const FORMAT_CUSTOM: u8 = 1;
 pub(super) const FORMAT_TAR: u8 = 3;
 
-pub(super) struct Header<'b> {
+pub(super) struct DumpHeader<'b> {
     /// The minor version of the format.
     pub(super) version: u8,
+    /// The width of file offsets in this dump.
     pub(super) offset_bytes: usize,
     /// The algorithm: 0 is none, 1 gzip, 2 lz4, 3 Zstandard.
     pub(super) compression: i64,
-    /// Database, version of the server, version of `pg_dump`.
+    /// The name of the database, the version of the server, and the version of `pg_dump`.
     names: [Option<&'b [u8]>; 3],
     pub(super) entries: u32,
 }
 
-impl<'b> Header<'b> {
-    /// The error says why the header cannot be read.
+impl<'b> DumpHeader<'b> {
+    /// Parses the header of a dump that should have the given `format`. The error describes what is wrong with it.
     pub(super) fn read(fields: &mut Fields<'b>, format: u8) -> Option<Result<Self, String>> {
         let magic = fields.bytes(5)?;
-        let [major, version, _revision, number_bytes, offset_bytes, its_format] = *fields.bytes(6)?.first_chunk()?;
+        let [major, version, _revision, number_bytes, offset_bytes, actual_format] = *fields.bytes(6)?.first_chunk()?;
         if magic != b"PGDMP" {
             return Some(Err("it does not begin with PGDMP".to_owned()));
         }
         if major != 1 || !(10..=16).contains(&version) {
             return Some(Err(format!("version {major}.{version} is not supported")));
         }
-        if its_format != format || number_bytes != 4 || offset_bytes > 8 {
+        if actual_format != format || number_bytes != 4 || offset_bytes > 8 {
             return Some(Err("invalid header".to_owned()));
         }
-        // Before PostgreSQL 16, the level of gzip.
+
+        // Before PostgreSQL 16 (format 1.15), this field was the gzip level, so any positive value means gzip.
         let compression = if version >= 15 { i64::from(fields.byte()?) } else { fields.number()?.min(1) };
-        // The local time: seconds, minutes, hours, day, month, year, summer time.
-        let time = [60, 59, 23, 31, 11, 1_000, 1].map(|max| fields.number().map(|number| (-1..=max).contains(&number)));
-        if time.iter().any(Option::is_none) {
-            return None;
+
+        // The time of the dump has seven fields: second, minute, hour, day, month, year since 1900, and daylight saving
+        // time. Values out of range show that bytes were inserted or removed before them.
+        let mut is_time_valid = true;
+        for max in [60, 59, 23, 31, 11, 1_000, 1] {
+            is_time_valid &= (-1..=max).contains(&fields.number()?);
         }
-        if time.contains(&Some(false)) {
+        if !is_time_valid {
             let problem =
                 "invalid time; line feeds may have been changed, as by `docker exec -t` or a pipe of PowerShell";
             return Some(Err(problem.to_owned()));
         }
+
         let names = [fields.text()?, fields.text()?, fields.text()?];
         let entries = u32::try_from(fields.number()?).unwrap_or_default();
         Some(Ok(Self { version, offset_bytes: offset_bytes.into(), compression, names, entries }))
@@ -61,15 +67,15 @@ impl<'b> Header<'b> {
     }
 }
 
-/// An entry of the table of contents, up to what its format adds.
+/// An entry of the table of contents, without the format-specific fields at its end.
 pub(super) struct TocEntry<'b> {
     pub(super) number: i64,
     pub(super) has_data: bool,
-    /// Its name, such as that of the table.
+    /// The name of the object, such as a table name.
     pub(super) tag: &'b [u8],
     /// Its type, such as `TABLE DATA`.
     pub(super) kind: &'b [u8],
-    /// What creates it.
+    /// The SQL statement that creates the object.
     pub(super) statement: &'b [u8],
     schema: &'b [u8],
 }
@@ -78,32 +84,30 @@ impl<'b> TocEntry<'b> {
     pub(super) fn read(fields: &mut Fields<'b>, version: u8) -> Option<Self> {
         let number = fields.number()?;
         let has_data = fields.number()? != 0;
-        // Table of the catalogue and its row.
-        for _ in 0..2 {
-            fields.text()?;
-        }
-        let (tag, kind) = (fields.text()?.unwrap_or_default(), fields.text()?.unwrap_or_default());
-        // Section.
+        let _catalog_table_oid = fields.text()?;
+        let _oid = fields.text()?;
+        let tag = fields.text()?.unwrap_or_default();
+        let kind = fields.text()?.unwrap_or_default();
         if version >= 11 {
-            fields.number()?;
+            let _section = fields.number()?;
         }
+
         let statement = fields.text()?.unwrap_or_default();
-        // Statements to drop and copy.
-        for _ in 0..2 {
-            fields.text()?;
-        }
+        let _drop_statement = fields.text()?;
+        let _copy_statement = fields.text()?;
+
         let schema = fields.text()?.unwrap_or_default();
-        // Tablespace, access method, kind, owner, OIDs.
-        for _ in 0..if version >= 14 { 2 } else { 1 } {
-            fields.text()?;
+        let _tablespace = fields.text()?;
+        if version >= 14 {
+            let _access_method = fields.text()?;
         }
         if version >= 16 {
-            fields.number()?;
+            let _relation_kind = fields.number()?;
         }
-        for _ in 0..2 {
-            fields.text()?;
-        }
-        // Dependencies, up to an empty one.
+        let _owner = fields.text()?;
+        let _with_oids = fields.text()?;
+
+        // Skip the list of dependencies, which ends with a null string.
         while fields.text()?.is_some() {}
         Some(Self { number, has_data, tag, kind, statement, schema })
     }
@@ -126,7 +130,7 @@ impl<'b> TocEntry<'b> {
     }
 }
 
-/// The fields that follow.
+/// A cursor that reads the fields of a dump one after another.
 pub(super) struct Fields<'b> {
     pub(super) rest: &'b [u8],
 }
@@ -142,14 +146,15 @@ impl<'b> Fields<'b> {
         self.bytes(1)?.first().copied()
     }
 
-    /// A sign, then the number in little-endian order.
+    /// Reads an integer, which is stored as a sign byte and four little-endian bytes.
     pub(super) fn number(&mut self) -> Option<i64> {
         let is_negative = self.byte()? != 0;
         let number = i64::from(u32::from_le_bytes(*self.bytes(4)?.first_chunk()?));
         if is_negative { number.checked_neg() } else { Some(number) }
     }
 
-    /// A length and that many bytes; `None` inside for a negative length.
+    /// Reads a string, which is stored as a length and that many bytes. A negative length stands for a null string, and
+    /// gives `Some(None)`.
     pub(super) fn text(&mut self) -> Option<Option<&'b [u8]>> {
         let Ok(length) = usize::try_from(self.number()?) else { return Some(None) };
         self.bytes(length).map(Some)

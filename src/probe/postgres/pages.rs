@@ -1,6 +1,7 @@
-//! The probe `postgres-pages`: the checksums of the pages of tables and indexes (`src/include/storage/checksum_impl.h`).
+//! The probe `postgres-pages` verifies the page checksums in the files of tables and indexes
+//! (`src/include/storage/checksum_impl.h`). It also collects the rows of system tables from these pages.
 
-use veritar_core::{bytes_at, code, last_name, parent_path};
+use veritar_core::{bytes_at, code, last_name, parent_path, to_u64};
 
 use super::catalog::CatalogReader;
 use super::data_file::DataFile;
@@ -13,56 +14,70 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     about: "the pages of a table or index of a PostgreSQL server that was stopped and has data checksums: each must match its \
             checksum. Files with other names than `16384` or `16384.1` are ignored. [[checksums]] finds out from them which files there must be",
     ..ProbeKind::new(|input: &ProbeInput<'_>| {
-        let folder = parent_path(input.path).to_vec();
+        let directory = parent_path(input.path).to_vec();
         Box::new(PagesProbe {
-            file: file(last_name(input.path)),
-            catalog: CatalogReader::in_folder(last_name(&folder)),
-            folder,
+            next_page: first_page(last_name(input.path)),
+            catalog: CatalogReader::in_directory(last_name(&directory)),
+            directory,
             page: Vec::new(),
             pages: 0,
-            wrong: 0,
-            first: None,
+            wrong_pages: 0,
+            first_wrong_offset: None,
         })
     })
 };
 
 const PAGE_BYTES: usize = 8_192;
-/// Pages in a file; larger tables have several.
+/// The offset of the two-byte checksum in a page.
+const CHECKSUM_AT: usize = 8;
+/// The number of pages in a full file. A larger table is split into several files.
 const FILE_PAGES: u32 = 1 << 17;
 
 struct PagesProbe {
-    /// Number of the file, and of the next page in the table; `None` if the file has no pages to check.
-    file: Option<(u32, u32)>,
-    folder: Vec<u8>,
+    /// The address of the next page, or `None` if the file is not checked.
+    next_page: Option<PageAddress>,
+    directory: Vec<u8>,
     catalog: CatalogReader,
     /// The part of a page that has arrived.
     page: Vec<u8>,
     pages: u64,
-    wrong: u64,
-    /// Offset of the first wrong page.
-    first: Option<u64>,
+    wrong_pages: u64,
+    first_wrong_offset: Option<u64>,
 }
 
-/// The number of the file `16384` or `16384.1`, and of its first page. The server replaces damaged maps of free space and visibility.
-fn file(name: &[u8]) -> Option<(u32, u32)> {
+#[derive(Clone, Copy)]
+struct PageAddress {
+    /// The number in the name of the table's files.
+    file: u32,
+    /// The index of the page in the whole table. It is an input of the checksum.
+    block: u32,
+}
+
+/// Returns the address of the first page in a file with a name such as `16384` or `16384.1`.
+///
+/// Other files are not checked. That includes free space maps and visibility maps, which the server rebuilds if they
+/// are damaged.
+fn first_page(name: &[u8]) -> Option<PageAddress> {
     let name = std::str::from_utf8(name).ok()?;
-    let (table, part) = name.split_once('.').unwrap_or((name, "0"));
-    Some((table.parse().ok()?, part.parse::<u32>().ok()?.checked_mul(FILE_PAGES)?))
+    let (file, part) = name.split_once('.').unwrap_or((name, "0"));
+    let block = part.parse::<u32>().ok()?.checked_mul(FILE_PAGES)?;
+    Some(PageAddress { file: file.parse().ok()?, block })
 }
 
 impl PagesProbe {
     fn check(&mut self, page: &[u8]) {
-        let Some((file, block)) = self.file else { return };
-        self.file = block.checked_add(1).map(|next| (file, next));
+        let Some(PageAddress { file, block }) = self.next_page else { return };
+        self.next_page = block.checked_add(1).map(|block| PageAddress { file, block });
         self.catalog.page(page);
-        let offset = self.pages.saturating_mul(8_192);
+        let offset = self.pages.saturating_mul(to_u64(PAGE_BYTES));
         self.pages = self.pages.saturating_add(1);
-        let stored = bytes_at(page, 8).map(u16::from_le_bytes);
-        // The end of its free space; a page that was never written has none.
+
+        let stored = bytes_at(page, CHECKSUM_AT).map(u16::from_le_bytes);
+        // The field `pd_upper` is zero in a page that was never initialised. Such a page has no checksum.
         let is_new = page.get(14..16) == Some(&[0, 0]);
         if !is_new && stored != Some(checksum(page, block)) {
-            self.wrong = self.wrong.saturating_add(1);
-            self.first.get_or_insert(offset);
+            self.wrong_pages = self.wrong_pages.saturating_add(1);
+            self.first_wrong_offset.get_or_insert(offset);
         }
     }
 }
@@ -70,7 +85,7 @@ impl PagesProbe {
 impl Probe for PagesProbe {
     fn update(&mut self, bytes: &[u8]) {
         let mut rest = bytes;
-        while !rest.is_empty() && self.file.is_some() {
+        while !rest.is_empty() && self.next_page.is_some() {
             if self.page.is_empty()
                 && let Some((page, later)) = rest.split_at_checked(PAGE_BYTES)
             {
@@ -93,20 +108,23 @@ impl Probe for PagesProbe {
 
     fn finish(self: Box<Self>) -> ProbeResult {
         let mut result = ProbeResult::default();
-        if self.wrong > 0 {
-            let message = format!("{} of {} pages do not match their checksums", self.wrong, self.pages);
-            result.add_fault(&code::POSTGRES_PAGE, self.first, message);
+        if self.wrong_pages > 0 {
+            let message = format!("{} of {} pages do not match their checksums", self.wrong_pages, self.pages);
+            result.add_fault(&code::POSTGRES_PAGE, self.first_wrong_offset, message);
         }
-        if let Some((number, _)) = self.file.filter(|_| !self.catalog.rows.is_empty()) {
-            let file = Box::new(DataFile::Catalog { number, rows: self.catalog.rows });
-            result.evidence.push(Evidence::DataFile { folder: self.folder, file });
+        if let Some(address) = self.next_page
+            && !self.catalog.rows.is_empty()
+        {
+            let file = Box::new(DataFile::Catalog { number: address.file, rows: self.catalog.rows });
+            result.evidence.push(Evidence::DataFile { folder: self.directory, file });
         }
         result
     }
 }
 
-/// Sums that are computed side by side.
+/// The algorithm treats a page as rows of 32 numbers, and computes a separate sum for each column.
 const LANES: usize = 32;
+/// The initial value of each sum (`checksumBaseOffsets`).
 const FIRST_SUMS: [u32; LANES] = [
     0x5B1F_36E9,
     0xB852_5960,
@@ -142,6 +160,7 @@ const FIRST_SUMS: [u32; LANES] = [
     0x959B_D756,
 ];
 
+/// One round of PostgreSQL's variant of the FNV-1a hash.
 fn mix(sum: u32, value: u32) -> u32 {
     let mixed = sum ^ value;
     mixed.wrapping_mul(16_777_619) ^ (mixed >> 17)
@@ -155,11 +174,15 @@ fn checksum(page: &[u8], block: u32) -> u16 {
         }
     };
     let Some((first, rest)) = page.split_first_chunk::<{ LANES * 4 }>() else { return 0 };
-    // The checksum itself counts as 0.
+    // The checksum field is treated as zero.
     let mut first = *first;
-    first.iter_mut().skip(8).take(2).for_each(|byte| *byte = 0);
+    for byte in first.iter_mut().skip(CHECKSUM_AT).take(2) {
+        *byte = 0;
+    }
     add(&first);
     rest.as_chunks().0.iter().for_each(add);
-    let all = sums.iter().fold(block, |all, sum| all ^ mix(mix(*sum, 0), 0));
-    u16::try_from(all % 65_535).unwrap_or_default().saturating_add(1)
+
+    // Each sum gets two more rounds. The sums and the block number are then folded into a number from 1 to 65,535.
+    let combined = sums.iter().fold(block, |combined, sum| combined ^ mix(mix(*sum, 0), 0));
+    u16::try_from(combined % 65_535).unwrap_or_default().saturating_add(1)
 }

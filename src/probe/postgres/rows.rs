@@ -1,4 +1,5 @@
-//! The probe `postgres-rows`: the rows of a table in a dump by `pg_dump --format tar` or `directory` (`src/bin/pg_dump/pg_dump.c`).
+//! The probe `postgres-rows` checks the data file of one table in a dump by `pg_dump --format tar` or `directory`
+//! (`src/bin/pg_dump/pg_dump.c`). The file holds either rows in the format of `COPY`, or `INSERT` statements.
 
 use veritar_core::code::{self, Code};
 use veritar_core::to_u64;
@@ -14,24 +15,26 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     ..ProbeKind::new(|_| Box::new(RowsProbe::default()))
 };
 
-/// What follows the last row of `COPY`.
+/// The bytes that end the rows of `COPY`, including the line feed of the last row.
 const COPY_END: &[u8] = b"\n\\.\n\n\n";
 const INSERT_START: &[u8] = b"INSERT INTO ";
 const INSERT_END: &[u8] = b";\n\n\n";
-/// With `--inserts`, an empty table has only these.
+/// The entire content of an empty table's file in a dump with `--inserts`.
 const NO_INSERTS: &[u8] = b"\n\n";
 
-/// The largest size of a data file of an empty table, by its suffix: [`COPY_END`] without the first byte, compressed.
+/// For each file suffix, the largest size that the file of an empty table can have. Such a file contains [`COPY_END`]
+/// without its first byte, in compressed form.
 const EMPTY_FILES: [(&[u8], u64); 4] = [(b".dat", 5), (b".dat.gz", 25), (b".dat.zst", 14), (b".dat.lz4", 20)];
 
-/// Whether this data file has the rows of a table, and whether there are any.
+/// Tells from the size of a table's data file whether the table has rows. Returns `None` if `name` is not the name of
+/// such a file.
 pub(crate) fn has_rows(name: &[u8], size: u64) -> Option<bool> {
     let digits = name.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let (_, empty) = EMPTY_FILES.iter().find(|(suffix, _)| digits > 0 && name.get(digits..) == Some(suffix))?;
     Some(size > *empty)
 }
 
-/// Keeps the start and the end of the file.
+/// Counts the columns of the rows, and keeps the first and last bytes of the file to check that it is complete.
 pub(crate) struct RowsProbe {
     start: Vec<u8>,
     end: Vec<u8>,
@@ -41,7 +44,7 @@ pub(crate) struct RowsProbe {
 
 impl Default for RowsProbe {
     fn default() -> Self {
-        // An empty table begins with the line that ends the rows.
+        // `end` starts with a line feed so that it also matches `COPY_END` for a table without rows.
         Self { start: Vec::new(), end: b"\n".to_vec(), bytes: 0, rows: CopyRows::default() }
     }
 }
@@ -75,11 +78,16 @@ impl RowsProbe {
     pub(super) fn problem(&self) -> Option<(&'static Code, String)> {
         let is_complete = self.end == COPY_END
             || self.start == NO_INSERTS
-            || self.start == INSERT_START && self.end.ends_with(INSERT_END);
+            || (self.start == INSERT_START && self.end.ends_with(INSERT_END));
         if !is_complete {
             return Some((&code::POSTGRES_ROWS, "rows are truncated: the line that ends them is missing".to_owned()));
         }
-        let row = self.rows.wrong().filter(|_| self.start != INSERT_START)?;
+
+        // Columns can only be counted in the format of `COPY`.
+        if self.start == INSERT_START {
+            return None;
+        }
+        let row = self.rows.wrong()?;
         Some((&code::SQL_COLUMNS, format!("wrong number of columns: {row}")))
     }
 }

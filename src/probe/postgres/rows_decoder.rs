@@ -1,11 +1,12 @@
-//! Decompresses the rows of a table in a dump by `pg_dump --format custom`, which come in pieces.
+//! Decompresses the data blocks of a dump by `pg_dump --format custom`. A block is a zlib, lz4 or Zstandard stream that
+//! arrives in chunks.
 
 use flate2::{Decompress, FlushDecompress, Status};
 use lz4_flex::block::decompress_into_with_dict;
 use veritar_core::{bytes_at, to_u64, to_usize};
 use zstd_safe::{DCtx, InBuffer, OutBuffer, ResetDirective};
 
-/// Bytes of the output that are decompressed at once.
+/// The size of the buffer for decompressed data.
 const OUTPUT_BYTES: usize = 32 << 10;
 
 #[derive(Default)]
@@ -18,7 +19,7 @@ pub(super) enum RowsDecoder {
     },
     Lz4(Lz4Frame),
     Zstd {
-        /// Created for the first rows.
+        /// The decoder is created when the first block begins.
         decoder: Option<DCtx<'static>>,
         is_complete: bool,
     },
@@ -60,7 +61,7 @@ impl RowsDecoder {
         }
     }
 
-    /// Decompresses the next bytes into `write`; false if they are invalid.
+    /// Decompresses `input` and passes the output to `write`. Returns false if the input is invalid.
     pub(super) fn read(&mut self, mut input: &[u8], write: &mut impl FnMut(&[u8])) -> bool {
         let mut output = match self {
             Self::Plain => {
@@ -93,8 +94,10 @@ impl RowsDecoder {
             };
             write(output.get(..to_usize(written)).unwrap_or_default());
             input = input.get(to_usize(read)..).unwrap_or_default();
-            // A full output may hide more.
-            if (input.is_empty() && written < to_u64(output.len())) || (read, written) == (0, 0) {
+            // If the output buffer was filled, the decoder may hold more data even though the input is used up.
+            let is_drained = input.is_empty() && written < to_u64(output.len());
+            let is_stuck = read == 0 && written == 0;
+            if is_drained || is_stuck {
                 return input.is_empty();
             }
         }
@@ -104,16 +107,23 @@ impl RowsDecoder {
 /// How far a block can refer back to the content before it.
 const WINDOW_BYTES: usize = 64 << 10;
 
-/// A frame of lz4 (`doc/lz4_Frame_format.md`). pg_dump writes neither checksums nor dictionaries.
+/// Decodes an lz4 frame (`doc/lz4_Frame_format.md` in lz4's repository). Checksums and dictionaries are not supported,
+/// because pg_dump uses neither.
 #[derive(Default)]
 pub(super) struct Lz4Frame {
-    /// The header, a block or the end that is not complete.
+    /// The start of a header, block or end mark that is not complete yet.
     pending: Vec<u8>,
-    /// The largest block; 0 before the header.
+    /// The maximum size of a block, or 0 until the header has been read.
     block_bytes: usize,
-    /// The end of the content so far, and the current block.
+    /// The most recent output, which later blocks can refer to, followed by the current block.
     content: Vec<u8>,
     is_ended: bool,
+}
+
+/// The result of reading a header or block that is valid so far.
+enum Part {
+    Complete { length: usize },
+    Incomplete,
 }
 
 impl Lz4Frame {
@@ -121,7 +131,7 @@ impl Lz4Frame {
         self.is_ended && self.pending.is_empty()
     }
 
-    /// `None` if the frame is invalid.
+    /// Decodes all complete blocks. Returns `None` if the frame is invalid.
     fn read(&mut self, input: &[u8], write: &mut impl FnMut(&[u8])) -> Option<()> {
         self.pending.extend_from_slice(input);
         let pending = std::mem::take(&mut self.pending);
@@ -130,34 +140,48 @@ impl Lz4Frame {
             if self.is_ended {
                 return None;
             }
-            let Some(length) = self.read_part(rest, write)? else { break };
+            let part = if self.block_bytes == 0 { self.read_header(rest)? } else { self.read_block(rest, write)? };
+            let Part::Complete { length } = part else { break };
             rest = rest.get(length..)?;
         }
         self.pending = rest.to_vec();
         Some(())
     }
 
-    /// Reads the header or a block, and returns its length; `Some(None)` if it is not complete.
-    fn read_part(&mut self, bytes: &[u8], write: &mut impl FnMut(&[u8])) -> Option<Option<usize>> {
+    /// Reads the frame header. Returns `None` if it is invalid or uses an unsupported feature.
+    fn read_header(&mut self, bytes: &[u8]) -> Option<Part> {
         const MAGIC: u32 = 0x184D_2204;
-        if self.block_bytes == 0 {
-            let Some(&[flags, block, _]) = bytes.get(4..7).and_then(|rest| rest.first_chunk()) else {
-                return Some(None);
-            };
-            let is_known = bytes_at(bytes, 0).map(u32::from_le_bytes) == Some(MAGIC) && flags & !0x20 == 0x40;
-            self.block_bytes = 1_usize.checked_shl(u32::from(block >> 4 & 7).saturating_mul(2).saturating_add(8))?;
-            return is_known.then_some(Some(7));
-        }
-        let Some(size) = bytes_at(bytes, 0).map(u32::from_le_bytes) else { return Some(None) };
-        let (is_stored, size) = (size >> 31 != 0, to_usize(size & 0x7FFF_FFFF));
+        const HEADER_BYTES: usize = 7;
+        const VERSION_1: u8 = 0x40;
+        const INDEPENDENT_BLOCKS: u8 = 0x20;
+
+        let Some(&[_, _, _, _, flags, descriptor, _checksum]) = bytes.first_chunk::<HEADER_BYTES>() else {
+            return Some(Part::Incomplete);
+        };
+        // The size codes 4 to 7 stand for 64 KiB, 256 KiB, 1 MiB and 4 MiB.
+        let size_code = u32::from((descriptor >> 4) & 7);
+        self.block_bytes = 1_usize.checked_shl(size_code.saturating_mul(2).saturating_add(8))?;
+
+        let has_magic = bytes_at(bytes, 0).map(u32::from_le_bytes) == Some(MAGIC);
+        let is_supported = has_magic && flags & !INDEPENDENT_BLOCKS == VERSION_1;
+        is_supported.then_some(Part::Complete { length: HEADER_BYTES })
+    }
+
+    /// Decodes a block, or the empty block that ends the frame. Returns `None` if it is invalid.
+    fn read_block(&mut self, bytes: &[u8], write: &mut impl FnMut(&[u8])) -> Option<Part> {
+        // A block starts with its size. The top bit is set if the block is stored without compression.
+        let Some(size) = bytes_at(bytes, 0).map(u32::from_le_bytes) else { return Some(Part::Incomplete) };
+        let is_stored = size >> 31 != 0;
+        let size = to_usize(size & 0x7FFF_FFFF);
         if size > self.block_bytes {
             return None;
         }
         let end = size.saturating_add(4);
-        let Some(block) = bytes.get(4..end) else { return Some(None) };
+        let Some(block) = bytes.get(4..end) else { return Some(Part::Incomplete) };
         self.is_ended = size == 0;
-        let history = self.content.len().saturating_sub(WINDOW_BYTES);
-        self.content.drain(..history);
+
+        let expired = self.content.len().saturating_sub(WINDOW_BYTES);
+        self.content.drain(..expired);
         let history = self.content.len();
         if is_stored {
             self.content.extend_from_slice(block);
@@ -168,6 +192,6 @@ impl Lz4Frame {
             self.content.truncate(history.saturating_add(written));
         }
         write(self.content.get(history..)?);
-        Some(Some(end))
+        Some(Part::Complete { length: end })
     }
 }

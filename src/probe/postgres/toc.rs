@@ -1,11 +1,12 @@
-//! The probe `postgres-toc`: `toc.dat` of `pg_dump --format tar` (`src/bin/pg_dump/pg_backup_archiver.c`). It names the files with the
-//! rows of each table.
+//! The probe `postgres-toc` reads `toc.dat`, the table of contents of `pg_dump --format tar`
+//! (`src/bin/pg_dump/pg_backup_archiver.c`). It names the data file of each table, and the probe turns these names into
+//! a list of required files.
 
 use std::borrow::Cow;
 
 use veritar_core::{code, last_name};
 
-use super::dump_head::{FORMAT_TAR, Fields, Header, TocEntry};
+use super::dump_head::{DumpHeader, FORMAT_TAR, Fields, TocEntry};
 use crate::checksums::{ChecksumList, FileTable};
 use crate::content_buffer::check_whole;
 use crate::evidence::Evidence;
@@ -24,68 +25,72 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("data-files", "number of data files"),
     ],
     ..ProbeKind::new(|input| {
-        let folder = folder(input.path);
-        check_whole(input, move |bytes, result| check(&folder, bytes, result))
+        let directory = directory_prefix(input.path);
+        check_whole(input, move |bytes, result| check(&directory, bytes, result))
     })
 };
 
-/// The folder of the file, with a slash at its end.
-fn folder(path: &[u8]) -> Vec<u8> {
+/// Returns the directory part of `path`, including its final slash.
+fn directory_prefix(path: &[u8]) -> Vec<u8> {
     let name = last_name(path);
     path.strip_suffix(name).unwrap_or_default().to_vec()
 }
 
-fn check(folder: &[u8], bytes: &[u8], result: &mut ProbeResult) {
+fn check(directory: &[u8], bytes: &[u8], result: &mut ProbeResult) {
     match Toc::read(bytes).unwrap_or_else(|| Err("it is truncated".to_owned())) {
         Ok(toc) => {
             toc.header.add_facts(result);
             toc.restored.report(result);
             result.add_fact("data-files", toc.files.len().to_string());
-            result.evidence.push(files(folder, toc.files, true));
+            let list = ChecksumList { is_ordered: true, ..required_files(directory, toc.files) };
+            result.evidence.push(Evidence::Checksums(Box::new(list)));
         }
         Err(problem) => result.add_fault(&code::POSTGRES_TOC, None, format!("damaged table of contents: {problem}")),
     }
 }
 
-/// A list of large objects: the number and the file of each.
+/// The probe for a list of large objects, in which each line has an OID and a file name.
 pub(crate) static LARGE_OBJECTS: ProbeKind = ProbeKind {
     name: "postgres-large-objects",
     about: "a list of large objects in a dump by `pg_dump --format tar`; [[checksums]] requires the files that it names",
     ..ProbeKind::new(|input| {
-        let folder = folder(input.path);
-        check_whole(input, move |bytes, result| check_large_objects(&folder, bytes, result))
+        let directory = directory_prefix(input.path);
+        check_whole(input, move |bytes, result| check_large_objects(&directory, bytes, result))
     })
 };
 
-fn check_large_objects(folder: &[u8], bytes: &[u8], result: &mut ProbeResult) {
+fn check_large_objects(directory: &[u8], bytes: &[u8], result: &mut ProbeResult) {
     let lines = bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
     let names: Option<Vec<&[u8]>> = lines.map(|line| line.splitn(2, |byte| *byte == b' ').nth(1)).collect();
     match names {
-        Some(names) => result.evidence.push(files(folder, names, false)),
+        Some(names) => result.evidence.push(Evidence::Checksums(Box::new(required_files(directory, names)))),
         None => result.add_fault(&code::POSTGRES_TOC, None, "damaged list of large objects".to_owned()),
     }
 }
 
-/// A list that requires these files in `folder`, in this order or in any.
-fn files(folder: &[u8], names: impl IntoIterator<Item = impl AsRef<[u8]>>, is_ordered: bool) -> Evidence {
+/// Returns a list that requires these files to exist in `directory`.
+fn required_files(directory: &[u8], names: impl IntoIterator<Item = impl AsRef<[u8]>>) -> ChecksumList {
     let mut files = FileTable::default();
-    names.into_iter().for_each(|name| files.add(&[folder, name.as_ref()].concat(), None, 0, []));
-    // `pg_dump --format directory` compresses the files that its lists name.
+    for name in names {
+        files.add(&[directory, name.as_ref()].concat(), None, 0, []);
+    }
+
+    // `pg_dump --format directory` compresses its files, but lists them without the suffix of the compression.
     let optional_suffixes = &[".gz", ".zst", ".lz4"];
-    Evidence::Checksums(Box::new(ChecksumList { files, optional_suffixes, is_ordered, ..ChecksumList::default() }))
+    ChecksumList { files, optional_suffixes, ..ChecksumList::default() }
 }
 
 struct Toc<'t> {
-    header: Header<'t>,
+    header: DumpHeader<'t>,
     files: Vec<Cow<'t, [u8]>>,
     restored: Restored,
 }
 
 impl<'t> Toc<'t> {
-    /// `None` if the content ends too early.
+    /// Returns `None` if the content ends too early, and an error if the header is invalid.
     fn read(bytes: &'t [u8]) -> Option<Result<Self, String>> {
         let mut fields = Fields { rest: bytes };
-        let header = match Header::read(&mut fields, FORMAT_TAR)? {
+        let header = match DumpHeader::read(&mut fields, FORMAT_TAR)? {
             Ok(header) => header,
             Err(problem) => return Some(Err(problem)),
         };
@@ -94,15 +99,18 @@ impl<'t> Toc<'t> {
         for _ in 0..header.entries {
             let entry = TocEntry::read(&mut fields, header.version)?;
             entry.add_to(&mut restored);
-            // The comparison with the data files shows whether there are any.
+            // Assume that there are rows. The sizes of the data files later show whether that is true.
             restored.has_rows |= entry.kind == b"TABLE DATA";
             let file = fields.text()?.filter(|name| !name.is_empty());
-            // Large objects have files of their own, and a list of them. The file that is named here does not exist.
-            files.extend(match (entry.kind == b"BLOBS", header.version) {
-                (false, _) => file.map(Cow::Borrowed),
-                (true, ..16) => Some(Cow::Borrowed(&b"blobs.toc"[..])),
-                (true, _) => Some(Cow::Owned(format!("blobs_{}.toc", entry.number).into_bytes())),
-            });
+            // The entry for large objects names a file that does not exist. The dump has a list of large objects
+            // instead, which in turn names their files.
+            if entry.kind != b"BLOBS" {
+                files.extend(file.map(Cow::Borrowed));
+            } else if header.version < 16 {
+                files.push(Cow::Borrowed(&b"blobs.toc"[..]));
+            } else {
+                files.push(Cow::Owned(format!("blobs_{}.toc", entry.number).into_bytes()));
+            }
         }
         Some(Ok(Self { header, files, restored }))
     }

@@ -1,10 +1,11 @@
-//! The probe `postgres-wal`: a WAL segment of PostgreSQL (`src/include/access/xlog_internal.h`).
+//! The probe `postgres-wal` reads a segment of PostgreSQL's write-ahead log (`src/include/access/xlog_internal.h`).
 //!
 //! ```text
 //!   segment ──► pages (magic, address) ──► content without page headers ──► RecordChain (lengths, links, CRCs)
 //! ```
-//! Old segments are used again, so their rest may be anything. A segment reports how far it is valid, and the manifest of the backup
-//! says how far it must be.
+//!
+//! PostgreSQL reuses old segment files, so invalid data after the last record is normal. The probe therefore only
+//! reports how far a segment is valid. The backup's manifest or label says how far it must be valid.
 
 use veritar_core::{bytes_at, code, escaped_short, last_name, le_u32, to_u64, to_usize};
 
@@ -27,52 +28,59 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// Header of a page, and of the first one in a segment.
+/// The size of a normal page header.
 const PAGE_HEADER_BYTES: usize = 24;
+/// The size of the long header on the first page of a segment.
 const FIRST_HEADER_BYTES: usize = 40;
 /// PostgreSQL can be built with pages of 1 to 64 KiB.
 const PAGE_BYTES: std::ops::RangeInclusive<u32> = 1_024..=65_536;
 const SEGMENT_BYTES: std::ops::RangeInclusive<u32> = 1 << 20..=1 << 30;
 
-/// Flags of a page: it begins with the rest of a record, has a long header, or replaces a record that a crash left incomplete.
+/// This page flag says that the page begins with the rest of a record.
 const CONTINUES_RECORD: u16 = 1;
 const HAS_LONG_HEADER: u16 = 2;
+/// This page flag says that the previous record was left incomplete by a crash, and is abandoned.
 const OVERWRITES_RECORD: u16 = 8;
 /// `XLOG_PAGE_MAGIC` of PostgreSQL 10 to 18. Later versions have greater numbers.
 const MAGICS: [u16; 9] = [0xd097, 0xd098, 0xd101, 0xd106, 0xd10d, 0xd110, 0xd113, 0xd116, 0xd118];
 /// All flags of a page.
 const KNOWN_FLAGS: u16 = 15;
 
+/// Whether this is the magic number of a known version, or a plausible one for a later version.
 fn is_magic(magic: u16) -> bool {
     MAGICS.contains(&magic) || (0xd119..0xd200).contains(&magic)
 }
 
-/// What one WAL segment contains.
+/// A summary of one WAL segment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct WalSegment {
     /// The file's name.
     pub(crate) name: String,
-    /// Offset of the file in the inner archive that it is in.
+    /// If the segment is in an inner archive, its offset in that archive.
     pub(crate) offset: u64,
     pub(super) timeline: u32,
-    /// Position of its first byte, and its size.
+    /// The WAL position of the first byte.
     pub(super) start: u64,
+    /// The size of the segment according to its header, or 0 if the header is invalid.
     pub(super) bytes: u64,
-    /// End of the last valid record; the end of the segment if all are valid.
+    /// The position after the last valid record, or the end of the segment if all records are valid.
     pub(super) valid_to: u64,
-    /// Why it is not valid to its end.
+    /// The reason why the segment is not valid beyond `valid_to`.
     pub(super) problem: String,
-    /// Whether its format may be another one: it is that of a later version, or of a machine with another byte order.
+    /// Whether the segment comes from a later PostgreSQL version or a big-endian machine. A problem may then be due to
+    /// a different format rather than to damage.
     pub(super) is_unknown: bool,
     /// The rest of a record that begins in an earlier segment.
     pub(super) tail: RecordTail,
     /// A record that continues in the next segment.
     pub(super) open: Option<OpenRecord>,
+    /// The start positions of the backups that end in this segment.
     ended_backups: Vec<u64>,
 }
 
 impl WalSegment {
-    /// Whether the backup that starts at `start` ends here. The record of its end may continue in the next segment.
+    /// Whether the backup that starts at the position `start` ends in this segment. An end-of-backup record that
+    /// continues in the next segment is assumed to belong to that backup.
     pub(crate) fn ends_backup(&self, start: u64) -> bool {
         self.ended_backups.contains(&start) || self.open.as_ref().is_some_and(OpenRecord::is_backup_end)
     }
@@ -81,12 +89,12 @@ impl WalSegment {
 /// Reads a WAL segment.
 pub(crate) struct WalReader {
     segment: WalSegment,
-    /// Whether there were only zeros so far: the server creates segments in advance.
+    /// Whether all bytes so far were zero. The server creates such segments in advance.
     is_unused: bool,
     page: Vec<u8>,
     page_bytes: usize,
     magic: u16,
-    /// That of the last page.
+    /// The timeline of the previous page.
     timeline: u32,
     /// Position of the current page.
     position: u64,
@@ -109,11 +117,11 @@ impl WalReader {
         }
     }
 
-    /// A reader for the segments in `pg_wal`, which are named with 24 hexadecimal digits.
+    /// Returns a reader if `path` is a segment: a file in `pg_wal` whose name has 24 hexadecimal digits.
     pub(crate) fn for_path(path: &[u8]) -> Option<Self> {
         let mut parts = path.rsplit(|byte| *byte == b'/');
         let name = parts.next().filter(|name| name.len() == 24 && name.iter().all(u8::is_ascii_hexdigit))?;
-        (parts.next() == Some(b"pg_wal")).then(|| Self::new(name))
+        if parts.next() == Some(b"pg_wal") { Some(Self::new(name)) } else { None }
     }
 
     /// Takes the next piece of the content.
@@ -141,27 +149,32 @@ impl WalReader {
         }
     }
 
-    /// The long header tells the sizes of pages and segments.
+    /// Parses the long header, which states the sizes of the segment and of its pages.
     fn read_first_header(&mut self) -> Result<(), String> {
         let header = PageHeader::parse(&self.page).ok_or("no page header")?;
-        let (segment, page) = (le_u32(&self.page, 32), le_u32(&self.page, 36));
-        let is_of_other_order = is_magic(header.magic.swap_bytes());
-        self.segment.is_unknown = is_of_other_order || !MAGICS.contains(&header.magic) && is_magic(header.magic);
-        if is_of_other_order {
+        let segment_bytes = le_u32(&self.page, 32);
+        let page_bytes = le_u32(&self.page, 36);
+
+        let is_big_endian = is_magic(header.magic.swap_bytes());
+        self.segment.is_unknown = is_big_endian || (!MAGICS.contains(&header.magic) && is_magic(header.magic));
+        if is_big_endian {
             return Err("it is of a machine with another byte order, which is not supported".to_owned());
         }
         if !is_magic(header.magic)
-            || header.info & HAS_LONG_HEADER == 0
-            || !SEGMENT_BYTES.contains(&segment)
-            || !PAGE_BYTES.contains(&page)
+            || header.flags & HAS_LONG_HEADER == 0
+            || !SEGMENT_BYTES.contains(&segment_bytes)
+            || !PAGE_BYTES.contains(&page_bytes)
         {
             return Err("not a WAL segment".to_owned());
         }
+
         self.magic = header.magic;
         self.position = header.address;
-        self.page_bytes = to_usize(page);
-        (self.segment.start, self.segment.bytes) = (header.address, u64::from(segment));
-        let expected = segment_name(self.segment.timeline, header.address, segment);
+        self.page_bytes = to_usize(page_bytes);
+        self.segment.start = header.address;
+        self.segment.bytes = u64::from(segment_bytes);
+
+        let expected = segment_name(self.segment.timeline, header.address, segment_bytes);
         if !self.segment.name.eq_ignore_ascii_case(&expected) {
             return Err(format!("it is segment {expected}"));
         }
@@ -171,28 +184,30 @@ impl WalReader {
     fn read_page(&mut self, page: &[u8]) {
         let position = self.position;
         self.position = position.saturating_add(to_u64(page.len()));
-        // Nobody reads the rest of a segment that ended early. Its pages have no headers.
+        // After a switch record, the rest of the segment is unused, and its pages have no headers.
         if self.chain.is_switched() {
             return;
         }
+
         let Some(header) = PageHeader::parse(page) else { return };
         let is_first = position == self.segment.start;
-        // The timeline can only grow, and a segment is named after its last one.
+        // The timeline never decreases from page to page, and the segment is named after its last timeline.
         let is_valid = header.magic == self.magic
             && header.address == position
-            && header.info & !KNOWN_FLAGS == 0
-            && (header.info & HAS_LONG_HEADER != 0) == is_first
+            && header.flags & !KNOWN_FLAGS == 0
+            && (header.flags & HAS_LONG_HEADER != 0) == is_first
             && (self.timeline..=self.segment.timeline).contains(&header.timeline);
         self.timeline = header.timeline;
         if !is_valid {
             return self.chain.end(position, format!("page at {} is invalid, or of older WAL", lsn(position)));
         }
+
         let header_bytes = if is_first { FIRST_HEADER_BYTES } else { PAGE_HEADER_BYTES };
         let content = position.saturating_add(to_u64(header_bytes));
-        if header.info & OVERWRITES_RECORD != 0 {
+        if header.flags & OVERWRITES_RECORD != 0 {
             self.chain.drop_record();
         }
-        let continued = if header.info & CONTINUES_RECORD == 0 { 0 } else { header.continued_bytes };
+        let continued = if header.flags & CONTINUES_RECORD == 0 { 0 } else { header.continued_bytes };
         if is_first {
             self.chain.begin(continued);
         } else if !self.chain.continues_with(continued) {
@@ -201,20 +216,20 @@ impl WalReader {
         self.chain.update(content, page.get(header_bytes..).unwrap_or_default());
     }
 
-    /// What was read.
+    /// Returns the summary of the segment.
     pub(crate) fn finish(self) -> WalSegment {
         let Self { mut segment, chain, position, .. } = self;
         let end = segment.start.saturating_add(segment.bytes);
-        let is_whole = position >= end && segment.bytes > 0;
+        let is_complete = position >= end && segment.bytes > 0;
         let result = chain.finish();
         segment.valid_to = match &result.problem {
-            None if is_whole => end,
+            None if is_complete => end,
             _ => result.valid_to,
         };
         segment.problem = result.problem.unwrap_or_else(|| "the file is truncated".to_owned());
         segment.tail = result.tail;
         segment.ended_backups = result.ended_backups;
-        segment.open = result.open.filter(|_| segment.valid_to == end);
+        segment.open = if segment.valid_to == end { result.open } else { None };
         segment
     }
 }
@@ -243,10 +258,10 @@ impl Probe for WalReader {
 
 struct PageHeader {
     magic: u16,
-    info: u16,
+    flags: u16,
     timeline: u32,
     address: u64,
-    /// Bytes of a record that continue on this page and the next ones.
+    /// The remaining length of the record that the page continues, including any part on later pages.
     continued_bytes: u32,
 }
 
@@ -254,7 +269,7 @@ impl PageHeader {
     fn parse(page: &[u8]) -> Option<Self> {
         Some(Self {
             magic: u16::from_le_bytes(bytes_at(page, 0)?),
-            info: u16::from_le_bytes(bytes_at(page, 2)?),
+            flags: u16::from_le_bytes(bytes_at(page, 2)?),
             timeline: u32::from_le_bytes(bytes_at(page, 4)?),
             address: u64::from_le_bytes(bytes_at(page, 8)?),
             continued_bytes: u32::from_le_bytes(bytes_at(page, 16)?),

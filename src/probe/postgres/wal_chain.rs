@@ -1,22 +1,33 @@
-//! The records of a WAL segment: each has its length, the position of the one before it, and a CRC.
+//! Follows the chain of records in a WAL segment.
+//!
+//! Each record's header has its length, the position of the previous record, and a CRC. A record can span pages and
+//! segments. Segments are read independently, so the two parts of such a record are kept as an [`OpenRecord`] and a
+//! [`RecordTail`], and are joined later.
 
 use veritar_core::{bytes_at, to_u64, to_usize};
 
 use super::lsn;
 use crate::crc32c;
 
-/// Length, transaction, previous record, type and CRC (`XLogRecord`).
+/// The size of a record header (`XLogRecord`).
 const HEADER_BYTES: usize = 24;
-/// The CRC covers the content, then the header up to the CRC itself.
+/// The offset of the CRC in the header. The CRC covers the record's content, followed by the header up to this offset.
 const CRC_AT: usize = 20;
 /// Records begin at multiples of this.
 const ALIGNMENT: u64 = 8;
-/// The content of a record that ends a backup: where the backup starts, after two bytes.
+/// The content of an end-of-backup record consists of a two-byte prefix and the position at which the backup started.
 const BACKUP_END_BYTES: usize = 10;
-/// Backups that can end in one segment: the next one begins after that.
+/// The number of end-of-backup records that are kept for a segment. PostgreSQL switches to a new segment after a
+/// backup, so there are few.
 const MAX_BACKUPS: usize = 16;
-/// Bytes of a header that can be in the next segment: at least its length is in the first.
+/// At most this many bytes of a header can be in the next segment. Because of the alignment, the first eight are always
+/// in the segment in which the record starts.
 const MAX_SPLIT_HEADER: usize = 16;
+
+/// The type of a record that ends its segment early.
+const XLOG_SWITCH: u8 = 0x40;
+/// The type of a record that marks the end of a backup.
+const XLOG_BACKUP_END: u8 = 0x50;
 
 /// Follows the records of a segment.
 #[derive(Default)]
@@ -24,8 +35,9 @@ pub(super) struct RecordChain {
     state: State,
     tail: RecordTail,
     record: OpenRecord,
-    /// Where the current record begins, and the one before it.
+    /// The position of the current record.
     start: u64,
+    /// The position of the previous record.
     previous: Option<u64>,
     valid_to: u64,
     problem: Option<String>,
@@ -39,42 +51,42 @@ enum State {
     /// Between two records.
     #[default]
     Between,
-    /// In a record of an earlier segment; this many bytes are missing.
+    /// Inside a record that began in an earlier segment, of which this many bytes remain.
     Tail(u32),
     Record,
-    /// After a record that ends the segment early.
+    /// After a switch record, which ends the segment early.
     Switched,
 }
 
-/// A record whose end is missing.
+/// A record that has not been read to its end.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct OpenRecord {
     header: Vec<u8>,
     /// CRC of the content so far.
     crc: u32,
-    /// Bytes of the content so far.
+    /// The length of the content so far.
     bytes: u64,
 }
 
 /// The rest of a record that begins in an earlier segment. Its first bytes may belong to the header.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct RecordTail {
+    /// The first bytes of the tail, up to [`MAX_SPLIT_HEADER`].
     first: Vec<u8>,
     crc: u32,
     bytes: u64,
-    /// Bytes that follow in the next segment.
+    /// The number of bytes of the record that follow in the next segment.
     pub(super) missing: u32,
-    /// Whether another record follows instead, because a crash left that one incomplete.
+    /// Whether the record was abandoned after a crash, so that the segment starts with a new record instead.
     pub(super) is_replaced: bool,
 }
 
-/// What the records of a segment are.
+/// The result of following the records of a segment. [`WalSegment`](super::WalSegment) describes the fields.
 pub(super) struct ChainResult {
     pub(super) valid_to: u64,
     pub(super) problem: Option<String>,
     pub(super) tail: RecordTail,
     pub(super) open: Option<OpenRecord>,
-    /// Where the backups start that end here.
     pub(super) ended_backups: Vec<u64>,
 }
 
@@ -83,7 +95,8 @@ impl OpenRecord {
         bytes_at(&self.header, 0).map(u32::from_le_bytes)
     }
 
-    /// Bytes that are missing of the whole record, as the next page must say.
+    /// The number of bytes of the record that are still to be read. The header of the next page must state the same
+    /// number.
     fn missing(&self) -> u32 {
         let read = self.bytes.saturating_add(to_u64(self.header.len()));
         let missing = u64::from(self.total_bytes().unwrap_or_default()).saturating_sub(read);
@@ -95,16 +108,23 @@ impl OpenRecord {
         self.bytes = self.bytes.saturating_add(to_u64(content.len()));
     }
 
-    /// Adds the part in the next segment. Returns whether the record is valid, once it is complete.
+    /// Appends the part of the record that is in the next segment. Returns whether the record is valid, or `None` if it
+    /// continues in yet another segment.
     pub(super) fn continue_with(&mut self, tail: &RecordTail) -> Option<bool> {
         let missing_header = HEADER_BYTES.saturating_sub(self.header.len());
         let (header, content) = tail.first.split_at_checked(missing_header).unwrap_or((&tail.first, &[]));
         self.header.extend_from_slice(header);
         self.add(content);
-        let after = tail.bytes.saturating_sub(to_u64(tail.first.len()));
-        self.crc = crc32c::combine(self.crc, tail.crc, after);
-        self.bytes = self.bytes.saturating_add(after);
-        (tail.missing == 0).then(|| tail.is_replaced || self.missing() == 0 && self.has_valid_crc())
+
+        // The CRC of the tail covers only the bytes after `tail.first`.
+        let remaining_bytes = tail.bytes.saturating_sub(to_u64(tail.first.len()));
+        self.crc = crc32c::combine(self.crc, tail.crc, remaining_bytes);
+        self.bytes = self.bytes.saturating_add(remaining_bytes);
+
+        if tail.missing > 0 {
+            return None;
+        }
+        Some(tail.is_replaced || (self.missing() == 0 && self.has_valid_crc()))
     }
 
     fn has_valid_crc(&self) -> bool {
@@ -114,42 +134,51 @@ impl OpenRecord {
 
     /// Whether the rest of the segment is unused (`XLOG_SWITCH`).
     fn is_switch(&self) -> bool {
-        matches!(self.header.get(16..18), Some([info, 0]) if info & 0xf0 == 0x40)
+        self.xlog_type() == Some(XLOG_SWITCH)
     }
 
-    /// Whether it is an `XLOG_BACKUP_END`.
     pub(super) fn is_backup_end(&self) -> bool {
-        matches!(self.header.get(16..18), Some([info, 0]) if info & 0xf0 == 0x50)
+        self.xlog_type() == Some(XLOG_BACKUP_END)
     }
 
+    /// Returns the type of a record that manages the WAL itself. Such records have the resource manager ID 0.
+    fn xlog_type(&self) -> Option<u8> {
+        let [info, resource_manager] = bytes_at(&self.header, 16)?;
+        (resource_manager == 0).then_some(info & 0xf0)
+    }
+
+    /// The position of the previous record, according to this record's header.
     fn previous(&self) -> Option<u64> {
         bytes_at(&self.header, 8).map(u64::from_le_bytes)
     }
 }
 
 impl RecordChain {
-    /// Starts a segment with the rest of an earlier record.
+    /// Starts a segment whose first `continued` bytes belong to a record from an earlier segment.
     pub(super) fn begin(&mut self, continued: u32) {
         self.state = if continued == 0 { State::Between } else { State::Tail(continued) };
     }
 
-    /// Whether a page that continues a record by so many bytes fits.
+    /// Whether `bytes`, the remaining length that a page header states, matches the current record.
     pub(super) fn continues_with(&self, bytes: u32) -> bool {
-        bytes
-            == match self.state {
-                State::Between | State::Switched => 0,
-                State::Tail(missing) => missing,
-                State::Record => self.record.missing(),
-            }
+        let expected = match self.state {
+            State::Between | State::Switched => 0,
+            State::Tail(missing) => missing,
+            State::Record => self.record.missing(),
+        };
+        bytes == expected
     }
 
     /// Forgets the current record, which a crash left incomplete.
     pub(super) fn drop_record(&mut self) {
         self.state = State::Between;
         self.previous = None;
+
+        // If no record has started in this segment yet, the abandoned record is the one from the previous segment.
         self.tail.is_replaced |= self.valid_to == 0;
     }
 
+    /// Stops reading because of a problem at `position`. Only the first problem is kept.
     pub(super) fn end(&mut self, position: u64, problem: String) {
         if self.valid_to == 0 {
             self.valid_to = position;
@@ -179,7 +208,7 @@ impl RecordChain {
                 State::Tail(missing) => self.read_tail(missing, rest),
                 State::Record => self.read_record(rest),
                 State::Between => {
-                    // Up to the next multiple of eight.
+                    // Skip the padding up to the next multiple of eight, where the next record starts.
                     let padding = ALIGNMENT.saturating_sub(position & 7) & 7;
                     if padding == 0 {
                         self.state = State::Record;
@@ -195,6 +224,7 @@ impl RecordChain {
         }
     }
 
+    /// Reads part of the record from the previous segment. Returns the number of bytes consumed.
     fn read_tail(&mut self, missing: u32, bytes: &[u8]) -> usize {
         let used = bytes.len().min(to_usize(missing));
         let (now, _) = bytes.split_at_checked(used).unwrap_or((bytes, &[]));
@@ -208,6 +238,7 @@ impl RecordChain {
         used
     }
 
+    /// Reads part of the current record's header or content. Returns the number of bytes consumed.
     fn read_record(&mut self, bytes: &[u8]) -> usize {
         let missing_header = HEADER_BYTES.saturating_sub(self.record.header.len());
         if missing_header > 0 {
@@ -225,6 +256,7 @@ impl RecordChain {
             }
             return now.len();
         }
+
         let used = bytes.len().min(to_usize(self.record.missing()));
         let content = bytes.get(..used).unwrap_or_default();
         self.record.add(content);
@@ -243,6 +275,7 @@ impl RecordChain {
         if !self.record.has_valid_crc() {
             return self.end(self.start, format!("record at {} has a wrong CRC", lsn(self.start)));
         }
+
         self.previous = Some(self.start);
         let backup = std::mem::take(&mut self.backup_end);
         if let Some(start) = bytes_at(&backup, 2)

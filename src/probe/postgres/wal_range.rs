@@ -1,9 +1,10 @@
-//! Checks that the WAL that a backup needs is there, and valid from its start to its end.
+//! Checks that the WAL segments in a backup cover the range that a restore needs, and are valid throughout that range.
 
 use veritar_core::code::{self, Code};
 
 use super::lsn;
 use super::wal::WalSegment;
+use super::wal_chain::OpenRecord;
 use crate::checksums::WalRange;
 
 /// Size of the largest segments.
@@ -11,7 +12,8 @@ const MAX_SEGMENT_BYTES: u64 = 1 << 30;
 /// Maximum number of ranges. There is one for each timeline of the backup.
 const MAX_RANGES: usize = 100;
 
-/// Findings for ranges that `segments` do not cover. The order of the segments does not matter.
+/// Returns a finding code and message for each range that `segments` do not cover with valid WAL. The segments can be
+/// in any order.
 pub(crate) fn check_wal(ranges: &[WalRange], mut segments: Vec<&WalSegment>) -> Vec<(&'static Code, String)> {
     segments.sort_by_key(|segment| (segment.start, segment.timeline));
     if ranges.len() > MAX_RANGES {
@@ -24,32 +26,42 @@ pub(crate) fn check_wal(ranges: &[WalRange], mut segments: Vec<&WalSegment>) -> 
 fn check_range(range: WalRange, segments: &[&WalSegment]) -> Result<(), (&'static Code, String)> {
     let needed = format!("WAL from {} to {} is needed", lsn(range.start), lsn(range.end));
     let mut position = range.start;
-    let mut open = None;
+    // This is the record that continues from the previous segment, if there is one.
+    let mut open_record: Option<OpenRecord> = None;
     while position < range.end {
-        let is_here = |segment: &&&WalSegment| {
-            let end = segment.start.saturating_add(segment.bytes);
-            // The segment in which a timeline ends may have the name of the next one.
-            segment.start <= position && position < end && segment.timeline >= range.timeline
-        };
-        let from = segments.partition_point(|segment| segment.start.saturating_add(MAX_SEGMENT_BYTES) <= position);
-        let Some(segment) = segments.iter().skip(from).find(is_here) else {
+        let Some(segment) = find_segment(segments, position, range.timeline) else {
             let message = format!("{needed}, but that at {} is missing", lsn(position));
             return Err((&code::POSTGRES_WAL_MISSING, message));
         };
         let code = if segment.is_unknown { &code::POSTGRES_UNDECIDED } else { &code::POSTGRES_WAL };
         let damaged = |problem: &str| Err((code, format!("{needed}, but {}: {problem}", segment.name)));
         let end = segment.start.saturating_add(segment.bytes);
-        let mut record = open.take();
-        let tail_is_valid =
-            record.as_mut().and_then(|record: &mut super::wal_chain::OpenRecord| record.continue_with(&segment.tail));
+
+        // The result is `None` if there is no open record, or if it continues beyond this segment.
+        let tail_is_valid = open_record.as_mut().and_then(|record| record.continue_with(&segment.tail));
         if tail_is_valid == Some(false) {
             return damaged("the record that begins in the segment before it has a wrong CRC");
         }
         if segment.valid_to < range.end.min(end) {
             return damaged(&segment.problem);
         }
-        open = if tail_is_valid.is_none() && segment.tail.missing > 0 { record } else { segment.open.clone() };
+
+        let spans_whole_segment = tail_is_valid.is_none() && segment.tail.missing > 0;
+        if !spans_whole_segment {
+            open_record.clone_from(&segment.open);
+        }
         position = end;
     }
     Ok(())
+}
+
+/// Finds the segment that contains `position`. `segments` must be sorted by their start.
+fn find_segment<'s>(segments: &[&'s WalSegment], position: u64, timeline: u32) -> Option<&'s WalSegment> {
+    let first_candidate =
+        segments.partition_point(|segment| segment.start.saturating_add(MAX_SEGMENT_BYTES) <= position);
+    segments.iter().copied().skip(first_candidate).find(|segment| {
+        let end = segment.start.saturating_add(segment.bytes);
+        // The segment in which a timeline ends may be named after the next timeline.
+        segment.start <= position && position < end && segment.timeline >= timeline
+    })
 }

@@ -1,6 +1,7 @@
-//! Variable-length integers.
+//! Decodes SQLite's variable-length integers (varints). They are big-endian and have one to nine bytes. The top bit of
+//! each of the first eight bytes says whether another byte follows.
 
-/// The variable-length integer at the start of `bytes`, and its length. `None` if the end is missing.
+/// Returns the varint at the start of `bytes` and its length, or `None` if it is truncated.
 pub(super) fn varint(bytes: &[u8]) -> Option<(u64, usize)> {
     let mut value = 0_u64;
     for (length, byte) in (1..).zip(bytes.iter().take(8)) {

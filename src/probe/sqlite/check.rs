@@ -1,13 +1,14 @@
 //! Follows the references from the schema to every page of its tables and indexes, then accounts for all other pages.
 //!
-//! It finds what `PRAGMA integrity_check` finds in the structure of the pages. Each page is visited at most once, so cycles end.
+//! This finds the same structural errors as `PRAGMA integrity_check`. Each page is visited at most once, so a cycle
+//! cannot cause an endless loop.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::code::{self, Code};
 use veritar_core::{escaped_short, to_u64, to_usize};
 
-use super::header::Header;
+use super::header::DatabaseHeader;
 use super::order::KeyOrder;
 use super::page::{PageInfo, PageType};
 use super::reader::DatabaseReader;
@@ -24,7 +25,7 @@ enum PageUse {
 }
 
 impl PageUse {
-    /// The entry in the pointer map of a page that `parent` refers to.
+    /// Returns the entry that the pointer map must have for a page with this use: a type code and the parent page.
     fn map_entry(self, parent: u32) -> (u8, u32) {
         match self {
             Self::Root => (1, 0),
@@ -37,112 +38,161 @@ impl PageUse {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Contents {
+pub(super) struct DatabaseSummary {
     /// Names of the tables, those of SQLite itself included. `None` for a name that could not be read.
     pub(super) tables: Vec<Option<Box<str>>>,
-    /// Rows of these tables without those of SQLite itself. `None` if a table could not be distinguished from an index.
+    /// The number of rows in all tables except SQLite's own. It is `None` if the root page of some table or index is
+    /// unknown.
     pub(super) rows: Option<u64>,
     /// Whether no error was found.
     pub(super) is_complete: bool,
 }
 
-/// The next page to read, or the next key to compare with those around it.
-enum Step {
+/// An item on the stack of the depth-first walk through a tree.
+enum TreeStep {
     Page {
         number: u32,
         parent: u32,
         depth: u32,
     },
-    /// The key between two pages.
+    /// A key of an interior page, which separates two child pages.
     Key(i64),
 }
 
-/// What a tree contains.
+/// The result of walking through one tree.
 #[derive(Default)]
-struct Tree {
+struct TreeSummary {
     rows: u64,
+    /// The numbers of the leaf pages. They are only collected for the schema.
     leaves: Vec<u32>,
+}
+
+/// The result of checking all tables and indexes that the schema lists.
+struct SchemaTotals {
+    tables: Vec<Option<Box<str>>>,
+    /// The number of rows in all tables except SQLite's own.
+    rows: u64,
+    largest_root: u32,
+    /// The number of schema rows whose root page could not be read.
+    unknown_roots: usize,
+}
+
+/// An index that must have one entry for each row of its table.
+struct FullIndex<'a> {
+    description: String,
+    root: u32,
+    table: &'a str,
+    entries: u64,
 }
 
 pub(super) struct DatabaseCheck<'a> {
     reader: &'a DatabaseReader,
-    header: &'a Header,
+    header: &'a DatabaseHeader,
     result: &'a mut ProbeResult,
-    /// By page number.
+    /// Whether each page has been reached, indexed by page number.
     is_used: Vec<bool>,
     is_damaged: bool,
 }
 
+/// Describes why a page cannot be part of a tree, or returns `None` if it can.
+fn tree_page_problem(page: PageInfo, expects_table: Option<bool>, depth: u32) -> Option<String> {
+    if let Some(error) = page.error {
+        return Some(error.to_string());
+    }
+    let has_expected_type =
+        matches!(page.page_type, PageType::Tree { is_table, .. } if expects_table == Some(is_table));
+    if !has_expected_type {
+        let expected = if expects_table == Some(false) { "an index" } else { "a table" };
+        return Some(format!("not a page of {expected}"));
+    }
+    // Only the root page can be empty.
+    if page.cells == 0 && depth > 0 { Some("no cells".to_owned()) } else { None }
+}
+
 impl<'a> DatabaseCheck<'a> {
-    pub(super) fn new(reader: &'a DatabaseReader, header: &'a Header, result: &'a mut ProbeResult) -> Self {
+    pub(super) fn new(reader: &'a DatabaseReader, header: &'a DatabaseHeader, result: &'a mut ProbeResult) -> Self {
         let is_used = vec![false; to_usize(reader.page_count()).saturating_add(1)];
         Self { reader, header, result, is_used, is_damaged: false }
     }
 
-    pub(super) fn run(mut self) -> Contents {
+    pub(super) fn run(mut self) -> DatabaseSummary {
         self.reserve_pages();
-        let mut contents = Contents::default();
-        let schema = self.check_tree(1, "schema", Some(true));
-        let reader = self.reader;
-        let rows: Vec<&SchemaRow> =
-            schema.leaves.iter().flat_map(|page| reader.contents.schema_rows_of(*page)).collect();
-        if !self.is_damaged && to_u64(rows.len()) != schema.rows {
-            self.fault(
-                &code::SQLITE_TREE,
-                1,
-                "schema: a row does not describe a table, index, view or trigger".to_owned(),
-            );
-        }
-        let mut largest_root = 1;
-        let (mut total_rows, mut unknown_roots) = (0_u64, 0_usize);
-        let mut table_rows = BTreeMap::new();
-        let mut index_rows = Vec::new();
-        for row in rows {
-            let is_table = row.object_type == ObjectType::Table;
-            let name = row.name.as_deref();
-            if is_table {
-                contents.tables.push(row.name.clone());
-            }
-            let Some(root) = row.root else {
-                unknown_roots = unknown_roots.saturating_add(1);
-                continue;
-            };
-            largest_root = largest_root.max(root);
-            if root > 0 {
-                let object_type = if is_table { "table" } else { "index" };
-                let owner = format!("{object_type} {}", escaped_short(name.unwrap_or_default().as_bytes()));
-                let has_table_pages = if is_table { row.has_row_ids.then_some(true) } else { Some(false) };
-                let tree = self.check_tree(root, &owner, has_table_pages);
-                if let Some(table) = row.indexed_table.as_deref() {
-                    index_rows.push((owner, root, table, tree.rows));
-                } else if is_table {
-                    table_rows.insert(name.unwrap_or_default(), tree.rows);
-                }
-                if is_table && !name.is_some_and(|name| name.starts_with("sqlite_")) {
-                    total_rows = total_rows.saturating_add(tree.rows);
-                }
-            }
-        }
-        for (index, root, table, entries) in index_rows {
-            let rows = table_rows.get(table).copied().filter(|rows| !self.is_damaged && *rows != entries);
-            if let Some(rows) = rows {
-                let message = format!("{index} has {entries} entries, but its table has {rows} rows");
-                self.fault(&code::SQLITE_TREE, root, message);
-            }
-        }
+        let schema = self.read_schema();
+        let SchemaTotals { tables, rows, mut largest_root, unknown_roots } = self.check_schema_objects(&schema);
         self.check_freelist();
+
         for root in self.unreferenced_trees(unknown_roots) {
             largest_root = largest_root.max(root);
             self.check_tree(root, "table or index", None);
         }
         self.check_largest_root(largest_root);
-        // An error leaves pages without a reference.
+
+        // After an error, unreachable pages are only a consequence and are not reported.
         if !self.is_damaged {
             self.report_lost_pages();
         }
-        contents.rows = (unknown_roots == 0).then_some(total_rows);
-        contents.is_complete = !self.is_damaged;
-        contents
+        DatabaseSummary { tables, rows: (unknown_roots == 0).then_some(rows), is_complete: !self.is_damaged }
+    }
+
+    /// Checks the schema table, whose root is page 1, and returns its rows.
+    fn read_schema(&mut self) -> Vec<&'a SchemaRow> {
+        let schema = self.check_tree(1, "schema", Some(true));
+        let reader = self.reader;
+        let rows: Vec<&SchemaRow> =
+            schema.leaves.iter().flat_map(|page| reader.contents.schema_rows_of(*page)).collect();
+        if !self.is_damaged && to_u64(rows.len()) != schema.rows {
+            let message = "schema: a row does not describe a table, index, view or trigger";
+            self.fault(&code::SQLITE_TREE, 1, message.to_owned());
+        }
+        rows
+    }
+
+    /// Checks the tree of each table and index, and compares the size of each index with that of its table.
+    fn check_schema_objects(&mut self, schema: &[&SchemaRow]) -> SchemaTotals {
+        let mut totals = SchemaTotals { tables: Vec::new(), rows: 0, largest_root: 1, unknown_roots: 0 };
+        let mut table_rows = BTreeMap::new();
+        let mut full_indexes = Vec::new();
+        for row in schema {
+            let is_table = row.object_type == ObjectType::Table;
+            if is_table {
+                totals.tables.push(row.name.clone());
+            }
+            let Some(root) = row.root else {
+                totals.unknown_roots = totals.unknown_roots.saturating_add(1);
+                continue;
+            };
+            // Views, triggers and virtual tables have no pages.
+            if root == 0 {
+                continue;
+            }
+            totals.largest_root = totals.largest_root.max(root);
+
+            let name = row.name.as_deref().unwrap_or_default();
+            let object_type = if is_table { "table" } else { "index" };
+            let description = format!("{object_type} {}", escaped_short(name.as_bytes()));
+            let has_table_pages = if is_table { row.has_row_ids.then_some(true) } else { Some(false) };
+            let tree = self.check_tree(root, &description, has_table_pages);
+
+            if let Some(table) = row.indexed_table.as_deref() {
+                full_indexes.push(FullIndex { description, root, table, entries: tree.rows });
+            } else if is_table {
+                table_rows.insert(name, tree.rows);
+            }
+            if is_table && !name.starts_with("sqlite_") {
+                totals.rows = totals.rows.saturating_add(tree.rows);
+            }
+        }
+
+        for FullIndex { description, root, table, entries } in full_indexes {
+            if !self.is_damaged
+                && let Some(&rows) = table_rows.get(table)
+                && rows != entries
+            {
+                let message = format!("{description} has {entries} entries, but its table has {rows} rows");
+                self.fault(&code::SQLITE_TREE, root, message);
+            }
+        }
+        totals
     }
 
     fn fault(&mut self, code: &'static Code, page: u32, message: String) {
@@ -159,7 +209,8 @@ impl<'a> DatabaseCheck<'a> {
         }
     }
 
-    /// Marks a page that `owner` refers to, and compares the pointer map. `None` if there is no such page, or it is in use.
+    /// Marks a page as used, and checks its entry in the pointer map. `owner` names the table or index for messages.
+    /// Returns `None` if the page does not exist or is already in use.
     fn visit(&mut self, number: u32, owner: &str, page_use: PageUse, parent: u32) -> Option<PageInfo> {
         let code = if page_use == PageUse::Free { &code::SQLITE_FREELIST } else { &code::SQLITE_TREE };
         let Some(page) = self.reader.page(number) else {
@@ -180,6 +231,7 @@ impl<'a> DatabaseCheck<'a> {
             );
             return None;
         }
+
         let has_entry = self.header.largest_root > 0 && number > 1;
         if has_entry && self.reader.map_entry(self.header, number) != page_use.map_entry(parent) {
             let message = format!("{owner}: the pointer map has a wrong entry for page {number}");
@@ -188,37 +240,44 @@ impl<'a> DatabaseCheck<'a> {
         Some(page)
     }
 
-    /// Visits the pages of a table or index in the order of their rows. `is_table` is `None` if both types are possible: tables
-    /// `WITHOUT ROWID` are stored like indexes.
-    fn check_tree(&mut self, root: u32, owner: &str, mut is_table: Option<bool>) -> Tree {
-        let mut tree = Tree::default();
+    /// Visits the pages of a table or index in the order of their rows.
+    ///
+    /// `is_table` says which type of page is expected. If it is `None`, the root page decides, because a table `WITHOUT
+    /// ROWID` is stored like an index.
+    fn check_tree(&mut self, root: u32, owner: &str, mut is_table: Option<bool>) -> TreeSummary {
+        let mut tree = TreeSummary::default();
         let mut leaf_depth = None;
-        let mut order = None;
-        let mut steps = vec![Step::Page { number: root, parent: 1, depth: 0 }];
+        let mut order: Option<KeyOrder> = None;
+        let mut steps = vec![TreeStep::Page { number: root, parent: 1, depth: 0 }];
         while let Some(step) = steps.pop() {
             let (number, parent, depth) = match step {
-                Step::Page { number, parent, depth } => (number, parent, depth),
-                Step::Key(key) => {
-                    if !order.as_mut().is_none_or(|order: &mut KeyOrder| order.accepts_bound(key)) {
+                TreeStep::Page { number, parent, depth } => (number, parent, depth),
+                TreeStep::Key(key) => {
+                    if let Some(order) = &mut order
+                        && !order.accepts_bound(key)
+                    {
                         self.fault(&code::SQLITE_TREE, root, format!("{owner}: pages are out of order"));
                     }
                     continue;
                 }
             };
+
             let page_use = if depth == 0 { PageUse::Root } else { PageUse::Child };
             let Some(page) = self.visit(number, owner, page_use, parent) else { continue };
-            let problem = match (page.page_type, page.error) {
-                (_, Some(error)) => Some(error.to_string()),
-                (PageType::Tree { is_table: found, .. }, _) if *is_table.get_or_insert(found) == found => {
-                    (page.cells == 0 && depth > 0).then(|| "no cells".to_owned())
-                }
-                _ => Some(format!("not a page of {}", if is_table == Some(false) { "an index" } else { "a table" })),
-            };
-            if let Some(problem) = problem {
+            if is_table.is_none()
+                && page.error.is_none()
+                && let PageType::Tree { is_table: found, .. } = page.page_type
+            {
+                is_table = Some(found);
+            }
+            if let Some(problem) = tree_page_problem(page, is_table, depth) {
                 self.fault(&code::SQLITE_TREE, number, format!("{owner}, page {number}: {problem}"));
                 continue;
             }
+
             let PageType::Tree { is_table, is_leaf } = page.page_type else { continue };
+
+            // A table has its rows only in leaves, while an index also has entries in interior pages.
             if is_leaf || !is_table {
                 tree.rows = tree.rows.saturating_add(page.cells.into());
             }
@@ -238,6 +297,8 @@ impl<'a> DatabaseCheck<'a> {
                     tree.leaves.push(number);
                 }
             }
+
+            // Push the children in reverse, so that they are popped in the order of their keys.
             let reader = self.reader;
             let references = reader.contents.references_of(page);
             for reference in references.iter().rev() {
@@ -245,18 +306,23 @@ impl<'a> DatabaseCheck<'a> {
                     self.check_overflow(reference.page, reference.overflow_pages, owner, number);
                     continue;
                 }
-                steps.extend(reference.key.map(Step::Key));
-                steps.push(Step::Page { number: reference.page, parent: number, depth: depth.saturating_add(1) });
+                steps.extend(reference.key.map(TreeStep::Key));
+                steps.push(TreeStep::Page { number: reference.page, parent: number, depth: depth.saturating_add(1) });
             }
         }
         tree
     }
 
+    /// Follows the chain of overflow pages that holds the rest of a row. It must have exactly `pages` pages.
     fn check_overflow(&mut self, first: u32, pages: u32, owner: &str, parent: u32) {
-        let (mut number, mut previous, mut page_use) = (first, parent, PageUse::FirstOverflow);
+        let mut number = first;
+        let mut previous = parent;
+        let mut page_use = PageUse::FirstOverflow;
         for _ in 0..pages {
             let Some(page) = self.visit(number, owner, page_use, previous) else { return };
-            (previous, number, page_use) = (number, page.next, PageUse::Overflow);
+            previous = number;
+            number = page.next;
+            page_use = PageUse::Overflow;
         }
         if number != 0 {
             let message = format!("{owner}: overflow pages of page {parent} continue after the end of the row");
@@ -264,8 +330,11 @@ impl<'a> DatabaseCheck<'a> {
         }
     }
 
+    /// Follows the freelist, which is a chain of trunk pages that each list further free pages.
     fn check_freelist(&mut self) {
-        let (mut number, mut previous, mut count) = (self.header.freelist, 1, 0_u32);
+        let mut number = self.header.freelist;
+        let mut previous = 1;
+        let mut count = 0_u32;
         let reader = self.reader;
         while number != 0 {
             let Some(page) = self.visit(number, "freelist", PageUse::Free, previous) else { return };
@@ -280,7 +349,8 @@ impl<'a> DatabaseCheck<'a> {
                 self.visit(*free_page, "freelist", PageUse::Free, number);
             }
             count = count.saturating_add(u32::try_from(free_pages.len()).unwrap_or(u32::MAX)).saturating_add(1);
-            (previous, number) = (number, page.next);
+            previous = number;
+            number = page.next;
         }
         if count != self.header.free_pages {
             let message = format!("freelist has {count} pages, but the header says {}", self.header.free_pages);
@@ -288,8 +358,8 @@ impl<'a> DatabaseCheck<'a> {
         }
     }
 
-    /// The first pages of up to `count` trees that nothing refers to. They belong to rows of the schema that could not be read to
-    /// their end.
+    /// Returns the root pages of up to `count` trees that nothing refers to. They are assumed to belong to the schema
+    /// rows whose root page could not be read.
     fn unreferenced_trees(&self, count: usize) -> Vec<u32> {
         if count == 0 {
             return Vec::new();
@@ -297,11 +367,13 @@ impl<'a> DatabaseCheck<'a> {
         let unused = (0_u32..).zip(&self.is_used).filter(|(_, is_used)| !**is_used);
         let unused = unused.filter_map(|(number, _)| Some((number, self.reader.page(number)?)));
         let trees: Vec<_> = unused.filter(|(_, page)| matches!(page.page_type, PageType::Tree { .. })).collect();
+
         let references = trees.iter().flat_map(|(_, page)| self.reader.contents.references_of(*page));
         let children: BTreeSet<u32> = references.map(|reference| reference.page).collect();
         trees.iter().map(|(number, _)| *number).filter(|number| !children.contains(number)).take(count).collect()
     }
 
+    /// Checks the header fields for auto-vacuum, which include the highest number of any root page.
     fn check_largest_root(&mut self, largest_root: u32) {
         let stated = self.header.largest_root;
         if !self.is_damaged && stated > 0 && stated != largest_root {

@@ -10,7 +10,7 @@ pub(super) const BYTES: usize = 100;
 const MAX_SCHEMA_FORMAT: u32 = 4;
 /// The fewest bytes of a page that are not reserved for extensions.
 const MIN_USABLE_BYTES: usize = 480;
-/// The page with this offset is never used: programs lock its bytes.
+/// SQLite uses the bytes at this offset for file locks, so the page that contains them never holds data.
 const LOCK_OFFSET: u32 = 1 << 30;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,17 +32,19 @@ impl Encoding {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Header {
+pub(super) struct DatabaseHeader {
     pub(super) page_bytes: usize,
-    /// Bytes of a page before those that are reserved for extensions.
+    /// The size of a page without the bytes at its end that are reserved for extensions.
     pub(super) usable_bytes: usize,
     pub(super) is_wal: bool,
-    /// `None` if SQLite before 3.7 wrote last, which did not update it: then the size of the file counts.
+    /// The number of pages. It is `None` if the last writer was older than SQLite 3.7 and did not update the field. The
+    /// size of the file applies then.
     pub(super) page_count: Option<u32>,
     /// First page of the freelist; 0 without one.
     pub(super) freelist: u32,
     pub(super) free_pages: u32,
-    /// 0 without auto-vacuum, and so without a pointer map.
+    /// The highest number of any root page if auto-vacuum is on, and otherwise 0. Only a database with auto-vacuum has
+    /// a pointer map, which records the parent of each page.
     pub(super) largest_root: u32,
     pub(super) is_incremental: bool,
     pub(super) encoding: Encoding,
@@ -71,39 +73,57 @@ pub(super) enum HeaderError {
     Fractions,
 }
 
+// The offsets of the fields in the header.
+const PAGE_SIZE_AT: usize = 16;
+const READ_VERSION_AT: usize = 19;
+const RESERVED_BYTES_AT: usize = 20;
+const PAYLOAD_FRACTIONS_AT: std::ops::Range<usize> = 21..24;
+const CHANGE_COUNTER_AT: usize = 24;
+const SCHEMA_FORMAT_AT: usize = 44;
+const VERSION_VALID_FOR_AT: usize = 92;
+
+/// The size of an entry in the pointer map: a type byte and a page number.
+pub(super) const MAP_ENTRY_BYTES: usize = 5;
+
 /// Parses the first [`BYTES`] of a database.
-pub(super) fn parse(bytes: &[u8]) -> Result<Header, HeaderError> {
+pub(super) fn parse(bytes: &[u8]) -> Result<DatabaseHeader, HeaderError> {
     if !is_sqlite(bytes) {
         return Err(HeaderError::Magic);
     }
+
     let byte = |offset: usize| bytes.get(offset).copied().unwrap_or_default();
-    let page_bytes = match be_u16(bytes, 16) {
+    let page_bytes = match be_u16(bytes, PAGE_SIZE_AT) {
+        // The size 65,536 does not fit into the field, and is stored as 1.
         1 => 1 << 16,
         size if size >= 512 && size.is_power_of_two() => usize::from(size),
         size => return Err(HeaderError::PageSize(size)),
     };
-    let usable_bytes = page_bytes.saturating_sub(usize::from(byte(20)));
+    let usable_bytes = page_bytes.saturating_sub(usize::from(byte(RESERVED_BYTES_AT)));
     if usable_bytes < MIN_USABLE_BYTES {
-        return Err(HeaderError::Reserved(byte(20)));
+        return Err(HeaderError::Reserved(byte(RESERVED_BYTES_AT)));
     }
-    // A newer version for writing only makes the file read-only.
-    if byte(19) > 2 {
-        return Err(HeaderError::Version(byte(19)));
+
+    // Only the read version matters. An unknown write version merely makes the database read-only.
+    if byte(READ_VERSION_AT) > 2 {
+        return Err(HeaderError::Version(byte(READ_VERSION_AT)));
     }
-    if bytes.get(21..24) != Some(&[64, 32, 32]) {
+    if bytes.get(PAYLOAD_FRACTIONS_AT) != Some(&[64, 32, 32]) {
         return Err(HeaderError::Fractions);
     }
-    // SQLite reads one byte.
-    let schema_format = be_u32(bytes, 44) & 0xFF;
+    // SQLite only looks at the lowest byte of this field.
+    let schema_format = be_u32(bytes, SCHEMA_FORMAT_AT) & 0xFF;
     if schema_format > MAX_SCHEMA_FORMAT {
         return Err(HeaderError::SchemaFormat(schema_format));
     }
-    let is_counted = be_u32(bytes, 24) == be_u32(bytes, 92);
-    Ok(Header {
+
+    // Old versions of SQLite update the change counter, but neither its copy nor the page count.
+    let is_page_count_valid = be_u32(bytes, CHANGE_COUNTER_AT) == be_u32(bytes, VERSION_VALID_FOR_AT);
+    let page_count = be_u32(bytes, 28);
+    Ok(DatabaseHeader {
         page_bytes,
         usable_bytes,
-        is_wal: byte(19) == 2,
-        page_count: Some(be_u32(bytes, 28)).filter(|count| *count > 0 && is_counted),
+        is_wal: byte(READ_VERSION_AT) == 2,
+        page_count: (page_count > 0 && is_page_count_valid).then_some(page_count),
         freelist: be_u32(bytes, 32),
         free_pages: be_u32(bytes, 36),
         schema_cookie: be_u32(bytes, 40),
@@ -124,14 +144,16 @@ pub(super) fn lock_page(page_bytes: usize) -> u32 {
     LOCK_OFFSET.checked_div(page_bytes).unwrap_or_default().saturating_add(1)
 }
 
-impl Header {
+impl DatabaseHeader {
     /// The page that is never used, in databases that are large enough.
     pub(super) fn lock_page(&self) -> u32 {
         lock_page(self.page_bytes)
     }
 
-    /// The page of the pointer map with the entry of page `number`, which is from 2 on, and the number of map pages before it. The
-    /// map page itself has no entry.
+    /// Locates the pointer map entry of page `number`, which must be at least 2. Returns the number of the map page,
+    /// and how many map pages come before it.
+    ///
+    /// The first map page is page 2. Each map page is followed by the pages that it describes, and has no entry itself.
     pub(super) fn map_page(&self, number: u32) -> (u32, u32) {
         let group = self.map_entries().saturating_add(1);
         let index = number.saturating_sub(2).checked_div(group).unwrap_or_default();
@@ -139,9 +161,9 @@ impl Header {
         (if page == self.lock_page() { page.saturating_add(1) } else { page }, index)
     }
 
-    /// Entries in a page of the pointer map, at five bytes each.
+    /// The number of entries in one page of the pointer map.
     pub(super) fn map_entries(&self) -> u32 {
-        u32::try_from(self.usable_bytes / 5).unwrap_or(u32::MAX)
+        u32::try_from(self.usable_bytes / MAP_ENTRY_BYTES).unwrap_or(u32::MAX)
     }
 
     pub(super) fn is_map_page(&self, number: u32) -> bool {

@@ -18,7 +18,7 @@ pub enum LogKind {
 }
 
 impl LogKind {
-    /// Both kinds of logs.
+    /// Both kinds, in the order in which they are applied.
     pub const ALL: [Self; 2] = [Self::Journal, Self::WriteAhead];
 
     /// The suffix that SQLite appends to the name of the database.
@@ -65,7 +65,7 @@ impl DatabaseLog {
         self.page_count
     }
 
-    /// The page that SQLite reserves for file locks. It is in no log, even if the database grows past it.
+    /// The page that SQLite reserves for file locks. A log never contains it, even if the database grows past it.
     pub fn lock_page(&self) -> u32 {
         header::lock_page(self.page_bytes)
     }

@@ -1,8 +1,8 @@
-//! Checks the order of keys: in a page, and in a whole tree.
+//! Checks that keys are sorted, either within one page or across a whole tree.
 
 use std::cmp::Ordering;
 
-/// Keys in the order in which they are stored.
+/// Receives keys in the order in which they are stored, and checks each against the previous one.
 #[derive(Debug)]
 pub(super) struct KeyOrder {
     is_table: bool,
@@ -12,7 +12,8 @@ pub(super) struct KeyOrder {
 }
 
 impl KeyOrder {
-    /// Row IDs of a table ascend. Keys of an index ascend or descend, and may be equal, because only their first column is compared.
+    /// The row IDs of a table must ascend strictly. The keys of an index may ascend or descend. They may also repeat,
+    /// because only their first column is compared.
     pub(super) fn new(is_table: bool) -> Self {
         Self { is_table, previous: None, direction: is_table.then_some(Ordering::Less) }
     }
@@ -26,7 +27,8 @@ impl KeyOrder {
         }
     }
 
-    /// Whether `key` may be the bound of the previous page, which can be the last key in it.
+    /// Like [`Self::accepts`], but `key` may also equal the previous key. An upper bound of a page is often its last
+    /// key.
     pub(super) fn accepts_bound(&mut self, key: i64) -> bool {
         self.previous == Some(key) || self.accepts(key)
     }

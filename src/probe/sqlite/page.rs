@@ -1,18 +1,31 @@
-//! Parses single pages. Their use is known only at the end, so each is parsed as what it looks like.
+//! Parses a single page of an SQLite database.
+//!
+//! A page's real role is only known once the whole file has been read, so each page is parsed as the type that it
+//! appears to be. A tree page has a header, an array of cell pointers, and the cells. Each cell holds a row (its
+//! payload), a reference to a child page, or both.
 
 use thiserror::Error;
 use veritar_core::{be_u16, be_u32, to_u64, to_usize};
 
 use super::bytes::varint;
-use super::header::{self, Header};
+use super::header::{self, DatabaseHeader};
 use super::order::KeyOrder;
 use super::record::{self, SchemaRow};
+
+// The offsets of the fields in the header of a tree page. Only interior pages have a rightmost child.
+const FIRST_FREE_BLOCK_AT: usize = 1;
+const CELL_COUNT_AT: usize = 3;
+const CELLS_START_AT: usize = 5;
+const FRAGMENTED_BYTES_AT: usize = 7;
+const RIGHTMOST_CHILD_AT: usize = 8;
+const LEAF_HEADER_BYTES: usize = 8;
+const INTERIOR_HEADER_BYTES: usize = 12;
 
 /// The largest value that SQLite can store.
 const MAX_PAYLOAD_BYTES: u64 = 0x7FFF_FFFF;
 /// The space that the smallest cell or free block takes.
 const MIN_BLOCK_BYTES: usize = 4;
-/// Rows that look like those of the schema, in all tables.
+/// The number of rows that are kept because they look like schema rows. Rows of any table can look like that.
 const MAX_SCHEMA_ROWS: usize = 1 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -20,7 +33,7 @@ pub(super) enum PageType {
     /// An overflow page, or old content of a free page.
     #[default]
     Other,
-    /// May be a page of the freelist that lists others, but also an overflow page.
+    /// The page looks like a freelist trunk page, which lists free pages. It may also be an overflow page.
     FreePages,
     /// A page of a table's or index's tree.
     Tree { is_table: bool, is_leaf: bool },
@@ -63,39 +76,39 @@ pub(super) enum PageError {
 pub(super) struct PageInfo {
     pub(super) page_type: PageType,
     pub(super) error: Option<PageError>,
-    /// In an overflow page and in a page of the freelist: the next one, or 0.
+    /// The first four bytes. In an overflow page or a freelist trunk page, they hold the number of the next page, or 0.
     pub(super) next: u32,
     pub(super) cells: u16,
-    /// Range in the references of a tree page, or in the free pages.
+    /// The start of this page's range in [`PageContents`]: in `references` for a tree page, or else in `free_pages`.
     first: u32,
     count: u16,
-    /// The first and last row ID in a table's page. In that of an index, the first and last [`record::index_key`], if any.
+    /// The first and last key: row IDs in a table page, and values of [`record::index_key`] in an index page.
     pub(super) keys: Option<(i64, i64)>,
 }
 
 /// A reference from a tree page to another page.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Reference {
+pub(super) struct PageReference {
     pub(super) page: u32,
     /// Length of the chain of overflow pages; 0 for a child page.
     pub(super) overflow_pages: u32,
-    /// The largest row ID that the child may have; in an index, the [`record::index_key`] after the child.
+    /// The key that follows the child page. In a table, it is the largest row ID that the child may contain.
     pub(super) key: Option<i64>,
 }
 
-/// What is kept of all pages besides [`PageInfo`].
+/// The variable-length data of all pages, which does not fit into their [`PageInfo`].
 #[derive(Clone, Debug, Default)]
 pub(super) struct PageContents {
-    references: Vec<Reference>,
+    references: Vec<PageReference>,
     free_pages: Vec<u32>,
-    /// In the order of their pages.
+    /// The rows that look like schema rows, sorted by page number.
     schema_rows: Vec<SchemaRow>,
     /// Start and end of each cell and free block of the current page.
     blocks: Vec<(usize, usize)>,
 }
 
 impl PageContents {
-    pub(super) fn parse(&mut self, page: &[u8], number: u32, header: &Header) -> PageInfo {
+    pub(super) fn parse(&mut self, page: &[u8], number: u32, header: &DatabaseHeader) -> PageInfo {
         let page = page.get(..header.usable_bytes).unwrap_or(page);
         let start = if number == 1 { header::BYTES } else { 0 };
         let mut info = PageInfo { next: be_u32(page, 0), ..PageInfo::default() };
@@ -112,8 +125,9 @@ impl PageContents {
         info
     }
 
-    /// Keeps the page numbers of a page that may belong to the freelist.
-    fn parse_free_pages(&mut self, page: &[u8], header: &Header, info: &mut PageInfo) -> bool {
+    /// If the page looks like a freelist trunk page, keeps the page numbers in it and returns true. Such a page has the
+    /// number of the next trunk page, a count, and that many page numbers.
+    fn parse_free_pages(&mut self, page: &[u8], header: &DatabaseHeader, info: &mut PageInfo) -> bool {
         let last = header.page_count.unwrap_or(u32::MAX);
         let count = to_usize(be_u32(page, 4));
         if info.next > last || count > (page.len() / 4).saturating_sub(2) {
@@ -123,6 +137,7 @@ impl PageContents {
         if !numbers.clone().all(|number| (2..=last).contains(&number)) {
             return false;
         }
+
         info.page_type = PageType::FreePages;
         info.first = u32::try_from(self.free_pages.len()).unwrap_or(u32::MAX);
         info.count = u16::try_from(count).unwrap_or(u16::MAX);
@@ -130,19 +145,20 @@ impl PageContents {
         true
     }
 
+    /// Parses the cells of a tree page whose header is at the offset `start`.
     fn parse_tree_page(
         &mut self,
         page: &[u8],
         start: usize,
         number: u32,
-        header: &Header,
+        header: &DatabaseHeader,
         info: &mut PageInfo,
     ) -> Result<(), PageError> {
         let PageType::Tree { is_table, is_leaf } = info.page_type else { return Ok(()) };
-        info.cells = be_u16(page, start.saturating_add(3));
-        let pointers_start = start.saturating_add(if is_leaf { 8 } else { 12 });
+        info.cells = be_u16(page, start.saturating_add(CELL_COUNT_AT));
+        let pointers_start = start.saturating_add(if is_leaf { LEAF_HEADER_BYTES } else { INTERIOR_HEADER_BYTES });
         let pointers_end = pointers_start.saturating_add(usize::from(info.cells).saturating_mul(2));
-        let cells_start = match be_u16(page, start.saturating_add(5)) {
+        let cells_start = match be_u16(page, start.saturating_add(CELLS_START_AT)) {
             0 => 1 << 16,
             offset => usize::from(offset),
         };
@@ -150,22 +166,28 @@ impl PageContents {
         if !(pointers_end..=page.len()).contains(&cells_start) {
             return Err(PageError::CellCount);
         }
+
         self.blocks.clear();
         let mut order = KeyOrder::new(is_table);
         let layout = CellLayout::new(is_table, is_leaf, page.len());
         for (index, pointer) in (0_u16..).zip(pointers.chunks_exact(2)) {
             let offset = usize::from(be_u16(pointer, 0));
-            let bytes = page.get(offset..).filter(|_| offset >= cells_start).ok_or(PageError::CellOffset(index))?;
+            if offset < cells_start {
+                return Err(PageError::CellOffset(index));
+            }
+            let bytes = page.get(offset..).ok_or(PageError::CellOffset(index))?;
             let cell = layout.parse(bytes).ok_or(PageError::CellBytes(index))?;
             self.blocks.push((offset, offset.saturating_add(cell.bytes)));
+
             let key = if is_table { Some(cell.key) } else { record::index_key(cell.local) };
             if !is_leaf {
-                self.references.push(Reference { page: cell.child, overflow_pages: 0, key });
+                self.references.push(PageReference { page: cell.child, overflow_pages: 0, key });
             }
             if cell.overflow_pages > 0 {
                 let overflow_pages = cell.overflow_pages;
-                self.references.push(Reference { page: cell.overflow, overflow_pages, key: None });
+                self.references.push(PageReference { page: cell.overflow, overflow_pages, key: None });
             }
+
             if (is_leaf || !is_table) && !record::is_consistent(cell.local, cell.payload_bytes) {
                 return Err(PageError::Record(index));
             }
@@ -173,22 +195,24 @@ impl PageContents {
                 if !order.accepts(key) {
                     return Err(PageError::Order(index));
                 }
-                info.keys = Some((info.keys.map_or(key, |(first, _)| first), key));
+                let first_key = info.keys.map_or(key, |(first, _)| first);
+                info.keys = Some((first_key, key));
             }
             if is_table && is_leaf && self.schema_rows.len() <= MAX_SCHEMA_ROWS {
                 self.schema_rows.extend(record::schema_row(number, cell.local, header.encoding));
             }
         }
         if !is_leaf {
-            let page = be_u32(page, start.saturating_add(8));
-            self.references.push(Reference { page, overflow_pages: 0, key: None });
+            let page = be_u32(page, start.saturating_add(RIGHTMOST_CHILD_AT));
+            self.references.push(PageReference { page, overflow_pages: 0, key: None });
         }
         self.check_space(page, start, cells_start)
     }
 
-    /// Cells, free blocks, and gaps of a stated total size fill the page.
+    /// Checks that the cells and free blocks do not overlap, and that the gaps between them add up to the number of
+    /// fragmented bytes in the page header.
     fn check_space(&mut self, page: &[u8], start: usize, cells_start: usize) -> Result<(), PageError> {
-        let mut offset = usize::from(be_u16(page, start.saturating_add(1)));
+        let mut offset = usize::from(be_u16(page, start.saturating_add(FIRST_FREE_BLOCK_AT)));
         while offset > 0 {
             let next = usize::from(be_u16(page, offset));
             let bytes = usize::from(be_u16(page, offset.saturating_add(2)));
@@ -200,6 +224,7 @@ impl PageContents {
             self.blocks.push((offset, end));
             offset = next;
         }
+
         self.blocks.sort_unstable();
         let mut end = cells_start;
         let mut gaps = 0_usize;
@@ -208,11 +233,12 @@ impl PageContents {
             end = *to;
         }
         gaps = gaps.saturating_add(page.len().saturating_sub(end));
-        let stated = page.get(start.saturating_add(7)).copied().unwrap_or_default();
+        let stated = page.get(start.saturating_add(FRAGMENTED_BYTES_AT)).copied().unwrap_or_default();
         if gaps == usize::from(stated) { Ok(()) } else { Err(PageError::Gap) }
     }
 
-    /// Numbers that are kept, in relation to [`Limits::sqlite_pages`](veritar_core::Limits::sqlite_pages).
+    /// The number of references and free pages that are kept.
+    /// [`Limits::sqlite_pages`](veritar_core::Limits::sqlite_pages) bounds it.
     pub(super) fn len(&self) -> usize {
         self.references.len().saturating_add(self.free_pages.len())
     }
@@ -227,7 +253,7 @@ impl PageContents {
         self.schema_rows.len() > MAX_SCHEMA_ROWS
     }
 
-    pub(super) fn references_of(&self, page: PageInfo) -> &[Reference] {
+    pub(super) fn references_of(&self, page: PageInfo) -> &[PageReference] {
         if matches!(page.page_type, PageType::Tree { .. }) { range(&self.references, page) } else { &[] }
     }
 
@@ -252,13 +278,13 @@ impl PageContents {
     }
 }
 
-fn range<T>(all: &[T], page: PageInfo) -> &[T] {
-    let rest = all.get(to_usize(page.first)..);
+fn range<T>(items: &[T], page: PageInfo) -> &[T] {
+    let rest = items.get(to_usize(page.first)..);
     rest.and_then(|rest| rest.get(..usize::from(page.count))).unwrap_or_default()
 }
 
 struct Cell<'p> {
-    /// Bytes in the page.
+    /// The space that the cell takes in its page.
     bytes: usize,
     child: u32,
     key: i64,
@@ -273,22 +299,23 @@ struct Cell<'p> {
 struct CellLayout {
     is_table: bool,
     is_leaf: bool,
-    /// Payload in an overflow page.
+    /// The number of payload bytes that fit into one overflow page.
     overflow_bytes: u64,
-    /// Bounds for the part of a payload that is in the cell, if it has overflow pages.
+    /// The least and the most payload that stays in a cell that has overflow pages.
     min_local: u64,
     max_local: u64,
 }
 
 impl CellLayout {
     fn new(is_table: bool, is_leaf: bool, usable_bytes: usize) -> Self {
+        // These formulas are from the section "B-tree Pages" of SQLite's file format.
         let usable = to_u64(usable_bytes);
         let share = |part: u64| (usable.saturating_sub(12).saturating_mul(part) / 255).saturating_sub(23);
         let max_local = if is_table { usable.saturating_sub(35) } else { share(64) };
         Self { is_table, is_leaf, overflow_bytes: usable.saturating_sub(4).max(1), min_local: share(32), max_local }
     }
 
-    /// `None` if the cell reaches past the end of the page.
+    /// Parses the cell at the start of `bytes`. Returns `None` if it extends past the end of the page.
     fn parse<'p>(&self, bytes: &'p [u8]) -> Option<Cell<'p>> {
         let (child, rest) = if self.is_leaf { (0, bytes) } else { (be_u32(bytes, 0), bytes.get(4..)?) };
         let has_payload = self.is_leaf || !self.is_table;
@@ -297,12 +324,18 @@ impl CellLayout {
         if payload_bytes > MAX_PAYLOAD_BYTES {
             return None;
         }
+
         let local_bytes = self.local_bytes(payload_bytes);
         let (local, rest) = rest.split_at_checked(to_usize(local_bytes))?;
         let overflow_bytes = payload_bytes.saturating_sub(local_bytes);
         let (overflow, rest) = if overflow_bytes > 0 { (be_u32(rest, 0), rest.get(4..)?) } else { (0, rest) };
+
+        let cell_bytes = bytes.len().saturating_sub(rest.len()).max(MIN_BLOCK_BYTES);
+        if cell_bytes > bytes.len() {
+            return None;
+        }
         Some(Cell {
-            bytes: bytes.len().saturating_sub(rest.len()).max(MIN_BLOCK_BYTES),
+            bytes: cell_bytes,
             child,
             key: i64::from_ne_bytes(key.to_ne_bytes()),
             payload_bytes,
@@ -310,7 +343,6 @@ impl CellLayout {
             overflow,
             overflow_pages: u32::try_from(overflow_bytes.div_ceil(self.overflow_bytes)).unwrap_or(u32::MAX),
         })
-        .filter(|cell| cell.bytes <= bytes.len())
     }
 
     /// The part of a payload that is in the cell.
@@ -318,7 +350,8 @@ impl CellLayout {
         if payload_bytes <= self.max_local {
             return payload_bytes;
         }
-        // The last overflow page is filled, unless too much would remain.
+        // SQLite keeps just enough in the cell to fill the last overflow page exactly. If that is too much for the
+        // cell, it keeps the minimum.
         let rest = payload_bytes.saturating_sub(self.min_local).checked_rem(self.overflow_bytes).unwrap_or_default();
         let local = self.min_local.saturating_add(rest);
         if local <= self.max_local { local } else { self.min_local }

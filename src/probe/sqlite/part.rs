@@ -1,4 +1,5 @@
-//! Retains parts of a database and of its log, so that both can be checked together.
+//! Defines the evidence that the probe `sqlite` keeps of a database or a log, so that the two can be checked together
+//! later.
 
 use veritar_core::Limits;
 
@@ -10,7 +11,7 @@ use crate::result::ProbeResult;
 
 /// A database or one of its logs.
 pub enum DatabasePart {
-    /// The structure of a database. Even an intact database is kept, because a log that does not match damages it.
+    /// The structure of a database. It is kept even if it is intact, because applying a mismatched log would damage it.
     Database(Box<SqliteProbe>),
     /// A log that SQLite would apply.
     Log(LogKind, Result<DatabaseLog, LogTooLarge>),
@@ -24,7 +25,7 @@ impl DatabasePart {
         })
     }
 
-    /// The approximate memory that this takes.
+    /// The approximate memory use in bytes.
     pub(super) fn held_bytes(&self) -> u64 {
         match self {
             Self::Database(database) => database.reader.held_bytes(),

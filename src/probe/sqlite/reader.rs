@@ -2,11 +2,11 @@
 
 use veritar_core::{Limits, be_u32, to_u64, to_usize};
 
-use super::header::{self, Header, HeaderError};
+use super::header::{self, DatabaseHeader, HeaderError, MAP_ENTRY_BYTES};
 use super::log::DatabaseLog;
 use super::page::{PageContents, PageInfo};
 
-/// Keeps the numbers of references within `u32`.
+/// An upper bound for the page limit, which keeps the number of references within `u32`.
 const MAX_PAGES: u64 = 1 << 30;
 /// References between pages that are always allowed, however low the limit is.
 const MIN_REFERENCES: u64 = 1 << 16;
@@ -16,14 +16,14 @@ pub(super) struct DatabaseReader {
     max_pages: u64,
     /// Bytes read so far.
     pub(super) bytes: u64,
-    /// `None` until it has arrived.
-    pub(super) header: Option<Result<Header, HeaderError>>,
+    /// The parsed header, or `None` until its 100 bytes have been read.
+    pub(super) header: Option<Result<DatabaseHeader, HeaderError>>,
     /// The part of a page that has arrived.
     partial: Vec<u8>,
-    /// Page 1 comes first.
+    /// The information about each page. Page numbers start at 1, so page `n` has the index `n - 1`.
     pages: Vec<PageInfo>,
     pub(super) contents: PageContents,
-    /// The pages of the pointer map without the bytes after their last entry.
+    /// The entries of all pointer map pages, without the unused bytes at the end of each page.
     pointer_map: Vec<u8>,
     pub(super) is_limit_reached: bool,
 }
@@ -41,12 +41,15 @@ impl DatabaseReader {
                 Some(Ok(header)) => header.page_bytes,
                 _ => header::BYTES,
             };
+
+            // A complete page is parsed in place, without a copy.
             if self.partial.is_empty() && needed > header::BYTES && rest.len() >= needed {
                 let (page, others) = rest.split_at_checked(needed).unwrap_or_default();
                 self.take_page(page);
                 rest = others;
                 continue;
             }
+
             let missing = needed.saturating_sub(self.partial.len()).min(rest.len());
             let (part, others) = rest.split_at_checked(missing).unwrap_or_default();
             self.partial.extend_from_slice(part);
@@ -55,6 +58,7 @@ impl DatabaseReader {
                 return;
             }
             if self.header.is_none() {
+                // The header is also the start of page 1, so its bytes stay in `partial`.
                 self.header = Some(header::parse(&self.partial));
             } else {
                 let page = std::mem::take(&mut self.partial);
@@ -65,7 +69,7 @@ impl DatabaseReader {
         }
     }
 
-    /// Whether the rest is of no interest: a file may be longer than its database.
+    /// Whether the remaining bytes can be ignored. A file may be longer than the database in it.
     fn is_done(&self) -> bool {
         match &self.header {
             None => false,
@@ -86,9 +90,10 @@ impl DatabaseReader {
             self.is_limit_reached = true;
             return;
         }
+
         let number = self.page_count().saturating_add(1);
         if header.is_map_page(number) {
-            let entries = to_usize(header.map_entries()).saturating_mul(5);
+            let entries = to_usize(header.map_entries()).saturating_mul(MAP_ENTRY_BYTES);
             self.pointer_map.extend_from_slice(page.get(..entries).unwrap_or_default());
             self.pages.push(PageInfo::default());
         } else {
@@ -101,6 +106,7 @@ impl DatabaseReader {
     pub(super) fn apply(&mut self, log: &DatabaseLog) {
         self.contents.drop_schema_rows(|page| log.pages.contains_key(&page));
         for (number, page) in &log.pages {
+            // A log never contains the lock page, so add a placeholder when the database grows past it.
             let next = self.page_count().saturating_add(1);
             if next == log.lock_page() && *number > next {
                 self.pages.push(PageInfo::default());
@@ -117,7 +123,8 @@ impl DatabaseReader {
         self.bytes = to_u64(self.pages.len()).saturating_mul(to_u64(log.page_bytes));
     }
 
-    /// Replaces a page, or adds the next one. After a gap, the database stays truncated.
+    /// Replaces a page, or appends it if it is the next one. A page beyond a gap is ignored, so that the database is
+    /// reported as truncated.
     fn replace_page(&mut self, number: u32, page: &[u8]) {
         if number == 1 {
             self.header = Some(header::parse(page));
@@ -128,7 +135,7 @@ impl DatabaseReader {
             return;
         }
         let info = if header.is_map_page(number) {
-            let bytes = to_usize(header.map_entries()).saturating_mul(5);
+            let bytes = to_usize(header.map_entries()).saturating_mul(MAP_ENTRY_BYTES);
             let start = to_usize(header.map_page(number).1).saturating_mul(bytes);
             let end = start.saturating_add(bytes).min(self.pointer_map.len());
             self.pointer_map.splice(start.min(end)..end, page.iter().copied().take(bytes));
@@ -142,7 +149,7 @@ impl DatabaseReader {
         }
     }
 
-    /// Memory that the pages take, about.
+    /// The approximate memory use in bytes.
     pub(super) fn held_bytes(&self) -> u64 {
         let pages = self.pages.len().saturating_add(self.contents.len()).saturating_mul(size_of::<PageInfo>());
         let buffers = self.partial.capacity().saturating_add(self.pointer_map.len());
@@ -159,12 +166,12 @@ impl DatabaseReader {
         self.pages.get(to_usize(number.checked_sub(1)?)).copied()
     }
 
-    /// What the pointer map says about a page: its use, and the page that refers to it.
-    pub(super) fn map_entry(&self, header: &Header, number: u32) -> (u8, u32) {
+    /// Returns the pointer map entry of a page: the code for its use, and the number of its parent page.
+    pub(super) fn map_entry(&self, header: &DatabaseHeader, number: u32) -> (u8, u32) {
         let (map_page, maps_before) = header.map_page(number);
         let index = number.saturating_sub(map_page).saturating_sub(1);
         let entry = u64::from(maps_before).saturating_mul(header.map_entries().into()).saturating_add(index.into());
-        let entry = self.pointer_map.get(to_usize(entry.saturating_mul(5))..).unwrap_or_default();
+        let entry = self.pointer_map.get(to_usize(entry).saturating_mul(MAP_ENTRY_BYTES)..).unwrap_or_default();
         (entry.first().copied().unwrap_or_default(), be_u32(entry, 1))
     }
 }

@@ -1,12 +1,24 @@
-//! Parses records: the rows of tables and indexes. Only those of the schema are kept.
+//! Parses records, the format in which SQLite stores the rows of tables and indexes.
+//!
+//! A record starts with a header, which holds its own size and a serial type for each column. The serial type encodes
+//! the type and size of the value. The values follow the header.
 
 use veritar_core::{to_u64, to_usize};
 
 use super::bytes::varint;
 use super::header::Encoding;
 
-/// Whether the header of a record accounts for all `payload_bytes`. SQLite makes the same check while it reads a row. `local` is the
-/// part before the overflow pages; true if the header continues there.
+// Serial types. 1 to 6 are integers of increasing width, and 7 is a floating-point number.
+const NULL: u64 = 0;
+const ZERO: u64 = 8;
+const ONE: u64 = 9;
+/// From this type on, even types are blobs and odd types are text. The type also encodes the length.
+const FIRST_BLOB: u64 = 12;
+
+/// Whether the sizes in a record's header add up to `payload_bytes`. SQLite makes the same check when it reads a row.
+///
+/// `local` is the part of the record that is stored in the cell. If the header continues in an overflow page, it cannot
+/// be checked and is accepted.
 pub(super) fn is_consistent(local: &[u8], payload_bytes: u64) -> bool {
     let Some((header_bytes, start)) = varint(local) else { return false };
     if header_bytes > payload_bytes || header_bytes < to_u64(start) {
@@ -24,37 +36,43 @@ pub(super) fn is_consistent(local: &[u8], payload_bytes: u64) -> bool {
 /// The size of a value by its type in the record's header.
 fn value_bytes(serial_type: u64) -> u64 {
     match serial_type {
-        0 | 8..=11 => 0,
+        NULL | ZERO..FIRST_BLOB => 0,
         1..=4 => serial_type,
         5 => 6,
         6 | 7 => 8,
-        _ => serial_type.saturating_sub(12) / 2,
+        _ => serial_type.saturating_sub(FIRST_BLOB) / 2,
     }
 }
 
-/// The first value of an index record as a number that sorts like it. Equal for all texts, because their order depends on the
-/// collation. `None` for fractions, and for a value that continues in an overflow page.
+/// Maps the first column of an index record to a number with the same sort order: null, integers, text, and then blobs.
+///
+/// All text maps to the same number, because its order depends on the collation. Returns `None` for a floating-point
+/// number, and for a value that continues in an overflow page.
 pub(super) fn index_key(local: &[u8]) -> Option<i64> {
     const FIRST_TEXT: i64 = 1 << 61;
     let (header_bytes, start) = varint(local)?;
     let (serial_type, _) = varint(local.get(start..)?)?;
     let value = local.get(to_usize(header_bytes)..)?;
     match serial_type {
-        0 => Some(i64::MIN),
-        8 => Some(0),
-        1..=6 | 9 => {
+        NULL => Some(i64::MIN),
+        // 0 and 1 are equal once the two lowest bits are dropped, as they are for all integers below.
+        ZERO | ONE => Some(0),
+        1..=6 => {
             let value = value.get(..to_usize(value_bytes(serial_type)))?;
             let sign = if value.first().is_some_and(|byte| *byte >= 0x80) { -1 } else { 0 };
             let number = value.iter().fold(sign, |number: i64, byte| number << 8 | i64::from(*byte));
-            // 9 stands for the number 1. Two bits are dropped to leave space for other types.
-            Some(if serial_type == 9 { 0 } else { number >> 2 })
+            // Dropping two bits leaves room for the other types at both ends of the range.
+            Some(number >> 2)
         }
-        _ if serial_type < 12 => None,
+        _ if serial_type < FIRST_BLOB => None,
         _ if serial_type % 2 == 1 => Some(FIRST_TEXT),
         _ => {
+            // A blob is ordered by its first seven bytes.
             let mut prefix = [0; 8];
             let bytes = value.iter().take(to_usize(value_bytes(serial_type)).min(7));
-            prefix.iter_mut().skip(1).zip(bytes).for_each(|(to, from)| *to = *from);
+            for (to, from) in prefix.iter_mut().skip(1).zip(bytes) {
+                *to = *from;
+            }
             Some(FIRST_TEXT.saturating_add(1).saturating_add(i64::from_be_bytes(prefix)))
         }
     }
@@ -74,32 +92,38 @@ pub(super) struct SchemaRow {
     /// The page with the row.
     pub(super) page: u32,
     pub(super) object_type: ObjectType,
-    /// `None` if it continues in an overflow page, as with long names in pages of 512 bytes.
+    /// The name, or `None` if it continues in an overflow page. That happens with long names in pages of 512 bytes.
     pub(super) name: Option<Box<str>>,
-    /// The table of an index that has an entry for each row. `None` for a partial index, and where that is unknown.
+    /// For an index that has an entry for every row, the name of its table. It is `None` for a partial index, and if
+    /// the statement could not be read.
     pub(super) indexed_table: Option<Box<str>>,
     /// Whether this is known to be an ordinary table. A table `WITHOUT ROWID` is stored like an index instead.
     pub(super) has_row_ids: bool,
-    /// The first page of a table or index; 0 for others, and for virtual tables. `None` if it is in an overflow page.
+    /// The root page of a table or index. It is 0 for views, triggers and virtual tables, and `None` if the field is in
+    /// an overflow page.
     pub(super) root: Option<u32>,
 }
 
-/// Reads a row if it looks like one of the schema. Tables with other content are not recognised.
+/// Parses a row that looks like a schema row, with the columns type, name, table, root page and SQL. Returns `None` for
+/// any other row.
 pub(super) fn schema_row(page: u32, local: &[u8], encoding: Encoding) -> Option<SchemaRow> {
-    // Texts of 4, 5 and 7 letters, in UTF-8 and UTF-16.
+    // Most rows are rejected by their first serial type. It must be that of `view`, `table`, `index` or `trigger`: text
+    // of 4, 5 or 7 characters in UTF-8 or UTF-16.
     if !matches!(local.get(1), Some(21 | 23 | 27 | 29 | 33 | 41)) {
         return None;
     }
     let (header_bytes, start) = varint(local)?;
+
     let mut types = local.get(start..to_usize(header_bytes))?;
-    let mut values = to_usize(header_bytes);
+    let mut value_start = to_usize(header_bytes);
     let mut columns = Vec::with_capacity(5);
     while let Some((serial_type, length)) = varint(types) {
-        let end = values.saturating_add(to_usize(value_bytes(serial_type)));
-        columns.push((serial_type, local.get(values..end)));
-        values = end;
+        let end = value_start.saturating_add(to_usize(value_bytes(serial_type)));
+        columns.push((serial_type, local.get(value_start..end)));
+        value_start = end;
         types = types.get(length..).unwrap_or_default();
     }
+
     let [(_, object_type), (_, name), (_, table), (root_type, root), (_, sql)] = columns.as_slice() else {
         return None;
     };
@@ -110,23 +134,25 @@ pub(super) fn schema_row(page: u32, local: &[u8], encoding: Encoding) -> Option<
         "trigger" => ObjectType::Trigger,
         _ => return None,
     };
-    let root = match root_type {
-        0 | 8 => Some(0),
-        9 => Some(1),
+    let root = match *root_type {
+        NULL | ZERO => Some(0),
+        ONE => Some(1),
         1..=6 => root.map(|bytes| {
             let number = bytes.iter().fold(0_u64, |number, byte| number << 8 | u64::from(*byte));
             u32::try_from(number).unwrap_or(u32::MAX)
         }),
         _ => return None,
     };
+
     let sql = sql.map(|sql| decode(sql, encoding).to_ascii_lowercase());
-    // A column whose name contains one of these words only switches off the check that depends on it.
+    // A simple search for keywords is enough. If a column name happens to contain one, a check is merely skipped.
     let lacks = |word: &str| sql.as_ref().is_some_and(|sql| !sql.contains(word));
     // Only partial indexes have a WHERE clause.
-    let is_complete = lacks("where");
+    let covers_all_rows = lacks("where");
     let has_row_ids = object_type == ObjectType::Table && lacks("without");
+
     let text = |text: Option<&[u8]>| text.map(|text| decode(text, encoding).into_boxed_str());
-    let indexed_table = text(*table).filter(|_| object_type == ObjectType::Index && is_complete);
+    let indexed_table = if object_type == ObjectType::Index && covers_all_rows { text(*table) } else { None };
     Some(SchemaRow { page, object_type, name: text(*name), indexed_table, has_row_ids, root })
 }
 

@@ -1,6 +1,7 @@
 //! Reads a write-ahead log as it streams by, as `walIndexRecover` does in SQLite's `src/wal.c`.
 //!
-//! Only the last version of each page is kept, so a long log that rewrites the same pages needs little memory.
+//! The log has a header, followed by frames that each hold one page. Only the last version of each page is kept, so a
+//! long log that rewrites the same pages needs little memory.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,7 @@ type Checksum = (u32, u32);
 enum State {
     Header,
     Frames(Format),
-    /// An invalid header or frame ends the log. What follows is left over from an earlier use of the file.
+    /// An invalid header or frame has ended the log. Any further bytes are left over from an earlier use of the file.
     Ended,
 }
 
@@ -26,6 +27,7 @@ enum State {
 struct Format {
     page_bytes: usize,
     is_big_endian: bool,
+    /// Two numbers that each frame repeats. They change whenever the log is reused, which invalidates old frames.
     salts: (u32, u32),
 }
 
@@ -34,10 +36,11 @@ pub(super) struct WalReader {
     state: State,
     /// The part of the header or of a frame that has arrived.
     partial: Vec<u8>,
+    /// The running checksum of the header and all frames so far.
     checksum: Checksum,
     /// The result of all committed transactions.
     committed: Result<Option<DatabaseLog>, LogTooLarge>,
-    /// The pages of the current transaction. Its size only matters if it is committed.
+    /// The pages of the current transaction. Exceeding the limit only becomes an error if the transaction is committed.
     pending: Result<BTreeMap<u32, Vec<u8>>, LogTooLarge>,
 }
 
@@ -102,6 +105,8 @@ impl WalReader {
     /// Returns the format of the next frame, or `None` if the log ends here.
     fn take_frame(&mut self, frame: &[u8], format: Format) -> Option<Format> {
         let (header, page) = frame.split_at_checked(FRAME_HEADER_BYTES)?;
+
+        // A frame header has the page number, the size of the database, the two salts and the checksum.
         let (number, page_count) = (be_u32(header, 0), be_u32(header, 4));
         self.checksum = checksum(self.checksum, header.get(..8)?, format.is_big_endian);
         self.checksum = checksum(self.checksum, page, format.is_big_endian);
@@ -143,11 +148,15 @@ impl WalReader {
     }
 }
 
+/// Extends SQLite's running checksum, which consumes two 32-bit words at a time.
 fn checksum(start: Checksum, bytes: &[u8], is_big_endian: bool) -> Checksum {
     let word = |bytes: [u8; 4]| if is_big_endian { u32::from_be_bytes(bytes) } else { u32::from_le_bytes(bytes) };
     let words = bytes.as_chunks::<4>().0.as_chunks::<2>().0;
-    words.iter().fold(start, |(first, second), [one, two]| {
-        let first = first.wrapping_add(word(*one)).wrapping_add(second);
-        (first, second.wrapping_add(word(*two)).wrapping_add(first))
-    })
+
+    let (mut first, mut second) = start;
+    for [even, odd] in words {
+        first = first.wrapping_add(word(*even)).wrapping_add(second);
+        second = second.wrapping_add(word(*odd)).wrapping_add(first);
+    }
+    (first, second)
 }
