@@ -1,4 +1,4 @@
-//! The input of all reports on archives.
+//! Defines [`ArchiveReport`], the result for one archive from which every report format is written.
 
 use veritar_io::ObjectUrl;
 use veritar_verify::Outcome;
@@ -7,24 +7,24 @@ use veritar_verify::document::Overall;
 /// The report for one archive.
 #[derive(Debug)]
 pub enum ArchiveReport {
-    /// The outcome of its verification.
+    /// The archive was verified, with this outcome.
     Outcome(Box<Outcome>),
-    /// It could not be read.
+    /// The archive could not be read.
     Unreadable {
         /// The archive's name.
         source: String,
         /// The error.
         message: String,
     },
-    /// A folder without archives, which may be the wrong one, or not mounted.
+    /// A directory contains no archives. It may be the wrong directory, or not be mounted.
     EmptyFolder {
-        /// The folder's name.
+        /// The name of the directory.
         source: String,
     },
 }
 
 impl ArchiveReport {
-    /// The name of the archive or folder.
+    /// Returns the name of the archive or directory.
     pub fn source(&self) -> &str {
         match self {
             Self::Outcome(outcome) => &outcome.source,
@@ -41,7 +41,7 @@ impl ArchiveReport {
         }
     }
 
-    /// Why nothing is known about it.
+    /// Returns the reason why there is no outcome.
     pub(crate) fn error(&self) -> Option<&str> {
         match self {
             Self::Outcome(_) => None,
@@ -51,7 +51,7 @@ impl ArchiveReport {
     }
 }
 
-/// The message about a folder without archives.
+/// Returns the message for a directory or URL that contains no archives.
 pub fn empty_folder(name: &str) -> &'static str {
     if ObjectUrl::parse(name).is_some() {
         "no archive below this URL; check the bucket and the folder"

@@ -1,4 +1,4 @@
-//! The differences between two archives as text: a line for each, and a last line that counts.
+//! Writes the differences between two archives as text: one line for each difference, and a summary line.
 
 use std::io::{self, Write};
 
@@ -14,18 +14,18 @@ pub struct ComparedSides<'a> {
     pub old: &'a str,
     /// The name of the new side.
     pub new: &'a str,
-    /// What was compared.
+    /// The results of the comparison.
     pub compared: Compared<'a>,
     /// Whether an archive is damaged or incomplete, so that there may be more differences.
     pub is_damaged: bool,
 }
 
-/// What was compared.
+/// The level at which two sides were compared, with the results.
 #[derive(Debug)]
 pub enum Compared<'a> {
-    /// All members.
+    /// The sides were compared member by member.
     Members(&'a Differences),
-    /// Only the content as a whole, because a receipt does not list the members.
+    /// Only the summaries of the old and the new content were compared, because a receipt does not list the members.
     Content(ContentSummary, ContentSummary),
 }
 
@@ -52,7 +52,7 @@ impl DiffResult {
 }
 
 impl ComparedSides<'_> {
-    /// The result.
+    /// Returns the overall result. The sides only count as the same if everything could be compared.
     pub fn result(&self) -> DiffResult {
         let (is_same, is_decided) = match &self.compared {
             Compared::Members(differences) => {
@@ -77,6 +77,7 @@ pub fn write_diff(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<
     if let Compared::Members(differences) = &sides.compared {
         differences.iter().try_for_each(|difference| write_difference(out, &difference))?;
     }
+
     write!(out, "{}: ", sides.result().as_str())?;
     match &sides.compared {
         Compared::Members(differences) => {
@@ -153,8 +154,9 @@ fn write_properties(
     writeln!(out)
 }
 
-/// Names and numbers, because either may differ.
+/// Formats an owner with both names and numeric IDs, because either may be what differs.
 fn owner(owner: &Owner<'_>) -> String {
-    let one = |name: &[u8], id: u64| if name.is_empty() { id.to_string() } else { format!("{}({id})", escaped(name)) };
-    format!("{}/{}", one(&owner.uname, owner.uid), one(&owner.gname, owner.gid))
+    let name_and_id =
+        |name: &[u8], id: u64| if name.is_empty() { id.to_string() } else { format!("{}({id})", escaped(name)) };
+    format!("{}/{}", name_and_id(&owner.uname, owner.uid), name_and_id(&owner.gname, owner.gid))
 }

@@ -1,13 +1,13 @@
-//! Recognises earlier reports, which new ones may replace: everything else at that path stays.
+//! Recognises the reports that veritar wrote earlier. A new report may overwrite one of these, but no other file.
 
 use std::io::{self, BufRead, Read as _, Seek};
 
 use crate::{evidence, github, html, json, junit, lines, prometheus, sarif, text};
 
-type Check = fn(&mut dyn BufRead) -> io::Result<bool>;
+type FormatDetector = fn(&mut dyn BufRead) -> io::Result<bool>;
 
-/// One for each format. None reads much of a file in another format.
-const CHECKS: &[Check] = &[
+/// There is one detector for each report format. Each stops reading early if the file has another format.
+const DETECTORS: &[FormatDetector] = &[
     |input| text::is_text(input),
     |input| lines::is_lines(input),
     |input| html::is_html(input),
@@ -25,9 +25,9 @@ const CHECKS: &[Check] = &[
 /// # Errors
 /// The file could not be read.
 pub fn is_report(file: &mut (impl BufRead + Seek)) -> io::Result<bool> {
-    for check in CHECKS {
+    for detector in DETECTORS {
         file.rewind()?;
-        if check(file)? {
+        if detector(file)? {
             return Ok(true);
         }
     }
@@ -42,7 +42,7 @@ fn is_evidence(input: &mut dyn BufRead) -> io::Result<bool> {
     Ok(serde_json::from_slice(&text).is_ok_and(|envelope| evidence::is_evidence(&envelope)))
 }
 
-/// The part of a file that is read to recognise its format.
+/// Reads the first bytes of `input`, and returns whether they equal `start`.
 pub(crate) fn starts_with(input: &mut dyn BufRead, start: &str) -> io::Result<bool> {
     let mut read = Vec::with_capacity(start.len());
     input.take(start.len() as u64).read_to_end(&mut read)?;

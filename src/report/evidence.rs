@@ -1,6 +1,8 @@
-//! A signed statement on archives, as evidence for others: an in-toto statement in a DSSE envelope.
+//! Writes a signed statement about the verified archives, which serves as evidence for third parties.
 //!
-//! The predicate is `test-result`, so that policy engines understand it. Each subject has the archive's own findings as annotations.
+//! The format is an in-toto statement in a DSSE envelope (Dead Simple Signing Envelope). A statement has *subjects*,
+//! here the archives, and a *predicate* that says something about them. The predicate type is `test-result`, which
+//! policy engines understand. The findings of each archive are annotations of its subject.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +30,8 @@ pub enum SigningKey {
 }
 
 impl SigningKey {
-    /// The key in a PEM file with the label `PRIVATE KEY` (PKCS#8). `None` if it is encrypted or has another type.
+    /// Parses a PEM file with the label `PRIVATE KEY` (PKCS#8). Returns `None` if the key is encrypted or has an
+    /// unsupported type.
     pub fn from_pem(pem: &Secret) -> Option<Self> {
         let pem = std::str::from_utf8(pem.reveal()).ok()?;
         if let Ok(key) = ed25519_dalek::SigningKey::from_pkcs8_pem(pem) {
@@ -58,7 +61,7 @@ impl SigningKey {
     }
 }
 
-/// What a statement says.
+/// Collects the archives, rule sets and findings that go into a statement.
 #[derive(Default)]
 pub struct Claim {
     subjects: Vec<Value>,
@@ -80,15 +83,19 @@ impl Claim {
     pub fn add_findings<'f>(&mut self, findings: impl IntoIterator<Item = (&'f str, Severity)>) {
         for (code, severity) in findings {
             match severity {
-                Severity::Error => self.failed.insert(code.to_owned()),
-                Severity::Warning => self.warned.insert(code.to_owned()),
-                Severity::Info => false,
-            };
+                Severity::Error => {
+                    self.failed.insert(code.to_owned());
+                }
+                Severity::Warning => {
+                    self.warned.insert(code.to_owned());
+                }
+                Severity::Info => {}
+            }
         }
     }
 }
 
-/// The signed envelope with the statement of `claim` and the verdict; `None` if no archive has a digest.
+/// Returns the signed envelope that states `claim` and the verdict, or `None` if no archive has a digest.
 pub fn write_intoto(claim: Claim, has_passed: bool, key: &SigningKey) -> Option<Value> {
     let payload = claim.into_statement(has_passed)?.to_string();
     // DSSE signs the lengths and texts of the type and the payload.
@@ -128,7 +135,8 @@ impl Claim {
     }
 }
 
-/// An archive with its own verdict, time and findings. Statements are about digests, so one without a digest is no subject.
+/// Describes an archive with its verdict, time and findings. Returns `None` for an archive without a digest, because a
+/// statement identifies its subjects by digest.
 fn subject(archive: &ArchiveRecord, finished: Timestamp) -> Option<Value> {
     if archive.digests.is_empty() {
         return None;
@@ -139,7 +147,7 @@ fn subject(archive: &ArchiveRecord, finished: Timestamp) -> Option<Value> {
     let mut annotations = json!({
         "verdict": archive.verdict,
         "made": archive.made,
-        // Results may be older than the report.
+        // A stored result has its own time, which may be earlier than this report.
         "verified": archive.verified.unwrap_or(finished),
         "findings": findings.collect::<Vec<_>>(),
     });

@@ -1,4 +1,4 @@
-//! Members that were found in several archives, with what changed from one archive to the next.
+//! Writes the members that a search found in several archives, and how each changed from one archive to the next.
 
 use std::io::{self, Write};
 
@@ -8,7 +8,7 @@ use veritar_verify::ComparedMember;
 use crate::json;
 use crate::listing::{DecodedNames, format_minute};
 
-/// Hexadecimal digits of a digest that tell contents apart at a glance.
+/// This many hexadecimal digits of a digest are shown, which is enough to tell contents apart.
 const SHOWN_DIGITS: usize = 12;
 
 /// A member that was found.
@@ -18,14 +18,14 @@ pub struct FoundMember {
     pub archive: String,
     /// The member.
     pub member: ComparedMember<'static>,
-    /// Its names in the character set that was asked for.
+    /// The names of the member, decoded from the requested character set.
     pub decoded: Option<Box<DecodedNames>>,
 }
 
-/// What happened to a member since the archive before.
+/// The way in which a member differs from its version in the previous archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Change {
-    /// No archive before has it.
+enum MemberChange {
+    /// No earlier archive has the member.
     First,
     /// The content is the same.
     Same,
@@ -33,7 +33,7 @@ enum Change {
     Changed,
 }
 
-impl Change {
+impl MemberChange {
     /// The name used in every output.
     fn as_str(self) -> &'static str {
         match self {
@@ -44,44 +44,43 @@ impl Change {
     }
 
     fn between(before: Option<&FoundMember>, now: &FoundMember) -> Self {
-        let content = |found: &FoundMember| {
-            let ComparedMember { kind, size, sha256, .. } = found.member;
-            (kind, size, sha256)
-        };
-        let is_comparable = now.member.is_comparable();
-        match before.filter(|before| before.member.path == now.member.path) {
-            None => Self::First,
-            Some(before)
-                if is_comparable && content(before) == content(now) && before.member.target == now.member.target =>
-            {
-                Self::Same
-            }
-            Some(_) => Self::Changed,
+        let Some(previous) = before else { return Self::First };
+        let (old, new) = (&previous.member, &now.member);
+        if old.path != new.path {
+            return Self::First;
         }
+
+        let is_same = new.is_comparable()
+            && old.kind == new.kind
+            && old.size == new.size
+            && old.sha256 == new.sha256
+            && old.target == new.target;
+        if is_same { Self::Same } else { Self::Changed }
     }
 }
 
-/// Each of `found` with what changed since the one before. They are sorted by path, then by the age of the archive.
-fn changes(found: &[FoundMember]) -> impl Iterator<Item = (&FoundMember, Change)> {
+/// Pairs each member with its change from the previous one. `found` must be sorted by path, then by archive age.
+fn changes(found: &[FoundMember]) -> impl Iterator<Item = (&FoundMember, MemberChange)> {
     let before = std::iter::once(None).chain(found.iter().map(Some));
-    found.iter().zip(before).map(|(now, before)| (now, Change::between(before, now)))
+    found.iter().zip(before).map(|(now, before)| (now, MemberChange::between(before, now)))
 }
 
-/// Writes the archives of each member below its path, and a last line that counts `archives`.
+/// Writes each path, followed by one line for each archive that has it. The last line says in how many of the searched
+/// `archives` anything was found.
 ///
 /// # Errors
 /// The output could not be written.
 pub fn write_found(out: &mut dyn Write, found: &[FoundMember], archives: usize) -> io::Result<()> {
     for (FoundMember { archive, member, decoded }, change) in changes(found) {
         let decoded = decoded.as_deref();
-        if change == Change::First {
+        if change == MemberChange::First {
             let path = decoded.and_then(|names| names.path.as_ref()).map_or(&*member.path, String::as_bytes);
             let mark = decoded.map(DecodedNames::mark).unwrap_or_default();
             writeln!(out, "{}{mark}", escaped(if path.is_empty() { b"." } else { path }))?;
         }
         let (time, size, content) = match (change, member.kind) {
-            // Blank columns are seen at a glance.
-            (Change::Same, _) => (String::new(), String::new(), String::new()),
+            // The columns stay empty, so that the versions that did change stand out.
+            (MemberChange::Same, _) => (String::new(), String::new(), String::new()),
             (_, EntryKind::File) => {
                 let digest = member.sha256.map_or_else(|| "no digest".to_owned(), |digest| hex(&digest));
                 let shown = digest.get(..SHOWN_DIGITS).unwrap_or(&digest).to_owned();
@@ -97,6 +96,7 @@ pub fn write_found(out: &mut dyn Write, found: &[FoundMember], archives: usize) 
         let archive = escaped(archive.as_bytes());
         writeln!(out, "  {:<7}  {time:<16}  {size:>12}  {content:<SHOWN_DIGITS$}  {archive}", change.as_str())?;
     }
+
     let mut names: Vec<&str> = found.iter().map(|found| found.archive.as_str()).collect();
     names.sort_unstable();
     names.dedup();

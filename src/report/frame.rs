@@ -1,4 +1,4 @@
-//! The frames of an archive as text, one line each: offset, length, kind, and the path of a member header.
+//! Writes the frames of an archive as text. Each line has the offset, the length, the kind and, for a header, the path.
 
 use std::io::{self, Write};
 

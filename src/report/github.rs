@@ -1,4 +1,4 @@
-//! Annotations for GitHub, as commands that a workflow step prints, and the summary of that step.
+//! Writes reports for GitHub Actions: annotations, which a step prints as `::error …` commands, and the step summary.
 
 use std::io::{self, BufRead, Write};
 
@@ -10,14 +10,14 @@ use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchi
 use crate::summary::Summary;
 use crate::text::count_archives;
 
-/// GitHub shows this many errors and as many warnings of a step.
+/// GitHub shows at most this many errors for one step, and the same number of warnings.
 const MAX_ANNOTATIONS: usize = 10;
 
-/// GitHub drops summaries of more than 1 MiB. Archives that pass are listed in what the others leave.
+/// GitHub drops summaries of more than 1 MiB. Archives that pass get half of this size, and the others get the rest.
 const MAX_SUMMARY_BYTES: usize = 900 << 10;
 
-/// The last command, with the verdict on all archives.
-const TOTAL: &str = "::notice title=veritar::";
+/// The start of the last command, which gives the verdict on all archives.
+const TOTAL_COMMAND: &str = "::notice title=veritar::";
 
 /// Writes the first errors and warnings as annotations, then the verdict.
 ///
@@ -27,9 +27,11 @@ pub fn write_github(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &V
     let (mut errors, mut warnings) = (Annotations::new("error"), Annotations::new("warning"));
     for archive in archives {
         let archive = archive?;
-        let path = run.path_in_folder(&archive.source);
+        let path = run.path_in_directory(&archive.source);
         let name = archive.name();
-        if let Some((title, error)) = archive.reason().filter(|_| archive.error.is_some()) {
+        if archive.error.is_some()
+            && let Some((title, error)) = archive.reason()
+        {
             errors.add(path.as_deref(), title, &format!("{name}: {error}"));
         }
         for finding in archive.problems() {
@@ -43,7 +45,7 @@ pub fn write_github(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &V
     }
     errors.write(out)?;
     warnings.write(out)?;
-    writeln!(out, "{TOTAL}{}", data(&total(run.summary)))
+    writeln!(out, "{TOTAL_COMMAND}{}", escape_message(&total(run.summary)))
 }
 
 /// Annotations of one kind.
@@ -62,9 +64,14 @@ impl Annotations {
         self.count += 1;
         if self.commands.len() < MAX_ANNOTATIONS {
             let file = file
-                .map(|file| format!("file={},", property(&escaped(file.as_bytes()).to_string())))
+                .map(|file| format!("file={},", escape_property(&escaped(file.as_bytes()).to_string())))
                 .unwrap_or_default();
-            self.commands.push(format!("::{} {file}title={}::{}", self.kind, property(title), data(message)));
+            self.commands.push(format!(
+                "::{} {file}title={}::{}",
+                self.kind,
+                escape_property(title),
+                escape_message(message)
+            ));
         }
     }
 
@@ -79,13 +86,13 @@ impl Annotations {
 }
 
 /// Escapes the message of a command.
-fn data(text: &str) -> String {
+fn escape_message(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
 /// Escapes the value of a property.
-fn property(text: &str) -> String {
-    data(text).replace(':', "%3A").replace(',', "%2C")
+fn escape_property(text: &str) -> String {
+    escape_message(text).replace(':', "%3A").replace(',', "%2C")
 }
 
 /// The verdict on all archives.
@@ -93,7 +100,8 @@ fn total(summary: &Summary) -> String {
     format!("{} {}", summary.overall().as_str().to_uppercase(), count_archives(summary))
 }
 
-/// Writes the summary of the step: a table in HTML, in which names cannot act as Markdown. Archives that do not pass come first.
+/// Writes the step summary, with the archives that do not pass first. The table is in HTML, so that names cannot be
+/// interpreted as Markdown.
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
@@ -110,10 +118,10 @@ pub fn write_github_summary(
         let row = format!(
             "<tr><td>{}</td><td><code>{}</code></td><td>{}</td><td>{}</td><td>{}</td></tr>\n",
             archive.verdict.as_str(),
-            markup(&archive.name()),
+            escape_html(&archive.name()),
             archive.entries,
             human_bytes(archive.bytes),
-            markup(&reason)
+            escape_html(&reason)
         );
         let rows = if archive.verdict == Overall::Pass { &mut passed } else { &mut failed };
         // Each half has room for thousands of archives.
@@ -123,7 +131,7 @@ pub fn write_github_summary(
             rows.push_str(&row);
         }
     }
-    writeln!(out, "<h3>veritar: {}</h3>\n<table>", markup(&total(run.summary)))?;
+    writeln!(out, "<h3>veritar: {}</h3>\n<table>", escape_html(&total(run.summary)))?;
     writeln!(out, "<tr><th>verdict</th><th>archive</th><th>entries</th><th>size</th><th>first problem</th></tr>")?;
     write!(out, "{failed}{passed}")?;
     if omitted > 0 {
@@ -132,7 +140,7 @@ pub fn write_github_summary(
     writeln!(out, "</table>\n")
 }
 
-fn markup(text: &str) -> String {
+fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
@@ -143,7 +151,7 @@ pub(crate) fn is_github(input: &mut dyn BufRead) -> io::Result<bool> {
         if !(line.starts_with(b"::") && line.ends_with(b"\n")) {
             return Ok(false);
         }
-        is_total = line.starts_with(TOTAL.as_bytes());
+        is_total = line.starts_with(TOTAL_COMMAND.as_bytes());
         line.clear();
     }
     Ok(is_total)

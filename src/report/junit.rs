@@ -1,7 +1,7 @@
-//! Test results in the XML format of JUnit, which Jenkins, GitLab and others show: a test for each archive.
+//! Writes test results in the XML format of JUnit, which Jenkins, GitLab and others can show. Each archive is one test.
 //!
-//! An archive that fails is a failure. One that could not be read or judged is an error. The result is valid by the schemas of Ant and
-//! Jenkins.
+//! An archive that fails is a JUnit failure. An unreadable or inconclusive archive is a JUnit error. The output is
+//! valid according to the schemas of both Ant and Jenkins.
 
 use std::fmt::Write as _;
 use std::io::{self, BufRead, Write};
@@ -14,7 +14,7 @@ use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchi
 const START: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n<testsuite name=\"veritar\"";
 const END: &str = "</testsuites>";
 
-/// Findings that are listed for each archive.
+/// The most findings that are listed for one archive.
 const MAX_FINDINGS: usize = 100;
 
 /// Writes the test results.
@@ -60,7 +60,7 @@ pub fn write_junit(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Ve
     writeln!(out, "<system-out></system-out>\n<system-err>{interrupted}</system-err>\n</testsuite>\n{END}")
 }
 
-/// Escapes markup. The text has no control characters, which XML could not contain.
+/// Escapes the characters that are markup in XML. Control characters, which XML forbids, have been escaped before.
 fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {

@@ -1,4 +1,4 @@
-//! The layers of an archive as text, a block each, outermost first.
+//! Writes the layers of an archive as text, with one block for each layer, starting with the outermost.
 
 use std::io::{self, Write};
 
@@ -9,7 +9,7 @@ use veritar_verify::{Digests, ReadOutcome};
 
 use crate::listing::ArchiveFile;
 
-/// Writes the layers of an archive that was read, and further digests of its `files`.
+/// Writes the layers of an archive that was read. `files` holds additional digests of the archive and its volumes.
 ///
 /// # Errors
 /// The output could not be written.

@@ -2,13 +2,14 @@
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
-//! An [`ArchiveReport`] holds the outcome for one archive, or the reason why there is none. [`write_text`] writes it for people.
-//! [`archive_record`] turns it into the record of the JSON report. The formats for pipelines, such as [`write_junit`],
-//! [`write_sarif`] and [`write_prometheus`], are written from these records. A [`ListingWriter`] lists members in a
-//! [`ListingFormat`].
+//! An [`ArchiveReport`] holds the outcome for one archive, or the reason why there is none. [`write_text`] writes it
+//! for people. [`archive_record`] turns it into the record of the JSON report. The formats for CI pipelines and
+//! monitoring, such as [`write_junit`], [`write_sarif`] and [`write_prometheus`], are written from these records. A
+//! [`ListingWriter`] lists members in a [`ListingFormat`].
 //!
-//! Every byte that comes from an archive is escaped. Text is written unchanged unless it is passed to [`TextWriter::prose`] or
-//! [`TextWriter::headline`]. These wrap only on a terminal and never inside backticks, so a command can always be copied.
+//! Every byte that comes from an archive is escaped. Lines are not wrapped unless they are passed to
+//! [`TextWriter::prose`] or [`TextWriter::headline`]. These methods wrap only on a terminal and never inside
+//! backticks, so a command can always be copied.
 //!
 //! # Example
 //!

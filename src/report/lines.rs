@@ -1,4 +1,7 @@
-//! Any number of archives as text: a line for each, written as it ends, details for those that do not pass, and a last line that counts.
+//! Writes the compact text report for many archives.
+//!
+//! Each archive gets one line as soon as it has been verified, followed by details if it does not pass. A summary line
+//! ends the report.
 
 use std::io::{self, BufRead};
 
@@ -10,14 +13,15 @@ use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;
 use crate::summary::Summary;
 use crate::text::{
-    self, count_problems, deciding_finding, explain_finding, is_only_unjudged, location, subject, verdict_reason,
+    self, count_problems, deciding_finding, explain_finding, lacks_only_rules, location, subject, verdict_reason,
     write_finding_at, write_report,
 };
 
-/// Findings that are explained for each archive, besides the one that decided the verdict.
+/// The most findings that are explained for one archive, in addition to the one that decided the verdict.
 const MAX_FINDINGS: usize = 9;
 
-/// Writes the line on an archive and, if it does not pass, why. With `verbose`, writes the same as [`write_text`](crate::write_text).
+/// Writes the line for an archive, and the reasons if it does not pass. With `verbose`, it writes the same full report
+/// as [`write_text`](crate::write_text).
 ///
 /// # Errors
 /// The output could not be written.
@@ -28,35 +32,43 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     }
     let overall = report.verdict();
     let subject = subject(report);
-    if is_only_unjudged(outcome) {
+    if lacks_only_rules(outcome) {
         return out.headline(&subject, &count_problems(outcome));
     }
-    let count = |severity| outcome.findings.iter().filter(|finding| finding.severity == severity).count();
-    let warnings = match count(Severity::Warning) {
-        _ if overall != Overall::Pass => String::new(),
-        0 => String::new(),
-        warnings => format!(", {}", counted(warnings, "warning")),
+
+    let warning_count = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning).count();
+    let warnings = if overall == Overall::Pass && warning_count > 0 {
+        format!(", {}", counted(warning_count, "warning"))
+    } else {
+        String::new()
     };
     out.headline(&subject, &format!("{}{warnings}", verdict_reason(outcome)))?;
+
     let Some(deciding) = deciding_finding(outcome) else { return Ok(()) };
     explain_finding(out, deciding, &location(deciding, outcome))?;
+
     let is_other = |finding: &&Finding| finding.severity == deciding.severity && !std::ptr::eq(*finding, deciding);
     let others = || outcome.findings.iter().filter(is_other);
-    others().take(MAX_FINDINGS).try_for_each(|finding| write_finding_at(out, finding, &location(finding, outcome)))?;
+    for finding in others().take(MAX_FINDINGS) {
+        write_finding_at(out, finding, &location(finding, outcome))?;
+    }
     match others().count().saturating_sub(MAX_FINDINGS) {
         0 => {}
         more => writeln!(out, "{more} more are shown if this archive is verified alone")?,
     }
-    // Only warnings, but they decide what to do next.
-    let is_on_repair = |finding: &&Finding| {
-        [&code::SOURCE_REPAIRABLE, &code::SOURCE_NOT_REPAIRABLE].contains(&finding.code)
-            && finding.severity < deciding.severity
-    };
-    let mut on_repair = outcome.findings.iter().filter(is_on_repair);
-    on_repair.try_for_each(|finding| write_finding_at(out, finding, &location(finding, outcome)))
+
+    // Findings on whether a repair is possible are less severe, but they tell the user what to do next.
+    for finding in &outcome.findings {
+        let is_about_repair = [&code::SOURCE_REPAIRABLE, &code::SOURCE_NOT_REPAIRABLE].contains(&finding.code);
+        if is_about_repair && finding.severity < deciding.severity {
+            write_finding_at(out, finding, &location(finding, outcome))?;
+        }
+    }
+    Ok(())
 }
 
-/// Writes which warnings there were, if any, and the last line: the verdict on all archives, counts, and the names of the first that did not pass.
+/// Writes the kinds of warnings, if there were any, and then the summary line. That line has the overall verdict, the
+/// number of archives with each verdict, and the names of the first archives that did not pass.
 ///
 /// # Errors
 /// The output could not be written.
@@ -68,8 +80,8 @@ pub fn write_summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Re
     writeln!(out, "{}", text::summary_line(summary))
 }
 
-/// Whether `input` is one complete report on several archives, without styles: its first line is a verdict, and its last line, as no
-/// other, the one that counts.
+/// Whether `input` is one complete report on several archives, without styles. Its first line must begin with a
+/// verdict, and its last line must be the only summary line.
 pub(crate) fn is_lines(input: impl BufRead) -> io::Result<bool> {
     let (mut totals, mut last) = (0, String::new());
     for (number, line) in input.lines().enumerate() {
@@ -91,7 +103,7 @@ fn after_verdict(line: &str) -> Option<&str> {
     Overall::ALL.iter().any(|verdict| verdict.as_str().to_uppercase() == word).then_some(rest)
 }
 
-/// Whether a line counts archives, as in `FAIL 3 of 12 archives: 2 pass, 1 fail (…)`.
+/// Whether `line` is a summary line, such as `FAIL 3 of 12 archives: 2 pass, 1 fail (…)`.
 fn is_summary(line: &str) -> bool {
     let Some((counted, verdicts)) = after_verdict(line).and_then(|rest| rest.split_once(": ")) else { return false };
     let mut words = counted.split(' ');

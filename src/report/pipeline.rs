@@ -1,4 +1,6 @@
-//! What the formats for pipelines have in common. They read archives one after the other, as the JSON report has them.
+//! Holds the code that the formats for CI pipelines and monitoring share: GitHub, JUnit, SARIF and Prometheus.
+//!
+//! These formats are written from the records of the JSON report, which they read one at a time.
 
 use std::io;
 use std::path::{Component, Path};
@@ -10,16 +12,16 @@ use veritar_verify::document::{ArchiveRecord, Finding};
 
 use crate::summary::Summary;
 
-/// What these formats show besides the archives.
+/// The information about a whole run that these formats show in addition to the archives.
 #[derive(Clone, Copy)]
 pub struct VerificationRun<'a> {
     /// The verdict on all archives.
     pub summary: &'a Summary,
     /// When the verification started.
     pub started: Timestamp,
-    /// When it ended.
+    /// When the verification ended.
     pub finished: Timestamp,
-    /// The current folder. Pipelines name files relative to it.
+    /// The current directory. Pipelines name files relative to it.
     pub folder: &'a Path,
 }
 
@@ -28,10 +30,10 @@ pub type ReportedArchives<'a> = &'a mut dyn Iterator<Item = io::Result<ArchiveRe
 
 /// The parts of an archive record that the formats for pipelines print.
 pub(crate) trait PrintableRecord {
-    /// Its errors and warnings, errors first.
+    /// Returns the errors of the archive, followed by its warnings.
     fn problems(&self) -> impl Iterator<Item = &Finding>;
 
-    /// The code and message of the first problem, or why it could not be read. `None` if all is well.
+    /// Returns the code and message of the first problem, or of the read error. Returns `None` if there is neither.
     fn reason(&self) -> Option<(&str, String)>;
 
     /// Its name, escaped.
@@ -40,8 +42,8 @@ pub(crate) trait PrintableRecord {
 
 impl PrintableRecord for ArchiveRecord {
     fn problems(&self) -> impl Iterator<Item = &Finding> {
-        let of = |severity| self.findings.iter().filter(move |finding| finding.severity == severity);
-        of(Severity::Error).chain(of(Severity::Warning))
+        let with_severity = |severity| self.findings.iter().filter(move |finding| finding.severity == severity);
+        with_severity(Severity::Error).chain(with_severity(Severity::Warning))
     }
 
     fn reason(&self) -> Option<(&str, String)> {
@@ -58,7 +60,7 @@ impl PrintableRecord for ArchiveRecord {
 
 /// The parts of a finding, escaped for printing.
 pub(crate) trait PrintableFinding {
-    /// What happened, in printable characters.
+    /// The message, with unprintable characters escaped.
     fn message(&self) -> String;
 
     /// The next step that the user should take.
@@ -93,8 +95,9 @@ impl PrintableFinding for Finding {
 }
 
 impl VerificationRun<'_> {
-    /// The path of an archive below the current folder. `None` if it is elsewhere, or no file.
-    pub(crate) fn path_in_folder(&self, source: &str) -> Option<String> {
+    /// Returns the path of an archive relative to the current directory. Returns `None` if the archive is outside that
+    /// directory or is not a file.
+    pub(crate) fn path_in_directory(&self, source: &str) -> Option<String> {
         let path = Path::new(source);
         let below = if path.is_absolute() { path.strip_prefix(self.folder).ok()? } else { path };
         let mut names = Vec::new();

@@ -1,7 +1,8 @@
-//! Metrics in the text format of Prometheus, for the textfile collector of the node exporter.
+//! Writes metrics in the text format of Prometheus, for the textfile collector of the node exporter.
 //!
-//! Times are absolute, so an alert on their age also fires when nobody writes the file any more. The collector reads all files in a folder, and
-//! refuses them if two have the same metric with the same labels: so each file has a label of its own.
+//! Times are absolute, so an alert on their age also fires if the file is no longer being written. The collector reads
+//! all files in a directory, and refuses them if two have the same metric with the same labels. [`with_run_label`]
+//! therefore gives each file a label of its own.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -15,7 +16,8 @@ use crate::pipeline::{PrintableRecord as _, ReportedArchives, VerificationRun};
 
 const PREFIX: &str = "veritar_";
 
-/// With more archives, only those that do not pass have metrics of their own: each is a time series for every metric.
+/// If a run has more archives than this, only those that do not pass get their own metrics. The reason is that every
+/// archive adds one time series to each metric.
 const MAX_ARCHIVES: usize = 1000;
 
 /// Text that contains metrics. Writing to it cannot fail.
@@ -52,12 +54,13 @@ impl Metric<'_> {
     }
 }
 
-/// The value of a label, with the three escapes of the format.
+/// Escapes the value of a label as the format requires.
 fn escaped_label(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
 
-/// A metric of each archive: name, help text and value. Arguments are the archive, and the end of the run in seconds since 1970.
+/// The name, the help text and the value function of a metric that every archive has. The function receives the archive
+/// and the end of the run as a Unix timestamp.
 type ArchiveMetric = (&'static str, &'static str, fn(&ArchiveRecord, i64) -> Option<f64>);
 
 const ARCHIVE_METRICS: &[ArchiveMetric] = &[
@@ -107,7 +110,7 @@ pub fn write_prometheus(
     run: &VerificationRun<'_>,
 ) -> io::Result<()> {
     let summary = run.summary;
-    // An archive that is given twice must not have the same metric twice.
+    // The archives are keyed by name, so that one that is given twice does not produce duplicate samples.
     let mut shown = BTreeMap::new();
     for archive in archives {
         let mut archive = archive?;
@@ -115,13 +118,18 @@ pub fn write_prometheus(
         let is_shown = summary.archives() <= MAX_ARCHIVES || archive.verdict != Overall::Pass;
         if is_shown && shown.len() < MAX_ARCHIVES {
             match shown.entry(archive.name()) {
-                Entry::Vacant(place) => drop(place.insert(archive)),
-                // Names that are not UTF-8 can look the same.
-                Entry::Occupied(mut other) if other.get().verdict == Overall::Pass => drop(other.insert(archive)),
+                Entry::Vacant(vacant) => {
+                    vacant.insert(archive);
+                }
+                // Different names that are not UTF-8 can look the same. An archive that did not pass takes precedence.
+                Entry::Occupied(mut other) if other.get().verdict == Overall::Pass => {
+                    other.insert(archive);
+                }
                 Entry::Occupied(_) => {}
             }
         }
     }
+
     let mut metrics = Metrics::default();
     let mut counts = metrics.gauge("archives", "Number of verified archives by verdict.");
     for verdict in Overall::ALL {
@@ -131,14 +139,15 @@ pub fn write_prometheus(
     metrics.gauge("run_end_timestamp_seconds", "When the last run ended, in seconds since 1970.").sample(&[], now);
     let duration = run.finished.duration_since(run.started).as_secs_f64();
     metrics.gauge("run_duration_seconds", "How long the last run took.").sample(&[], duration);
+
     for (name, help, value) in ARCHIVE_METRICS {
         let mut metric = metrics.gauge(name, help);
         for (archive, record) in &shown {
             let Some(value) = value(record, now) else { continue };
             match archive.rsplit_once('/') {
-                Some((folder, _)) => {
-                    let folder = if folder.is_empty() { "/" } else { folder };
-                    metric.sample(&[("archive", archive), ("directory", folder)], value);
+                Some((directory, _)) => {
+                    let directory = if directory.is_empty() { "/" } else { directory };
+                    metric.sample(&[("archive", archive), ("directory", directory)], value);
                 }
                 None => metric.sample(&[("archive", archive)], value),
             }
@@ -147,7 +156,7 @@ pub fn write_prometheus(
     out.write_all(metrics.into_text().as_bytes())
 }
 
-/// Adds the label `run` to each sample of metrics by [`write_prometheus`].
+/// Adds the label `run` to every sample in the output of [`write_prometheus`].
 pub fn with_run_label(metrics: &str, run: &str) -> String {
     let run = format!("run=\"{}\"", escaped_label(run));
     let labelled = |line: &str| match (line.rsplit_once('}'), line.rsplit_once(' ')) {

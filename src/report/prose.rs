@@ -1,7 +1,7 @@
 //! Writes text in which only prose is wrapped.
 //!
-//! Everything that goes through [`Write`] is passed on unchanged, so commands, tables and paths can be copied from the screen. The
-//! author of a report marks the lines that may be wrapped by writing them with [`TextWriter::prose`] or [`TextWriter::headline`].
+//! Everything that goes through [`Write`] is passed on unchanged, so commands, tables and paths can be copied from the
+//! screen. A report marks a line as prose by writing it with [`TextWriter::prose`] or [`TextWriter::headline`].
 
 use std::io::{self, Write};
 
@@ -16,10 +16,10 @@ pub trait TextWriter: Write {
     /// The number of columns at which prose is wrapped, or `None` if the destination is not a terminal.
     fn width(&self) -> Option<usize>;
 
-    /// Writes `label` and `text` as one line. If the line is too long, `text` is wrapped and stays aligned after the label.
+    /// Writes `label` and `text` as one line. If the line is too long, `text` is wrapped and aligned after the label.
     ///
-    /// The label is never wrapped, and neither is a command that `text` quotes in backticks. A text that contains line breaks already
-    /// has a layout, and is written unchanged.
+    /// The label is never wrapped, and neither is a command that `text` quotes in backticks. A text that contains line
+    /// breaks already has a layout, and is written unchanged.
     ///
     /// # Errors
     /// The output could not be written.
@@ -28,7 +28,8 @@ pub trait TextWriter: Write {
         writeln!(self, "{line}")
     }
 
-    /// Like [`prose`](Self::prose), but with a small fixed indentation. Use it after a long subject, such as a verdict and a path.
+    /// Like [`prose`](Self::prose), but with a small fixed indentation. Use it after a long subject, such as a verdict
+    /// and a path.
     ///
     /// # Errors
     /// The output could not be written.
@@ -76,13 +77,16 @@ impl<W: Write> TextWriter for TextOutput<W> {
 
 /// Joins `prefix` and `text`, and breaks `text` between words so that the lines fit into `width` where possible.
 fn layout(prefix: &str, text: &str, indent: usize, width: Option<usize>) -> String {
-    let width = width.filter(|width| *width >= MIN_WIDTH);
-    let Some(width) = width.filter(|_| !text.contains('\n') && has_paired_backticks(text)) else {
-        return format!("{prefix}{text}");
+    let width = match width {
+        Some(width) if width >= MIN_WIDTH && !text.contains('\n') && has_paired_backticks(text) => width,
+        _ => return format!("{prefix}{text}"),
     };
 
-    // The space at the end of the prefix is a place to break like any other.
-    let (prefix, mut separator) = prefix.strip_suffix(' ').map_or((prefix, ""), |prefix| (prefix, " "));
+    // The line may also be broken at a space that ends the prefix.
+    let (prefix, mut separator) = match prefix.strip_suffix(' ') {
+        Some(prefix) => (prefix, " "),
+        None => (prefix, ""),
+    };
     let mut lines = prefix.to_owned();
     let mut column = columns(prefix);
     for word in words(text) {
@@ -113,8 +117,8 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Whether it is clear where each quoted command ends. A file name or a shell command can contain backticks of its own. Then the
-/// number of backticks is odd, or one that should close a quotation stands before a word or after a space.
+/// Whether it is clear where each quoted command ends. A file name or a shell command can contain backticks of its own.
+/// That shows as an odd number of backticks, or as a closing backtick that follows a space or precedes a word.
 fn has_paired_backticks(text: &str) -> bool {
     let mut parts = text.split('`').skip(1);
     while let Some(quoted) = parts.next() {

@@ -1,4 +1,5 @@
-//! Findings in the Static Analysis Results Interchange Format, version 2.1.0, for code scanning and editors. Each finding code is a rule.
+//! Writes findings in the Static Analysis Results Interchange Format (SARIF) 2.1.0, for GitHub code scanning and for
+//! editors. Each finding code becomes a SARIF rule, and each finding becomes a result.
 
 use std::io::{self, Read, Write};
 
@@ -13,7 +14,7 @@ use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchi
 
 const SCHEMA: &str = "https://json.schemastore.org/sarif-2.1.0.json";
 
-/// The rule for archives that could not be read: other formats show these errors without a code.
+/// The rule for archives that could not be read. Such errors have no finding code, but every result needs a rule.
 const UNREADABLE: &str = "unreadable";
 
 /// Code scanning refuses files with more results:
@@ -30,17 +31,21 @@ pub fn write_sarif(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Ve
     document::write_json(out, &driver)?;
     write!(out, "}},\n\"results\":[")?;
     let mut separator = "\n";
-    let mut put = |out: &mut dyn Write, result: &[u8]| {
+    let mut write_result = |out: &mut dyn Write, result: &[u8]| {
         out.write_all(separator.as_bytes())?;
         separator = ",\n";
         out.write_all(result)
     };
-    // Warnings wait for the errors of later archives, as far as there can be room for them.
-    let (mut errors, mut warnings, mut left_out) = (0_usize, Vec::new(), 0_usize);
+
+    // Errors are written at once. Warnings are held back, because errors of later archives take precedence over them.
+    let mut errors = 0_usize;
+    let mut warnings = Vec::new();
+    let mut left_out = 0_usize;
     for archive in archives {
         for result in results(&archive?, run) {
             let is_error = result.get("level").is_some_and(|level| level == "error");
-            if errors + if is_error { 0 } else { warnings.len() } >= MAX_RESULTS {
+            let results_ahead = if is_error { errors } else { errors + warnings.len() };
+            if results_ahead >= MAX_RESULTS {
                 left_out += 1;
                 continue;
             }
@@ -48,15 +53,17 @@ pub fn write_sarif(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Ve
             document::write_json(&mut text, &result)?;
             if is_error {
                 errors += 1;
-                put(out, &text)?;
+                write_result(out, &text)?;
             } else {
                 warnings.push(text);
             }
         }
     }
+
     let room = MAX_RESULTS.saturating_sub(errors);
     left_out += warnings.len().saturating_sub(room);
-    warnings.iter().take(room).try_for_each(|warning| put(out, warning))?;
+    warnings.iter().take(room).try_for_each(|warning| write_result(out, warning))?;
+
     let mut invocation = json!({
         "executionSuccessful": run.summary.unverified == 0,
         "startTimeUtc": run.started.to_string(),
@@ -104,9 +111,9 @@ fn level(severity: Severity) -> &'static str {
 }
 
 fn results(archive: &ArchiveRecord, run: &VerificationRun<'_>) -> Vec<Value> {
-    let path = run.path_in_folder(&archive.source);
+    let path = run.path_in_directory(&archive.source);
     let scheme = if path.is_none() && archive.source.starts_with('/') { "file://" } else { "" };
-    let uri = format!("{scheme}{}", encoded(path.as_deref().unwrap_or(&archive.source)));
+    let uri = format!("{scheme}{}", percent_encode(path.as_deref().unwrap_or(&archive.source)));
     let result = |code: &str, severity, message: String, member: Option<String>| {
         let identity = [code, &archive.source, &message].join("\0");
         let identity = blake3::hash(identity.as_bytes());
@@ -133,8 +140,8 @@ fn results(archive: &ArchiveRecord, run: &VerificationRun<'_>) -> Vec<Value> {
     unreadable.chain(findings).collect()
 }
 
-/// A path as part of a URI.
-fn encoded(path: &str) -> String {
+/// Percent-encodes a path for use in a URI.
+fn percent_encode(path: &str) -> String {
     let mut uri = String::with_capacity(path.len());
     for byte in path.bytes() {
         match byte {

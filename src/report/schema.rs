@@ -1,4 +1,4 @@
-//! JSON Schemas (draft 2020-12) of rule files and of the report.
+//! Generates the JSON Schemas (draft 2020-12) of rule files, reports, receipts and differences.
 
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
@@ -15,7 +15,7 @@ use crate::json::DiffDocument;
 /// program.
 ///
 /// # Errors
-/// `rules/schema.json` is not valid JSON: a bug.
+/// Fails if `rules/schema.json` is not valid JSON, which would be a bug.
 pub fn rules_schema() -> serde_json::Result<Value> {
     let mut schema: Value = serde_json::from_str(veritar_rule::RULE_SCHEMA)?;
     let enums = [
@@ -49,7 +49,7 @@ pub fn diff_schema() -> Value {
 
 /// The schema of a `T` as it is serialized.
 pub fn schema_of<T: JsonSchema>() -> Value {
-    // Defaults are for readers of older documents, and would say nothing about what a field means.
+    // Default values are removed. They only exist for reading older documents, and do not explain a field.
     let without_default = RecursiveTransform(|schema: &mut Schema| drop(schema.remove("default")));
     let settings = SchemaSettings::draft2020_12().for_serialize().with_transform(without_default);
     settings.into_generator().into_root_schema_for::<T>().into()

@@ -1,4 +1,4 @@
-//! The verdict on all archives of a run. It stays when the reports on them are written and dropped.
+//! Accumulates the verdict on all archives of a run, so that each report can be dropped once it has been written.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,13 +7,13 @@ use veritar_verify::document::Overall;
 
 use crate::archive_report::ArchiveReport;
 
-/// Names that the last line lists for each verdict.
+/// The most archives that the summary line names for each verdict.
 const MAX_NAMES: usize = 5;
 
-/// Counts of archives by verdict, and the names of the first that did not pass.
+/// The number of archives with each verdict, and the names of the first archives that did not pass.
 #[derive(Debug, Clone, Default)]
 pub struct Summary {
-    verdicts: [Count; Overall::ALL.len()],
+    verdicts: [VerdictCount; Overall::ALL.len()],
     /// Archives that were not verified, because the run was interrupted.
     pub unverified: usize,
     /// Number of archives with each kind of warning, by its title.
@@ -21,7 +21,7 @@ pub struct Summary {
 }
 
 #[derive(Debug, Clone, Default)]
-struct Count {
+struct VerdictCount {
     archives: usize,
     names: Vec<String>,
 }
@@ -30,7 +30,9 @@ impl Summary {
     /// The summary of `reports`.
     pub fn of(reports: &[ArchiveReport]) -> Self {
         let mut summary = Self::default();
-        reports.iter().for_each(|report| summary.add(report.source(), report.verdict()));
+        for report in reports {
+            summary.add(report.source(), report.verdict());
+        }
         summary
     }
 
@@ -49,10 +51,12 @@ impl Summary {
         let ArchiveReport::Outcome(outcome) = report else { return };
         let warnings = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning);
         let titles: BTreeSet<&'static str> = warnings.map(|finding| finding.code.title).collect();
-        titles.into_iter().for_each(|title| *self.warnings.entry(title).or_default() += 1);
+        for title in titles {
+            *self.warnings.entry(title).or_default() += 1;
+        }
     }
 
-    /// The number of archives with each verdict, and the names of the first of them. Without those that no archive has.
+    /// Returns each verdict that occurred, with its number of archives and the names of the first of them.
     pub fn verdicts(&self) -> impl Iterator<Item = (Overall, usize, &[String])> {
         let counts = Overall::ALL.into_iter().zip(&self.verdicts);
         counts.filter(|(_, count)| count.archives > 0).map(|(verdict, count)| (verdict, count.archives, &*count.names))

@@ -1,6 +1,7 @@
-//! The report for people: the verdict at the beginning and the end, and the findings between them, errors first.
+//! Writes the full text report for people. It begins and ends with the verdict, and lists the findings by severity.
 //!
-//! It contains styles, which the caller strips if the output is no terminal. The lines also make sense without them.
+//! The text contains terminal styles, which the caller strips if the output is not a terminal. It must therefore also
+//! make sense without them.
 
 use std::fmt::Write as _;
 use std::io::{self, BufRead};
@@ -29,7 +30,7 @@ pub const DIMMED: Style = Style::new().dimmed();
 /// Informational findings that are always shown, because they say how to restore.
 const RESTORE_ADVICE: [&Code; 2] = [&code::TAR_ACCESS_TIMES, &code::CERTIFICATE_EXPIRED];
 
-/// Findings with the same explanation that are shown without `verbose`.
+/// Without `verbose`, at most this many findings with the same explanation are shown.
 const MAX_ALIKE: usize = 5;
 
 /// Writes `reports`. With `verbose`, informational findings and the complete coverage are included.
@@ -53,44 +54,51 @@ pub fn write_text(out: &mut dyn TextWriter, reports: &[ArchiveReport], verbose: 
     Ok(())
 }
 
-/// Whether `input` is one complete report as [`write_text`] writes it without styles: its first and last line, and no others, begin
-/// with the same verdict on the same archive, and facts follow the first. Reports appended to each other are a log to keep.
+/// Whether `input` is exactly one complete report as [`write_text`] writes it without styles.
+///
+/// Its first and last line, and no others, must begin with the same verdict on the same archive. Several reports in one
+/// file do not count, because such a file is a log that must not be overwritten.
 pub(crate) fn is_text(input: impl BufRead) -> io::Result<bool> {
-    let mut lines = input.lines();
-    let is_report = || -> io::Result<bool> {
-        let Some(first) = lines.next().transpose()? else { return Ok(false) };
-        let Some((subject, _)) = first.split_once(": ") else { return Ok(false) };
-        let verdicts = [Overall::Pass, Overall::Fail, Overall::Inconclusive, Overall::Error];
-        let is_verdict = |word: &str| {
-            // The last three are those of audits.
-            verdicts.iter().any(|verdict| verdict.as_str().to_uppercase() == word)
-                || ["READY", "NOT", "UNDECIDED"].contains(&word)
-        };
-        if !subject.split_once(' ').is_some_and(|(word, _)| is_verdict(word)) {
-            return Ok(false);
-        }
-        // An archive that could not be read has a single line.
-        let Some(second) = lines.next().transpose()? else { return Ok(first.contains(": failed to ")) };
-        let mut last = String::new();
-        let mut verdicts = 1;
-        for line in lines {
-            last = line?;
-            verdicts += usize::from(last.strip_prefix(subject).is_some_and(|rest| rest.starts_with(": ")));
-        }
-        Ok((second.is_empty() || second.starts_with("  ")) && last.starts_with(subject) && verdicts == 2)
-    };
-    match { is_report }() {
+    match is_single_report(input.lines()) {
+        // The file is not UTF-8.
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(false),
         result => result,
     }
 }
 
-/// The verdict on all archives, with counts and the names of the first that did not pass.
+fn is_single_report(mut lines: impl Iterator<Item = io::Result<String>>) -> io::Result<bool> {
+    let Some(first) = lines.next().transpose()? else { return Ok(false) };
+    let Some((subject, _)) = first.split_once(": ") else { return Ok(false) };
+    if !subject.split_once(' ').is_some_and(|(word, _)| is_verdict_word(word)) {
+        return Ok(false);
+    }
+
+    // The report on an archive that could not be read has a single line.
+    let Some(second) = lines.next().transpose()? else { return Ok(first.contains(": failed to ")) };
+    let facts_follow = second.is_empty() || second.starts_with("  ");
+
+    let mut last = String::new();
+    let mut verdict_lines = 1;
+    for line in lines {
+        last = line?;
+        verdict_lines += usize::from(last.strip_prefix(subject).is_some_and(|rest| rest.starts_with(": ")));
+    }
+    Ok(facts_follow && last.starts_with(subject) && verdict_lines == 2)
+}
+
+/// Whether `word` is the first word of the verdict of a verification or an audit.
+fn is_verdict_word(word: &str) -> bool {
+    let verdicts = [Overall::Pass, Overall::Fail, Overall::Inconclusive, Overall::Error];
+    let audit_words = ["READY", "NOT", "UNDECIDED"];
+    verdicts.iter().any(|verdict| verdict.as_str().to_uppercase() == word) || audit_words.contains(&word)
+}
+
+/// Formats the verdict on all archives, followed by [`count_archives`].
 pub(crate) fn summary_line(summary: &Summary) -> String {
     format!("{} {}", styled_verdict(summary.overall()), count_archives(summary))
 }
 
-/// The same without the verdict.
+/// Formats the number of archives with each verdict, and the names of the first archives that did not pass.
 pub(crate) fn count_archives(summary: &Summary) -> String {
     let name = |name: &String| escaped_short(name.as_bytes());
     let counts = summary.verdicts().map(|(verdict, count, names)| {
@@ -123,11 +131,19 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     out.headline(&subject, &count_problems(outcome))?;
     write_facts(out, outcome)?;
     write_secrets(out, outcome, verbose)?;
+    write_all_findings(out, outcome, verbose)?;
+    write_coverage(out, outcome, verbose)?;
+    out.headline(&subject, &verdict_reason(outcome))
+}
+
+/// Writes the findings from the most severe down, and groups those that have the same explanation.
+fn write_all_findings(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let mut findings: Vec<&Finding> = outcome.findings.iter().collect();
-    // What is certainly wrong comes first: no passphrase helps with a truncated archive.
+    // Definite errors come before inconclusive ones. For example, a passphrase would not help with a truncated archive.
     let is_undecided =
         |finding: &Finding| finding.severity == Severity::Error && finding.code.on_error == OnError::Inconclusive;
     findings.sort_by_key(|finding| (std::cmp::Reverse(finding.severity), is_undecided(finding)));
+
     let is_shown =
         |finding: &Finding| verbose || finding.severity > Severity::Info || RESTORE_ADVICE.contains(&finding.code);
     let (mut shown, notes): (Vec<&Finding>, Vec<&Finding>) =
@@ -141,8 +157,7 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     if !notes.is_empty() {
         writeln!(out, "{DIMMED}{} not shown (--verbose){DIMMED:#}", counted(notes.len(), "note"))?;
     }
-    write_coverage(out, outcome, verbose)?;
-    out.headline(&subject, &verdict_reason(outcome))
+    Ok(())
 }
 
 /// The beginning of a line about an archive: its verdict and its name.
@@ -161,41 +176,50 @@ pub fn styled_verdict(overall: Overall) -> String {
     format!("{style}{word}{style:#}")
 }
 
+/// Formats the numbers of errors and warnings for the first line of a report.
 pub(crate) fn count_problems(outcome: &Outcome) -> String {
-    let counts = [(Severity::Error, "error"), (Severity::Warning, "warning")];
     let count = |severity| outcome.findings.iter().filter(|finding| finding.severity == severity).count();
-    let counts = counts.map(|(severity, word)| (count(severity), word));
-    let text = |(count, word): (usize, &str)| counted(count, word);
-    if is_only_unjudged(outcome) {
-        let warnings = counts.into_iter().skip(1).filter(|(count, _)| *count > 0).map(text);
-        let warnings: String = warnings.map(|warnings| format!(" ({warnings})")).collect();
-        let judged = judged_content(outcome).map(|judged| format!("; {judged}")).unwrap_or_default();
+    let error_count = count(Severity::Error);
+    let warning_count = count(Severity::Warning);
+
+    if lacks_only_rules(outcome) {
+        let warnings =
+            if warning_count > 0 { format!(" ({})", counted(warning_count, "warning")) } else { String::new() };
+        let judged = checked_content(outcome).map(|checked| format!("; {checked}")).unwrap_or_default();
         return format!(
             "archive is intact{warnings}{judged}; only its completeness was not judged, because no rule set recognises it; if that is enough, \
              use --allow-unknown or --rules none"
         );
     }
-    let counts: Vec<String> = counts.into_iter().filter(|(count, _)| *count > 0).map(text).collect();
+
+    let mut counts = Vec::new();
+    if error_count > 0 {
+        counts.push(counted(error_count, "error"));
+    }
+    if warning_count > 0 {
+        counts.push(counted(warning_count, "warning"));
+    }
     if counts.is_empty() { "no problems found".to_owned() } else { counts.join(", ") }
 }
 
-/// Whether all is well with the archive, except that no rule set says what it must contain.
-pub(crate) fn is_only_unjudged(outcome: &Outcome) -> bool {
+/// Whether the archive is intact, and its only real problem is that no rule set says what it must contain.
+pub(crate) fn lacks_only_rules(outcome: &Outcome) -> bool {
     let mut problems = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
-    let is_unjudged = outcome.findings.iter().any(|finding| *finding.code == code::RULES_NONE);
-    // Fixed codes are about damaged and unread data, also where they only warn.
-    is_unjudged
-        && problems.all(|finding| {
-            *finding.code == code::RULES_NONE || finding.severity == Severity::Warning && !finding.code.is_fixed()
-        })
+    let has_no_rules = outcome.findings.iter().any(|finding| *finding.code == code::RULES_NONE);
+    // A code with a fixed severity means damaged or unread data, even if it is only a warning.
+    let is_harmless_warning = |finding: &Finding| finding.severity == Severity::Warning && !finding.code.is_fixed();
+    has_no_rules && problems.all(|finding| *finding.code == code::RULES_NONE || is_harmless_warning(finding))
 }
 
 /// The finding that decided the verdict, unless the archive passes.
 pub(crate) fn deciding_finding(outcome: &Outcome) -> Option<&Finding> {
-    // Among equals, damage comes before rules, and the first finding before later ones.
+    if outcome.verdict == Verdict::Pass {
+        return None;
+    }
+    // At equal severity, a failure outranks an inconclusive finding, and damage outranks a violated rule. The list is
+    // reversed because `max_by_key` returns the last of several equal items, and the first one is wanted.
     let rank = |finding: &Finding| (finding.severity, finding.code.on_error == OnError::Fail, finding.rule.is_none());
-    let worst = outcome.findings.iter().rev().max_by_key(|finding| rank(finding));
-    worst.filter(|_| outcome.verdict != Verdict::Pass)
+    outcome.findings.iter().rev().max_by_key(|finding| rank(finding))
 }
 
 /// The most severe finding, or what was checked if the archive passes.
@@ -206,20 +230,25 @@ pub(crate) fn verdict_reason(outcome: &Outcome) -> String {
     let rule_sets: Vec<&str> = outcome.rules.iter().map(|applied| applied.id.as_str()).collect();
     let rules = match rule_sets.as_slice() {
         [] => "no rule set applied".to_owned(),
-        [ARCHIVE_ONLY] => match judged_content(outcome) {
+        [ARCHIVE_ONLY] => match checked_content(outcome) {
             Some(judged) => format!("archive intact; {judged}"),
             None => "archive intact, content not judged".to_owned(),
         },
         _ => format!("passes {}", rule_sets.join(", ")),
     };
-    let left = outcome.findings.iter().find(|finding| *finding.code == code::IMAGE_NOT_UNPACKED);
-    let left = left.map(|finding| format!("; {}", escaped_message(&finding.message))).unwrap_or_default();
+    let not_unpacked = outcome.findings.iter().find(|finding| *finding.code == code::IMAGE_NOT_UNPACKED);
+    let not_unpacked =
+        not_unpacked.map(|finding| format!("; {}", escaped_message(&finding.message))).unwrap_or_default();
     let relaxed = if outcome.relaxed.is_empty() { "" } else { "; settings relaxed the checks" };
-    format!("{} in {}, {rules}{left}{relaxed}", count_entries(outcome.inventory.entries), human_bytes(outcome.bytes))
+    format!(
+        "{} in {}, {rules}{not_unpacked}{relaxed}",
+        count_entries(outcome.inventory.entries),
+        human_bytes(outcome.bytes)
+    )
 }
 
-/// What was judged although no rule set describes it.
-fn judged_content(outcome: &Outcome) -> Option<String> {
+/// Describes the content that was checked although no rule set covers it.
+fn checked_content(outcome: &Outcome) -> Option<String> {
     let finding = outcome.findings.iter().find(|finding| *finding.code == code::RULES_CONTENT)?;
     Some(escaped_message(&finding.message))
 }
@@ -255,7 +284,9 @@ fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
         let value = format!("{}: {result}{}", escaped(comparison.with.as_bytes()), comparison.meaning);
         write_row(out, "compared", &value)?;
     }
-    if let Some(content) = outcome.content_hex().filter(|_| outcome.inventory.entries > 0) {
+    if outcome.inventory.entries > 0
+        && let Some(content) = outcome.content_hex()
+    {
         write_row(out, "content", &content)?;
     }
     if let Some(counts) = outcome.content_counts() {
@@ -289,14 +320,18 @@ fn fact_label(name: &str) -> String {
     format!("  {name:<9} ")
 }
 
-/// Whether nothing would show that a file was changed: neither a layer around the tar, a record beside it, nor rules for its content.
+/// Whether a changed file would go unnoticed, because the tar has no outer layer with a checksum, no sidecar file to
+/// compare it with, and no rules for its content.
 fn has_no_checksums(outcome: &Outcome) -> bool {
     let is_tar = outcome.layers.last().is_some_and(|layer| layer.format == "tar");
-    let is_judged = outcome.rules.iter().any(|applied| applied.id != ARCHIVE_ONLY);
-    is_tar && !is_judged && outcome.compared.is_empty() && outcome.layers.iter().all(|layer| layer.integrity.is_none())
+    let has_content_rules = outcome.rules.iter().any(|applied| applied.id != ARCHIVE_ONLY);
+    is_tar
+        && !has_content_rules
+        && outcome.compared.is_empty()
+        && outcome.layers.iter().all(|layer| layer.integrity.is_none())
 }
 
-/// Members with private keys or tokens: anyone who can read the archive has these.
+/// Writes which members hold private keys or tokens, because anyone who can read the archive obtains them.
 fn write_secrets(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let secrets = &outcome.secrets;
     if secrets.members == 0 {
@@ -335,12 +370,12 @@ fn describe_inventory(outcome: &Outcome) -> String {
     text
 }
 
-fn has_same_explanation(one: &Finding, other: &Finding) -> bool {
+fn has_same_explanation(first: &Finding, second: &Finding) -> bool {
     let explanation = |finding: &Finding| (finding.severity, finding.code.id, finding.rule.clone());
-    explanation(one) == explanation(other) && (one.why(), one.fix()) == (other.why(), other.fix())
+    explanation(first) == explanation(second) && (first.why(), first.fix()) == (second.why(), second.fix())
 }
 
-/// Writes findings with the same explanation, which follows the first.
+/// Writes a group of findings that have the same explanation. The explanation is written once, after the first finding.
 fn write_findings(out: &mut dyn TextWriter, findings: &[&Finding], outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let count = if verbose { findings.len() } else { MAX_ALIKE.min(findings.len()) };
     let (shown, more) = findings.split_at(count);
@@ -362,8 +397,8 @@ fn write_findings(out: &mut dyn TextWriter, findings: &[&Finding], outcome: &Out
 pub(crate) fn location(finding: &Finding, outcome: &Outcome) -> String {
     let mut location = Vec::new();
     if let Some(entry) = &finding.location.entry {
-        let is_folder = outcome.layers.last().is_some_and(|layer| layer.format == "folder");
-        location.push(format!("{} {}", if is_folder { "file" } else { "member" }, escaped_short(entry)));
+        let is_directory = outcome.layers.last().is_some_and(|layer| layer.format == "folder");
+        location.push(format!("{} {}", if is_directory { "file" } else { "member" }, escaped_short(entry)));
     } else if let Some(root) = finding.root.as_ref().filter(|root| !root.is_empty()) {
         location.push(format!("folder {}", escaped_short(root)));
     }
@@ -419,7 +454,8 @@ fn label(name: &str) -> String {
     format!("    {DIMMED}{name:>4}{DIMMED:#} ")
 }
 
-/// Data that this kind of backup never contains, and that must be restored from elsewhere.
+/// Lists the data that this kind of backup never contains, and that must be restored from elsewhere. With `verbose`, it
+/// lists the coverage of all data.
 fn write_coverage(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let is_shown = |status| verbose || status == CoverageStatus::AbsentByDesign;
     let lines: Vec<_> = outcome.coverage.iter().filter(|line| is_shown(line.status)).collect();
@@ -435,7 +471,7 @@ fn write_coverage(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) ->
         if let Some(source) = &line.covered_by {
             let _ = write!(text, " (see {})", escaped(source.as_bytes()));
         }
-        if let Some(note) = line.note.as_ref().filter(|_| verbose) {
+        if verbose && let Some(note) = &line.note {
             let _ = write!(text, "; {}", escaped(note.as_bytes()));
         }
         writeln!(out, "    - {text}")?;

@@ -1,31 +1,41 @@
-//! How packs store objects: headers, numbers and deltas (gitformat-pack(5)).
+//! Decodes the object headers, numbers and deltas in a Git pack (gitformat-pack(5)).
+//!
+//! A pack stores an object either in full or as a delta, which is a list of instructions that build the object from
+//! another one, its base.
 
 use veritar_core::to_usize;
 
-/// How an object is stored.
+/// This bit is set in every byte of a number except the last one.
+const CONTINUES: u8 = 0x80;
+/// This bit is set in a delta instruction that copies from the base. Other instructions insert new bytes.
+const COPY_FROM_BASE: u8 = 0x80;
+/// A copy instruction with a length of zero copies this many bytes.
+const DEFAULT_COPY_BYTES: u32 = 0x1_0000;
+
+/// The form in which a pack stores an object.
 pub(super) enum ObjectKind {
+    /// The object is stored in full. The string is its Git type, such as `commit`.
     Whole(&'static str),
-    /// A delta to the object that begins this many bytes earlier.
-    Delta {
-        distance: u64,
-    },
-    /// A delta to an object that is given by name.
+    /// A delta whose base begins `distance` bytes earlier in the pack.
+    Delta { distance: u64 },
+    /// A delta whose base is identified by its object name.
     DeltaToName,
 }
 
 pub(super) struct ObjectHeader {
     pub(super) kind: ObjectKind,
-    /// Size of the content or the delta.
+    /// The uncompressed size of the content or the delta.
     pub(super) size: u64,
 }
 
 impl ObjectHeader {
-    /// `None` if the header is incomplete or invalid.
+    /// Returns `None` if the header is incomplete or invalid. `name_bytes` is the length of an object name.
     pub(super) fn parse(header: &[u8], name_bytes: usize) -> Option<Self> {
         let mut rest = header.iter().copied();
         let first = rest.next()?;
-        let more = if first & 0x80 == 0 { 0 } else { read_number(&mut rest, 4)? };
-        let kind = match first >> 4 & 7 {
+        // The first byte holds the type in bits 4 to 6, and the lowest four bits of the size.
+        let high_size_bits = if first & CONTINUES == 0 { 0 } else { read_number(&mut rest, 4)? };
+        let kind = match (first >> 4) & 0b111 {
             1 => ObjectKind::Whole("commit"),
             2 => ObjectKind::Whole("tree"),
             3 => ObjectKind::Whole("blob"),
@@ -34,40 +44,41 @@ impl ObjectHeader {
             7 if rest.len() >= name_bytes => ObjectKind::DeltaToName,
             _ => return None,
         };
-        Some(Self { kind, size: u64::from(first & 15) | more })
+        Some(Self { kind, size: u64::from(first & 0b1111) | high_size_bits })
     }
 }
 
-/// Reads a number of seven bits a byte, the lowest first, shifted by `shift`.
+/// Reads a little-endian number with seven bits in each byte, and shifts it left by `shift` bits.
 pub(super) fn read_number(bytes: &mut impl Iterator<Item = u8>, mut shift: u32) -> Option<u64> {
     let mut number = 0;
     loop {
         let byte = bytes.next()?;
         number |= u64::from(byte & 0x7f).checked_shl(shift)?;
-        if byte & 0x80 == 0 {
+        if byte & CONTINUES == 0 {
             return Some(number);
         }
         shift = shift.saturating_add(7);
     }
 }
 
-/// Reads the distance to a base: seven bits a byte, the highest first, and one more for each further byte.
+/// Reads the distance from a delta to its base. This is a big-endian number with seven bits in each byte. Git adds one
+/// to the value before each further byte, so that every distance has only one encoding.
 fn read_distance(bytes: &mut impl Iterator<Item = u8>) -> Option<u64> {
     let mut byte = bytes.next()?;
     let mut distance = u64::from(byte & 0x7f);
-    while byte & 0x80 != 0 {
+    while byte & CONTINUES != 0 {
         byte = bytes.next()?;
         distance = distance.checked_add(1)?.checked_mul(128)? | u64::from(byte & 0x7f);
     }
     Some(distance)
 }
 
-/// Creates an object of `size` bytes from its base. `None` if the instructions are invalid.
+/// Builds an object of `size` bytes from its base. Returns `None` if the instructions are invalid.
 pub(super) fn apply_delta(base: &[u8], instructions: &mut impl Iterator<Item = u8>, size: usize) -> Option<Vec<u8>> {
     let mut content = Vec::with_capacity(size);
     while let Some(instruction) = instructions.next() {
-        if instruction & 0x80 == 0 {
-            // New bytes. No instruction is 0.
+        if instruction & COPY_FROM_BASE == 0 {
+            // The instruction is the number of new bytes that follow it. Zero is reserved.
             let length = usize::from(instruction);
             let before = content.len();
             content.extend(instructions.by_ref().take(length));
@@ -75,16 +86,17 @@ pub(super) fn apply_delta(base: &[u8], instructions: &mut impl Iterator<Item = u
                 return None;
             }
         } else {
-            // Bytes of the base. A bit for each byte of the offset and the length says whether it is there.
+            // The instruction is followed by an offset of four bytes and a length of three. It has one bit for each of
+            // these bytes. A byte whose bit is clear is omitted and counts as zero.
             let mut numbers = [0; 8];
             for (bit, byte) in [1, 2, 4, 8, 16, 32, 64].into_iter().zip(&mut numbers) {
                 if instruction & bit != 0 {
                     *byte = instructions.next()?;
                 }
             }
-            let [offset, length] =
-                [numbers.first_chunk()?, numbers.last_chunk()?].map(|bytes| u32::from_le_bytes(*bytes));
-            let length = if length == 0 { 0x1_0000 } else { length };
+            let offset = u32::from_le_bytes(*numbers.first_chunk()?);
+            let length = u32::from_le_bytes(*numbers.last_chunk()?);
+            let length = if length == 0 { DEFAULT_COPY_BYTES } else { length };
             let start = to_usize(offset);
             content.extend_from_slice(base.get(start..start.checked_add(to_usize(length))?)?);
         }

@@ -1,4 +1,7 @@
-//! The text before the pack: signature, capabilities, prerequisites and references.
+//! Parses the header of a Git bundle, which is the text before the pack.
+//!
+//! The header has a signature line, optional capabilities (`@object-format=sha256`), prerequisites (`-OBJECT`) and
+//! references (`OBJECT refs/heads/main`). A prerequisite is a commit that the repository must already have.
 
 use std::collections::HashMap;
 
@@ -7,49 +10,50 @@ use veritar_core::{ChecksumAlgorithm, bytes_from_hex, code, escaped_short, to_u6
 use super::damaged;
 use crate::result::ContentFault;
 
-/// Bytes that are kept of a line. Git stores references in files, whose paths have at most 4 KiB; the subject of a prerequisite may be longer.
+/// Longer lines are truncated to this length. Git stores references in files, whose paths have at most 4 KiB, so only
+/// the commit subject after a prerequisite can be longer.
 const MAX_LINE_BYTES: usize = 16 << 10;
-/// Objects that are searched in the pack, at about 100 bytes each.
+/// The most tips that are searched for in the pack. Each takes about 100 bytes of memory.
 const MAX_TIPS: usize = 1 << 20;
 
-/// An object that a reference names.
+/// An object that a reference points to.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tip {
-    /// Where its first reference is in the file.
+    /// The offset in the bundle of the first reference to the object.
     pub(super) offset: u64,
-    /// Whether it must be a commit. Other references may name files and directories.
+    /// Whether the object must be a commit. References other than branches may also point to files and directories.
     pub(super) is_branch: bool,
 }
 
-/// What the header says.
-pub(super) struct Header {
-    /// Version of the format; 0 before the first line.
+/// The parsed header of a bundle.
+pub(super) struct BundleHeader {
+    /// The version of the bundle format, or 0 until the signature line has been read.
     pub(super) version: u8,
     pub(super) format: ChecksumAlgorithm,
     pub(super) references: u64,
     pub(super) prerequisites: u64,
-    /// Which objects were left out: an argument of `git clone --filter`.
+    /// The argument of `--filter`, if the bundle leaves out objects on purpose.
     pub(super) filter: Option<String>,
-    /// The objects that references name.
+    /// The objects that references point to, by object name.
     pub(super) tips: HashMap<Vec<u8>, Tip>,
     /// Length of the header.
     pub(super) bytes: u64,
 }
 
-impl Default for Header {
+impl Default for BundleHeader {
     fn default() -> Self {
         let format = ChecksumAlgorithm::Sha1;
         Self { version: 0, format, references: 0, prerequisites: 0, filter: None, tips: HashMap::new(), bytes: 0 }
     }
 }
 
-impl Header {
+impl BundleHeader {
     /// The name of the object format, as in Git's settings.
     pub(super) fn format_name(&self) -> &'static str {
         if self.format == ChecksumAlgorithm::Sha256 { "sha256" } else { "sha1" }
     }
 
-    /// Reads the line at `offset`.
+    /// Parses the line that begins at `offset` in the bundle.
     fn add(&mut self, line: &[u8], offset: u64) -> Result<(), ContentFault> {
         if self.version == 0 {
             self.version = match line {
@@ -62,7 +66,10 @@ impl Header {
             };
             return Ok(());
         }
-        if let Some(capability) = line.strip_prefix(b"@").filter(|_| self.version == 3) {
+
+        if self.version == 3
+            && let Some(capability) = line.strip_prefix(b"@")
+        {
             match (capability, capability.strip_prefix(b"filter=")) {
                 (b"object-format=sha1", _) => self.format = ChecksumAlgorithm::Sha1,
                 (b"object-format=sha256", _) => self.format = ChecksumAlgorithm::Sha256,
@@ -71,7 +78,13 @@ impl Header {
             }
             return Ok(());
         }
-        let (line, is_prerequisite) = line.strip_prefix(b"-").map_or((line, false), |rest| (rest, true));
+        self.add_object_line(line, offset)
+    }
+
+    /// Parses a prerequisite or a reference.
+    fn add_object_line(&mut self, line: &[u8], offset: u64) -> Result<(), ContentFault> {
+        let is_prerequisite = line.starts_with(b"-");
+        let line = line.strip_prefix(b"-").unwrap_or(line);
         let digits = self.format.digest_bytes().saturating_mul(2);
         let (name, rest) = line.split_at_checked(digits).unwrap_or_default();
         let object = bytes_from_hex(name).filter(|name| !name.is_empty());
@@ -81,7 +94,8 @@ impl Header {
                 self.references = self.references.saturating_add(1);
                 let is_branch = reference == b"HEAD" || reference.starts_with(b"refs/heads/");
                 if self.tips.len() < MAX_TIPS {
-                    self.tips.entry(object).or_insert(Tip { offset, is_branch }).is_branch |= is_branch;
+                    let tip = self.tips.entry(object).or_insert(Tip { offset, is_branch });
+                    tip.is_branch |= is_branch;
                 }
             }
             _ => return Err(damaged(offset, &format!("invalid line in its header at offset {offset}"))),
@@ -103,14 +117,14 @@ fn unsupported(offset: u64, what: &str) -> ContentFault {
 /// Splits the header into lines.
 #[derive(Default)]
 pub(super) struct HeaderReader {
-    header: Header,
-    /// The start of the current line, and its offset.
+    header: BundleHeader,
+    /// The part of the current line that has arrived so far.
     line: Vec<u8>,
     line_offset: u64,
 }
 
 impl HeaderReader {
-    /// Takes the next bytes. Returns those after the empty line that ends the header.
+    /// Consumes the next bytes. Once an empty line has ended the header, returns the bytes that follow it.
     pub(super) fn update<'b>(&mut self, bytes: &'b [u8]) -> Result<Option<&'b [u8]>, ContentFault> {
         let mut rest = bytes;
         while let Some(end) = memchr::memchr(b'\n', rest) {
@@ -134,11 +148,11 @@ impl HeaderReader {
         self.header.bytes = self.header.bytes.saturating_add(to_u64(bytes.len()));
     }
 
-    pub(super) fn into_header(self) -> Header {
+    pub(super) fn into_header(self) -> BundleHeader {
         self.header
     }
 
-    /// The fault of content that ends in the header.
+    /// Returns the fault for a bundle that ends before its header is complete.
     pub(super) fn truncated(&self) -> ContentFault {
         let problem = match self.header.version {
             0 if self.header.bytes == 0 => "the file is empty",

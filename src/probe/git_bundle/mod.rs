@@ -1,13 +1,16 @@
-//! The probe `git-bundle`: the references and objects of a Git repository in one file (gitformat-bundle(5)).
+//! The probe `git-bundle` checks a Git bundle, which holds a repository in one file (gitformat-bundle(5)).
+//!
+//! A bundle has a text header that lists references, followed by a pack that holds the objects.
 //!
 //! ```text
 //!   member ──► HeaderReader: references ──► PackReader ──┬──► checksum of the pack
 //!                                                        └──► ObjectSearch: the objects that references name
 //! ```
-//! `git bundle verify` reads the header only. The checksum covers the pack only, so damage to a reference shows when its object is not in
-//! the pack.
+//! `git bundle verify` reads only the header, and the checksum covers only the pack. This probe therefore detects a
+//! damaged reference by searching the pack for the object that the reference points to.
 //!
-//! An incremental bundle needs the one before it. Gitaly numbers them, so a `[[reference]]` rule can check that none is missing.
+//! An incremental bundle needs the previous bundle. Gitaly numbers its bundles, so a `[[reference]]` rule can check
+//! that none is missing.
 
 mod encoding;
 mod header;
@@ -20,8 +23,8 @@ use veritar_core::hex;
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{Probe, ProbeKind};
 use crate::result::{ContentFault, ProbeResult};
-use header::{Header, HeaderReader};
-use objects::Searched;
+use header::{BundleHeader, HeaderReader};
+use objects::SearchOutcome;
 use pack::PackReader;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
@@ -36,51 +39,54 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ("objects", "number of objects in the pack"),
     ],
     ..ProbeKind::new(|input| {
-        Box::new(GitBundle { series: Series::of(input.path), content: Content::Header(HeaderReader::default()) })
+        Box::new(GitBundle {
+            numbered: NumberedBundle::parse(input.path),
+            state: State::Header(HeaderReader::default()),
+        })
     })
 };
 
 struct GitBundle {
-    series: Option<Series>,
-    content: Content,
+    numbered: Option<NumberedBundle>,
+    state: State,
 }
 
-enum Content {
+enum State {
     Header(HeaderReader),
-    Pack(Header, Box<PackReader>),
+    Pack(BundleHeader, Box<PackReader>),
     Damaged(ContentFault),
 }
 
 impl Probe for GitBundle {
     fn update(&mut self, bytes: &[u8]) {
-        match &mut self.content {
-            Content::Header(reader) => match reader.update(bytes) {
+        match &mut self.state {
+            State::Header(reader) => match reader.update(bytes) {
                 Ok(None) => {}
                 Ok(Some(rest)) => {
                     let mut header = std::mem::take(reader).into_header();
                     let mut pack = Box::new(PackReader::new(&mut header));
                     pack.update(rest);
-                    self.content = Content::Pack(header, pack);
+                    self.state = State::Pack(header, pack);
                 }
-                Err(fault) => self.content = Content::Damaged(fault),
+                Err(fault) => self.state = State::Damaged(fault),
             },
-            Content::Pack(_, pack) => pack.update(bytes),
-            Content::Damaged(_) => {}
+            State::Pack(_, pack) => pack.update(bytes),
+            State::Damaged(_) => {}
         }
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {
         let mut result = ProbeResult::default();
-        if let Some(series) = &self.series {
-            result.evidence.push(series.definition());
+        if let Some(numbered) = &self.numbered {
+            result.evidence.push(numbered.definition());
         }
-        let (header, pack) = match self.content {
-            Content::Pack(header, pack) => (header, pack),
-            Content::Header(reader) => {
+        let (header, pack) = match self.state {
+            State::Pack(header, pack) => (header, pack),
+            State::Header(reader) => {
                 result.push_fault(reader.truncated());
                 return result;
             }
-            Content::Damaged(fault) => {
+            State::Damaged(fault) => {
                 result.push_fault(fault);
                 return result;
             }
@@ -90,7 +96,7 @@ impl Probe for GitBundle {
         result.add_fact("references", header.references.to_string());
         result.add_fact("prerequisites", header.prerequisites.to_string());
         if header.prerequisites > 0 {
-            match self.series.and_then(|series| series.reference_to_previous()) {
+            match self.numbered.and_then(|numbered| numbered.reference_to_previous()) {
                 Some(reference) => result.evidence.push(reference),
                 None => {
                     let message = "Git bundle is incremental: without the one before it, git cannot clone from it";
@@ -106,36 +112,46 @@ impl Probe for GitBundle {
             }
         };
         result.add_fact("objects", objects.to_string());
-        let (severity, offset, missing) = match (header.filter, searched) {
-            (Some(filter), _) => (None, None, format!("objects: it was written with --filter={filter}")),
-            (None, Searched::Complete) => return result,
-            (None, Searched::MissingParents) => {
-                (None, None, "parents of its commits: it was written from a shallow clone".to_owned())
-            }
-            (None, Searched::Missing { count, name, offset, is_certain }) => {
-                // Other programs than Git may leave out objects that the earlier bundle has.
-                let is_certain = is_certain && header.prerequisites == 0;
-                let more = if count > 1 { format!(", and {} more", count.saturating_sub(1)) } else { String::new() };
-                let missing = format!("the object {} that a reference names{more}", hex(&name));
-                ((!is_certain).then_some(Severity::Warning), Some(offset), missing)
-            }
-        };
-        let message = format!("Git bundle lacks {missing}");
-        result.push_fault(ContentFault { code: &code::GIT_OBJECT, severity, message, offset });
+        if let Some(fault) = missing_objects_fault(&header, searched) {
+            result.push_fault(fault);
+        }
         result
     }
 }
 
-/// A bundle as Gitaly names it: `REPOSITORY/BACKUP/001.bundle` is complete, and the next one has what was added later, also in the folder of
-/// another backup.
-struct Series {
+/// Returns a fault if the pack lacks objects that Git needs to clone from the bundle.
+fn missing_objects_fault(header: &BundleHeader, outcome: SearchOutcome) -> Option<ContentFault> {
+    let fault = |missing: &str| {
+        let message = format!("Git bundle lacks {missing}");
+        ContentFault { code: &code::GIT_OBJECT, severity: None, message, offset: None }
+    };
+    if let Some(filter) = &header.filter {
+        return Some(fault(&format!("objects: it was written with --filter={filter}")));
+    }
+
+    match outcome {
+        SearchOutcome::Complete => None,
+        SearchOutcome::MissingParents => Some(fault("parents of its commits: it was written from a shallow clone")),
+        SearchOutcome::Missing { count, name, offset, is_certain } => {
+            // Programs other than Git may leave out objects that the previous bundle has.
+            let severity = if is_certain && header.prerequisites == 0 { None } else { Some(Severity::Warning) };
+            let more = if count > 1 { format!(", and {} more", count.saturating_sub(1)) } else { String::new() };
+            let missing = format!("the object {} that a reference names{more}", hex(&name));
+            Some(ContentFault { severity, offset: Some(offset), ..fault(&missing) })
+        }
+    }
+}
+
+/// A bundle whose path follows Gitaly's scheme. `REPOSITORY/BACKUP/001.bundle` is a full bundle, and `002.bundle` holds
+/// the objects that were added later. The two may be in the directories of different backups.
+struct NumberedBundle {
     repository: Vec<u8>,
-    /// No repository has more increments, so a larger number is something else, such as a date.
+    /// A number that does not fit into 16 bits is not a sequence number but something else, such as a date.
     number: u16,
 }
 
-impl Series {
-    fn of(path: &[u8]) -> Option<Self> {
+impl NumberedBundle {
+    fn parse(path: &[u8]) -> Option<Self> {
         let mut parts = path.rsplitn(3, |byte| *byte == b'/');
         let name = parts.next()?;
         let number = std::str::from_utf8(name.strip_suffix(b".bundle")?).ok()?.parse().ok()?;
@@ -152,7 +168,7 @@ impl Series {
         Evidence::Definition(Definition { name, namespace, ..Definition::default() })
     }
 
-    /// `None` for the first bundle.
+    /// Returns `None` for the first bundle.
     fn reference_to_previous(self) -> Option<Evidence> {
         let name = Self::name(self.number.checked_sub(1).filter(|number| *number > 0)?);
         let (role, namespace) = ("previous bundle".into(), self.repository);
@@ -160,7 +176,7 @@ impl Series {
     }
 }
 
-/// A fault of the code `git/damaged-bundle`.
+/// Creates a fault with the code `git/damaged-bundle`.
 fn damaged(offset: u64, problem: &str) -> ContentFault {
     let message = format!("Git bundle is damaged: {problem}");
     ContentFault { code: &code::GIT_BUNDLE, severity: None, message, offset: Some(offset) }

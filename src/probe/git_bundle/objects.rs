@@ -1,8 +1,9 @@
-//! Searches a pack for the objects that references name.
+//! Searches a pack for the objects that the references of a bundle point to.
 //!
-//! A pack has no names: the name of an object is the digest of its content, which is compressed, and may be stored as a delta to an
-//! earlier object. So the latest objects are kept. Git writes those that references name first, and then all commits. The search ends with the
-//! last of them.
+//! A pack does not store object names. The name of an object is the digest of its content, so the search has to
+//! decompress and hash each object. An object may be a delta to an earlier one, so the most recent objects are cached.
+//!
+//! Git writes the referenced objects first, followed by all other commits. The search stops once it has found them.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
@@ -13,33 +14,33 @@ use super::encoding::{ObjectHeader, ObjectKind, apply_delta, read_number};
 use super::header::Tip;
 use crate::checksums::{ChecksumAlgorithms, ChecksumHasher};
 
-/// Bytes of objects that are kept, once for commits and tag objects, and once for files and directories.
+/// The capacity of each of the two caches: one for commits and tags, and one for files and directories.
 const MAX_KEPT_BYTES: usize = 32 << 20;
 /// Larger objects are not kept.
 const MAX_OBJECT_BYTES: u64 = 1 << 20;
-/// The search ends where the objects become this many times larger than the pack, after the first megabytes. An archive can have thousands of
-/// small bundles.
+/// The search gives up when the decompressed objects exceed this multiple of the pack's size plus `RATIO_AFTER_BYTES`.
+/// The limit is relative because an archive can hold thousands of small bundles.
 const MAX_RATIO: u64 = 100;
 const RATIO_AFTER_BYTES: u64 = 16 << 20;
-/// Commits whose parents are searched, at about 20 bytes each. Linux has 1.4 million.
+/// The most commits whose parents are searched for. Each takes about 20 bytes of memory. Linux has 1.4 million.
 const MAX_COMMITS: usize = 2 << 20;
 /// The header of an object has two numbers of up to ten bytes, or a number and a name.
 const MAX_HEADER_BYTES: usize = 48;
 
 /// The result of a search.
-pub(super) enum Searched {
+pub(super) enum SearchOutcome {
     /// All objects were found, or a limit ended the search.
     Complete,
-    /// Objects are missing; the first in the header is given.
+    /// `count` referenced objects are missing. `name` is the one that comes first in the header.
     Missing {
         count: usize,
         name: Vec<u8>,
-        /// Where its reference is in the bundle.
+        /// The offset in the bundle of the reference to `name`.
         offset: u64,
-        /// Whether none of them can be a file or directory whose name could not be computed.
+        /// False if they may be in the pack after all, as files or directories whose names could not be computed.
         is_certain: bool,
     },
-    /// Commits are missing that others have as parents.
+    /// The parents of some commits are missing.
     MissingParents,
 }
 
@@ -47,15 +48,15 @@ pub(super) enum Searched {
 pub(super) struct ObjectSearch {
     format: ChecksumAlgorithm,
     wanted: HashMap<Vec<u8>, Tip>,
-    /// `None` if the pack need not have all parents, or not all commits are known.
+    /// `None` if the pack is allowed to lack parents, or if some commits could not be read.
     history: Option<History>,
-    /// Objects that were not read yet.
+    /// The number of objects that have not been read yet.
     remaining: u32,
     /// Offset of the next byte in the pack.
     offset: u64,
     /// The incomplete header of an object.
     header: Vec<u8>,
-    /// Where the current object begins.
+    /// The offset in the pack at which the current object begins.
     start: u64,
     object: Option<OpenObject>,
     inflate: Decompress,
@@ -66,10 +67,10 @@ pub(super) struct ObjectSearch {
     commits: Bases,
     /// Files and directories.
     files: Bases,
-    /// Whether the name of a commit or tag object may be unknown.
-    misses_commits: bool,
-    /// Whether the name of a file or directory is unknown.
-    misses_files: bool,
+    /// Whether the search may have passed a commit or tag without computing its name.
+    has_unknown_commits: bool,
+    /// Whether the search has passed a file or directory without computing its name.
+    has_unknown_files: bool,
     is_malformed: bool,
 }
 
@@ -77,22 +78,21 @@ pub(super) struct ObjectSearch {
 struct OpenObject {
     size: u64,
     read: u64,
-    /// For whole objects.
+    /// The Git type of the object. It is empty for a delta, which has the type of its base.
     kind: &'static str,
     hasher: Option<ChecksumHasher>,
-    /// For deltas: offset of the base.
+    /// The offset of the base, if the object is a delta.
     base: Option<u64>,
     /// The content, if it is needed.
     content: Option<Vec<u8>>,
 }
 
-/// The latest objects of some kinds, in the order of their offsets.
+/// A cache of the most recent objects, sorted by offset. Later deltas may need them as their bases.
 #[derive(Default)]
 struct Bases {
     objects: VecDeque<KeptObject>,
     bytes: usize,
-    /// Offset of the last object that was dropped.
-    dropped_to: u64,
+    last_dropped_offset: u64,
 }
 
 struct KeptObject {
@@ -101,11 +101,12 @@ struct KeptObject {
     content: Vec<u8>,
 }
 
-/// Commits and tag objects. Eight bytes of a name are enough to tell them apart.
+/// Tracks whether all parents of commits, and all tagged commits, are in the pack. Objects are identified by the first
+/// eight bytes of their names, which is enough to tell them apart.
 #[derive(Default)]
 struct History {
     found: HashSet<u64>,
-    /// Commits that those need.
+    /// The commits that a found object refers to, but that have not been found yet.
     missing: HashSet<u64>,
 }
 
@@ -116,13 +117,24 @@ impl History {
         self.found.insert(name);
         let mut lines = content.split(|byte| *byte == b'\n').take_while(|line| !line.is_empty()).peekable();
         while let Some(line) = lines.next() {
-            // A tag object can also name a file.
-            let tagged = line.strip_prefix(b"object ").filter(|_| lines.peek() == Some(&b"type commit".as_slice()));
-            let needed = line.strip_prefix(b"parent ").or(tagged).and_then(|digits| digits.get(..16));
-            let needed = needed.and_then(|digits| u64::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok());
-            self.missing.extend(needed.filter(|needed| !self.found.contains(needed)));
+            let digits = match line.strip_prefix(b"object ") {
+                // A tag can also point to a file, which is not part of the history.
+                Some(digits) if lines.peek() == Some(&b"type commit".as_slice()) => Some(digits),
+                _ => line.strip_prefix(b"parent "),
+            };
+            if let Some(needed) = digits.and_then(parse_short_name)
+                && !self.found.contains(&needed)
+            {
+                self.missing.insert(needed);
+            }
         }
     }
+}
+
+/// Decodes the first eight bytes of a hexadecimal object name.
+fn parse_short_name(digits: &[u8]) -> Option<u64> {
+    let digits = std::str::from_utf8(digits.get(..16)?).ok()?;
+    u64::from_str_radix(digits, 16).ok()
 }
 
 impl Bases {
@@ -140,13 +152,13 @@ impl Bases {
             && let Some(oldest) = self.objects.pop_front()
         {
             self.bytes = self.bytes.saturating_sub(size(&oldest));
-            self.dropped_to = oldest.offset;
+            self.last_dropped_offset = oldest.offset;
         }
     }
 }
 
 impl ObjectSearch {
-    /// With `needs_parents`, the parents of all commits are searched, too.
+    /// Creates a search for the `wanted` objects and, if `needs_parents` is set, for the parents of all commits.
     pub(super) fn new(format: ChecksumAlgorithm, wanted: HashMap<Vec<u8>, Tip>, needs_parents: bool) -> Self {
         Self {
             format,
@@ -162,26 +174,28 @@ impl ObjectSearch {
             object_bytes: 0,
             commits: Bases::default(),
             files: Bases::default(),
-            misses_commits: false,
-            misses_files: false,
+            has_unknown_commits: false,
+            has_unknown_files: false,
             is_malformed: false,
         }
     }
 
-    /// Begins with the first object, at `offset` in the pack.
+    /// Starts the search in a pack with this number of `objects`. The first one is at `offset` in the pack.
     pub(super) fn start(&mut self, offset: u64, objects: u32) {
-        (self.offset, self.remaining) = (offset, objects);
+        self.offset = offset;
+        self.remaining = objects;
     }
 
-    fn is_ended(&self) -> bool {
-        let misses_parents = self.history.as_ref().is_some_and(|history| !history.missing.is_empty());
-        self.remaining == 0 || self.is_malformed || self.wanted.is_empty() && !misses_parents
+    fn is_finished(&self) -> bool {
+        let lacks_parents = self.history.as_ref().is_some_and(|history| !history.missing.is_empty());
+        let has_found_all = self.wanted.is_empty() && !lacks_parents;
+        self.remaining == 0 || self.is_malformed || has_found_all
     }
 
     /// Takes the next bytes of the pack.
     pub(super) fn update(&mut self, bytes: &[u8]) {
         let mut rest = bytes;
-        while !self.is_ended()
+        while !self.is_finished()
             && let Some((first, later)) = rest.split_first()
         {
             let next = match self.object.take() {
@@ -193,8 +207,9 @@ impl ObjectSearch {
             self.offset = self.offset.saturating_add(to_u64(rest.len().saturating_sub(next.len())));
             rest = next;
         }
-        if self.is_ended() {
-            (self.commits, self.files) = (Bases::default(), Bases::default());
+        if self.is_finished() {
+            self.commits = Bases::default();
+            self.files = Bases::default();
         }
     }
 
@@ -211,10 +226,12 @@ impl ObjectSearch {
         (self.header.len() < MAX_HEADER_BYTES).then_some(())
     }
 
+    /// Prepares to read the content of an object. Returns `None` if its base would be before the start of the pack.
     fn open(&mut self, header: &ObjectHeader) -> Option<OpenObject> {
         self.object_bytes = self.object_bytes.saturating_add(header.size);
         if self.object_bytes > self.offset.saturating_mul(MAX_RATIO).saturating_add(RATIO_AFTER_BYTES) {
-            (self.misses_commits, self.remaining) = (true, 0);
+            self.has_unknown_commits = true;
+            self.remaining = 0;
         }
         self.inflate.reset(true);
         let is_small = header.size <= MAX_OBJECT_BYTES;
@@ -224,25 +241,26 @@ impl ObjectSearch {
                 object.kind = kind;
                 object.content = is_small.then(Vec::new);
                 object.hasher = Some(self.hasher(kind, header.size));
-                self.misses_commits |= !is_small && is_commit(kind);
+                self.has_unknown_commits |= !is_small && is_commit_or_tag(kind);
             }
             ObjectKind::Delta { distance } => {
                 let base = self.start.checked_sub(distance)?;
                 object.base = Some(base);
                 match self.base(base).map(|base| base.kind) {
                     Some(_) if is_small => object.content = Some(Vec::new()),
-                    Some(kind) => self.miss(kind),
-                    None if base <= self.commits.dropped_to => self.misses_commits = true,
-                    None => self.misses_files = true,
+                    Some(kind) => self.note_unknown_name(kind),
+                    // The base is not in a cache, so its type is unknown. It may be a commit that was dropped.
+                    None if base <= self.commits.last_dropped_offset => self.has_unknown_commits = true,
+                    None => self.has_unknown_files = true,
                 }
             }
             // The base is in an earlier bundle, and may be anything.
-            ObjectKind::DeltaToName => self.misses_commits = true,
+            ObjectKind::DeltaToName => self.has_unknown_commits = true,
         }
         Some(object)
     }
 
-    /// A hasher for the name of an object.
+    /// Creates the hasher that computes an object's name. Git hashes the type and the size before the content.
     fn hasher(&self, kind: &str, size: u64) -> ChecksumHasher {
         let mut hasher = ChecksumHasher::new(ChecksumAlgorithms::default().with(self.format));
         hasher.update(format!("{kind} {size}\0").as_bytes());
@@ -254,11 +272,11 @@ impl ObjectSearch {
     }
 
     /// Remembers that the name of an object is unknown.
-    fn miss(&mut self, kind: &str) {
-        if is_commit(kind) {
-            self.misses_commits = true;
+    fn note_unknown_name(&mut self, kind: &str) {
+        if is_commit_or_tag(kind) {
+            self.has_unknown_commits = true;
         } else {
-            self.misses_files = true;
+            self.has_unknown_files = true;
         }
     }
 
@@ -283,59 +301,74 @@ impl ObjectSearch {
         }
     }
 
+    /// Computes the name of an object that has been decompressed completely. Returns `None` if the object is invalid.
     fn close(&mut self, object: OpenObject) -> Option<()> {
         self.remaining = self.remaining.saturating_sub(1);
-        self.history.take_if(|history| self.misses_commits || history.found.len() >= MAX_COMMITS);
+        if self.has_unknown_commits || self.history.as_ref().is_some_and(|history| history.found.len() >= MAX_COMMITS) {
+            self.history = None;
+        }
         if object.read != object.size {
             return None;
         }
         match (object.hasher, object.base, object.content) {
             (Some(hasher), _, content) => self.add(object.kind, &hasher.finish_one(), content),
-            (None, Some(base), Some(delta)) => {
-                let mut instructions = delta.iter().copied();
-                let base_size = read_number(&mut instructions, 0)?;
-                let size = read_number(&mut instructions, 0)?;
-                self.object_bytes = self.object_bytes.saturating_add(size);
-                let base = self.base(base).filter(|base| to_u64(base.content.len()) == base_size)?;
-                let kind = base.kind;
-                if size > MAX_OBJECT_BYTES {
-                    self.miss(kind);
-                    return Some(());
-                }
-                let content = apply_delta(&base.content, &mut instructions, to_usize(size))?;
-                let mut hasher = self.hasher(kind, size);
-                hasher.update(&content);
-                self.add(kind, &hasher.finish_one(), Some(content));
-            }
+            (None, Some(base), Some(delta)) => self.add_delta(base, &delta)?,
             _ => {}
         }
         Some(())
     }
 
-    /// Adds the current object, and keeps its content as a base if it is small.
+    /// Builds the current object from a delta and the object at offset `base`. Returns `None` if the delta is invalid.
+    fn add_delta(&mut self, base: u64, delta: &[u8]) -> Option<()> {
+        let mut instructions = delta.iter().copied();
+        let base_size = read_number(&mut instructions, 0)?;
+        let size = read_number(&mut instructions, 0)?;
+        self.object_bytes = self.object_bytes.saturating_add(size);
+
+        let base = self.base(base).filter(|base| to_u64(base.content.len()) == base_size)?;
+        let kind = base.kind;
+        if size > MAX_OBJECT_BYTES {
+            self.note_unknown_name(kind);
+            return Some(());
+        }
+        let content = apply_delta(&base.content, &mut instructions, to_usize(size))?;
+        let mut hasher = self.hasher(kind, size);
+        hasher.update(&content);
+        self.add(kind, &hasher.finish_one(), Some(content));
+        Some(())
+    }
+
+    /// Marks the current object as found, and caches its content if that was small enough to be kept.
     fn add(&mut self, kind: &'static str, name: &[u8], content: Option<Vec<u8>>) {
         self.wanted.remove(name);
         let Some(content) = content else { return };
-        if let Some(history) = self.history.as_mut().filter(|_| is_commit(kind)) {
+        if is_commit_or_tag(kind)
+            && let Some(history) = &mut self.history
+        {
             history.add(name, &content);
         }
-        let bases = if is_commit(kind) { &mut self.commits } else { &mut self.files };
+        let bases = if is_commit_or_tag(kind) { &mut self.commits } else { &mut self.files };
         bases.add(KeptObject { offset: self.start, kind, content });
     }
 
-    /// The result for a pack at `pack_offset` in the bundle, whose checksum is right. The error is the offset of an invalid object.
-    pub(super) fn finish(self, pack_offset: u64) -> Result<Searched, u64> {
-        if self.is_malformed || !self.is_ended() {
+    /// Returns the outcome for a pack that begins at `pack_offset` in the bundle and has a correct checksum. The error
+    /// is the offset of an invalid object in the bundle.
+    pub(super) fn finish(self, pack_offset: u64) -> Result<SearchOutcome, u64> {
+        if self.is_malformed || !self.is_finished() {
             return Err(pack_offset.saturating_add(self.start));
         }
+        if self.has_unknown_commits {
+            // Any object that seems to be missing could be one of those commits.
+            return Ok(SearchOutcome::Complete);
+        }
+
         let count = self.wanted.len();
-        let is_certain = !self.misses_files || self.wanted.values().any(|tip| tip.is_branch);
-        let misses_parents = self.history.is_some_and(|history| !history.missing.is_empty());
+        let is_certain = !self.has_unknown_files || self.wanted.values().any(|tip| tip.is_branch);
+        let lacks_parents = self.history.is_some_and(|history| !history.missing.is_empty());
         Ok(match self.wanted.into_iter().min_by_key(|(_, tip)| tip.offset) {
-            _ if self.misses_commits => Searched::Complete,
-            Some((name, tip)) => Searched::Missing { count, name, offset: tip.offset, is_certain },
-            None if misses_parents => Searched::MissingParents,
-            None => Searched::Complete,
+            Some((name, tip)) => SearchOutcome::Missing { count, name, offset: tip.offset, is_certain },
+            None if lacks_parents => SearchOutcome::MissingParents,
+            None => SearchOutcome::Complete,
         })
     }
 }
@@ -354,7 +387,6 @@ impl OpenObject {
     }
 }
 
-/// Whether branches and tags lead to objects of this kind.
-fn is_commit(kind: &str) -> bool {
+fn is_commit_or_tag(kind: &str) -> bool {
     matches!(kind, "commit" | "tag")
 }

@@ -3,14 +3,15 @@
 use veritar_core::{ChecksumAlgorithm, to_u64};
 
 use super::damaged;
-use super::header::Header;
-use super::objects::{ObjectSearch, Searched};
+use super::header::BundleHeader;
+use super::objects::{ObjectSearch, SearchOutcome};
 use crate::checksums::{ChecksumAlgorithms, ChecksumHasher};
 use crate::result::ContentFault;
 
+/// The header consists of `PACK`, the version and the number of objects, with four bytes each.
 const HEADER_BYTES: usize = 12;
 
-/// Reads a pack.
+/// Verifies the checksum of a pack and passes its objects to the search.
 pub(super) struct PackReader {
     /// Offset of the pack in the bundle.
     offset: u64,
@@ -18,14 +19,14 @@ pub(super) struct PackReader {
     header: Vec<u8>,
     format: ChecksumAlgorithm,
     hasher: ChecksumHasher,
-    /// The last bytes so far, which are not hashed: they may be the checksum.
-    last: Vec<u8>,
+    /// The most recent bytes. They have not been hashed yet, because they may be the checksum.
+    tail: Vec<u8>,
     search: ObjectSearch,
 }
 
 impl PackReader {
-    /// Reads the pack after `header`, whose tips it takes.
-    pub(super) fn new(header: &mut Header) -> Self {
+    /// Creates a reader for the pack that follows `header`, and moves the tips out of the header.
+    pub(super) fn new(header: &mut BundleHeader) -> Self {
         let (format, tips) = (header.format, std::mem::take(&mut header.tips));
         let is_complete = header.prerequisites == 0 && header.filter.is_none();
         Self {
@@ -34,7 +35,7 @@ impl PackReader {
             header: Vec::with_capacity(HEADER_BYTES),
             format,
             hasher: ChecksumHasher::new(ChecksumAlgorithms::default().with(format)),
-            last: Vec::new(),
+            tail: Vec::new(),
             search: ObjectSearch::new(format, tips, is_complete),
         }
     }
@@ -57,28 +58,30 @@ impl PackReader {
     fn hash(&mut self, bytes: &[u8]) {
         let digest_bytes = self.format.digest_bytes();
         if let Some(end) = bytes.len().checked_sub(digest_bytes) {
-            let (hashed, last) = bytes.split_at_checked(end).unwrap_or_default();
-            self.hasher.update(&self.last);
+            let (hashed, tail) = bytes.split_at_checked(end).unwrap_or_default();
+            self.hasher.update(&self.tail);
             self.hasher.update(hashed);
-            self.last.clear();
-            self.last.extend_from_slice(last);
+            self.tail.clear();
+            self.tail.extend_from_slice(tail);
         } else {
-            self.last.extend_from_slice(bytes);
-            let hashed = self.last.len().saturating_sub(digest_bytes);
-            self.hasher.update(self.last.get(..hashed).unwrap_or_default());
-            self.last.drain(..hashed);
+            self.tail.extend_from_slice(bytes);
+            let hashed = self.tail.len().saturating_sub(digest_bytes);
+            self.hasher.update(self.tail.get(..hashed).unwrap_or_default());
+            self.tail.drain(..hashed);
         }
     }
 
     /// The number of objects, if the header is complete and valid.
     fn objects(&self) -> Option<u32> {
         let (version, objects) = self.header.strip_prefix(b"PACK")?.split_first_chunk()?;
-        let is_known = matches!(u32::from_be_bytes(*version), 2 | 3);
-        objects.first_chunk().filter(|_| is_known).copied().map(u32::from_be_bytes)
+        if !matches!(u32::from_be_bytes(*version), 2 | 3) {
+            return None;
+        }
+        Some(u32::from_be_bytes(*objects.first_chunk()?))
     }
 
     /// Returns the number of objects and what the search found.
-    pub(super) fn finish(self) -> Result<(u32, Searched), ContentFault> {
+    pub(super) fn finish(self) -> Result<(u32, SearchOutcome), ContentFault> {
         let smallest = HEADER_BYTES.saturating_add(self.format.digest_bytes());
         if self.bytes < to_u64(smallest) {
             return Err(damaged(self.offset.saturating_add(self.bytes), "it is truncated before its first object"));
@@ -86,7 +89,7 @@ impl PackReader {
         let Some(objects) = self.objects() else {
             return Err(damaged(self.offset, "invalid header of its pack"));
         };
-        if self.hasher.finish_one() != self.last {
+        if self.hasher.finish_one() != self.tail {
             let problem = format!("the {} of its pack does not match", self.format.as_str());
             return Err(damaged(self.offset, &problem));
         }

@@ -1,5 +1,7 @@
-//! Unpacks several layers of images at a time, as engines do. Other files are stored like layers, so damage counts only if an image refers to
-//! the layer.
+//! The probe `image-layer` reads a layer of a container image the way an engine (Docker or containerd) unpacks it.
+//!
+//! A layer is a tar, which is usually compressed. Several layers are unpacked in parallel. Registries store other
+//! files in the same way as layers, so a fault is only reported later, if an image turns out to refer to the layer.
 //!
 //! ```text
 //! update ──► queue ──► thread: envelope::open ──► SHA-256 ──► walk_tar ──► LayerContent
@@ -33,29 +35,29 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// Of a tar.
-const BLOCK_BYTES: usize = 512;
+const TAR_BLOCK_BYTES: usize = 512;
 
 /// Memory for content that waits to be unpacked, in all layers together.
 const WAITING_BYTES: usize = 64 << 20;
 
-/// The next layer only begins when most of a larger one is unpacked, so its gzip gets several threads.
+/// A layer above this size gets several threads for gzip, because the next layer cannot start until most of this one
+/// has been unpacked.
 const LARGE_BYTES: u64 = 32 << 20;
 
 /// Hashing this many bytes takes as long as decoding one.
 const HASHED_BYTES_PER_WORK: u64 = 2;
 
-/// What an engine finds in a layer.
+/// The result of unpacking a layer.
 #[derive(Debug, Clone, Default)]
 pub struct LayerContent {
-    /// The SHA-256 of its tar.
+    /// The SHA-256 of the uncompressed tar.
     pub digest: TarDigest,
-    /// Why no engine can unpack it, or why nobody tried.
+    /// The reason why no engine can unpack the layer, or why veritar did not try.
     pub fault: Option<(&'static Code, String)>,
-    /// Why Docker refuses it, unlike containerd.
-    pub doubt: Option<String>,
-    /// Why containerd refuses it, unlike Docker.
-    pub caveat: Option<String>,
+    /// The reason why Docker refuses the layer although containerd accepts it.
+    pub docker_refusal: Option<String>,
+    /// The reason why containerd refuses the layer although Docker accepts it.
+    pub containerd_refusal: Option<String>,
     /// The names of its files.
     pub names: FileNames,
 }
@@ -70,21 +72,21 @@ impl LayerContent {
 /// The SHA-256 of the tar in a layer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum TarDigest {
-    /// A limit was reached before its end.
+    /// The tar was not read to its end, for example because a limit was reached.
     #[default]
     Unknown,
-    /// That of the member, because it is not compressed.
+    /// The layer is not compressed, so the tar has the same digest as the member.
     OfMember,
-    /// This one.
+    /// The layer is compressed, and this is the digest of its decompressed content.
     Known([u8; 32]),
 }
 
-/// A layer that is being unpacked, or was.
+/// A handle to the result of a layer that another thread may still be unpacking.
 #[derive(Debug, Default)]
 pub struct UnpackedLayer(OnceLock<LayerContent>);
 
 impl UnpackedLayer {
-    /// Waits until it is unpacked.
+    /// Blocks until the layer has been unpacked.
     pub fn wait(&self) -> &LayerContent {
         self.0.wait()
     }
@@ -95,7 +97,7 @@ struct LayerProbe {
     reader: LayerReader,
 }
 
-fn part(path: String, kind: ImagePartKind) -> Evidence {
+fn image_evidence(path: String, kind: ImagePartKind) -> Evidence {
     Evidence::Image(ImagePart { namespace: Vec::new(), name: Some(path), kind })
 }
 
@@ -111,22 +113,23 @@ impl Probe for LayerProbe {
     fn finish(self: Box<Self>) -> ProbeResult {
         let mut result = ProbeResult::default();
         let layer = ImagePartKind::Layer(Some(self.reader.finish()));
-        result.evidence.push(part(self.path, layer));
+        result.evidence.push(image_evidence(self.path, layer));
         result
     }
 
     fn evidence_from_symlink(self: Box<Self>, target: &[u8]) -> Vec<Evidence> {
         let target = String::from_utf8_lossy(target).into_owned();
-        vec![part(self.path, ImagePartKind::Link(target))]
+        vec![image_evidence(self.path, ImagePartKind::Link(target))]
     }
 }
 
-/// Takes the content of a layer. A small one is unpacked at its end, a larger one by a thread of its own.
+/// Receives the content of a layer and unpacks it. A small layer is buffered and unpacked in `finish`. A larger one is
+/// streamed to a thread of its own.
 pub(crate) struct LayerReader {
     limits: Limits,
     size: u64,
     threads: usize,
-    start: Vec<u8>,
+    buffered: Vec<u8>,
     queue: Option<SyncSender<Bytes>>,
     layer: Arc<UnpackedLayer>,
 }
@@ -139,14 +142,14 @@ impl LayerReader {
             Budget::default()
         });
         let limits = input.limits.with_budget(budget);
-        Self { limits, size: input.size, threads: 1, start: Vec::new(), queue: None, layer }
+        Self { limits, size: input.size, threads: 1, buffered: Vec::new(), queue: None, layer }
     }
 
     pub(crate) fn use_threads(&mut self, threads: usize) {
         self.threads = threads;
     }
 
-    /// Whether the layer has its result before it was unpacked, because the budget is used up.
+    /// Whether the layer is skipped because the budget was used up. In that case, `new` has already set its result.
     fn is_refused(&self) -> bool {
         self.queue.is_none() && self.layer.0.get().is_some()
     }
@@ -155,44 +158,47 @@ impl LayerReader {
         if self.is_refused() {
             return;
         }
-        if self.queue.is_none() && self.start.len().saturating_add(bytes.len()) > CHUNK_BYTES {
+        if self.queue.is_none() && self.buffered.len().saturating_add(bytes.len()) > CHUNK_BYTES {
             self.start_thread();
         }
         match &self.queue {
-            // The thread reads to the end, unless it panicked.
+            // Sending only fails if the thread has died, and then its `ResultGuard` sets the result.
             Some(queue) => drop(queue.send(Bytes::copy_from_slice(bytes))),
-            None => self.start.extend_from_slice(bytes),
+            None => self.buffered.extend_from_slice(bytes),
         }
     }
 
-    /// Starts the thread for a layer. With one thread for the archive, the reader and this thread take turns.
+    /// Starts the thread that unpacks the layer. If the archive is verified with one thread, the queue has no capacity,
+    /// so the two threads take turns.
     fn start_thread(&mut self) {
         let is_parallel = self.threads > 1;
         let queued_chunks = if is_parallel { (WAITING_BYTES / CHUNK_BYTES).div_euclid(self.threads) } else { 0 };
         let (sender, receiver) = sync_channel(queued_chunks);
-        let place = is_parallel.then(|| Place::take(self.threads));
+        let slot = is_parallel.then(|| ThreadSlot::take(self.threads));
         let gzip_threads = if self.size > LARGE_BYTES { self.threads } else { 1 };
-        let (limits, unfinished) = (self.limits.clone(), Unfinished(Arc::clone(&self.layer)));
-        let unpack = move || {
-            let content = unpack(receiver, &limits, gzip_threads);
-            let _ = unfinished.0.0.set(content);
-            drop(place);
+
+        let limits = self.limits.clone();
+        let guard = ResultGuard(Arc::clone(&self.layer));
+        let work = move || {
+            guard.set_result(unpack(receiver, &limits, gzip_threads));
+            drop(slot);
         };
-        // Without a thread, the layer counts as not readable.
-        let _ = std::thread::Builder::new().name("layer".to_owned()).spawn(unpack);
-        let _ = sender.send(std::mem::take(&mut self.start).into());
+        // If the thread cannot be started, the guard is dropped and marks the layer as unreadable.
+        let _ = std::thread::Builder::new().name("layer".to_owned()).spawn(work);
+
+        let _ = sender.send(std::mem::take(&mut self.buffered).into());
         self.queue = Some(sender);
     }
 
     pub(crate) fn finish(mut self) -> Arc<UnpackedLayer> {
         if self.queue.is_none() && !self.is_refused() {
-            let _ = self.layer.0.set(unpack(once(self.start), &self.limits, 1));
+            let _ = self.layer.0.set(unpack(queue_with(self.buffered), &self.limits, 1));
         }
         self.queue = None;
         if self.threads == 1 {
             self.layer.wait();
         }
-        // It is charged at the same time with any number of threads.
+        // The budget waits for the layer, so that its work is charged at the same point with any number of threads.
         let layer = Arc::clone(&self.layer);
         self.limits.budget().continues_until(move || _ = layer.wait());
         self.layer
@@ -200,54 +206,63 @@ impl LayerReader {
 }
 
 /// A queue with only this content.
-fn once(content: Vec<u8>) -> Receiver<Bytes> {
+fn queue_with(content: Vec<u8>) -> Receiver<Bytes> {
     let (sender, receiver) = sync_channel(1);
     let _ = sender.send(content.into());
     receiver
 }
 
 /// Gives a layer a result even if its thread ends without one, so that nobody waits for ever.
-struct Unfinished(Arc<UnpackedLayer>);
+struct ResultGuard(Arc<UnpackedLayer>);
 
-impl Drop for Unfinished {
-    fn drop(&mut self) {
-        let _ = self.0.0.set(LayerContent::unread("it could not be read; please report this".to_owned()));
+impl ResultGuard {
+    /// Sets the result of the layer, unless it already has one.
+    fn set_result(&self, content: LayerContent) {
+        let UnpackedLayer(result) = &*self.0;
+        let _ = result.set(content);
     }
 }
 
-/// One of the places for threads that unpack, in all archives together.
-struct Place;
+impl Drop for ResultGuard {
+    fn drop(&mut self) {
+        self.set_result(LayerContent::unread("it could not be read; please report this".to_owned()));
+    }
+}
 
-static TAKEN: Mutex<usize> = Mutex::new(0);
-static IS_FREE: Condvar = Condvar::new();
+/// A permit to run one unpacking thread. All archives in the process share the slots.
+struct ThreadSlot;
 
-impl Place {
-    /// Waits for a free one of `places`. Their threads have all of their content, or get it from another thread than this.
-    fn take(places: usize) -> Self {
-        let taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut taken = IS_FREE.wait_while(taken, |taken| *taken >= places).unwrap_or_else(PoisonError::into_inner);
+static TAKEN_SLOTS: Mutex<usize> = Mutex::new(0);
+static SLOT_FREED: Condvar = Condvar::new();
+
+impl ThreadSlot {
+    /// Waits until fewer than `slots` are taken. This cannot deadlock, because the threads that hold slots either have
+    /// all their content already, or receive it from a thread other than the caller.
+    fn take(slots: usize) -> Self {
+        let taken = TAKEN_SLOTS.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = SLOT_FREED.wait_while(taken, |taken| *taken >= slots).unwrap_or_else(PoisonError::into_inner);
         *taken = taken.saturating_add(1);
         Self
     }
 }
 
-impl Drop for Place {
+impl Drop for ThreadSlot {
     fn drop(&mut self) {
-        let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = TAKEN_SLOTS.lock().unwrap_or_else(PoisonError::into_inner);
         *taken = taken.saturating_sub(1);
-        IS_FREE.notify_one();
+        SLOT_FREED.notify_one();
     }
 }
 
 /// The decompressed content, hashed while it is read.
-struct Hashed {
+struct HashingStream {
     layer: Box<dyn Layer>,
     sha256: Option<Sha256>,
     budget: Budget,
     bytes: u64,
 }
 
-impl ChunkStream for Hashed {
+impl ChunkStream for HashingStream {
     fn next(&mut self) -> io::Result<Option<Bytes>> {
         let chunk = self.layer.take(CHUNK_BYTES)?;
         self.bytes = self.bytes.saturating_add(chunk.as_ref().map_or(0, |chunk| to_u64(chunk.bytes.len())));
@@ -260,40 +275,52 @@ impl ChunkStream for Hashed {
     }
 }
 
+/// Unpacks the layer that arrives through `queue`, and determines whether engines accept it.
 fn unpack(queue: Receiver<Bytes>, limits: &Limits, threads: usize) -> LayerContent {
     if limits.nested_archives == 0 {
         return LayerContent::unread("raise --limit nested-archives=1".to_owned());
     }
-    let mut contents = LayerMembers::default();
-    let (digest, layers) = match read(queue, limits, threads, &mut contents) {
+    let mut members = LayerMembers::default();
+    let (digest, layers) = match read(queue, limits, threads, &mut members) {
         Ok(read) => read,
         Err(error) => return LayerContent::unread(error.to_string()),
     };
-    let mut errors = layers.iter().flat_map(|layer| &layer.findings).filter(|one| one.severity == Severity::Error);
-    let fault = errors.next().map(|finding| {
+
+    let mut findings = layers.iter().flat_map(|layer| &layer.findings);
+    let first_error = findings.find(|finding| finding.severity == Severity::Error);
+    let decoding_fault = first_error.map(|finding| {
         let code = if finding.code.on_error == OnError::Fail { &code::IMAGE_LAYERS } else { finding.code };
         (code, finding.message.clone())
     });
+
     let formats: Vec<Format> = layers.iter().map(|layer| layer.format).collect();
     let compression = formats.iter().map(|format| format.as_str()).collect::<Vec<_>>().join(" around ");
-    let (refusal, caveat) = match formats.as_slice() {
+    let (refusal, containerd_refusal) = match formats.as_slice() {
         [] | [Format::Gzip | Format::Zstd] => (None, None),
         [Format::Xz | Format::Bzip2] => {
             (None, Some(format!("containerd does not decode {compression}, only Docker does")))
         }
         _ => (Some(format!("engines do not decode {compression}")), None),
     };
-    let fault = fault.or(refusal.or(contents.damage.take()).map(|message| (&code::IMAGE_LAYERS, message)));
+
+    let damage = refusal.or(members.damage.take());
+    let fault = decoding_fault.or(damage.map(|message| (&code::IMAGE_LAYERS, message)));
     let digest = if is_complete(&layers) { digest } else { TarDigest::Unknown };
-    LayerContent { digest, fault, caveat, names: contents.take_names(), doubt: contents.doubt }
+    LayerContent {
+        digest,
+        fault,
+        containerd_refusal,
+        names: members.take_names(),
+        docker_refusal: members.docker_refusal,
+    }
 }
 
-/// Reads a layer to its end, with what is around its tar.
+/// Decompresses a layer and walks its tar. Returns the digest of the tar and a report for each compression format.
 fn read(
     queue: Receiver<Bytes>,
     limits: &Limits,
     threads: usize,
-    contents: &mut LayerMembers,
+    members: &mut LayerMembers,
 ) -> io::Result<(TarDigest, Vec<LayerReport>)> {
     let source = Box::new(BufferedSource::new(queue));
     let (trust, mut secrets) = (TrustPolicy::default(), KnownSecrets::default());
@@ -303,18 +330,21 @@ fn read(
     };
     let sha256 = (!stack.formats.is_empty()).then(Sha256::new);
     let mut source =
-        BufferedSource::new(Hashed { layer: stack.layer, sha256, budget: limits.budget().clone(), bytes: 0 });
-    // A layer without changes consists of zeros.
-    if source.peek(BLOCK_BYTES)?.iter().take(BLOCK_BYTES).any(|byte| *byte != 0) {
+        BufferedSource::new(HashingStream { layer: stack.layer, sha256, budget: limits.budget().clone(), bytes: 0 });
+
+    // An empty layer consists of zeros, and has no members to walk.
+    if source.peek(TAR_BLOCK_BYTES)?.iter().take(TAR_BLOCK_BYTES).any(|byte| *byte != 0) {
         if let Some((_, message)) = detect_non_tar(&mut source)? {
-            contents.damage = Some(format!("it is no tar; {message}"));
+            members.damage = Some(format!("it is no tar; {message}"));
         } else {
-            walk_tar(&mut source, WalkOptions { limits, depth: Depth::default(), salvage: false }, contents)?;
+            walk_tar(&mut source, WalkOptions { limits, depth: Depth::default(), salvage: false }, members)?;
         }
     }
+
+    // The digest also covers whatever follows the end of the tar.
     while source.take(CHUNK_BYTES)?.is_some() {}
-    let Hashed { layer, sha256, bytes, .. } = source.into_stream();
-    contents.finish(bytes);
+    let HashingStream { layer, sha256, bytes, .. } = source.into_stream();
+    members.finish(bytes);
     let digest = sha256.map_or(TarDigest::OfMember, |sha256| TarDigest::Known(sha256.finalize().into()));
     Ok((digest, layer.close()?))
 }

@@ -1,4 +1,5 @@
-//! Probe `image`: the list of images for `docker load`, or the manifest or configuration of an image.
+//! The probe `image` reads the JSON files that describe container images outside a registry: the list of images for
+//! `docker load` (`manifest.json`), the manifest of one image, or the configuration of one image.
 
 use std::collections::BTreeMap;
 
@@ -24,24 +25,29 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
 
 /// An image in the list.
 #[derive(Default)]
-struct Listed {
+struct ListedImage {
     config: String,
     layers: Vec<String>,
     names: Vec<String>,
 }
 
-/// Reads the images in the list. Damage in the JSON itself is found by the probe `json`.
+/// Detects which kind of file `content` is, and records its evidence. Invalid JSON is left to the probe `json`.
 fn check(content: &[u8], path: &str, result: &mut ProbeResult) {
-    let part = |namespace: &str, kind| {
-        Evidence::Image(ImagePart { namespace: namespace.into(), name: Some(path.to_owned()), kind })
-    };
     if let Some(diff_ids) = diff_ids(content) {
-        return result.evidence.push(part("", ImagePartKind::Config(diff_ids)));
+        result.evidence.push(image_evidence("", path, ImagePartKind::Config(diff_ids)));
+    } else if let Some(manifest) = container_image(content) {
+        result.evidence.push(image_evidence(parent_path_str(path), path, manifest));
+    } else {
+        check_list(content, path, result);
     }
-    let folder = parent_path_str(path);
-    if let Some(image) = container_image(content) {
-        return result.evidence.push(part(folder, image));
-    }
+}
+
+fn image_evidence(namespace: &str, path: &str, kind: ImagePartKind) -> Evidence {
+    Evidence::Image(ImagePart { namespace: namespace.into(), name: Some(path.to_owned()), kind })
+}
+
+/// Checks the list of images for `docker load`, and records a manifest for each image.
+fn check_list(content: &[u8], path: &str, result: &mut ProbeResult) {
     let images = listed_images(content);
     for name in images.iter().flat_map(|image| &image.names).filter(|name| has_capitals(name)) {
         let message = format!("image name with capitals: {}", escaped_short(name.as_bytes()));
@@ -51,11 +57,12 @@ fn check(content: &[u8], path: &str, result: &mut ProbeResult) {
         let message = "a layer has an empty path, so the image only loads on an engine that has that layer already";
         result.add_fault(&code::IMAGE_LAYERS, None, message);
     }
-    // In an OCI image layout, the parts are known by their digests.
-    let is_layout = |name: &String| blob_name(name).is_some();
-    let namespace = if images.iter().any(|image| is_layout(&image.config)) { folder } else { "" };
+
+    // In an OCI image layout, configurations and layers are identified by their digests instead of their paths.
+    let is_oci_layout = images.iter().any(|image| blob_name(&image.config).is_some());
+    let namespace = if is_oci_layout { parent_path_str(path) } else { "" };
     let name = |name: String| blob_name(&name).unwrap_or(name);
-    for Listed { config, layers, .. } in images {
+    for ListedImage { config, layers, .. } in images {
         let layers = layers.into_iter().map(|layer| Some(name(layer))).collect();
         let kind = ImagePartKind::Manifest {
             config: name(config),
@@ -63,7 +70,7 @@ fn check(content: &[u8], path: &str, result: &mut ProbeResult) {
             declared_uncompressed: Vec::new(),
             needed_by: NeededBy::DockerLoad,
         };
-        result.evidence.push(part(namespace, kind));
+        result.evidence.push(image_evidence(namespace, path, kind));
     }
 }
 
@@ -72,17 +79,19 @@ fn blob_name(path: &str) -> Option<String> {
     parse_digest(digest.as_bytes()).map(|digest| format!("sha256:{digest}"))
 }
 
-fn read(content: &[u8], pointers: &[&str], on_value: &mut dyn FnMut(usize, &[usize], JsonValue<'_>)) {
+/// Calls `on_value` for each value that matches one of the JSON `pointers`. Its arguments are the index of the pointer,
+/// the position of the value at each level of the document, and the value.
+fn read_json(content: &[u8], pointers: &[&str], on_value: &mut dyn FnMut(usize, &[usize], JsonValue<'_>)) {
     let pointers: Vec<JsonPointer> = pointers.iter().filter_map(|pointer| JsonPointer::parse(pointer).ok()).collect();
     read_values(content, &pointers, &mut ProbeResult::default(), &mut |index, positions, value| {
         on_value(index, positions, value);
     });
 }
 
-/// The SHA-256 of each unpacked layer, if this is the configuration of a container image.
+/// Returns the SHA-256 of each uncompressed layer (its diff ID), if `content` is the configuration of an image.
 pub(crate) fn diff_ids(content: &[u8]) -> Option<Vec<[u8; 32]>> {
     let (mut diff_ids, mut is_image) = (Vec::new(), false);
-    read(content, &["/rootfs/type", "/rootfs/diff_ids/*"], &mut |index, _, value| match (index, value) {
+    read_json(content, &["/rootfs/type", "/rootfs/diff_ids/*"], &mut |index, _, value| match (index, value) {
         (0, JsonValue::String("layers")) => is_image = true,
         (1, JsonValue::String(digest)) => {
             let digest = digest.strip_prefix("sha256:").and_then(|digest| parse_digest(digest.as_bytes()));
@@ -90,13 +99,16 @@ pub(crate) fn diff_ids(content: &[u8]) -> Option<Vec<[u8; 32]>> {
         }
         _ => {}
     });
-    // Layers with another kind of digest are not compared.
-    is_image.then(|| diff_ids.into_iter().collect())?
+    if !is_image {
+        return None;
+    }
+    // If any digest is not a SHA-256, the result is `None` and the layers are not compared.
+    diff_ids.into_iter().collect()
 }
 
-fn listed_images(content: &[u8]) -> Vec<Listed> {
-    let mut images: BTreeMap<usize, Listed> = BTreeMap::new();
-    read(content, &["/*/Config", "/*/Layers/*", "/*/RepoTags/*"], &mut |index, positions, value| {
+fn listed_images(content: &[u8]) -> Vec<ListedImage> {
+    let mut images: BTreeMap<usize, ListedImage> = BTreeMap::new();
+    read_json(content, &["/*/Config", "/*/Layers/*", "/*/RepoTags/*"], &mut |index, positions, value| {
         let image = images.entry(positions.first().copied().unwrap_or_default()).or_default();
         match (index, value) {
             (0, JsonValue::String(config)) => config.clone_into(&mut image.config),
@@ -108,10 +120,13 @@ fn listed_images(content: &[u8]) -> Vec<Listed> {
     images.into_values().collect()
 }
 
-/// Whether the path of the name has capitals. The first part may be a host.
+/// Whether an image name such as `host/team/app:tag` has capital letters outside its host and its tag.
 fn has_capitals(name: &str) -> bool {
-    let repository =
-        name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |(repository, _)| repository);
+    let repository = match name.rsplit_once(':') {
+        Some((repository, tag)) if !tag.contains('/') => repository,
+        // The name has no tag. Any colon in it comes before the port of the host.
+        _ => name,
+    };
     let path = repository.split_once('/').map_or(repository, |(_, path)| path);
     path.contains(|letter: char| letter.is_ascii_uppercase())
 }

@@ -1,4 +1,8 @@
-//! Container images: what members say about their layers. An engine unpacks these, so an image that passes must fit together as it does there.
+//! Collects the parts of container images, so that they can be compared at the end of the archive.
+//!
+//! An image consists of a manifest, a configuration and layers. The manifest lists the other parts, and the
+//! configuration lists the SHA-256 of each uncompressed layer. An engine such as Docker or containerd only loads an
+//! image if these agree, so veritar makes the same comparison.
 //!
 //! ```text
 //! manifest, or list for `docker load` ──► configuration ──► SHA-256 of each unpacked layer ─┐
@@ -15,48 +19,48 @@ pub(crate) use list::{KIND as LIST, diff_ids};
 
 use std::sync::Arc;
 
-/// What a member says about a container image. Names are those of definitions.
+/// A member that is part of a container image. Parts refer to each other by the same names that definitions use.
 #[derive(Debug, Clone)]
 pub struct ImagePart {
-    /// Where the names are valid, as in [`Definition`](crate::evidence::Definition).
+    /// The namespace of all names in this part, as in [`Definition`](crate::evidence::Definition).
     pub namespace: Vec<u8>,
     /// The name of the manifest, configuration or layer; `None` if it is the SHA-256 of the content.
     pub name: Option<String>,
-    /// What it is.
+    /// The role of the part, with the data that is needed to compare it.
     pub kind: ImagePartKind,
 }
 
-/// See [`ImagePart`].
+/// The role that a member has in an image.
 #[derive(Debug, Clone)]
 pub enum ImagePartKind {
     /// Lists the parts of an image.
     Manifest {
         /// Name of the configuration.
         config: String,
-        /// Names of the layers; `None` for one that is not compared, such as a signature.
+        /// The names of the layers. An item is `None` if it is not compared, for example because it is a signature.
         layers: Vec<Option<String>>,
         /// The positions in `layers` whose media type says that they are not compressed.
         declared_uncompressed: Vec<usize>,
-        /// Who needs the image.
+        /// Determines whether and how problems of the image are reported.
         needed_by: NeededBy,
     },
-    /// The SHA-256 of each unpacked layer.
+    /// A configuration, with the SHA-256 of each uncompressed layer.
     Config(Vec<[u8; 32]>),
-    /// A layer; `None` if it is not unpacked, because all together are too large.
+    /// A layer. It is `None` if the layer was not unpacked because `--limit layer-bytes` was reached.
     Layer(Option<Arc<UnpackedLayer>>),
-    /// Another name of a layer.
+    /// A symbolic link to the layer with this name.
     Link(String),
 }
 
-/// Who needs an image.
+/// The reason why an image has to be loadable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NeededBy {
-    /// The members that refer to its manifest, if there are any.
+    /// The image is only needed if another member refers to its manifest.
     References,
-    /// Everyone: the archive was made to hold it.
+    /// The archive was made to hold this image.
     Always,
-    /// `docker load`.
+    /// The image is in the list that `docker load` reads.
     DockerLoad,
-    /// Perhaps nobody: that is in another backup.
+    /// The image may be unused. The tags that would refer to it are in another backup.
     Unknown,
 }

@@ -1,4 +1,4 @@
-//! X.509 certificates (RFC 5280): parses the fields that are needed to check one and compare it with others.
+//! Parses X.509 certificates (RFC 5280), as far as is needed to check one and compare it with others.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -8,22 +8,25 @@ use const_oid::ObjectIdentifier as Oid;
 use sha2::{Digest as _, Sha256};
 use veritar_core::{escaped_short, hex};
 
-use super::der::{BIT_STRING, BOOLEAN, DerError, DerReader, DerValue, INTEGER, OCTET_STRING, OID, SEQUENCE};
+use super::der::{
+    BIT_STRING, BOOLEAN, DerError, DerReader, DerValue, INTEGER, OCTET_STRING, OID, SEQUENCE, constructed_field,
+    primitive_field,
+};
 use super::pem::{PemItem, PemReader};
 use super::public_key::PublicKey;
 use super::signature::{SignatureAlgorithm, SignatureCheck};
 use super::{name, oid};
 
-/// By the fingerprints of the certificate and of the issuer's public key.
+/// Cached results of signature checks, by the fingerprints of the certificate and of the issuer's public key.
 type KnownSignatures = BTreeMap<([u8; 32], [u8; 32]), SignatureCheck>;
 
-/// Signatures whose results are kept.
+/// The cache of signature checks is cleared when it reaches this size.
 const MAX_KNOWN_SIGNATURES: usize = 1000;
 
-/// Subject alternative names kept of one certificate.
+/// The most subject alternative names that are kept for one certificate.
 const MAX_ALT_NAMES: usize = 64;
 
-/// An X.509 certificate: its DER, and where the fields are in it.
+/// An X.509 certificate. Most fields are stored as ranges within its DER encoding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
     der: Vec<u8>,
@@ -32,7 +35,7 @@ pub struct Certificate {
     signature: Range<usize>,
     issuer: Range<usize>,
     subject: Range<usize>,
-    /// Digests compare names faster than their attributes do.
+    /// Names are compared by their digests, which is faster than comparing their attributes.
     issuer_digest: [u8; 32],
     subject_digest: [u8; 32],
     serial: Range<usize>,
@@ -62,7 +65,7 @@ struct BasicConstraints {
 }
 
 impl Certificate {
-    /// Parses a certificate, and returns its length in bytes with it.
+    /// Parses the certificate at the start of `der`. Returns the certificate and its length in bytes.
     pub(super) fn parse(der: &[u8]) -> Result<(Self, usize), DerError> {
         let certificate = DerReader::new(der).expect(SEQUENCE, "certificate")?;
         let mut outer = certificate.reader();
@@ -74,7 +77,7 @@ impl Certificate {
         SignatureAlgorithm::parse(&algorithm)?;
 
         let mut fields = signed_part.reader();
-        let version = match fields.optional(0xA0)? {
+        let version = match fields.optional(constructed_field(0))? {
             None => 1,
             Some(tagged) => {
                 let mut version = tagged.reader();
@@ -103,19 +106,21 @@ impl Certificate {
         let subject = fields.expect(SEQUENCE, "subject")?;
         name::check(&subject)?;
         let public_key = PublicKey::parse(&fields.expect(SEQUENCE, "public key")?)?;
-        for unique_id in [0x81, 0x82] {
-            fields.optional(unique_id)?;
-        }
-        let extensions = match fields.optional(0xA3)? {
+
+        // The unique identifiers of the issuer and the subject are obsolete, and are skipped.
+        fields.optional(primitive_field(1))?;
+        fields.optional(primitive_field(2))?;
+        let extensions = match fields.optional(constructed_field(3))? {
             Some(tagged) => Extensions::parse(&tagged)?,
             None => Extensions::default(),
         };
         fields.expect_end("signed part")?;
+
         let parsed = Self {
             der: certificate.encoded.to_vec(),
             signed_part: signed_part.range(),
             algorithm: algorithm.range(),
-            // Without the first byte, the number of unused bits, which is zero.
+            // The first byte of a bit string only counts its unused bits, so it is skipped.
             signature: signature.content_range().start.saturating_add(1)..signature.range().end,
             issuer: issuer.range(),
             subject: subject.range(),
@@ -181,12 +186,12 @@ impl Certificate {
         &self.extensions.alt_names
     }
 
-    /// The first second of the validity period, since 1970.
+    /// The first second of the validity period, as a Unix timestamp.
     pub fn not_before(&self) -> i64 {
         self.not_before
     }
 
-    /// The last second of the validity period, since 1970.
+    /// The last second of the validity period, as a Unix timestamp.
     pub fn not_after(&self) -> i64 {
         self.not_after
     }
@@ -201,7 +206,7 @@ impl Certificate {
         self.extensions.basic_constraints.is_some_and(|constraints| constraints.is_ca)
     }
 
-    /// Checks that it may issue a certificate with `cas_below` CAs between the two. The error is the reason.
+    /// Checks that this certificate may be the issuer in a chain that has `cas_below` other CAs below it.
     pub(super) fn check_may_issue(&self, cas_below: u64) -> Result<(), String> {
         match self.extensions.basic_constraints {
             _ if self.extensions.may_sign_certificates == Some(false) => {
@@ -239,14 +244,14 @@ impl Certificate {
     pub(super) fn signature_algorithm(&self) -> SignatureAlgorithm {
         let algorithm = DerReader::new(self.field(&self.algorithm)).next();
         let algorithm = algorithm.and_then(|value| SignatureAlgorithm::parse(&value));
-        // Parsing succeeded once, in `parse`.
+        // This cannot fail, because `parse` has already parsed the same bytes.
         algorithm.unwrap_or_else(|_| SignatureAlgorithm::Unsupported("an unknown algorithm".into()))
     }
 
     /// Checks the signature with the public key of `issuer`.
     ///
-    /// Results are kept, because checking one takes half a millisecond, and the same certificates are in several members and in
-    /// every backup of a cluster.
+    /// Results are cached, because a check takes half a millisecond, and the same certificates occur in several members
+    /// and in every backup of a cluster.
     pub(super) fn check_signature(&self, issuer: &Self) -> SignatureCheck {
         static KNOWN: Mutex<KnownSignatures> = Mutex::new(BTreeMap::new());
         let key = (self.fingerprint(), issuer.public_key.fingerprint());
@@ -317,7 +322,7 @@ impl Extensions {
             }
             Some(oid::AUTHORITY_KEY_ID) => {
                 let mut fields = der.expect(SEQUENCE, "authority key identifier")?.reader();
-                self.authority_key_id = fields.optional(0x80)?.map(|id| id.content.to_vec());
+                self.authority_key_id = fields.optional(primitive_field(0))?.map(|id| id.content.to_vec());
             }
             Some(oid::SUBJECT_ALT_NAME) => {
                 let mut names = der.expect(SEQUENCE, "subject alternative names")?.reader();
@@ -334,7 +339,7 @@ impl Extensions {
     }
 }
 
-/// A GeneralName as OpenSSL prints it.
+/// Formats a GeneralName as OpenSSL prints it. Its tag selects the kind of name (RFC 5280, 4.2.1.6).
 fn display_general_name(name: &DerValue<'_>) -> String {
     let text = || escaped_short(name.content);
     match (name.tag, name.content) {

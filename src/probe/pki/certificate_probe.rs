@@ -1,4 +1,4 @@
-//! The probe `certificate`: a file with one or more certificates.
+//! The probe `certificate` checks a file with one or more X.509 certificates, in PEM or DER.
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{hex, to_usize};
@@ -7,7 +7,7 @@ use super::certificate::Certificate;
 use super::content_type::{self, ContentType};
 use super::der::{DerReader, SEQUENCE};
 use super::name::format_time;
-use super::pem::{PemItem, PemReader};
+use super::pem::{PemBlock, PemItem, PemReader};
 use super::signature::SignatureCheck;
 use crate::content_buffer::check_whole;
 use crate::evidence::Evidence;
@@ -52,8 +52,12 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
     ..ProbeKind::new(|input| {
         let settings = Settings::parse(input.settings).unwrap_or_default();
         let max_certificates = to_usize(input.limits.certificates);
-        let mut checker =
-            Checker { settings, restore_time: input.restore_time, max_certificates, ..Checker::default() };
+        let mut checker = CertificateChecker {
+            settings,
+            restore_time: input.restore_time,
+            max_certificates,
+            ..CertificateChecker::default()
+        };
         check_whole(input, move |content, result| {
             checker.check(content);
             *result = checker.result;
@@ -61,13 +65,13 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
     })
 };
 
-/// Certificates whose facts are reported.
+/// Facts are reported for at most this many certificates of a file.
 const MAX_WITH_FACTS: usize = 16;
-/// Certificates with the issuer's name whose key is tried on a signature.
+/// A signature is checked against at most this many certificates that have the issuer's name.
 const MAX_ISSUERS_TRIED: usize = 4;
-/// Other blocks that are named where a certificate is missing.
+/// If a file has no certificate, the message names at most this many of the blocks that it has instead.
 const MAX_OTHERS_NAMED: usize = 4;
-const DAY: i64 = 86_400;
+const SECONDS_PER_DAY: i64 = 86_400;
 
 #[derive(Default)]
 struct Settings {
@@ -97,19 +101,19 @@ impl Settings {
 }
 
 #[derive(Default)]
-struct Checker {
+struct CertificateChecker {
     settings: Settings,
     restore_time: Option<i64>,
     max_certificates: usize,
     result: ProbeResult,
-    /// Each with its offset in the file.
+    /// The certificates, each with its offset in the file.
     certificates: Vec<(usize, Certificate)>,
     is_over_limit: bool,
-    /// The first certificate is the one in use. Where it is damaged, the others are not compared with other members.
+    /// Programs use the first certificate. If it is damaged, the file is not compared with other members.
     is_first_damaged: bool,
 }
 
-impl Checker {
+impl CertificateChecker {
     fn check(&mut self, content: &[u8]) {
         if content.is_empty() && self.settings.allows_empty {
             return self.result.add_fact("certificates", "0");
@@ -127,7 +131,13 @@ impl Checker {
             return self.report_none(content_type::describe_other(content));
         }
         self.check_certificates();
-        if let Some((_, first)) = self.certificates.first().filter(|_| !self.is_first_damaged) {
+        self.report_facts_and_evidence();
+    }
+
+    fn report_facts_and_evidence(&mut self) {
+        if !self.is_first_damaged
+            && let Some((_, first)) = self.certificates.first()
+        {
             for (fact, attribute) in [("common-name", "CN"), ("organization", "O"), ("organizational-unit", "OU")] {
                 if let Some(value) = first.subject_attribute(attribute) {
                     self.result.add_fact(fact, value);
@@ -170,31 +180,34 @@ impl Checker {
                 continue;
             }
             has_certificate = true;
-            if block.label != "CERTIFICATE" {
-                let message =
-                    format!("label \"{}\" is read by OpenSSL alone; other programs skip the block", block.label);
-                self.add_fault(&code::CERTIFICATE_IRREGULAR, block.offset, message);
-            }
-            match ContentType::detect(&block.der) {
-                ContentType::Certificate | ContentType::Unknown => match Certificate::parse(&block.der) {
-                    // In a TRUSTED CERTIFICATE, OpenSSL's trust settings follow.
-                    Ok((_, length)) if length < block.der.len() && block.label != "TRUSTED CERTIFICATE" => {
-                        self.report_trailing(block.der.len().saturating_sub(length), block.file_offset(length));
-                    }
-                    Ok((certificate, _)) => self.add(block.offset, certificate),
-                    Err(error) => {
-                        self.add_fault(&code::CERTIFICATE_DAMAGED, block.file_offset(error.offset), error.message);
-                    }
-                },
-                other => {
-                    let message = format!("block labelled as a certificate contains {}", other.name());
-                    self.add_fault(&code::CERTIFICATE_DAMAGED, block.offset, message);
-                }
-            }
+            self.read_certificate_block(&block);
         }
         if !has_certificate && !has_damage {
             let found = if others.is_empty() { content_type::describe_other(content) } else { &others.join(", ") };
             self.report_none(found);
+        }
+    }
+
+    fn read_certificate_block(&mut self, block: &PemBlock<'_>) {
+        if block.label != "CERTIFICATE" {
+            let message = format!("label \"{}\" is read by OpenSSL alone; other programs skip the block", block.label);
+            self.add_fault(&code::CERTIFICATE_IRREGULAR, block.offset, message);
+        }
+        match ContentType::detect(&block.der) {
+            ContentType::Certificate | ContentType::Unknown => match Certificate::parse(&block.der) {
+                // A TRUSTED CERTIFICATE block has OpenSSL's trust settings after the certificate.
+                Ok((_, length)) if length < block.der.len() && block.label != "TRUSTED CERTIFICATE" => {
+                    self.report_trailing(block.der.len().saturating_sub(length), block.file_offset(length));
+                }
+                Ok((certificate, _)) => self.add(block.offset, certificate),
+                Err(error) => {
+                    self.add_fault(&code::CERTIFICATE_DAMAGED, block.file_offset(error.offset), error.message);
+                }
+            },
+            other => {
+                let message = format!("block labelled as a certificate contains {}", other.name());
+                self.add_fault(&code::CERTIFICATE_DAMAGED, block.offset, message);
+            }
         }
     }
 
@@ -242,20 +255,24 @@ impl Checker {
         let mut faults = Vec::new();
         for (index, (offset, certificate)) in self.certificates.iter().enumerate() {
             let subject = certificate.subject();
-            let mut add = |code: &'static Code, severity: Option<Severity>, message: String| {
+            let mut report = |code: &'static Code, severity: Option<Severity>, message: String| {
                 let (message, offset) = (format!("{subject}: {message}"), u64::try_from(*offset).ok());
                 faults.push(ContentFault { code, severity, message, offset });
             };
-            self.check_validity(index, certificate, &mut add);
-            self.check_signature(index, certificate, &mut add);
+            self.check_validity(index, certificate, &mut report);
+            self.check_signature(index, certificate, &mut report);
             if let Some(weakness) = certificate.public_key().weakness() {
-                add(&code::CERTIFICATE_WEAK, None, weakness);
+                report(&code::CERTIFICATE_WEAK, None, weakness);
             }
             let algorithm = certificate.signature_algorithm();
             if algorithm.is_weak() {
                 // A root is trusted for its key, not for its signature.
                 let severity = certificate.is_self_issued().then_some(Severity::Info);
-                add(&code::CERTIFICATE_WEAK, severity, format!("signed by {}, which can be forged", algorithm.name()));
+                report(
+                    &code::CERTIFICATE_WEAK,
+                    severity,
+                    format!("signed by {}, which can be forged", algorithm.name()),
+                );
             }
         }
         if self.settings.needs_authority
@@ -274,15 +291,16 @@ impl Checker {
         &self,
         index: usize,
         certificate: &Certificate,
-        add: &mut impl FnMut(&'static Code, Option<Severity>, String),
+        report: &mut impl FnMut(&'static Code, Option<Severity>, String),
     ) {
         let (start, end) = (certificate.not_before(), certificate.not_after());
         if start > end {
             let message = format!("expires on {}, before it becomes valid on {}", format_time(end), format_time(start));
-            return add(&code::CERTIFICATE_EXPIRED, None, message);
+            return report(&code::CERTIFICATE_EXPIRED, None, message);
         }
         let Some(restore_time) = self.restore_time else { return };
-        // A server's own certificate, the first, must be valid. Of several CAs, one valid is enough to only warn.
+        // The first certificate of a server must be valid. Any other invalid certificate is only a warning, as long as
+        // the file also has a valid one.
         let is_leaf = index == 0 && !certificate.is_ca();
         let is_none_valid = || {
             let mut others = self.certificates.iter().map(|(_, other)| other);
@@ -292,15 +310,15 @@ impl Checker {
         let seconds_left = end.saturating_sub(restore_time);
         if restore_time > end {
             let severity = self.settings.expired.or_else(severity);
-            add(&code::CERTIFICATE_EXPIRED, severity, format!("expired on {}", format_time(end)));
+            report(&code::CERTIFICATE_EXPIRED, severity, format!("expired on {}", format_time(end)));
         } else if restore_time < start {
-            add(&code::CERTIFICATE_NOT_YET_VALID, severity(), format!("not valid before {}", format_time(start)));
+            report(&code::CERTIFICATE_NOT_YET_VALID, severity(), format!("not valid before {}", format_time(start)));
         } else if let Some(min_days) = self.settings.min_days
-            && seconds_left < min_days.saturating_mul(DAY)
+            && seconds_left < min_days.saturating_mul(SECONDS_PER_DAY)
         {
-            let days = seconds_left.checked_div(DAY).unwrap_or(0);
+            let days = seconds_left.checked_div(SECONDS_PER_DAY).unwrap_or(0);
             let message = format!("expires on {}, {days} days after the restore date", format_time(end));
-            add(&code::CERTIFICATE_EXPIRES_SOON, None, message);
+            report(&code::CERTIFICATE_EXPIRES_SOON, None, message);
         }
     }
 
@@ -308,9 +326,11 @@ impl Checker {
         &self,
         index: usize,
         certificate: &Certificate,
-        add: &mut impl FnMut(&'static Code, Option<Severity>, String),
+        report: &mut impl FnMut(&'static Code, Option<Severity>, String),
     ) {
-        let (mut has_mismatch, mut is_certain, mut unsupported) = (false, false, None);
+        let mut has_mismatch = false;
+        let mut is_certain = false;
+        let mut unsupported = None;
         let issuers = self.certificates.iter().map(|(_, other)| other).filter(|other| {
             certificate.issuer_name_matches(other) && certificate.authority_key_id_matches(other) != Some(false)
         });
@@ -328,19 +348,20 @@ impl Checker {
             }
         }
         if let Some(reason) = unsupported {
-            add(&code::CERTIFICATE_UNKNOWN_ALGORITHM, None, reason);
+            report(&code::CERTIFICATE_UNKNOWN_ALGORITHM, None, reason);
         } else if has_mismatch && self.is_cross_signed(index, certificate) {
             let message = "signed by another key of this CA, which is not in this file";
-            add(&code::CERTIFICATE_SIGNATURE, Some(Severity::Info), message.to_owned());
+            report(&code::CERTIFICATE_SIGNATURE, Some(Severity::Info), message.to_owned());
         } else if has_mismatch {
             let severity = if is_certain { None } else { Some(Severity::Warning) };
             let key = if certificate.is_self_issued() { "its own key" } else { "the key of its issuer in this file" };
-            add(&code::CERTIFICATE_SIGNATURE, severity, format!("signature does not match {key}"));
+            report(&code::CERTIFICATE_SIGNATURE, severity, format!("signature does not match {key}"));
         }
     }
 
-    /// Whether a CA signed its new key with its old one, so that clients with the old one accept certificates by the new one. The new
-    /// key is intact if it issued an earlier certificate of the file.
+    /// Whether the certificate holds a CA's new key, signed with its old key. This lets clients that only know the old
+    /// key accept certificates from the new one. The new key is evidently intact if it has signed one of the earlier
+    /// certificates in the file.
     fn is_cross_signed(&self, index: usize, certificate: &Certificate) -> bool {
         let mut earlier = self.certificates.iter().take(index).map(|(_, earlier)| earlier);
         certificate.is_self_issued()

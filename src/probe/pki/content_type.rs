@@ -1,11 +1,15 @@
-//! Recognises what a file or PEM block contains by its first values, so that a misplaced file is named in the finding.
+//! Recognises the content of a file or PEM block, so that a finding can say what a misplaced file contains instead.
 
 use veritar_core::escaped_short;
 
+use super::der::constructed_field;
 use super::der::{BIT_STRING, DerReader, GENERALIZED_TIME, INTEGER, OCTET_STRING, OID, SEQUENCE, UTC_TIME};
 use super::oid;
 
-/// What a DER value contains, judged by its structure.
+/// The tag of the version in a certificate, and of the attributes in a certificate request.
+const FIELD_0: u8 = constructed_field(0);
+
+/// The kind of object that a DER value contains, as detected from its structure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ContentType {
     Pkcs8,
@@ -61,10 +65,11 @@ impl ContentType {
         let second = signed.next().ok()?;
         let third = signed.next().ok()?;
         Some(match (first.tag, second.tag, third.tag) {
-            (0xA0, INTEGER, SEQUENCE) => Self::Certificate,
-            // Next come the attributes of a request, the time of a list, or the validity of a version 1 certificate.
+            (FIELD_0, INTEGER, SEQUENCE) => Self::Certificate,
+            // The fourth field decides. A request has its attributes there, a revocation list has a time, and a
+            // version 1 certificate has its validity period.
             (INTEGER, SEQUENCE, SEQUENCE) => match signed.peek() {
-                Some(0xA0) | None => Self::CertificateRequest,
+                Some(FIELD_0) | None => Self::CertificateRequest,
                 Some(UTC_TIME | GENERALIZED_TIME) => Self::RevocationList,
                 _ => Self::Certificate,
             },

@@ -1,5 +1,7 @@
-//! Decrypts private keys of a Swarm node: PKCS#8 with PBES2 (RFC 8018), and OpenSSL's traditional encryption with its PEM
-//! headers, each with the cipher that the engine uses.
+//! Decrypts the private key of a Swarm node.
+//!
+//! Docker writes either PKCS#8 with the password-based scheme PBES2 (RFC 8018), or OpenSSL's traditional encryption,
+//! whose parameters are in PEM headers. Only the ciphers that Docker uses are supported.
 
 use aes::Aes256;
 use aes::cipher::block_padding::Pkcs7;
@@ -19,7 +21,7 @@ const AES_256_KEY_BYTES: usize = 32;
 const AES_BLOCK_BYTES: usize = 16;
 /// OpenSSL uses the start of the initialization vector as salt.
 const SALT_BYTES: usize = 8;
-/// The engine uses 2048. More would let a prepared file stall the program.
+/// Docker uses 2048 iterations. Without a limit, a crafted file could stall the program.
 const MAX_ITERATIONS: u32 = 10_000_000;
 
 /// Why a private key could not be decrypted.
@@ -60,7 +62,7 @@ pub(crate) fn decrypt_traditional(
     }
     let iv = from_hex::<AES_BLOCK_BYTES>(iv.trim().as_bytes()).ok_or(DecryptionError::Damaged)?;
     let salt = iv.get(..SALT_BYTES).ok_or(DecryptionError::Damaged)?;
-    // EVP_BytesToKey: each digest covers the one before.
+    // OpenSSL derives the key with EVP_BytesToKey: it joins two MD5 digests, of which the second covers the first.
     let first: Zeroizing<[u8; 16]> =
         Zeroizing::new(Md5::new().chain_update(password).chain_update(salt).finalize().into());
     let second = Md5::new().chain_update(first.as_slice()).chain_update(password).chain_update(salt).finalize();
@@ -70,7 +72,8 @@ pub(crate) fn decrypt_traditional(
     decrypt(&key, &iv, ciphertext, ContentType::Sec1)
 }
 
-/// Decrypts a key, which must be valid in the expected format: with a wrong password, one padding in 256 looks right.
+/// Decrypts a key and checks that it is valid in the expected format. Checking the padding is not enough, because one
+/// wrong password in 256 produces valid padding.
 fn decrypt(
     key: &[u8; AES_256_KEY_BYTES],
     iv: &[u8],
@@ -121,6 +124,9 @@ impl<'a> Pbes2<'a> {
             .filter(|count| (1..=MAX_ITERATIONS).contains(count));
         // A key length or another hash function can follow, but the engine writes neither.
         let has_defaults = derivation.peek().is_none() && iv.len() == AES_BLOCK_BYTES;
-        Ok(iterations.filter(|_| has_defaults).map(|iterations| Self { salt, iterations, iv, ciphertext }))
+        match iterations {
+            Some(iterations) if has_defaults => Ok(Some(Self { salt, iterations, iv, ciphertext })),
+            _ => Ok(None),
+        }
     }
 }

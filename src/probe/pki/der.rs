@@ -1,6 +1,7 @@
-//! A reader for DER (X.690) that keeps the offset of every value.
+//! Reads DER (X.690), the binary encoding of keys and certificates, and keeps the offset of every value.
 //!
-//! Lengths are never trusted, and errors quote nothing of the content: it may be a private key.
+//! Each value consists of a tag, a length and the content, which may contain further values. Lengths are never trusted.
+//! Errors never quote the content, because it may be a private key.
 
 use veritar_core::to_usize;
 
@@ -15,7 +16,17 @@ pub(super) const GENERALIZED_TIME: u8 = 0x18;
 pub(super) const SEQUENCE: u8 = 0x30;
 pub(super) const SET: u8 = 0x31;
 
-/// What is wrong, with the offset from the start of the outermost value.
+/// Returns the tag of the field that ASN.1 writes as `[number]`, if the field contains further values.
+pub(super) const fn constructed_field(number: u8) -> u8 {
+    0xA0 | number
+}
+
+/// Returns the tag of the field that ASN.1 writes as `[number]`, if the field contains plain bytes.
+pub(super) const fn primitive_field(number: u8) -> u8 {
+    0x80 | number
+}
+
+/// A parsing error, with its offset from the start of the outermost value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct DerError {
     pub(super) offset: usize,
@@ -27,7 +38,7 @@ impl DerError {
         Self { offset, message: message.into() }
     }
 
-    /// The same error within a value that itself begins at `offset`.
+    /// Converts an offset within an inner value, which begins at `offset`, to an offset in the outer value.
     pub(super) fn shifted(self, offset: usize) -> Self {
         Self { offset: self.offset.saturating_add(offset), ..self }
     }
@@ -67,6 +78,7 @@ impl<'a> DerReader<'a> {
             return Err(error("tag longer than one byte, which no key or certificate uses"));
         }
         let (&first, rest) = rest.split_first().ok_or_else(|| error("truncated in the length field"))?;
+        // A first byte below 0x80 is the length itself. Otherwise, its low bits count the length bytes that follow.
         let (length, rest) = match first {
             0..0x80 => (usize::from(first), rest),
             0x81..=0x84 => {
@@ -93,7 +105,7 @@ impl<'a> DerReader<'a> {
         Ok(value)
     }
 
-    /// The next value, which must have this tag. `name` is used in errors: "serial number".
+    /// Reads the next value, which must have this tag. Errors call the value `name`, for example "serial number".
     pub(super) fn expect(&mut self, tag: u8, name: &str) -> Result<DerValue<'a>, DerError> {
         let offset = self.offset;
         let value = self.next().map_err(|error| DerError::new(error.offset, format!("{name}: {}", error.message)))?;
@@ -132,20 +144,21 @@ impl<'a> DerValue<'a> {
     pub(super) fn single(&self, name: &str) -> Result<DerValue<'a>, DerError> {
         let mut reader = self.reader();
         let value = reader.next()?;
-        reader.expect_end(name).map(|()| value)
+        reader.expect_end(name)?;
+        Ok(value)
     }
 
-    /// Where it lies in the outermost value.
+    /// Returns the position of this value within the outermost value.
     pub(super) fn range(&self) -> std::ops::Range<usize> {
         self.offset..self.offset.saturating_add(self.encoded.len())
     }
 
-    /// Where its content lies in the outermost value.
+    /// Returns the position of the content within the outermost value.
     pub(super) fn content_range(&self) -> std::ops::Range<usize> {
         self.content_offset()..self.offset.saturating_add(self.encoded.len())
     }
 
-    /// The bytes of a BIT STRING without unused bits.
+    /// Returns the bytes of a BIT STRING. Its first byte counts the unused bits at its end, and must be zero.
     pub(super) fn bit_string(&self) -> Result<&'a [u8], DerError> {
         match self.content.split_first() {
             Some((0, bytes)) => Ok(bytes),

@@ -1,5 +1,6 @@
-//! Compares the private keys, certificates and issuers in the members of an archive: those of each folder, or certificates with issuers in
-//! other folders.
+//! Compares the private keys, certificates and issuers that the probes found in different members of an archive.
+//!
+//! A certificate is compared either with the keys and issuers in its own directory, or with issuers anywhere.
 
 use std::collections::BTreeMap;
 
@@ -12,23 +13,33 @@ use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
 /// Members that match the rules of a relation.
 type Members<'m> = Vec<&'m MemberEvidence>;
 
-/// The comparisons that are left: a folder may hold one name a thousand times, and each copy is compared with each other.
-struct Budget(u64);
+/// The members of one directory, by their role.
+#[derive(Default)]
+struct DirectoryMembers<'m> {
+    keys: Members<'m>,
+    certificates: Members<'m>,
+    issuers: Members<'m>,
+}
 
-impl Budget {
-    /// Whether this many more are allowed. If not, `faults` says so.
+/// The number of comparisons that are still allowed. An archive may repeat one path a thousand times, and each copy
+/// would be compared with every other.
+struct ComparisonBudget(u64);
+
+impl ComparisonBudget {
+    /// Takes `comparisons` from the budget. If too few are left, adds a fault and returns false.
     fn spend(&mut self, comparisons: usize, faults: &mut Vec<ComparedFault>) -> bool {
-        let left = self.0.checked_sub(to_u64(comparisons));
-        self.0 = left.unwrap_or(self.0);
-        if left.is_none() {
+        let Some(remaining) = self.0.checked_sub(to_u64(comparisons)) else {
             let message = "not all keys and certificates compared: too many (--limit evidence=N)";
             faults.push(ComparedFault::limit_reached(message));
-        }
-        left.is_some()
+            return false;
+        };
+        self.0 = remaining;
+        true
     }
 }
 
-/// Compares every certificate with the keys and issuers of its folder. These are `None` if no rule names them.
+/// Compares every certificate with the keys and issuers in its directory. `keys` and `issuers` are `None` if no rule
+/// names such members.
 pub fn check_folders(
     keys: Option<Members<'_>>,
     certificates: Members<'_>,
@@ -36,18 +47,22 @@ pub fn check_folders(
     max_comparisons: u64,
 ) -> Vec<ComparedFault> {
     let (has_keys, has_issuers) = (keys.is_some(), issuers.is_some());
-    let mut folders: BTreeMap<Vec<u8>, [Members<'_>; 3]> = BTreeMap::new();
-    for (place, members) in
-        [keys.unwrap_or_default(), certificates, issuers.unwrap_or_default()].into_iter().enumerate()
-    {
-        for member in members {
-            let folder = folders.entry(parent_path(&normalized(&member.path)).to_vec()).or_default();
-            folder.get_mut(place).into_iter().for_each(|group| group.push(member));
-        }
+    let directory_of = |member: &MemberEvidence| parent_path(&normalized(&member.path)).to_vec();
+    let mut directories: BTreeMap<Vec<u8>, DirectoryMembers<'_>> = BTreeMap::new();
+    for key in keys.unwrap_or_default() {
+        directories.entry(directory_of(key)).or_default().keys.push(key);
     }
-    let (mut budget, mut faults) = (Budget(max_comparisons), Vec::new());
-    for [keys, certificates, issuers] in folders.values() {
-        // A folder that has only certificates, or only keys.
+    for certificate in certificates {
+        directories.entry(directory_of(certificate)).or_default().certificates.push(certificate);
+    }
+    for issuer in issuers.unwrap_or_default() {
+        directories.entry(directory_of(issuer)).or_default().issuers.push(issuer);
+    }
+
+    let mut budget = ComparisonBudget(max_comparisons);
+    let mut faults = Vec::new();
+    for DirectoryMembers { keys, certificates, issuers } in directories.values() {
+        // Report a directory that has certificates but no keys, or keys but no certificates.
         match (certificates.first(), keys.first()) {
             (Some(certificate), None) if has_keys => {
                 let message = "the folder has no private key for this certificate";
@@ -70,8 +85,8 @@ pub fn check_folders(
                     if !budget.spend(1, &mut faults) {
                         return faults;
                     }
-                    let answer = check_key(public, chain);
-                    faults.extend(fault(certificate, answer, &code::CERTIFICATE_KEY_MISMATCH, key));
+                    let outcome = check_key(public, chain);
+                    faults.extend(fault(certificate, outcome, &code::CERTIFICATE_KEY_MISMATCH, key));
                 }
             }
             if has_issuers && issuers.is_empty() {
@@ -85,15 +100,16 @@ pub fn check_folders(
                 if !budget.spend(chain.len().saturating_add(issuers.len()).min(MAX_SIGNATURE_CHECKS), &mut faults) {
                     return faults;
                 }
-                let answer = check_issuer(chain, issuers);
-                faults.extend(fault(certificate, answer, &code::CERTIFICATE_NOT_ISSUED, issuer));
+                let outcome = check_issuer(chain, issuers);
+                faults.extend(fault(certificate, outcome, &code::CERTIFICATE_NOT_ISSUED, issuer));
             }
         }
     }
     faults
 }
 
-/// Checks that one of the issuers issued each certificate whose issuer name contains one of `named`, or each one if that is empty.
+/// Checks that each certificate was issued by one of the `issuers`. If `named` is not empty, only certificates whose
+/// issuer's name contains one of its strings are checked.
 pub fn check_issued(
     certificates: Members<'_>,
     mut issuers: Members<'_>,
@@ -101,7 +117,7 @@ pub fn check_issued(
     max_comparisons: u64,
 ) -> Vec<ComparedFault> {
     issuers.retain(|issuer| !certificates_in(&issuer.result.evidence).is_empty());
-    let (mut budget, mut faults) = (Budget(max_comparisons), Vec::new());
+    let (mut budget, mut faults) = (ComparisonBudget(max_comparisons), Vec::new());
     for certificate in certificates {
         let chain = certificates_in(&certificate.result.evidence);
         let Some(first) = chain.first() else { continue };
@@ -109,34 +125,37 @@ pub fn check_issued(
         if !named.is_empty() && !named.iter().any(|name| issuer.contains(name)) {
             continue;
         }
-        let mut closest = None;
+        let mut best_fault = None;
         for issuer in &issuers {
             if !budget.spend(1, &mut faults) {
                 return faults;
             }
             let issuers = certificates_in(&issuer.result.evidence);
             let fault = fault(certificate, check_issuer(chain, issuers), &code::CERTIFICATE_NOT_ISSUED, issuer);
-            let is_issued = fault.is_none();
-            // Report the issuer with the right name, if there is one.
-            if is_issued || closest.is_none() || issuers.iter().any(|one| first.issuer_name_matches(one)) {
-                closest = Some(fault);
-            }
-            if is_issued {
+            if fault.is_none() {
+                best_fault = None;
                 break;
             }
+            // If no issuer matches, the fault about one that at least has the right name is the most useful.
+            if best_fault.is_none() || issuers.iter().any(|candidate| first.issuer_name_matches(candidate)) {
+                best_fault = fault;
+            }
         }
-        faults.extend(closest.flatten());
+        faults.extend(best_fault);
     }
     faults
 }
 
-/// The fault of a certificate without an issuer in its folder. Self-signed roots have none: their probe checks the
-/// signature. A root whose names or key identifiers were damaged no longer looks self-signed, and is reported here.
+/// Returns the fault for a certificate whose directory has no issuer. There is no fault if the issuer is in the same
+/// file, as with a self-signed root, because the probe has then checked the signature. A root whose names or key
+/// identifiers are damaged no longer looks self-signed, and is reported here.
 fn missing_issuer(certificate: &MemberEvidence, chain: &[Certificate]) -> Option<ComparedFault> {
-    let is_issuer = |first: &Certificate, other| {
-        first.issuer_name_matches(other) && first.authority_key_id_matches(other) != Some(false)
-    };
-    let first = chain.first().filter(|first| !chain.iter().any(|other| is_issuer(first, other)))?;
+    let first = chain.first()?;
+    let is_issuer = |other| first.issuer_name_matches(other) && first.authority_key_id_matches(other) != Some(false);
+    if chain.iter().any(is_issuer) {
+        return None;
+    }
+
     let message = format!("signature not checked: the folder has no issuer for {}", first.subject());
     let mut fault = certificate.fault(&code::CERTIFICATE_NOT_COMPARED, message);
     fault.fault.severity = first.is_ca().then_some(Severity::Warning);
@@ -146,11 +165,11 @@ fn missing_issuer(certificate: &MemberEvidence, chain: &[Certificate]) -> Option
 /// The fault for a comparison with `other` that did not succeed.
 fn fault(
     certificate: &MemberEvidence,
-    answer: PairCheck,
+    outcome: PairCheck,
     mismatch: &'static Code,
     other: &MemberEvidence,
 ) -> Option<ComparedFault> {
-    let (code, reason) = match answer {
+    let (code, reason) = match outcome {
         PairCheck::Match => return None,
         PairCheck::Mismatch(reason) => (mismatch, reason),
         PairCheck::Undetermined(reason) => (&code::CERTIFICATE_NOT_COMPARED, reason),
@@ -158,7 +177,7 @@ fn fault(
     Some(certificate.fault(code, format!("compared with {}: {reason}", escaped_short(&other.path))))
 }
 
-/// The private keys that a probe found, by their public halves.
+/// Returns the public half of each private key that a probe found.
 pub(crate) fn public_keys(evidence: &[Evidence]) -> impl Iterator<Item = &PublicHalf> {
     evidence.iter().filter_map(|evidence| if let Evidence::PrivateKey(key) = evidence { Some(key) } else { None })
 }

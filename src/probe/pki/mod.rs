@@ -1,11 +1,11 @@
-//! The probes `private-key` and `certificate`, and how keys, certificates and issuers are compared.
+//! Checks private keys and certificates with the probes `private-key` and `certificate`, and compares them.
 //!
 //! ```text
 //!  file ──► pem ──► der ──┬─► private_key ──► PublicHalf ───┐
 //!                         └─► certificate ──► Certificate ──┴─► pair: check_key, check_issuer ──► PairCheck
 //! ```
-//! No private key leaves the probes: other members are compared with its public half. Only `decryption` returns one, for a
-//! key file that is written again without encryption.
+//! No private key leaves the probes. Other members are compared with its *public half*, the matching public key. Only
+//! `decryption` returns a private key, so that a key file can be rewritten without encryption.
 
 mod certificate;
 mod certificate_probe;

@@ -1,4 +1,6 @@
-//! Distinguished names and times in certificates (RFC 5280).
+//! Parses the times and the distinguished names in certificates (RFC 5280).
+//!
+//! A distinguished name identifies a subject or an issuer by a list of attributes, such as `O=Example, CN=root`.
 
 use jiff::civil::DateTime;
 use sha2::{Digest as _, Sha256};
@@ -10,21 +12,26 @@ use super::oid;
 /// Real names have a few hundred bytes.
 const MAX_NAME_BYTES: usize = 64 << 10;
 
+/// The tags of the ASN.1 string types that are not compatible with UTF-8.
+const T61_STRING: u8 = 0x14;
+const UNIVERSAL_STRING: u8 = 0x1C;
+const BMP_STRING: u8 = 0x1E;
+
 /// Decodes a string of any ASN.1 type.
 fn decode_string(value: &DerValue<'_>) -> String {
     match value.tag {
         // T61String is read as Latin-1, as OpenSSL does.
-        0x14 => value.content.iter().map(|byte| char::from(*byte)).collect(),
-        // BMPString.
-        0x1E => {
+        T61_STRING => value.content.iter().map(|byte| char::from(*byte)).collect(),
+        // BMPString is big-endian UTF-16.
+        BMP_STRING => {
             let units = value.content.chunks(2).map(|pair| match pair {
                 [high, low] => u16::from_be_bytes([*high, *low]),
                 _ => 0xFFFD,
             });
             char::decode_utf16(units).map(|unit| unit.unwrap_or('\u{FFFD}')).collect()
         }
-        // UniversalString.
-        0x1C => {
+        // UniversalString is big-endian UTF-32.
+        UNIVERSAL_STRING => {
             let units =
                 value.content.chunks(4).map(|unit| <[u8; 4]>::try_from(unit).map_or(0xFFFD, u32::from_be_bytes));
             units.map(|unit| char::from_u32(unit).unwrap_or('\u{FFFD}')).collect()
@@ -33,7 +40,7 @@ fn decode_string(value: &DerValue<'_>) -> String {
     }
 }
 
-/// The attributes of a name: type and value.
+/// Returns the type (an object identifier) and the value of each attribute in a name.
 fn attributes(name: &[u8]) -> Result<Vec<(Vec<u8>, String)>, DerError> {
     let mut attributes = Vec::new();
     let mut sets = DerReader::new(name).expect(SEQUENCE, "name")?.reader();
@@ -75,8 +82,7 @@ pub(super) fn attribute(name: &[u8], kind: &str) -> Option<String> {
     attributes.into_iter().find_map(|(oid, value)| (oid::attribute(&oid) == kind).then_some(value))
 }
 
-/// A digest that is equal for equal names. As RFC 5280 compares them, string types, case and repeated spaces do not
-/// matter.
+/// Returns a digest that is equal for equal names. As in RFC 5280, string types, case and repeated spaces are ignored.
 pub(super) fn digest(name: &[u8]) -> [u8; 32] {
     let mut hash = Sha256::new();
     let mut add = |bytes: &[u8]| {
@@ -114,18 +120,25 @@ pub(super) fn parse_time(value: &DerValue<'_>) -> Result<i64, DerError> {
         }
         tag => return Err(DerError::new(value.offset, format!("time has tag 0x{tag:02X}"))),
     };
+
+    // The rest is MMDDHHMMSS.
+    if rest.len() != 10 {
+        return Err(error());
+    }
     let pair = |index: usize| -> Option<i8> {
         let start = index.checked_mul(2)?;
         rest.get(start..start.checked_add(2)?)?.parse().ok()
     };
-    let fields = (pair(0), pair(1), pair(2), pair(3), pair(4), rest.len());
-    let (Some(month), Some(day), Some(hour), Some(minute), Some(second), 10) = fields else { return Err(error()) };
+    let fields = (pair(0), pair(1), pair(2), pair(3), pair(4));
+    let (Some(month), Some(day), Some(hour), Some(minute), Some(second)) = fields else { return Err(error()) };
     let time = DateTime::new(year, month, day, hour, minute, second, 0).map_err(|_| error())?;
     Ok(time.duration_since(EPOCH).as_secs())
 }
 
 /// Formats seconds since 1970 as `2030-01-01T00:00:00Z`.
 pub(super) fn format_time(seconds: i64) -> String {
-    let time = EPOCH.checked_add(jiff::SignedDuration::from_secs(seconds));
-    time.map_or_else(|_| format!("{seconds} seconds from 1970"), |time| time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string())
+    match EPOCH.checked_add(jiff::SignedDuration::from_secs(seconds)) {
+        Ok(time) => time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
+        Err(_) => format!("{seconds} seconds from 1970"),
+    }
 }

@@ -1,4 +1,5 @@
-//! Object identifiers of keys, curves, signatures and certificates, and their names.
+//! Lists object identifiers (OIDs), the dotted numbers by which keys and certificates refer to algorithms, curves and
+//! attributes, and translates them to readable names.
 
 use const_oid::ObjectIdentifier as Oid;
 
@@ -77,7 +78,7 @@ const ALGORITHMS: &[(&str, &str)] = &[
     ("1.3.101.113", "Ed448"),
 ];
 
-/// Name and size in bits of each curve, named as by NIST or else SEC 2.
+/// The identifier, the name and the size in bits of each curve. The name is NIST's where it has one, otherwise SEC 2's.
 const CURVES: &[(&str, &str, usize)] = &[
     ("1.2.840.10045.3.1.1", "P-192", 192),
     ("1.2.840.10045.3.1.7", "P-256", 256),
@@ -117,7 +118,7 @@ pub(super) fn dotted(bytes: &[u8]) -> Option<String> {
     Oid::from_bytes(bytes).ok().map(|oid| oid.to_string())
 }
 
-/// The name given to bytes that are no identifier.
+/// The name that is returned for bytes that are not a valid identifier.
 const INVALID: &str = "no object identifier";
 
 /// Whether a name returned by this module is only a number, or [`INVALID`].

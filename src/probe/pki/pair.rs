@@ -12,11 +12,11 @@ const MAX_CHAIN_LENGTH: usize = 16;
 /// Whether two files belong together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PairCheck {
-    /// They do.
+    /// The files belong together.
     Match,
-    /// They do not; with the reason, escaped.
+    /// The files do not belong together. The string gives the reason, and is already escaped.
     Mismatch(String),
-    /// They could not be compared; with the reason, escaped.
+    /// The files could not be compared. The string gives the reason, and is already escaped.
     Undetermined(String),
 }
 
@@ -40,7 +40,7 @@ pub fn check_key(key: &PublicHalf, certificates: &[Certificate]) -> PairCheck {
         && algorithm == first.public_key().algorithm()
         && !is_derived
     {
-        // One point can be encoded in several ways.
+        // The keys may still be equal, because a point on a curve can be encoded in several ways.
         return PairCheck::Undetermined(format!("{algorithm} keys are not supported"));
     }
     let mut numbered = certificates.iter().zip(1_u64..);
@@ -81,9 +81,11 @@ pub fn check_issuer(certificates: &[Certificate], issuers: &[Certificate]) -> Pa
     if let Some(reason) = search.undetermined {
         return PairCheck::Undetermined(reason);
     }
-    PairCheck::Mismatch(search.mismatches.into_iter().next().unwrap_or_else(|| {
-        format!("no certificate is named like the issuer of {}: {}", first.subject(), first.issuer())
-    }))
+    let reason = match search.mismatches.into_iter().next() {
+        Some(reason) => reason,
+        None => format!("no certificate is named like the issuer of {}: {}", first.subject(), first.issuer()),
+    };
+    PairCheck::Mismatch(reason)
 }
 
 /// Searches a chain from a certificate to one of the issuers.
@@ -91,14 +93,15 @@ struct ChainSearch<'a> {
     intermediates: &'a [Certificate],
     issuers: &'a [Certificate],
     checks_left: usize,
-    /// Why certificates with the issuer's name did not match, the most telling reason first.
+    /// The reasons why certificates with the issuer's name did not match. The most informative one comes first.
     mismatches: Vec<String>,
-    /// Why one of them may match after all.
+    /// The reason why a candidate could not be checked, so that a valid chain may exist after all.
     undetermined: Option<String>,
 }
 
 impl<'a> ChainSearch<'a> {
-    /// `cas_below` counts the CAs below `certificate` that are not self-issued, as path lengths do.
+    /// Whether a chain leads from `certificate` to one of the issuers. `used` marks the intermediates that have been
+    /// tried. `cas_below` counts the CAs in the chain so far. As in a path length, self-issued ones are not counted.
     fn reaches_issuer(
         &mut self,
         certificate: &'a Certificate,
@@ -144,13 +147,15 @@ impl<'a> ChainSearch<'a> {
         };
         self.checks_left = checks_left;
         match certificate.check_signature(issuer) {
-            SignatureCheck::Valid => match cas_below.map_or(Ok(()), |cas_below| issuer.check_may_issue(cas_below)) {
-                Ok(()) => true,
-                Err(reason) => {
+            SignatureCheck::Valid => {
+                if let Some(cas_below) = cas_below
+                    && let Err(reason) = issuer.check_may_issue(cas_below)
+                {
                     self.mismatches.insert(0, format!("{} must not issue certificates: {reason}", issuer.subject()));
-                    false
+                    return false;
                 }
-            },
+                true
+            }
             SignatureCheck::Invalid => {
                 let (subject, issuer) = (certificate.subject(), issuer.subject());
                 self.mismatches.push(format!(

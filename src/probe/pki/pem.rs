@@ -1,7 +1,9 @@
-//! A reader for PEM (RFC 7468, with the header fields of RFC 1421) that reports the offset of all damage.
+//! Reads PEM (RFC 7468, with the header fields of RFC 1421), and reports the offset of any damage.
 //!
-//! It accepts what OpenSSL and Go accept. What they refuse or skip is damaged; what they ignore but no program writes
-//! is irregular.
+//! A PEM block is DER in base64, between the lines `-----BEGIN LABEL-----` and `-----END LABEL-----`.
+//!
+//! The reader accepts the same input as OpenSSL and Go. Input that they refuse or skip is called *damaged*. Input that
+//! they tolerate but that no program writes is called *irregular*.
 
 use veritar_core::escaped_short;
 use zeroize::Zeroizing;
@@ -30,6 +32,7 @@ pub(super) struct PemBlock<'a> {
 impl PemBlock<'_> {
     /// The offset in the file of the byte at `der_offset` of the decoded content.
     pub(super) fn file_offset(&self, der_offset: usize) -> usize {
+        // Four base64 digits encode three bytes.
         let digits = der_offset.saturating_mul(4).checked_div(3).unwrap_or(0);
         let mut positions = self.base64.iter().enumerate().filter(|(_, byte)| !byte.is_ascii_whitespace());
         let position = positions.nth(digits).map_or(self.base64.len(), |(position, _)| position);
@@ -37,7 +40,7 @@ impl PemBlock<'_> {
     }
 }
 
-/// Header fields kept of one block.
+/// The most header fields that are kept for one block.
 const MAX_HEADERS: usize = 64;
 const BEGIN: &[u8] = b"-----BEGIN ";
 const END: &[u8] = b"-----END ";
@@ -50,8 +53,8 @@ pub(super) struct PemReader<'a> {
     /// An irregularity of the last block, returned after it.
     pending: Option<PemItem<'a>>,
     has_reported_binary: bool,
-    /// No END line without a BEGIN line was found before this offset. Without it, many damaged blocks would take
-    /// quadratic time.
+    /// The offset at which `skip_block` last gave up its search for an END line. The next search resumes there, because
+    /// a file with many damaged blocks would otherwise take quadratic time.
     searched_to: usize,
 }
 
@@ -84,8 +87,8 @@ impl<'a> PemReader<'a> {
         self.searched_to = offset;
     }
 
-    /// Reads a block after its BEGIN line at `begin`.
-    fn read_block(&mut self, label: &'a str, begin: usize) -> PemItem<'a> {
+    /// Reads the `Name: value` lines at the start of a block.
+    fn read_headers(&mut self) -> Vec<(&'a str, &'a str)> {
         let mut headers = Vec::new();
         while let Some((line, next)) = self.line(self.offset) {
             let Some(colon) = memchr::memchr(b':', line) else { break };
@@ -101,11 +104,18 @@ impl<'a> PemReader<'a> {
                 self.offset = next;
             }
         }
+        headers
+    }
+
+    /// Reads the rest of a block whose BEGIN line is at offset `begin`.
+    fn read_block(&mut self, label: &'a str, begin: usize) -> PemItem<'a> {
+        let headers = self.read_headers();
         if !headers.is_empty() && self.line(self.offset).is_some_and(|(line, _)| !line.trim_ascii().is_empty()) {
             let item = PemItem::Damaged(self.offset, "empty line missing between header fields and base64".into());
             self.skip_block();
             return item;
         }
+
         let base64_offset = self.offset;
         loop {
             let Some((line, next)) = self.line(self.offset) else {
@@ -210,10 +220,13 @@ struct Decoded {
     is_canonical: bool,
 }
 
-/// Decodes base64. An error has the position in `text`.
+/// Decodes base64. An error consists of the position in `text` and a message.
 fn decode_base64(text: &[u8]) -> Result<Decoded, (usize, String)> {
     let mut bytes = Zeroizing::new(Vec::with_capacity(text.len()));
-    let (mut group, mut digits, mut padding) = (0_u32, 0_usize, 0_usize);
+    // Each digit adds six bits to `group`, and every four digits yield three bytes.
+    let mut group = 0_u32;
+    let mut digits = 0_usize;
+    let mut padding = 0_usize;
     for (position, byte) in text.iter().enumerate() {
         let digit = match byte {
             b'A'..=b'Z' => byte.wrapping_sub(b'A'),
@@ -233,13 +246,15 @@ fn decode_base64(text: &[u8]) -> Result<Decoded, (usize, String)> {
         }
         digits = digits.wrapping_add(1);
         group = (group << 6) | u32::from(digit);
-        if digits & 3 == 0 {
+        if digits.is_multiple_of(4) {
             let [_, a, b, c] = group.to_be_bytes();
             bytes.extend_from_slice(&[a, b, c]);
             group = 0;
         }
     }
-    let is_canonical = match (digits & 3, padding) {
+
+    // Two final digits hold one byte and four unused bits. Three hold two bytes and two unused bits.
+    let is_canonical = match (digits % 4, padding) {
         (0, 0) => true,
         (2, 2) => {
             bytes.push((group >> 4).to_be_bytes()[3]);

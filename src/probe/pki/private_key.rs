@@ -1,33 +1,36 @@
-//! Private keys in DER: PKCS#8 (RFC 5958), PKCS#1 (RFC 8017), SEC 1 (RFC 5915) and OpenSSL's DSA, and keys of OpenSSH.
+//! Parses private keys in PKCS#8 (RFC 5958), PKCS#1 (RFC 8017), SEC 1 (RFC 5915), OpenSSL's DSA format and OpenSSH's.
 //!
-//! Only the public half is kept. Errors quote nothing of the key.
+//! Only the public half of a key is kept, and errors never quote the key.
 
 use const_oid::ObjectIdentifier as Oid;
 use veritar_core::escaped_short;
 use zeroize::Zeroizing;
 
 use super::content_type::ContentType;
-use super::der::{BIT_STRING, DerError, DerReader, DerValue, INTEGER, NULL, OCTET_STRING, OID, SEQUENCE};
+use super::der::{
+    BIT_STRING, DerError, DerReader, DerValue, INTEGER, NULL, OCTET_STRING, OID, SEQUENCE, constructed_field,
+    primitive_field,
+};
 use super::public_key::{Curve, MAX_RSA_BITS, PublicKey};
 use super::{oid, rsa_numbers};
 
 /// The public half of a private key, as far as it is available.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PublicHalf {
-    /// Derived from the private key.
+    /// The public key was computed from the private key.
     Derived(PublicKey),
-    /// Stated by the file, next to a private key that is not supported.
+    /// The file states this public key, but it was not verified because the private key is not supported.
     Stated(PublicKey),
-    /// Not available, with the reason.
+    /// The public key is unknown. The string gives the reason.
     Unavailable(String),
 }
 
-/// What a private key's file reveals.
+/// The properties of a private key, without its secret numbers.
 #[derive(Debug)]
 pub(super) struct PrivateKey {
-    /// `PKCS#8`, `PKCS#1`, …
+    /// The name of the format, such as `PKCS#8`.
     pub(super) format: &'static str,
-    /// `RSA`, `P-256`, …; `None` if encryption hides it.
+    /// The name of the algorithm, such as `RSA` or `P-256`. It is `None` if encryption hides it.
     pub(super) algorithm: Option<String>,
     /// The encryption scheme, if encrypted.
     pub(super) encryption: Option<String>,
@@ -72,19 +75,21 @@ impl PrivateKey {
     }
 }
 
-/// PrivateKeyInfo: a key of any algorithm.
+/// Parses a PrivateKeyInfo, which wraps a key of any algorithm.
 fn parse_pkcs8(info: &DerValue<'_>) -> Result<PrivateKey, DerError> {
     let mut fields = info.reader();
     let version = fields.expect(INTEGER, "version")?;
     let algorithm = fields.expect(SEQUENCE, "key algorithm")?;
     let key = fields.expect(OCTET_STRING, "private key")?;
-    fields.optional(0xA0)?;
-    let public_key = fields.optional(0x81)?;
+    let _attributes = fields.optional(constructed_field(0))?;
+    let public_key = fields.optional(primitive_field(1))?;
     fields.expect_end("private key")?;
+
     let mut identifier = algorithm.reader();
     let id = identifier.expect(OID, "key algorithm")?;
     let parameters = if identifier.peek().is_some() { Some(identifier.next()?) } else { None };
     identifier.expect_end("key algorithm")?;
+
     let inner = || {
         let mut reader = DerReader::new(key.content);
         let value = reader.expect(SEQUENCE, "inner key")?;
@@ -104,6 +109,7 @@ fn parse_pkcs8(info: &DerValue<'_>) -> Result<PrivateKey, DerError> {
             PrivateKey { algorithm: Some(name), ..PrivateKey::new("PKCS#8", unavailable) }
         }
     };
+
     match (version.small_integer(), public_key) {
         (Some(0), None) | (Some(1), Some(_)) => {}
         (Some(0 | 1), _) => {
@@ -124,7 +130,7 @@ fn parse_pkcs8(info: &DerValue<'_>) -> Result<PrivateKey, DerError> {
     Ok(parsed)
 }
 
-/// EncryptedPrivateKeyInfo.
+/// Parses an EncryptedPrivateKeyInfo. Without the password, only the length of the ciphertext can be checked.
 fn parse_encrypted_pkcs8(info: &DerValue<'_>) -> Result<PrivateKey, DerError> {
     let mut fields = info.reader();
     let algorithm = fields.expect(SEQUENCE, "encryption algorithm")?;
@@ -133,6 +139,7 @@ fn parse_encrypted_pkcs8(info: &DerValue<'_>) -> Result<PrivateKey, DerError> {
     let mut identifier = algorithm.reader();
     let id = identifier.expect(OID, "encryption algorithm")?;
     let mut name = oid::algorithm(id.content);
+    // The old schemes use ciphers with 8-byte blocks. For an unknown cipher, a block size of 1 accepts any length.
     let mut block_bytes = if name.ends_with("DES") || name.contains("PKCS#12") { 8 } else { 1 };
     if Oid::from_bytes(id.content) == Ok(oid::PBES2) {
         let mut parameters = identifier.expect(SEQUENCE, "PBES2 parameters")?.reader();
@@ -158,7 +165,7 @@ fn parse_encrypted_pkcs8(info: &DerValue<'_>) -> Result<PrivateKey, DerError> {
     Ok(PrivateKey::encrypted("PKCS#8", name))
 }
 
-/// RSAPrivateKey.
+/// Parses an RSAPrivateKey.
 fn parse_pkcs1(format: &'static str, key: &DerValue<'_>) -> Result<PrivateKey, DerError> {
     const NAMES: [&str; 8] = [
         "modulus",
@@ -197,7 +204,7 @@ fn parse_pkcs1(format: &'static str, key: &DerValue<'_>) -> Result<PrivateKey, D
     Ok(parsed)
 }
 
-/// ECPrivateKey. Within PKCS#8, `outer_curve` names the curve.
+/// Parses an ECPrivateKey. If it is wrapped in PKCS#8, `outer_curve` is the curve that the wrapper names.
 fn parse_sec1(
     format: &'static str,
     key: &DerValue<'_>,
@@ -209,27 +216,29 @@ fn parse_sec1(
         return Err(DerError::new(version.offset, "unknown SEC 1 version"));
     }
     let scalar = fields.expect(OCTET_STRING, "private scalar")?;
-    let own_curve = fields.optional(0xA0)?.map(|tagged| tagged.single("curve")).transpose()?;
-    let public_key = fields.optional(0xA1)?.map(|tagged| tagged.single("public key")).transpose()?;
+    let inner_curve = fields.optional(constructed_field(0))?.map(|tagged| tagged.single("curve")).transpose()?;
+    let public_key = fields.optional(constructed_field(1))?.map(|tagged| tagged.single("public key")).transpose()?;
     if let Some(public_key) = public_key.filter(|value| value.tag != BIT_STRING) {
         return Err(DerError::new(public_key.offset, "public key is not a bit string"));
     }
     fields.expect_end("EC key")?;
+
     let mut inconsistencies = Vec::new();
-    if let (Some(outer), Some(own)) = (outer_curve, own_curve)
-        && outer.encoded != own.encoded
+    if let (Some(outer), Some(inner)) = (outer_curve, inner_curve)
+        && outer.encoded != inner.encoded
     {
-        inconsistencies.push(DerError::new(own.offset, "EC key names another curve than its PKCS#8 header"));
+        inconsistencies.push(DerError::new(inner.offset, "EC key names another curve than its PKCS#8 header"));
     }
-    let Some(parameters) = outer_curve.or(own_curve) else {
+    let Some(parameters) = outer_curve.or(inner_curve) else {
         return Err(DerError::new(key.offset, "EC key without a curve"));
     };
     let stated = public_key.map(|value| value.bit_string()).transpose()?;
     if !matches!(parameters.tag, OID | SEQUENCE) {
         return Err(DerError::new(parameters.offset, "curve is neither an identifier nor explicit parameters"));
     }
-    let Some(curve) = Some(parameters).filter(|value| value.tag == OID).and_then(|id| Curve::from_oid(id.content))
-    else {
+
+    let curve = if parameters.tag == OID { Curve::from_oid(parameters.content) } else { None };
+    let Some(curve) = curve else {
         let public_key = PublicKey::Unsupported {
             algorithm: oid::EC.as_bytes().to_vec(),
             parameters: parameters.encoded.to_vec(),
@@ -242,16 +251,8 @@ fn parse_sec1(
         };
         return Ok(PrivateKey { algorithm, inconsistencies, ..PrivateKey::new(format, public_half) });
     };
-    let bytes = curve.field_bytes();
-    let excess = scalar.content.len().saturating_sub(bytes);
-    let number = scalar.content.get(excess..).unwrap_or_default();
-    if scalar.content.iter().take(excess).any(|byte| *byte != 0) {
-        let message = format!("private scalar of {} bytes, expected {bytes}", scalar.content.len());
-        return Err(DerError::new(scalar.offset, message));
-    }
-    let mut padded = Zeroizing::new(vec![0; bytes.saturating_sub(number.len())]);
-    padded.reserve_exact(bytes);
-    padded.extend_from_slice(number);
+
+    let padded = pad_scalar(&scalar, curve)?;
     let Some(point) = curve.derive_point(&padded) else {
         let message = "private scalar is out of range for its curve";
         inconsistencies.push(DerError::new(scalar.offset, message));
@@ -269,12 +270,28 @@ fn parse_sec1(
     Ok(PrivateKey { inconsistencies, ..PrivateKey::new(format, public_half) })
 }
 
-/// Whether `der` is a private key that fits the public key in it.
+/// Returns the private scalar with exactly the length that the curve requires, by adding or removing leading zeros.
+fn pad_scalar(scalar: &DerValue<'_>, curve: Curve) -> Result<Zeroizing<Vec<u8>>, DerError> {
+    let bytes = curve.field_bytes();
+    let excess = scalar.content.len().saturating_sub(bytes);
+    let number = scalar.content.get(excess..).unwrap_or_default();
+    if scalar.content.iter().take(excess).any(|byte| *byte != 0) {
+        let message = format!("private scalar of {} bytes, expected {bytes}", scalar.content.len());
+        return Err(DerError::new(scalar.offset, message));
+    }
+
+    let mut padded = Zeroizing::new(vec![0; bytes.saturating_sub(number.len())]);
+    padded.reserve_exact(bytes);
+    padded.extend_from_slice(number);
+    Ok(padded)
+}
+
+/// Whether `der` is a valid private key whose parts are consistent with each other.
 pub(crate) fn is_intact_private_key(der: &[u8]) -> bool {
     PrivateKey::parse(ContentType::detect(der), der).is_ok_and(|key| key.inconsistencies.is_empty())
 }
 
-/// CurvePrivateKey (RFC 8410) of Ed25519.
+/// Parses the CurvePrivateKey (RFC 8410) of an Ed25519 key. `stated` is the public key in the PKCS#8 wrapper.
 fn parse_ed25519(content: &[u8], stated: Option<&DerValue<'_>>) -> Result<PrivateKey, DerError> {
     let mut reader = DerReader::new(content);
     let seed = reader.expect(OCTET_STRING, "private key")?;
@@ -296,9 +313,9 @@ fn parse_ed25519(content: &[u8], stated: Option<&DerValue<'_>>) -> Result<Privat
     Ok(parsed)
 }
 
-/// A key of OpenSSH (PROTOCOL.key). Cipher and key type are not encrypted.
+/// Parses an OpenSSH key (see PROTOCOL.key in OpenSSH). Its cipher and key type are readable even if it is encrypted.
 pub(super) fn parse_openssh(content: &[u8]) -> Result<PrivateKey, DerError> {
-    fn string<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    fn read_string<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
         let (length, after) = rest.split_first_chunk::<4>()?;
         let (value, after) = after.split_at_checked(usize::try_from(u32::from_be_bytes(*length)).ok()?)?;
         *rest = after;
@@ -306,15 +323,16 @@ pub(super) fn parse_openssh(content: &[u8]) -> Result<PrivateKey, DerError> {
     }
     let parse = || {
         let mut rest = content.strip_prefix(b"openssh-key-v1\0")?;
-        let cipher = string(&mut rest)?;
-        let _derivation = string(&mut rest)?;
-        let _derivation_options = string(&mut rest)?;
+        let cipher = read_string(&mut rest)?;
+        let _derivation = read_string(&mut rest)?;
+        let _derivation_options = read_string(&mut rest)?;
         let (_number_of_keys, mut rest) = rest.split_first_chunk::<4>()?;
-        let mut public_key = string(&mut rest)?;
-        let private_part = string(&mut rest)?;
-        let key_type = string(&mut public_key)?;
-        let is_whole = rest.is_empty() && private_part.len() >= 8 && private_part.len() & 7 == 0;
-        is_whole.then_some((cipher, key_type, private_part))
+        let mut public_key = read_string(&mut rest)?;
+        let private_part = read_string(&mut rest)?;
+        let key_type = read_string(&mut public_key)?;
+        // The private part starts with two check numbers of four bytes each, and is padded to a multiple of eight.
+        let is_intact = rest.is_empty() && private_part.len() >= 8 && private_part.len().is_multiple_of(8);
+        is_intact.then_some((cipher, key_type, private_part))
     };
     let (cipher, key_type, private_part) =
         parse().ok_or_else(|| DerError::new(0, "OpenSSH key is truncated or damaged"))?;

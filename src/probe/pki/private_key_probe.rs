@@ -1,4 +1,4 @@
-//! The probe `private-key`: a file with a private key.
+//! The probe `private-key` checks a file with a private key, in PEM or DER.
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{escaped_short, hex};
@@ -30,26 +30,26 @@ pub(crate) static PRIVATE_KEY: ProbeKind = ProbeKind {
     ],
     ..ProbeKind::new(|input| {
         check_whole(input, |content, result| {
-            let mut checker = Checker::default();
+            let mut checker = KeyChecker::default();
             checker.check(content);
             *result = checker.result;
         })
     })
 };
 
-/// Programs use one key of a file, and each key costs arithmetic.
+/// The most keys that are checked in one file. Programs use only one of them, and each check is expensive.
 const MAX_KEYS: u64 = 64;
-/// Other blocks that are named where a key is missing.
+/// If a file has no key, the message names at most this many of the blocks that it has instead.
 const MAX_OTHERS_NAMED: usize = 4;
 const MAX_HEADER_FACTS: usize = 16;
 
 #[derive(Default)]
-struct Checker {
+struct KeyChecker {
     result: ProbeResult,
     keys: u64,
 }
 
-impl Checker {
+impl KeyChecker {
     fn check(&mut self, content: &[u8]) {
         if content.is_empty() {
             self.result.add_fault(&code::KEY_EMPTY, None, "file is empty");
@@ -114,6 +114,7 @@ impl Checker {
     }
 
     /// Checks a parsed key, or reports why it could not be parsed. `file_offset` maps offsets in the DER to the file.
+    /// `parsed` is the result of [`parse_block`].
     fn check_key(
         &mut self,
         parsed: Result<(PrivateKey, Option<&'static str>), DerError>,
@@ -158,7 +159,7 @@ impl Checker {
         }
     }
 
-    /// Adds the facts and the evidence, which are those of the first key.
+    /// Adds the facts and the evidence of a key. This is only done for the first key in a file.
     fn report_first(&mut self, key: PrivateKey, encoding: &'static str, headers: &[(&str, &str)]) {
         let result = &mut self.result;
         result.add_fact("encoding", encoding);
@@ -176,7 +177,7 @@ impl Checker {
         if let Some(encryption) = key.encryption {
             result.add_fact("encryption", encryption);
         }
-        // Names only: the values may be secret.
+        // Only the names are reported, because the values may be secret.
         for (name, _) in headers.iter().take(MAX_HEADER_FACTS) {
             result.add_fact("header", escaped_short(name.as_bytes()));
         }
@@ -215,7 +216,7 @@ fn parse_block(block: &PemBlock<'_>) -> Result<(PrivateKey, Option<&'static str>
     }
 }
 
-/// A key encrypted as in RFC 1421, which OpenSSL did before PKCS#8.
+/// Parses a key that is encrypted as in RFC 1421, the scheme that OpenSSL used before PKCS#8.
 fn parse_legacy_encrypted(block: &PemBlock<'_>, dek_info: Option<&str>) -> Result<PrivateKey, DerError> {
     let dek_info = dek_info.ok_or_else(|| DerError::new(0, "encrypted key without a DEK-Info header"))?;
     let (cipher, iv) = dek_info.split_once(',').unwrap_or((dek_info, ""));

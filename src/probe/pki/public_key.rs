@@ -1,4 +1,5 @@
-//! Public keys (SubjectPublicKeyInfo: RFC 5280, 5480, 8017, 8410), normalized so that equal keys compare equal.
+//! Parses public keys (SubjectPublicKeyInfo in RFC 5280, 5480, 8017 and 8410), and normalizes them so that different
+//! encodings of one key compare equal.
 
 use const_oid::ObjectIdentifier as Oid;
 use sha2::{Digest as _, Sha256};
@@ -12,7 +13,7 @@ pub(super) const MAX_RSA_BITS: usize = 16_384;
 /// A public key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PublicKey {
-    /// RSA, for any padding.
+    /// An RSA key. It makes no difference whether the key is declared for PKCS#1 v1.5 or for PSS padding.
     Rsa {
         /// Big-endian, without leading zeros.
         modulus: Vec<u8>,
@@ -63,7 +64,7 @@ impl Curve {
         }
     }
 
-    /// Bytes of one coordinate.
+    /// Returns the size of one coordinate in bytes.
     pub(super) fn field_bytes(self) -> usize {
         match self {
             Self::P256 => 32,
@@ -169,7 +170,8 @@ impl PublicKey {
                     let mut parameters = DerReader::new(parameters).next().ok()?.reader();
                     return Some(bit_length(parameters.expect(INTEGER, "prime").ok()?.unsigned("prime").ok()?));
                 }
-                unsupported_curve(algorithm, parameters)?.1
+                let (_, bits) = unsupported_curve(algorithm, parameters)?;
+                bits
             }
         }
     }
@@ -192,11 +194,13 @@ impl PublicKey {
         }
     }
 
-    /// The SubjectPublicKeyInfo in DER, with uncompressed points, and RSA keys for any padding.
+    /// Encodes the key as a SubjectPublicKeyInfo in DER. Points are uncompressed, and RSA keys get the plain RSA
+    /// identifier even if they were declared for PSS.
     pub fn to_der(&self) -> Vec<u8> {
         let (algorithm, parameters, key) = match self {
             Self::Rsa { modulus, exponent } => {
                 let numbers = [modulus, exponent].map(|number| {
+                    // A leading zero keeps a number whose top bit is set from being read as negative.
                     let sign: &[u8] = if number.first().is_none_or(|byte| *byte >= 0x80) { &[0] } else { &[] };
                     encode(INTEGER, &[sign, number])
                 });
@@ -231,11 +235,13 @@ fn parse_rsa(key: &[u8]) -> Result<PublicKey, DerError> {
     Ok(PublicKey::Rsa { modulus, exponent })
 }
 
-/// Name and size of an unsupported elliptic curve.
+/// Returns the name and the size in bits of an unsupported curve, or `None` if the algorithm does not use a curve.
 fn unsupported_curve(algorithm: &[u8], parameters: &[u8]) -> Option<(String, Option<usize>)> {
-    let is_curve = Oid::from_bytes(algorithm) == Ok(oid::EC);
+    if Oid::from_bytes(algorithm) != Ok(oid::EC) {
+        return None;
+    }
     let named = DerReader::new(parameters).next().ok().filter(|value| value.tag == OID);
-    is_curve.then(|| match named {
+    Some(match named {
         Some(value) => {
             let (name, bits) = oid::curve(value.content);
             (format!("EC {name}"), bits)
@@ -244,7 +250,7 @@ fn unsupported_curve(algorithm: &[u8], parameters: &[u8]) -> Option<(String, Opt
     })
 }
 
-/// Encodes a value in DER.
+/// Encodes a DER value whose content is the concatenation of `parts`.
 fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let content = parts.concat();
     let length = content.len().to_be_bytes();
@@ -253,8 +259,8 @@ fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let mut value = vec![tag];
     match length {
         [] => value.push(0),
-        [one] if *one < 0x80 => value.push(*one),
-        // At most eight bytes.
+        [byte] if *byte < 0x80 => value.push(*byte),
+        // The long form starts with the number of length bytes, which is at most eight.
         _ => {
             value.push(0x80 | u8::try_from(length.len()).unwrap_or(8));
             value.extend_from_slice(length);
@@ -264,7 +270,7 @@ fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     value
 }
 
-/// Bits of a big-endian number without leading zero bytes.
+/// Returns the number of significant bits in a big-endian number that has no leading zero bytes.
 fn bit_length(number: &[u8]) -> usize {
     let leading = number.first().map_or(0, |byte| usize::try_from(byte.leading_zeros()).unwrap_or(0));
     number.len().saturating_mul(8).saturating_sub(leading)

@@ -1,13 +1,13 @@
 //! Checks that the eight numbers of an RSA private key belong together.
 //!
-//! Each number is part of an equation with others, so a change of any one is found. Whether the primes are prime is not
-//! tested.
+//! Each number occurs in an equation with others, so a change to any one of them is detected. The primes are not tested
+//! for primality.
 
 use rsa::BigUint;
 use zeroize::Zeroizing;
 
-/// Checks modulus, public and private exponent, both primes, their exponents and the coefficient (RFC 8017, 3.2), given
-/// big-endian.
+/// Checks the big-endian numbers of a key, in the order and with the names of RFC 8017, 3.2: the modulus `n`, the
+/// exponents `e` and `d`, the primes `p` and `q`, their exponents `dp` and `dq`, and the coefficient `qi`.
 ///
 /// # Errors
 /// The first equation that does not hold.
@@ -21,13 +21,13 @@ pub(super) fn check(numbers: &[&[u8]; 8]) -> Result<(), &'static str> {
     if &*p * &*q != *n {
         return Err("modulus of the RSA key is not the product of its primes");
     }
-    let (p1, q1) = (Zeroizing::new(&*p - &one), Zeroizing::new(&*q - &one));
+    let (p_minus_1, q_minus_1) = (Zeroizing::new(&*p - &one), Zeroizing::new(&*q - &one));
     let ed = Zeroizing::new(&*e * &*d);
-    // Modulo one (for the prime two), the right side is zero, too.
-    if &*ed % &*p1 != &one % &*p1 || &*ed % &*q1 != &one % &*q1 {
+    // The right side is also reduced, because the modulus is 1 if a prime is 2.
+    if &*ed % &*p_minus_1 != &one % &*p_minus_1 || &*ed % &*q_minus_1 != &one % &*q_minus_1 {
         return Err("private exponent of the RSA key does not match the public exponent");
     }
-    if *dp != &*d % &*p1 || *dq != &*d % &*q1 {
+    if *dp != &*d % &*p_minus_1 || *dq != &*d % &*q_minus_1 {
         return Err("exponents of the RSA key's primes do not match its private exponent");
     }
     if (&*qi * &*q) % &*p != one || *qi >= *p {

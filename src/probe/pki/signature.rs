@@ -1,11 +1,11 @@
-//! Signatures on certificates: RSA (PKCS#1 v1.5 and PSS), ECDSA on the NIST curves, and Ed25519.
+//! Verifies the signatures on certificates: RSA (PKCS#1 v1.5 and PSS), ECDSA on the NIST curves, and Ed25519.
 
 use const_oid::ObjectIdentifier as Oid;
 use p256::ecdsa::signature::hazmat::PrehashVerifier as _;
 use rsa::BigUint;
 use sha2::Digest as _;
 
-use super::der::{DerError, DerValue, INTEGER, NULL, OCTET_STRING, OID, SEQUENCE};
+use super::der::{DerError, DerValue, INTEGER, NULL, OCTET_STRING, OID, SEQUENCE, constructed_field};
 use super::oid;
 use super::public_key::{Curve, MAX_RSA_BITS, PublicKey};
 
@@ -18,7 +18,7 @@ pub(super) enum SignatureAlgorithm {
     },
     Ecdsa(HashFunction),
     Ed25519,
-    /// With its name.
+    /// An algorithm that cannot be verified. The string is its name.
     Unsupported(String),
 }
 
@@ -36,7 +36,7 @@ pub(super) enum HashFunction {
 pub(super) enum SignatureCheck {
     Valid,
     Invalid,
-    /// Not checked, with the reason.
+    /// The signature was not checked. The string gives the reason.
     Unsupported(String),
 }
 
@@ -87,6 +87,8 @@ impl HashFunction {
         let (oid, digest_bytes) = self.oid_and_digest_bytes();
         let oid = oid.as_bytes();
         let oid_bytes = u8::try_from(oid.len()).unwrap_or(0);
+        // The prefix encodes SEQUENCE { SEQUENCE { OID, NULL }, OCTET STRING }, without the digest at its end. Each
+        // sequence contains two values, whose tags and lengths add four bytes.
         let inner = oid_bytes.saturating_add(4);
         let head = [SEQUENCE, inner.saturating_add(digest_bytes).saturating_add(4), SEQUENCE, inner, OID, oid_bytes];
         let prefix = [&head, oid, &[NULL, 0, OCTET_STRING, digest_bytes]].concat().into();
@@ -198,26 +200,30 @@ fn parse_pss(parameters: &DerValue<'_>) -> Result<SignatureAlgorithm, DerError> 
         Ok(Oid::from_bytes(id.content).ok().and_then(HashFunction::from_oid))
     };
     let mut fields = parameters.reader();
+
+    // These are the defaults for absent fields.
     let mut hash = Some(HashFunction::Sha1);
     let mut mask_hash = Some(HashFunction::Sha1);
     let mut salt_bytes = 20;
-    if let Some(tagged) = fields.optional(0xA0)? {
+    if let Some(tagged) = fields.optional(constructed_field(0))? {
         hash = parse_hash(tagged.reader().expect(SEQUENCE, "hash function")?)?;
     }
-    if let Some(tagged) = fields.optional(0xA1)? {
+    if let Some(tagged) = fields.optional(constructed_field(1))? {
         let mut generator = tagged.reader().expect(SEQUENCE, "mask generation function")?.reader();
         let id = generator.expect(OID, "mask generation function")?;
         mask_hash = parse_hash(generator.expect(SEQUENCE, "hash function of the mask")?)?;
-        mask_hash = mask_hash.filter(|_| Oid::from_bytes(id.content) == Ok(oid::MGF1));
+        if Oid::from_bytes(id.content) != Ok(oid::MGF1) {
+            mask_hash = None;
+        }
     }
-    if let Some(tagged) = fields.optional(0xA2)? {
+    if let Some(tagged) = fields.optional(constructed_field(2))? {
         let salt = tagged.reader().expect(INTEGER, "salt length")?;
         let length = salt.unsigned("salt length")?.iter().try_fold(0_usize, |sum, byte| {
             sum.checked_mul(256)?.checked_add(usize::from(*byte)).filter(|sum| *sum <= MAX_RSA_BITS)
         });
         salt_bytes = length.ok_or_else(|| DerError::new(salt.offset, "salt length exceeds any key"))?;
     }
-    let trailer = fields.optional(0xA3)?;
+    let trailer = fields.optional(constructed_field(3))?;
     fields.expect_end("RSASSA-PSS parameters")?;
     Ok(match (hash, mask_hash) {
         (Some(hash), Some(mask_hash)) if hash == mask_hash && trailer.is_none() => {
@@ -237,7 +243,7 @@ fn verify_rsa(
     if modulus.len() > MAX_RSA_BITS / 8 {
         return SignatureCheck::Unsupported(format!("RSA keys above {MAX_RSA_BITS} bits are not supported"));
     }
-    // The library divides by the modulus, which may be zero.
+    // A modulus of zero must not reach the library, which divides by it.
     if modulus.len() < 32 {
         return SignatureCheck::Unsupported("RSA keys below 256 bits are not supported".into());
     }

@@ -1,4 +1,4 @@
-//! Decrypts a node's snapshot and log entries with its keys.
+//! Checks that the keys in a node's key file decrypt its snapshot and the log entries after that snapshot.
 
 use std::sync::MutexGuard;
 
@@ -14,7 +14,7 @@ use super::unlock::{UnlockError, unlock_key_file};
 use super::unlock_key::UnlockKey;
 use super::wal_file::{EncryptedEntries, EncryptedEntry, WalFile};
 
-/// Checks that the node's keys decrypt what the engine reads.
+/// Checks that the node's keys decrypt everything that Docker reads. `M` identifies a member.
 pub(super) struct DecryptionCheck<'a, M> {
     /// The newest snapshot.
     pub(super) snapshot: Option<(M, &'a RaftSnapshot)>,
@@ -43,6 +43,7 @@ impl<M: Copy> DecryptionCheck<'_, M> {
             return None;
         }
         let keys = self.decrypt_keys(key_files, unlock_keys)?;
+
         let mut decrypted: u64 = 0;
         if let Some((member, record)) = encrypted_snapshot {
             match try_keys(&lock(record), &keys) {
@@ -54,6 +55,8 @@ impl<M: Copy> DecryptionCheck<'_, M> {
                 Decryption::UnknownCipher(cipher) => self.report_unknown_cipher(member, cipher),
             }
         }
+
+        // The member and index of the first entry that cannot be decrypted, and the number of such entries.
         let mut failed: Option<(M, u64, u64)> = None;
         for (member, entry) in self.effective_entries(&entries) {
             match try_keys(&entry.content, &keys) {
@@ -116,6 +119,7 @@ impl<M: Copy> DecryptionCheck<'_, M> {
         if !key_file.is_locked() {
             return key_file.decrypt(None);
         }
+
         let unlock_keys: Vec<UnlockKey> = unlock_keys.iter().filter_map(UnlockKey::parse).collect();
         if unlock_keys.is_empty() {
             let message = "autolock is on, but no unlock key was given".to_owned();
@@ -137,14 +141,15 @@ impl<M: Copy> DecryptionCheck<'_, M> {
         keys
     }
 
-    /// The entries after the snapshot. A later entry replaces earlier ones with the same or a higher index.
+    /// Returns the entries that apply after the snapshot. As in Raft, an entry replaces all earlier entries that have
+    /// the same or a higher index.
     fn effective_entries<'b>(
         &self,
         files: &'b [(M, MutexGuard<'_, EncryptedEntries>)],
     ) -> Vec<(M, &'b EncryptedEntry)> {
         let mut effective: Vec<(M, &EncryptedEntry)> = Vec::new();
-        let all = files.iter().flat_map(|(member, file)| file.entries.iter().map(|entry| (*member, entry)));
-        for (member, entry) in all.filter(|(_, entry)| entry.index > self.snapshot_index) {
+        let entries = files.iter().flat_map(|(member, file)| file.entries.iter().map(|entry| (*member, entry)));
+        for (member, entry) in entries.filter(|(_, entry)| entry.index > self.snapshot_index) {
             while effective.pop_if(|(_, before)| before.index >= entry.index).is_some() {}
             effective.push((member, entry));
         }

@@ -1,4 +1,7 @@
-//! SwarmKit's `MaybeEncryptedRecord`: the form in which it stores data keys, log entries and snapshots.
+//! Decrypts SwarmKit's `MaybeEncryptedRecord`, the form in which it stores data keys, log entries and snapshots.
+//!
+//! A record may arrive before its key, so it has to be held in memory. To save memory, a large record can be
+//! *shortened* to its first bytes, which are enough to tell whether a key is the right one.
 
 use aes::Aes128;
 use aes::cipher::block_padding::{NoPadding, Pkcs7};
@@ -17,13 +20,16 @@ use super::protobuf::{FieldValue, Fields};
 /// Length of the data-encryption key (DEK) and of the key-encryption key (KEK).
 pub(super) const KEY_BYTES: usize = 32;
 const NONCE_BYTES: usize = 24;
+/// A Fernet token starts with this byte, followed by a timestamp and the initialization vector.
+const FERNET_VERSION: u8 = 0x80;
+const FERNET_TIME_BYTES: usize = 8;
 /// Version, time and initialization vector of a Fernet token.
 const FERNET_HEADER_BYTES: usize = 25;
 const FERNET_TAG_BYTES: usize = 32;
 const SECRETBOX_TAG_BYTES: usize = 16;
-/// Bytes of the content that are kept of a shortened record: two blocks of AES.
+/// A shortened record keeps this many bytes of its content, which are two AES blocks.
 const START_BYTES: usize = 32;
-/// Shorter records are kept whole. This includes membership changes, whose content starts differently.
+/// Smaller records are never shortened. They include membership changes, which `is_message_start` would not recognise.
 const MIN_SHORTENED_BYTES: usize = 1 << 10;
 
 #[derive(Clone)]
@@ -44,6 +50,7 @@ pub(super) enum MaybeEncrypted {
 
 impl MaybeEncrypted {
     pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
+        // The protobuf fields are the algorithm (1), the data (2) and the nonce (3).
         let (mut algorithm, mut data, mut nonce) = (0, &[][..], &[][..]);
         let mut fields = Fields(bytes);
         while let Some((field, value)) = fields.next().ok()? {
@@ -84,6 +91,7 @@ impl MaybeEncrypted {
             Self::Unknown(_) => 0,
             Self::Shortened(start) => return start.memory_bytes().saturating_add(size_of::<Self>()),
         };
+        // The constant is a rough allowance for the enum itself and its allocation.
         data.saturating_add(128)
     }
 
@@ -91,7 +99,7 @@ impl MaybeEncrypted {
     pub(super) fn shorten(&mut self) {
         let (content, kept_bytes) = match self {
             Self::Secretbox { ciphertext, .. } => (ciphertext, SECRETBOX_TAG_BYTES + START_BYTES),
-            // 57 bytes in base64: a multiple of three, so that there is no padding.
+            // The token is in base64. The 57 kept bytes are a multiple of three, so they need no padding.
             Self::Fernet(token) => (token, (FERNET_HEADER_BYTES + START_BYTES) / 3 * 4),
             _ => return,
         };
@@ -119,7 +127,7 @@ impl MaybeEncrypted {
     fn decrypt_start(&self, key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         match self {
             Self::Secretbox { nonce, ciphertext } => {
-                // Encrypted zeros are the key stream.
+                // Encrypting zeros yields the key stream, which decrypts the ciphertext by XOR.
                 let cipher = <XSalsa20Poly1305 as OlderKeyInit>::new_from_slice(key).ok()?;
                 let mut start = Zeroizing::new(cipher.encrypt(nonce.into(), [0; START_BYTES].as_slice()).ok()?);
                 start.iter_mut().zip(ciphertext).for_each(|(stream, byte)| *stream ^= byte);
@@ -130,7 +138,7 @@ impl MaybeEncrypted {
                 let (_, encryption_key) = key.split_at_checked(KEY_BYTES / 2)?;
                 let token = URL_SAFE.decode(token).ok()?;
                 let (header, ciphertext) = token.split_at_checked(FERNET_HEADER_BYTES)?;
-                let iv = header.strip_prefix(&[0x80])?.get(8..)?;
+                let iv = header.strip_prefix(&[FERNET_VERSION])?.get(FERNET_TIME_BYTES..)?;
                 let cipher = cbc::Decryptor::<Aes128>::new_from_slices(encryption_key, iv).ok()?;
                 cipher.decrypt_padded_vec::<NoPadding>(ciphertext).ok().map(Zeroizing::new)
             }
@@ -138,7 +146,7 @@ impl MaybeEncrypted {
         }
     }
 
-    /// Decrypts and authenticates the record. Always `None` for a plain one, which proves nothing about the key.
+    /// Decrypts and authenticates the record. Returns `None` for a plain record, which proves nothing about the key.
     pub(super) fn decrypt(&self, key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         match self {
             Self::Secretbox { nonce, ciphertext } => {
@@ -157,8 +165,10 @@ impl std::fmt::Debug for MaybeEncrypted {
     }
 }
 
-/// Whether this is the start of a log entry (`InternalRaftRequest`) or a snapshot (`Snapshot`) of SwarmKit. Both have an optional
-/// number, followed by a message that starts with a number or a message.
+/// Whether `start` looks like the start of a SwarmKit log entry (`InternalRaftRequest`) or snapshot (`Snapshot`).
+///
+/// Both have an optional number in field 1 (tag 0x08) and a message in field 2 (tag 0x12). Field 1 of that message is
+/// a number (tag 0x08) or another message (tag 0x0A).
 fn is_message_start(start: &[u8]) -> bool {
     let mut fields = Fields(start);
     if let Some(after) = fields.0.strip_prefix(&[0x08]) {
@@ -172,7 +182,7 @@ fn is_message_start(start: &[u8]) -> bool {
     fields.varint().is_ok_and(|length| length > 0) && matches!(fields.0.first(), Some(0x08 | 0x0A))
 }
 
-/// Ignores the token's time: Swarm's tokens do not expire.
+/// Decrypts and authenticates a Fernet token. Its timestamp is ignored, because Swarm's tokens do not expire.
 fn decrypt_fernet(token: &[u8], key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     let (signing_key, encryption_key) = key.split_at_checked(KEY_BYTES / 2)?;
     let token = URL_SAFE.decode(token).ok()?;
@@ -181,7 +191,7 @@ fn decrypt_fernet(token: &[u8], key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     mac.update(signed);
     mac.verify_slice(tag).ok()?;
     let (header, ciphertext) = signed.split_at_checked(FERNET_HEADER_BYTES)?;
-    let iv = header.strip_prefix(&[0x80])?.get(8..)?;
+    let iv = header.strip_prefix(&[FERNET_VERSION])?.get(FERNET_TIME_BYTES..)?;
     let cipher = cbc::Decryptor::<Aes128>::new_from_slices(encryption_key, iv).ok()?;
     cipher.decrypt_padded_vec::<Pkcs7>(ciphertext).ok().map(Zeroizing::new)
 }

@@ -1,8 +1,8 @@
-//! The file names of WAL files and snapshots: two numbers of 16 lower-case hexadecimal digits.
+//! Parses the names of WAL files and snapshots, which consist of two numbers with 16 lower-case hexadecimal digits.
 
 use veritar_core::{last_name, parent_path};
 
-/// `<sequence>-<index>.wal`
+/// The name of a WAL file, `<sequence>-<index>.wal`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WalName {
     /// Counts the files of one log from 0.
@@ -11,7 +11,7 @@ pub struct WalName {
     pub(super) index: u64,
 }
 
-/// `<term>-<index>.snap`. The greatest name is the newest snapshot.
+/// The name of a snapshot, `<term>-<index>.snap`. The newest snapshot has the greatest name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SnapshotName {
     pub(super) term: u64,
@@ -27,7 +27,8 @@ pub(super) fn parse_snapshot(path: &[u8]) -> Option<SnapshotName> {
     parse_numbers(last_name(path).strip_suffix(b".snap")?).map(|(term, index)| SnapshotName { term, index })
 }
 
-/// Whether the file is in a folder of encrypted files, such as `wal-v3-encrypted`. Docker uses them since 1.13.
+/// Whether the file is in a directory for encrypted files, such as `wal-v3-encrypted`. Docker has used these
+/// directories since version 1.13.
 pub(super) fn is_encrypted(path: &[u8]) -> bool {
     parent_path(path).ends_with(b"-encrypted")
 }
@@ -40,5 +41,8 @@ fn parse_numbers(name: &[u8]) -> Option<(u64, u64)> {
 
 fn parse_hex(digits: &[u8]) -> Option<u64> {
     let is_hex = digits.iter().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
-    u64::from_str_radix(std::str::from_utf8(digits).ok().filter(|_| is_hex)?, 16).ok()
+    if !is_hex {
+        return None;
+    }
+    u64::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok()
 }

@@ -3,9 +3,10 @@
 //! ```text
 //! 8 bytes: length (56 bits), padding │ 08 type 10 checksum 1A length data │ padding to 8 │ … │ zeros
 //! ```
-//! The checksum of a record is the CRC-32C over the data of all records up to it, even those in earlier files: each
-//! file starts with the last checksum of the file before. A length of zero ends the log; the preallocated rest of the
-//! file is zeros. Reading stops at the first damaged record, because nothing after it can be verified.
+//! The checksum of a record is the CRC-32C over the data of all records up to it, including those in earlier files.
+//! Each file therefore starts with the last checksum of the previous file. A length of zero ends the log, and the
+//! preallocated rest of the file is zeros. Reading stops at the first damaged record, because nothing after it can be
+//! verified. A *torn* record is a last record that was only partly written, for example because of a power failure.
 
 use veritar_core::code::{self, Code};
 use veritar_core::{to_u64, to_usize};
@@ -23,6 +24,8 @@ const SECTOR_BYTES: u64 = 512;
 /// Upper bound of a record's fields before its data.
 const MAX_HEADER_BYTES: usize = 28;
 const LENGTH_BYTES: u64 = 8;
+/// The protobuf tag of field 3 of a record, which holds its data.
+const DATA_TAG: u8 = 0x1A;
 
 /// Record types of etcd's `walpb`.
 pub(super) const METADATA: u64 = 1;
@@ -33,24 +36,24 @@ pub(super) const CHECKSUM: u64 = 4;
 pub(super) const SNAPSHOT: u64 = 5;
 
 /// A record with a valid checksum.
-pub(super) struct Record<'a> {
+pub(super) struct WalRecord<'a> {
     pub(super) record_type: u64,
     pub(super) data: &'a [u8],
 }
 
 pub(super) trait RecordHandler {
-    /// Takes the next record. The error says why its content is invalid.
-    fn handle(&mut self, record: &Record<'_>) -> Result<(), String>;
+    /// Handles the next record. An error gives the reason why its content is invalid.
+    fn handle(&mut self, record: &WalRecord<'_>) -> Result<(), String>;
 }
 
 /// How a WAL file ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum FileEnd {
-    /// After a complete record, perhaps with preallocated space after it.
+    /// The file ends after a complete record. `has_free_space` says whether preallocated space follows.
     Clean { has_free_space: bool },
-    /// With a partly written record at this offset.
+    /// The file ends with a partly written record at this offset.
     Torn(u64),
-    /// At a damaged record: the rest is unknown.
+    /// Reading stopped at a damaged record, so the rest of the file is unknown.
     #[default]
     Damaged,
 }
@@ -79,16 +82,16 @@ enum State {
         padding: u64,
         buffer: Zeroizing<Vec<u8>>,
     },
-    /// In the zeros after the last record.
+    /// The reader is in the zeros after the last record.
     FreeSpace,
-    /// After a record that looks partly written. Only zeros may follow.
+    /// The last record looked partly written. Only zeros may follow it.
     Torn {
         start: u64,
         reason: &'static str,
     },
-    /// After unexpected data in the free space.
+    /// The reader has found unexpected data in the free space.
     Hidden,
-    /// After a damaged record.
+    /// The reader has stopped at a damaged record.
     Stopped,
 }
 
@@ -123,8 +126,8 @@ impl FrameReader {
                     let missing = to_usize(missing);
                     // The header is checked before more is buffered.
                     let missing_header = MAX_HEADER_BYTES.saturating_sub(buffer.len());
-                    let taken =
-                        bytes.len().min(if missing_header == 0 { missing } else { missing.min(missing_header) });
+                    let wanted = if missing_header == 0 { missing } else { missing.min(missing_header) };
+                    let taken = bytes.len().min(wanted);
                     extend(buffer, bytes.get(..taken).unwrap_or_default());
                     taken
                 }
@@ -190,7 +193,8 @@ impl FrameReader {
             self.stop(&code::RAFT_LOG_DAMAGED, start, message);
             return;
         };
-        if length_field >> 56 != if padding == 0 { 0 } else { 0x80 | padding } {
+        let expected_top_byte = if padding == 0 { 0 } else { 0x80 | padding };
+        if length_field >> 56 != expected_top_byte {
             let message = format!("length of the record at byte {start} has unused bits set");
             self.faults.push(fault(&code::RAFT_STRAY_BYTES, start, message));
         }
@@ -212,10 +216,10 @@ impl FrameReader {
             }
             return;
         }
-        // The header may reach into a sector that was never written.
-        let next_sector = start.saturating_add(LENGTH_BYTES).wrapping_neg() & (SECTOR_BYTES - 1);
-        let next_sector = to_usize(next_sector);
-        if header.get(next_sector..).is_some_and(|rest| !rest.is_empty() && find_non_zero(rest).is_none()) {
+
+        // The record is torn if its header reaches into a sector that was never written.
+        let bytes_to_next_sector = to_usize(start.saturating_add(LENGTH_BYTES).wrapping_neg() & (SECTOR_BYTES - 1));
+        if header.get(bytes_to_next_sector..).is_some_and(|rest| !rest.is_empty() && find_non_zero(rest).is_none()) {
             self.state = State::Torn { start, reason: "header of the record is partly zeros" };
             return;
         }
@@ -231,8 +235,10 @@ impl FrameReader {
             return;
         };
         let data = record.get(header.data_offset..).unwrap_or_default();
+
         let is_checksum = header.record_type == CHECKSUM;
         let expected = match (is_checksum, self.initial_checksum) {
+            // The first checksum record continues the previous file, so any value is accepted here.
             (true, None) => header.checksum,
             (true, Some(_)) => self.checksum,
             (false, _) => crc32c::append(self.checksum, data),
@@ -246,6 +252,7 @@ impl FrameReader {
             }
             return;
         }
+
         self.checksum = expected;
         if is_checksum && self.initial_checksum.is_none() {
             self.initial_checksum = Some(header.checksum);
@@ -253,7 +260,7 @@ impl FrameReader {
             self.stop(&code::RAFT_LOG_DAMAGED, start, "file does not start with a checksum record".to_owned());
             return;
         }
-        if let Err(message) = handler.handle(&Record { record_type: header.record_type, data }) {
+        if let Err(message) = handler.handle(&WalRecord { record_type: header.record_type, data }) {
             self.stop(&code::RAFT_LOG_DAMAGED, start, format!("record at byte {start}: {message}"));
             return;
         }
@@ -265,12 +272,13 @@ impl FrameReader {
         self.state = State::Length { bytes: [0; 8], filled: 0 };
     }
 
-    /// Ends the file.
+    /// Reports an incomplete last record, and returns how the file ends.
     pub(super) fn finish(&mut self) -> FileEnd {
         if let Some(hidden) = &mut self.hidden {
             hidden.finish();
         }
         let start = match &self.state {
+            // The file ends within a length field whose bytes so far are not all zeros.
             State::Length { bytes, filled }
                 if bytes.get(..*filled).is_none_or(|filled| find_non_zero(filled).is_some()) =>
             {
@@ -301,12 +309,13 @@ fn fault(code: &'static Code, offset: u64, message: String) -> ContentFault {
     ContentFault { code, severity: None, message, offset: Some(offset) }
 }
 
-/// Splits the length field of a record into the length and the padding after it. The top byte is 0x80 plus the padding, or 0
-/// without padding. `None` if they are inconsistent.
+/// Splits the length field of a record into the length and the padding that aligns the record to 8 bytes. The top byte
+/// is 0x80 plus the padding, or 0 if there is no padding. Returns `None` if length and padding are inconsistent.
 pub(super) fn split_length(field: u64) -> Option<(u64, u64)> {
     let (length, top_byte) = (field & 0x00FF_FFFF_FFFF_FFFF, field >> 56);
     let padding = if top_byte & 0x80 == 0 { 0 } else { top_byte & 7 };
-    (length > 0 && padding == length.wrapping_neg() & 7).then_some((length, padding))
+    let needed_padding = length.wrapping_neg() & 7;
+    (length > 0 && padding == needed_padding).then_some((length, padding))
 }
 
 /// The fields of a record before its data.
@@ -325,7 +334,7 @@ impl RecordHeader {
         let (2, FieldValue::Number(checksum)) = fields.next().ok()?? else { return None };
         let checksum = u32::try_from(checksum).ok()?;
         let mut data_bytes = 0;
-        if let Some((0x1A, rest)) = fields.0.split_first() {
+        if let Some((&DATA_TAG, rest)) = fields.0.split_first() {
             fields = Fields(rest);
             data_bytes = fields.varint().ok()?;
         } else if !fields.0.is_empty() {
@@ -349,7 +358,7 @@ fn has_empty_sector(offset: u64, bytes: &[u8]) -> bool {
         .any(|part| !part.is_empty() && find_non_zero(part).is_none())
 }
 
-/// Index of the first byte that is not zero. Compares many bytes at once: a WAL file is mostly zeros.
+/// Returns the index of the first non-zero byte. It compares large chunks, because a WAL file is mostly zeros.
 fn find_non_zero(bytes: &[u8]) -> Option<usize> {
     const ZEROS: [u8; 1024] = [0; 1024];
     let (chunks, _) = bytes.as_chunks::<1024>();

@@ -1,7 +1,8 @@
 //! Finds records after the apparent end of a WAL file.
 //!
-//! To the engine, a length of zero marks the end of the log. One sector of zeros at the start of a record therefore hides all
-//! later records, and the engine overwrites them when it starts. All records start at multiples of 8 bytes.
+//! Docker takes a length of zero for the end of the log. A single zeroed sector at the start of a record therefore
+//! hides all later records, and Docker overwrites them when it starts. All records start at multiples of 8 bytes, so
+//! the search tries each such position.
 
 use veritar_core::to_usize;
 
@@ -9,13 +10,13 @@ use super::frames::{ENTRY, RecordHeader, STATE, split_length};
 use super::protobuf::{FieldValue, Fields};
 
 const ALIGNMENT: u64 = 8;
-/// Enough for a length, the header of a record, and a hard state or the start of an entry.
+/// This many bytes hold a length field, the header of a record, and either a hard state or the start of an entry.
 const WINDOW_BYTES: usize = 96;
 
 /// Searches the data after the end of the log.
 #[derive(Debug)]
 pub(super) struct HiddenRecords {
-    /// Where the data starts.
+    /// The offset of the first non-zero byte after the end of the log.
     pub(super) offset: u64,
     /// Highest index of an entry; 0 if there is none.
     pub(super) last_index: u64,
@@ -43,7 +44,7 @@ impl HiddenRecords {
         self.pending = Vec::new();
     }
 
-    /// Searches all positions that at least `min_bytes` follow. Returns how many bytes need no further search.
+    /// Tries every position that is followed by at least `min_bytes`. Returns the number of bytes that were searched.
     fn search(&mut self, min_bytes: usize) -> usize {
         let mut rest = self.pending.as_slice();
         while let Some((length, after)) = rest.split_first_chunk::<8>()
@@ -83,8 +84,18 @@ impl HiddenRecord {
             _ => None,
         };
         match header.record_type {
-            ENTRY => number(1).filter(|entry_type| *entry_type <= 2).and(number(2)).and(number(3)).map(Self::Entry),
-            STATE => number(1).and(number(2)).and(number(3)).map(Self::State),
+            ENTRY => {
+                let _entry_type = number(1).filter(|entry_type| *entry_type <= 2)?;
+                let _term = number(2)?;
+                let index = number(3)?;
+                Some(Self::Entry(index))
+            }
+            STATE => {
+                let _term = number(1)?;
+                let _vote = number(2)?;
+                let commit = number(3)?;
+                Some(Self::State(commit))
+            }
             _ => None,
         }
     }

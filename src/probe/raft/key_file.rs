@@ -1,4 +1,7 @@
-//! Probe `swarm-key`: reads `swarm-node.key`, a private key whose PEM headers hold the encryption keys of the Raft log.
+//! The probe `swarm-key` reads `swarm-node.key`, the private key of a Swarm node.
+//!
+//! The PEM headers of this file hold the keys that encrypt the Raft log. If the Swarm has *autolock* turned on, these
+//! keys and the private key are themselves encrypted with the unlock key.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -28,7 +31,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
 /// The data-encryption keys (DEKs) of a Raft log, as the key file stores them.
 #[derive(Debug)]
 pub struct SwarmKeyFile {
-    /// `None` on a worker node.
+    /// The key in use. A worker node has no log, and therefore no key.
     pub(super) current: Option<MaybeEncrypted>,
     /// The next key, during a rotation.
     pub(super) pending: Option<MaybeEncrypted>,
@@ -56,7 +59,7 @@ impl SwarmKeyFile {
         self.current.iter().chain(&self.pending)
     }
 
-    /// The keys of the log. `None` where an unlock key is needed and this is not the right one.
+    /// Returns the decrypted keys of the log, or `None` if the unlock key is needed but missing or wrong.
     pub(super) fn decrypt(&self, unlock_key: Option<&UnlockKey>) -> Option<Vec<Zeroizing<Vec<u8>>>> {
         let decrypt = |key: &MaybeEncrypted| match key {
             MaybeEncrypted::Plain(secret) => Some(Zeroizing::new(secret.reveal().to_vec())),
@@ -132,6 +135,7 @@ impl<'a> PemFile<'a> {
         }
     }
 
+    /// Checks that the headers are consistent, adds the facts and warnings to `result`, and returns the keys.
     pub(super) fn check(&self, result: &mut ProbeResult) -> Result<SwarmKeyFile, &'static str> {
         let current = self.current.map(parse_key).transpose()?;
         let pending = self.pending.map(parse_key).transpose()?;
@@ -143,6 +147,7 @@ impl<'a> PemFile<'a> {
         if is_plain && self.is_encrypted {
             return Err("private key is encrypted, but the Raft log's key is not; Docker needs both or neither");
         }
+
         result.add_fact("locked", if key_file.is_locked() || self.is_encrypted { "yes" } else { "no" });
         if let Some(version) = self.kek_version {
             let version: u64 = version.parse().map_err(|_| "header kek-version is not a number")?;

@@ -1,11 +1,11 @@
-//! Recognises files that the engine leaves beside the WAL files. They show whether it stopped normally.
+//! Recognises the files that Docker leaves in the directory of the WAL files. They show whether it stopped normally.
 
 use super::file_name::{self, WalName};
 use crate::evidence::Evidence;
 use crate::kind::Probe;
 use crate::result::ProbeResult;
 
-/// A file beside the WAL files.
+/// A file in the WAL directory that is not part of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leftover {
     /// `0.tmp` or `1.tmp`: space for the next WAL file. The engine removes it when it stops normally.

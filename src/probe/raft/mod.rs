@@ -1,12 +1,16 @@
-//! Probes for a Swarm's Raft log: WAL files, snapshots and the node's key file, and a check of all of them together.
+//! Checks the Raft log in which the managers of a Docker Swarm store its state.
+//!
+//! The log is a sequence of numbered *entries*, which are stored in write-ahead log (WAL) files. A *snapshot* holds the
+//! state up to one entry, and replaces the entries before it. A *term* is the period of one leader. Each kind of file
+//! has a probe, and `node` then checks the files of a node together.
 //!
 //! ```text
 //! swarm-node.key ─ raft-dek ◄─ unlock key          <seq>-<index>.wal  <seq+1>-<index>.wal  …
 //!                     │                             checksum ───────► checksum ───────►
 //!                     └── decrypts ──► <term>-<index>.snap  +  every entry after it
 //! ```
-//! Framing and checksums are etcd's, so the log of an etcd server can be checked as well. SwarmKit adds the encryption
-//! of entries and snapshots. Structure and checksums are verified without any key.
+//! The framing and the checksums come from etcd, so the log of an etcd server can be checked as well. SwarmKit adds the
+//! encryption of entries and snapshots. The structure and the checksums can be verified without any key.
 
 mod decryption;
 mod encryption;
@@ -43,7 +47,8 @@ use zeroize::Zeroizing;
 
 use crate::protobuf;
 
-/// Grows the buffer by hand: `Vec` would leave the old allocation behind without zeroing it.
+/// Appends to a buffer of secret data. It grows the buffer itself, because `Vec` would free the old allocation without
+/// zeroing it.
 fn extend(buffer: &mut Zeroizing<Vec<u8>>, bytes: &[u8]) {
     let length = buffer.len().saturating_add(bytes.len());
     if length > buffer.capacity() {

@@ -1,4 +1,4 @@
-//! Checks the WAL files, snapshots and keys of one Swarm node together: whether Docker could start from them.
+//! Checks whether Docker could start from the WAL files, snapshots and keys of one Swarm node.
 //!
 //! Docker loads the newest snapshot and applies the entries after it, so only those must be complete. The order of the
 //! members does not matter.
@@ -14,7 +14,7 @@ use super::snapshot::{RaftSnapshot, SnapshotContent};
 use super::wal_file::WalFile;
 use crate::result::ContentFault;
 
-/// etcd preallocates WAL files of this size and cuts off the rest when it starts the next one.
+/// etcd preallocates WAL files of this size. It truncates the unused space when it starts the next file.
 const WAL_FILE_BYTES: u64 = 64_000_000;
 
 /// The Raft files of one node. `M` identifies a member.
@@ -26,26 +26,28 @@ pub struct NodeFiles<'a, M> {
     pub snapshots: Vec<(M, &'a RaftSnapshot)>,
     /// Its key file.
     pub keys: Vec<(M, &'a SwarmKeyFile)>,
-    /// Other files in the folder of the log. `None` if they are unknown.
+    /// The other files in the directory of the log, or `None` if no rule collects them.
     pub leftovers: Option<Vec<Leftover>>,
-    /// Only for etcd: its database, and the last entry that this has.
+    /// For an etcd server, the member that holds its database and the index of the last entry applied to it.
     pub applied: Option<(M, u64)>,
 }
 
 /// The result of [`check_node`].
 #[derive(Debug)]
 pub struct NodeReport<M> {
-    /// What is wrong, each with the member concerned, unless that is missing.
+    /// The faults, each with the member that it concerns. A fault about a missing file has no member.
     pub faults: Vec<(Option<M>, ContentFault)>,
     /// `last-index`, `snapshot-index`, and `opened`: the number of records that were decrypted.
     pub facts: Vec<(&'static str, String)>,
 }
 
-/// Checks the files of one node. Of several unlock keys, one must fit.
+/// Checks the files of one node. If several unlock keys are given, it is enough that one of them is right.
 pub fn check_node<M: Copy>(files: &NodeFiles<'_, M>, unlock_keys: &[Secret]) -> NodeReport<M> {
     let mut sorted: Vec<(M, &WalFile)> = files.logs.iter().filter(|(_, file)| file.name.is_some()).copied().collect();
     sorted.sort_by_key(|(_, file)| file.name);
-    // etcd writes a snapshot before the log records it, and reads only those that are recorded. SwarmKit does the reverse.
+
+    // etcd writes a snapshot first and then records it in the log, and it ignores snapshots that are not recorded.
+    // SwarmKit, whose snapshots are encrypted, works in the opposite order and reads every snapshot.
     let is_read = |snapshot: &RaftSnapshot| {
         let record = (snapshot.name.index, snapshot.name.term);
         !matches!(snapshot.content, SnapshotContent::Plain)
@@ -53,6 +55,7 @@ pub fn check_node<M: Copy>(files: &NodeFiles<'_, M>, unlock_keys: &[Secret]) -> 
     };
     let read = files.snapshots.iter().filter(|(_, snapshot)| is_read(snapshot));
     let newest = read.max_by_key(|(_, snapshot)| snapshot.name).copied();
+
     // Since version 3.7, etcd starts from its database, at the last snapshot that the log records.
     let applied = files.applied.map_or(0, |(_, applied)| applied);
     let records = sorted.iter().flat_map(|(_, file)| &file.snapshots).map(|(index, _)| *index);
@@ -64,19 +67,24 @@ pub fn check_node<M: Copy>(files: &NodeFiles<'_, M>, unlock_keys: &[Secret]) -> 
         faults: NodeFaults(Vec::new()),
     };
     let needed = check.select_needed(&sorted);
+
     if newest.is_none()
-        && let Some((member, _)) = needed.first().filter(|_| recorded > 0)
+        && recorded > 0
+        && let Some((member, _)) = needed.first()
     {
         let message = format!("no snapshot of entry {recorded}, without which etcd before version 3.7 does not start");
-        check.faults.add_as(*member, &code::RAFT_SNAPSHOT_MISSING, Some(Severity::Warning), message);
+        check.faults.add_with_severity(*member, &code::RAFT_SNAPSHOT_MISSING, Some(Severity::Warning), message);
     }
     check.check_continuity(needed);
     check.check_snapshot_is_recorded(needed);
     let last_index = check.check_entries(needed);
     check.check_end(needed, files.leftovers.as_deref());
-    if let Some((member, applied)) = files.applied.filter(|_| !needed.is_empty()) {
+    if !needed.is_empty()
+        && let Some((member, applied)) = files.applied
+    {
         check.check_database(member, applied, last_index);
     }
+
     let mut facts = vec![("last-index", last_index.to_string())];
     if newest.is_some() {
         facts.push(("snapshot-index", check.snapshot_index.to_string()));
@@ -89,15 +97,15 @@ pub fn check_node<M: Copy>(files: &NodeFiles<'_, M>, unlock_keys: &[Secret]) -> 
     NodeReport { faults: faults.0, facts }
 }
 
-/// Faults, each with the member concerned, unless that is missing.
+/// Collects the [`faults`](NodeReport::faults) of a report.
 pub(super) struct NodeFaults<M>(Vec<(Option<M>, ContentFault)>);
 
 impl<M> NodeFaults<M> {
     pub(super) fn add(&mut self, member: impl Into<Option<M>>, code: &'static Code, message: String) {
-        self.add_as(member, code, None, message);
+        self.add_with_severity(member, code, None, message);
     }
 
-    fn add_as(
+    fn add_with_severity(
         &mut self,
         member: impl Into<Option<M>>,
         code: &'static Code,
@@ -111,7 +119,7 @@ impl<M> NodeFaults<M> {
 struct NodeCheck<'a, M> {
     /// The newest snapshot.
     snapshot: Option<(M, &'a RaftSnapshot)>,
-    /// Index of its last entry. Only later entries are needed.
+    /// The index of the last entry in the snapshot. Only later entries are needed.
     snapshot_index: u64,
     /// Whether a WAL file that is needed is missing.
     has_gap: bool,
@@ -119,7 +127,7 @@ struct NodeCheck<'a, M> {
 }
 
 impl<M: Copy> NodeCheck<'_, M> {
-    /// Returns the WAL files that Docker reads: from the last one that starts at or before the snapshot.
+    /// Returns the WAL files that Docker reads. It begins with the last file that starts at or before the snapshot.
     fn select_needed<'b, 'c>(&mut self, sorted: &'b [(M, &'c WalFile)]) -> &'b [(M, &'c WalFile)] {
         let Some(&(first_member, first_file)) = sorted.first() else { return &[] };
         let start_index = |file: &WalFile| file.name.map_or(0, |name| name.index);
@@ -137,13 +145,13 @@ impl<M: Copy> NodeCheck<'_, M> {
             return sorted;
         };
         let needed = sorted.get(start..).unwrap_or_default();
-        // A gap among files that are not read does no harm: copies leave old files behind.
+        // A gap among the files that are not read is harmless, and occurs when a copy leaves old files behind.
         self.check_sequence(sorted.get(..=start).unwrap_or_default(), Some(Severity::Info));
         self.has_gap = self.check_sequence(needed, None);
         needed
     }
 
-    /// Files must be numbered without gaps. Returns whether there is one.
+    /// Checks that the files are numbered consecutively. Returns true if they are not.
     fn check_sequence(&mut self, files: &[(M, &WalFile)], severity: Option<Severity>) -> bool {
         let faults_before = self.faults.0.len();
         for [(_, before), (member, after)] in files.array_windows() {
@@ -157,7 +165,7 @@ impl<M: Copy> NodeCheck<'_, M> {
                     (&code::RAFT_LOG_MISSING, message)
                 }
             };
-            self.faults.add_as(*member, code, severity, message);
+            self.faults.add_with_severity(*member, code, severity, message);
         }
         self.faults.0.len() > faults_before
     }
@@ -190,7 +198,7 @@ impl<M: Copy> NodeCheck<'_, M> {
         }
     }
 
-    /// The log records each snapshot before it is written.
+    /// Checks that the log has a record of the newest snapshot, with the same index and term.
     fn check_snapshot_is_recorded(&mut self, files: &[(M, &WalFile)]) {
         let Some((member, snapshot)) = self.snapshot else { return };
         if self.has_gap || files.is_empty() || files.iter().any(|(_, file)| file.end == FileEnd::Damaged) {
@@ -208,7 +216,8 @@ impl<M: Copy> NodeCheck<'_, M> {
         }
     }
 
-    /// The database and the log must be of one moment. While etcd runs, tar reads one after the other. Tried with etcd 3.4.
+    /// Checks that etcd's database and its log were copied at the same state. They differ if tar reads one after the
+    /// other while etcd is running. The consequences in the messages were observed with etcd 3.4.
     fn check_database(&mut self, member: M, applied: u64, last: u64) {
         let message = if applied > last {
             format!("etcd ignores the next changes: its database has entry {applied}, but the log ends at entry {last}")
@@ -224,7 +233,7 @@ impl<M: Copy> NodeCheck<'_, M> {
         self.faults.add(member, &code::RAFT_ENTRIES_MISSING, message + advice);
     }
 
-    /// Checks the end of the log. An engine that stops normally completes its last record and leaves free space after it.
+    /// Checks the end of the log. After a normal stop, the last record is complete and is followed by free space.
     fn check_end(&mut self, files: &[(M, &WalFile)], leftovers: Option<&[Leftover]>) {
         let Some(&(member, file)) = files.last() else { return };
         let stopped_normally = leftovers.is_some_and(|leftovers| !leftovers.contains(&Leftover::Preallocated));
@@ -240,13 +249,15 @@ impl<M: Copy> NodeCheck<'_, M> {
                 self.faults.add(member, &code::RAFT_LOG_MISSING, message.to_owned());
             }
             FileEnd::Clean { has_free_space: false } => {
-                let is_repaired = |leftovers: &[Leftover]| {
-                    file.name.is_some_and(|name| leftovers.contains(&Leftover::Repaired(name)))
+                // Docker truncates a file when it repairs it, so missing free space is expected in that case.
+                let is_repaired = match (leftovers, file.name) {
+                    (Some(leftovers), Some(name)) => leftovers.contains(&Leftover::Repaired(name)),
+                    _ => false,
                 };
-                let severity = leftovers.filter(|leftovers| is_repaired(leftovers)).map(|_| Severity::Info);
+                let severity = is_repaired.then_some(Severity::Info);
                 let message =
                     format!("last WAL file has only {} bytes and no free space after its last record", file.size);
-                self.faults.add_as(member, &code::RAFT_LOG_SHORT, severity, message);
+                self.faults.add_with_severity(member, &code::RAFT_LOG_SHORT, severity, message);
             }
             FileEnd::Clean { .. } if stopped_normally && self.has_one_manager(files) => {
                 let commit = files.iter().rev().find_map(|(_, file)| file.state).map_or(0, |state| state.commit);
@@ -267,11 +278,12 @@ impl<M: Copy> NodeCheck<'_, M> {
         let last_change = files.iter().map(|(_, file)| file.last_membership_change).max().unwrap_or_default();
         match self.snapshot {
             Some((_, snapshot)) => snapshot.voters == 1 && last_change <= self.snapshot_index,
+            // The first entry of a log adds the manager that created the swarm.
             None => last_change == 1,
         }
     }
 
-    /// All committed entries after the snapshot must be there. Returns the index of the last entry.
+    /// Checks that all committed entries after the snapshot are present. Returns the index of the last entry.
     fn check_entries(&mut self, files: &[(M, &WalFile)]) -> u64 {
         for (member, file) in files {
             let is_needed = |(_, next): &&(u64, u64)| *next > self.snapshot_index.saturating_add(1);
@@ -283,14 +295,17 @@ impl<M: Copy> NodeCheck<'_, M> {
                 break;
             }
         }
+
         let last = files.last().map_or(0, |(_, file)| file.last).max(self.snapshot_index);
-        if let Some((member, file)) =
-            files.last().filter(|(_, file)| last == 0 && matches!(file.end, FileEnd::Clean { .. }))
+        if last == 0
+            && let Some((member, file)) = files.last()
+            && matches!(file.end, FileEnd::Clean { .. })
         {
             let message = "log has no entries: the node had just become a manager, and had no data yet".to_owned();
             self.faults.add(*member, &code::RAFT_ENTRIES_MISSING, message);
             return file.last;
         }
+
         let Some((member, state)) = files.iter().rev().find_map(|(member, file)| Some((*member, file.state?))) else {
             return last;
         };

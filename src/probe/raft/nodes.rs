@@ -7,10 +7,10 @@ use veritar_core::{Secret, last_name, parent_path};
 use super::node::{NodeFiles, check_node};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
 
-/// A file of a node: the member that it is, the generation of its folder, and what its probe reports.
+/// A file of a node: its member, the [`generation`] of its directory, and the evidence from its probe.
 type NodeFile<'m> = (&'m MemberEvidence, usize, &'m Evidence);
 
-/// Checks the log of every node. `knows_leftovers` is false if no rule collects the other files beside the log.
+/// Checks the log of every node. `knows_leftovers` is false if no rule collects the other files in the WAL directory.
 pub fn check_nodes<'m>(
     members: impl Iterator<Item = &'m MemberEvidence>,
     knows_leftovers: bool,
@@ -20,6 +20,8 @@ pub fn check_nodes<'m>(
     for member in members {
         let path = member.path.as_slice();
         for evidence in &member.result.evidence {
+            // A node is identified by its root directory. Log files are in `ROOT/raft/wal…/` and `ROOT/raft/snap…/`,
+            // and the key file is in `ROOT/certificates/`.
             let node = match evidence {
                 Evidence::RaftLog(_)
                 | Evidence::RaftSnapshot(_)
@@ -31,16 +33,20 @@ pub fn check_nodes<'m>(
             nodes.entry(node).or_default().push((member, generation(path), evidence));
         }
     }
-    let reports = nodes.values().map(|files| check_node(&newest(files, knows_leftovers), unlock_keys));
-    let faults = reports.flat_map(|report| report.faults).map(|(member, fault)| {
-        let member = member.map(|member| (member.path.clone(), Some(member.offset)));
-        ComparedFault { fault, member, further: 0 }
-    });
-    faults.collect()
+
+    let mut faults = Vec::new();
+    for files in nodes.values() {
+        let report = check_node(&newest_files(files, knows_leftovers), unlock_keys);
+        for (member, fault) in report.faults {
+            let member = member.map(|member| (member.path.clone(), Some(member.offset)));
+            faults.push(ComparedFault { fault, member, further: 0 });
+        }
+    }
+    faults
 }
 
-/// The files in the folders of the newest generation, which the engine reads; the others are left over from an upgrade.
-fn newest<'m>(files: &[NodeFile<'m>], knows_leftovers: bool) -> NodeFiles<'m, &'m MemberEvidence> {
+/// Selects the files of the newest generation, which Docker reads. Older directories are left over from an upgrade.
+fn newest_files<'m>(files: &[NodeFile<'m>], knows_leftovers: bool) -> NodeFiles<'m, &'m MemberEvidence> {
     let is_log = |evidence: &Evidence| matches!(evidence, Evidence::RaftLog(_) | Evidence::RaftSnapshot(_));
     let generations = files.iter().filter(|(.., evidence)| is_log(evidence)).map(|(_, generation, _)| *generation);
     let newest = generations.max().unwrap_or_default();
@@ -53,15 +59,20 @@ fn newest<'m>(files: &[NodeFile<'m>], knows_leftovers: bool) -> NodeFiles<'m, &'
             _ if *generation != newest => {}
             Evidence::RaftLog(log) => node.logs.push((*member, log)),
             Evidence::RaftSnapshot(snapshot) => node.snapshots.push((*member, snapshot)),
-            Evidence::RaftLeftover(leftover) => node.leftovers.iter_mut().for_each(|all| all.push(*leftover)),
+            Evidence::RaftLeftover(leftover) => {
+                if let Some(leftovers) = &mut node.leftovers {
+                    leftovers.push(*leftover);
+                }
+            }
             _ => {}
         }
     }
     node
 }
 
-/// The generation of the folder of `path`: `wal`, then `wal-v3`, then `wal-v3-encrypted`. Each name is longer than the last.
+/// Ranks the directory of `path` by the Docker version that uses it: `wal`, then `wal-v3`, then `wal-v3-encrypted`.
+/// The suffix has grown with each version, so its length serves as the rank.
 fn generation(path: &[u8]) -> usize {
-    let folder = last_name(parent_path(path));
-    folder.iter().skip_while(|byte| **byte != b'-').count()
+    let directory = last_name(parent_path(path));
+    directory.iter().skip_while(|byte| **byte != b'-').count()
 }

@@ -1,4 +1,6 @@
-//! Probe `raft-snapshot`: checks one snapshot of a Raft log.
+//! The probe `raft-snapshot` checks one snapshot of a Raft log.
+//!
+//! A snapshot file is a protobuf message with two fields: a CRC-32C, and the content that it covers.
 
 use std::sync::Mutex;
 
@@ -9,7 +11,7 @@ use super::encryption::MaybeEncrypted;
 use super::file_name::{self, SnapshotName};
 use super::lock;
 use super::protobuf::{FieldValue, Fields};
-use super::snapshot_content::{ContentCollector, Message};
+use super::snapshot_content::{ContentCollector, SnapshotMessage};
 use crate::crc32c;
 use crate::evidence::Evidence;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
@@ -29,6 +31,8 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
 
 /// Upper bound of the fields before the content: a tag, the checksum, a tag, the length.
 const MAX_HEADER_BYTES: usize = 17;
+/// The protobuf tag of field 2, which holds the content.
+const CONTENT_TAG: u8 = 0x12;
 
 /// A valid snapshot, as [`check_node`](super::check_node) needs it.
 #[derive(Debug)]
@@ -41,11 +45,11 @@ pub struct RaftSnapshot {
 
 #[derive(Debug)]
 pub(super) enum SnapshotContent {
-    /// Not encrypted, as expected of a log without encryption.
+    /// The content is not encrypted, as expected in a log without encryption.
     Plain,
-    /// Not encrypted, although it must be.
+    /// The content is not encrypted, although its directory is for encrypted files.
     UnexpectedPlain,
-    /// Shared, because it is shortened when all files together hold too much.
+    /// The mutex allows the record to be shortened later, when all files together hold too much memory.
     Encrypted(Mutex<MaybeEncrypted>),
 }
 
@@ -74,13 +78,13 @@ struct SnapshotProbe {
     /// Docker renames a damaged snapshot to `.broken`.
     is_renamed: bool,
     partial_header: Zeroizing<Vec<u8>>,
-    header: Option<Header>,
+    header: Option<SnapshotHeader>,
     checksum: u32,
     content: ContentCollector,
 }
 
 #[derive(Clone, Copy)]
-struct Header {
+struct SnapshotHeader {
     checksum: u32,
     content_bytes: u64,
 }
@@ -101,10 +105,11 @@ impl SnapshotProbe {
     fn parse_header(&mut self) {
         let mut fields = Fields(&self.partial_header);
         let Ok(Some((1, FieldValue::Number(checksum)))) = fields.next() else { return };
-        let (Ok(checksum), Some((0x12, rest))) = (u32::try_from(checksum), fields.0.split_first()) else { return };
+        let Ok(checksum) = u32::try_from(checksum) else { return };
+        let Some(rest) = fields.0.strip_prefix(&[CONTENT_TAG]) else { return };
         fields = Fields(rest);
         let Ok(content_bytes) = fields.varint() else { return };
-        self.header = Some(Header { checksum, content_bytes });
+        self.header = Some(SnapshotHeader { checksum, content_bytes });
         let content = Zeroizing::new(fields.0.to_vec());
         self.add_content(&content);
     }
@@ -131,7 +136,7 @@ impl SnapshotProbe {
         Ok(())
     }
 
-    fn check_message(&self, message: Message, result: &mut ProbeResult) {
+    fn check_message(&self, message: SnapshotMessage, result: &mut ProbeResult) {
         let name = SnapshotName { term: message.term, index: message.index };
         result.add_fact("index", name.index.to_string());
         result.add_fact("term", name.term.to_string());

@@ -1,4 +1,5 @@
-//! Collects the content of a snapshot. Only the start and the end of a large one are kept, because the rest is ciphertext.
+//! Collects and parses the content of a snapshot. Of a large snapshot, only the start and the end are kept, because
+//! everything between them is ciphertext.
 
 use veritar_core::{to_u64, to_usize};
 use zeroize::Zeroizing;
@@ -7,7 +8,8 @@ use super::encryption::MaybeEncrypted;
 use super::extend;
 use super::protobuf::{FieldValue, Fields};
 
-/// Enough for the fields before the ciphertext and its start, and for the nonce and the metadata after it.
+/// The size of the kept start and end. The start must cover the fields before the ciphertext and its first bytes. The
+/// end must cover the nonce and the metadata.
 const EXCERPT_BYTES: usize = 16 << 10;
 
 pub(super) struct ContentCollector {
@@ -22,7 +24,7 @@ pub(super) struct ContentCollector {
 
 /// The fields of etcd's `raftpb.Snapshot`.
 #[derive(Default)]
-pub(super) struct Message {
+pub(super) struct SnapshotMessage {
     /// The state of the swarm. `None` if it is not a record of SwarmKit.
     pub(super) record: Option<MaybeEncrypted>,
     pub(super) index: u64,
@@ -53,8 +55,8 @@ impl ContentCollector {
         }
     }
 
-    pub(super) fn parse(&self) -> Option<Message> {
-        let mut message = Message::default();
+    pub(super) fn parse(&self) -> Option<SnapshotMessage> {
+        let mut message = SnapshotMessage::default();
         let rest = match &self.end {
             None => self.start.as_slice(),
             Some(end) => {
@@ -75,7 +77,7 @@ impl ContentCollector {
     }
 }
 
-/// Drops all but the last bytes if there are many.
+/// Drops all but the last `EXCERPT_BYTES`. It waits until the buffer is much larger, so that it rarely has to copy.
 fn keep_end(bytes: &mut Zeroizing<Vec<u8>>) {
     if bytes.len() > 8 * EXCERPT_BYTES {
         let mut end = Zeroizing::new(Vec::new());
@@ -84,14 +86,20 @@ fn keep_end(bytes: &mut Zeroizing<Vec<u8>>) {
     }
 }
 
-/// Parses the record in the first field from the start and the end of the content. Returns the record and the fields after it.
+/// Parses the encrypted record in field 1 of a large snapshot, given only the `start` and the `end` of the content.
+/// Returns the shortened record, if it is valid, and the fields that follow it.
 fn parse_excerpt<'a>(start: &[u8], end: &'a [u8], content_bytes: u64) -> Option<(Option<MaybeEncrypted>, &'a [u8])> {
     let end_offset = content_bytes.checked_sub(to_u64(end.len()))?;
-    let from = |offset: u64| end.get(usize::try_from(offset.checked_sub(end_offset)?).ok()?..);
+    // Returns the rest of the content from an offset that must lie within `end`.
+    let end_from = |offset: u64| end.get(usize::try_from(offset.checked_sub(end_offset)?).ok()?..);
+
+    // 0x0A is the tag of field 1.
     let mut fields = Fields(start.strip_prefix(&[0x0A])?);
     let record_bytes = fields.varint().ok()?;
     let record_offset = to_u64(start.len().checked_sub(fields.0.len())?);
-    let rest = from(record_offset.checked_add(record_bytes)?)?;
+    let rest = end_from(record_offset.checked_add(record_bytes)?)?;
+
+    // The record has an optional algorithm (tag 0x08), the data (tag 0x12) and a nonce (field 3).
     let mut record = || {
         let mut algorithm = 0;
         if let Some(after) = fields.0.strip_prefix(&[0x08]) {
@@ -101,7 +109,7 @@ fn parse_excerpt<'a>(start: &[u8], end: &'a [u8], content_bytes: u64) -> Option<
         fields = Fields(fields.0.strip_prefix(&[0x12])?);
         let data_bytes = fields.varint().ok()?;
         let data_offset = to_u64(start.len().checked_sub(fields.0.len())?);
-        let after = from(data_offset.checked_add(data_bytes)?)?;
+        let after = end_from(data_offset.checked_add(data_bytes)?)?;
         let after = after.get(..after.len().checked_sub(rest.len())?)?;
         let nonce = match Fields(after).next().ok()? {
             Some((3, FieldValue::Bytes(nonce))) => nonce,
@@ -113,7 +121,7 @@ fn parse_excerpt<'a>(start: &[u8], end: &'a [u8], content_bytes: u64) -> Option<
     Some((record(), rest))
 }
 
-impl Message {
+impl SnapshotMessage {
     fn parse_metadata(&mut self, bytes: &[u8]) -> Option<()> {
         let mut fields = Fields(bytes);
         while let Some((field, value)) = fields.next().ok()? {
@@ -129,7 +137,7 @@ impl Message {
     }
 }
 
-/// Counts a repeated number, which may be one field each or packed into one.
+/// Counts the IDs of the voting members. Protobuf stores them either in one field each, or packed into a single field.
 fn count_voters(members: &[u8]) -> Option<u64> {
     let mut count: u64 = 0;
     let mut fields = Fields(members);
@@ -137,6 +145,7 @@ fn count_voters(members: &[u8]) -> Option<u64> {
         match (field, value) {
             (1, FieldValue::Number(_)) => count = count.saturating_add(1),
             (1, FieldValue::Bytes(packed)) => {
+                // Each packed number ends with the only one of its bytes whose top bit is clear.
                 let numbers = packed.iter().filter(|byte| **byte & 0x80 == 0).count();
                 count = count.saturating_add(to_u64(numbers));
             }

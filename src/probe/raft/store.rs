@@ -1,7 +1,8 @@
-//! Reads what a Swarm consists of from its Raft log: the newest snapshot, and the changes after it.
+//! Reconstructs the objects of a Swarm, such as services and secrets, from the newest snapshot and the later entries.
 //!
-//! The probes of this module only check that an engine could read the log. This reads it, to compare the result with what a
-//! restored engine lists.
+//! The probes only check that Docker could read the log. This module interprets it, so that the objects can be compared
+//! with those that a restored Docker engine lists. Numbers such as the 2 in `bytes_field(file, 2)` are protobuf field
+//! numbers from the definitions of etcd and SwarmKit.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use veritar_core::{Limits, to_u64};
 use zeroize::Zeroizing;
 
 use super::encryption::MaybeEncrypted;
-use super::frames::{ENTRY, FileEnd, FrameReader, Record, RecordHandler, SNAPSHOT, STATE};
+use super::frames::{ENTRY, FileEnd, FrameReader, RecordHandler, SNAPSHOT, STATE, WalRecord};
 use super::key_file::SwarmKeyFile;
 use super::protobuf::{FieldValue, Fields, Malformed};
 use crate::kind::{ProbeInput, ProbeSettings};
@@ -48,8 +49,8 @@ impl SwarmObjectKind {
         }
     }
 
-    /// The kind of the target with this number in SwarmKit's `StoreAction`.
-    fn of_action(field: u64) -> Option<Self> {
+    /// Returns the kind of object that this field of SwarmKit's `StoreAction` holds.
+    fn from_action_field(field: u64) -> Option<Self> {
         match field {
             2 => Some(Self::Node),
             3 => Some(Self::Service),
@@ -61,7 +62,7 @@ impl SwarmObjectKind {
     }
 
     /// The kind of the objects in this field of SwarmKit's `StoreSnapshot`.
-    fn of_snapshot(field: u64) -> Option<Self> {
+    fn from_snapshot_field(field: u64) -> Option<Self> {
         match field {
             1 => Some(Self::Node),
             2 => Some(Self::Service),
@@ -73,40 +74,41 @@ impl SwarmObjectKind {
     }
 }
 
-/// What is known about an object besides its kind and ID.
+/// The properties of an object other than its kind and ID.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SwarmObject {
-    /// Its name; nodes have none.
+    /// The name of the object. It is empty for a node.
     pub name: String,
     /// Index of the log entry before its last change.
     pub version: u64,
-    /// SHA-256 of a config's data. The engine shows no other content.
+    /// The SHA-256 of a config's data. Docker does not reveal the content of other kinds of objects.
     pub data: Option<[u8; 32]>,
 }
 
 /// The objects of a Swarm by kind and ID.
 pub type SwarmObjects = BTreeMap<(SwarmObjectKind, String), SwarmObject>;
 
-/// Creates or updates an object, or removes it.
-struct Change {
+/// A change to one object. `object` is its new state, or `None` if it was removed.
+struct ObjectChange {
     key: (SwarmObjectKind, String),
     object: Option<SwarmObject>,
 }
 
-/// Reads the files of one node's log: first the snapshot, if there is one, then all WAL files in the order of their names.
+/// Reads the log of one node. Add the snapshot first, if there is one, and then the WAL files in order of their names.
 pub struct SwarmStore {
     keys: Vec<Zeroizing<Vec<u8>>>,
     objects: SwarmObjects,
     snapshot_index: u64,
     /// The changes by the index of their log entry.
-    changes: BTreeMap<u64, Vec<Change>>,
+    changes: BTreeMap<u64, Vec<ObjectChange>>,
     commit: u64,
     /// Index of the last entry, or of a later snapshot.
     last: u64,
 }
 
 impl SwarmStore {
-    /// Takes the content of `swarm-node.key`. `None` if it has no keys of the log, or is locked.
+    /// Creates an empty store from the content of `swarm-node.key`. Returns `None` if that file is locked or has no
+    /// keys for the log.
     pub fn new(key_file: &[u8]) -> Option<Self> {
         let keys = SwarmKeyFile::parse(key_file)?.decrypt(None).filter(|keys| !keys.is_empty())?;
         Some(Self { keys, objects: BTreeMap::new(), snapshot_index: 0, changes: BTreeMap::new(), commit: 0, last: 0 })
@@ -115,21 +117,23 @@ impl SwarmStore {
     /// Adds the newest snapshot.
     ///
     /// # Errors
-    /// It is damaged, or encrypted with another key.
+    /// Fails if the snapshot is damaged or encrypted with another key.
     pub fn add_snapshot(&mut self, file: &[u8]) -> Result<(), String> {
         let damaged = |Malformed| "the snapshot is damaged".to_owned();
-        // etcd's `snappb.Snapshot` contains a `raftpb.Snapshot`, and that the encrypted one of SwarmKit.
-        let content = message(file, 2).map_err(damaged)?;
-        let record = message(content, 1).map_err(damaged)?;
-        let metadata = message(content, 2).map_err(damaged)?;
-        self.snapshot_index = number(metadata, 2).map_err(damaged)?;
+        // The file is etcd's `snappb.Snapshot`. It wraps a `raftpb.Snapshot`, which wraps SwarmKit's encrypted one.
+        let content = bytes_field(file, 2).map_err(damaged)?;
+        let record = bytes_field(content, 1).map_err(damaged)?;
+        let metadata = bytes_field(content, 2).map_err(damaged)?;
+        self.snapshot_index = number_field(metadata, 2).map_err(damaged)?;
         self.last = self.snapshot_index;
         let snapshot = self.decrypt(record).ok_or("the snapshot cannot be decrypted")?;
-        let mut fields = Fields(message(&snapshot, 3).map_err(damaged)?);
+        let mut fields = Fields(bytes_field(&snapshot, 3).map_err(damaged)?);
         while let Some((field, value)) = fields.next().map_err(damaged)? {
-            if let (Some(kind), FieldValue::Bytes(object)) = (SwarmObjectKind::of_snapshot(field), value) {
+            if let (Some(kind), FieldValue::Bytes(object)) = (SwarmObjectKind::from_snapshot_field(field), value) {
                 let (id, object) = parse_object(kind, object).map_err(damaged)?;
-                self.objects.extend(object.map(|object| ((kind, id), object)));
+                if let Some(object) = object {
+                    self.objects.insert((kind, id), object);
+                }
             }
         }
         Ok(())
@@ -138,7 +142,7 @@ impl SwarmStore {
     /// Adds the next WAL file.
     ///
     /// # Errors
-    /// It is damaged, or encrypted with another key.
+    /// Fails if the file is damaged or encrypted with another key.
     pub fn add_log(&mut self, file: &[u8], limits: &Limits) -> Result<(), String> {
         let settings = ProbeSettings::new();
         let size = to_u64(file.len());
@@ -152,10 +156,10 @@ impl SwarmStore {
         }
     }
 
-    /// The objects after the last committed change, without those that no engine lists.
+    /// Applies all committed changes and returns the objects, except the internal ones that Docker does not list.
     ///
     /// # Errors
-    /// The log ends before that change.
+    /// Fails if the log ends before the last committed entry.
     pub fn finish(mut self) -> Result<SwarmObjects, String> {
         let commit = self.commit;
         if commit > self.last {
@@ -177,15 +181,15 @@ impl SwarmStore {
 
     fn add_entry(&mut self, data: &[u8]) -> Result<(), String> {
         let damaged = |Malformed| "malformed entry".to_owned();
-        let index = number(data, 3).map_err(damaged)?;
+        let index = number_field(data, 3).map_err(damaged)?;
         if index.saturating_sub(1) > self.last {
             return Err(missing_entries(self.last, index.saturating_sub(1)));
         }
         self.last = index;
         // A new leader replaces entries that were not committed.
         self.changes.split_off(&index);
-        let is_change = number(data, 1).map_err(damaged)? == 0;
-        let record = message(data, 4).map_err(damaged)?;
+        let is_change = number_field(data, 1).map_err(damaged)? == 0;
+        let record = bytes_field(data, 4).map_err(damaged)?;
         if index <= self.snapshot_index || !is_change || record.is_empty() {
             return Ok(());
         }
@@ -203,17 +207,17 @@ impl SwarmStore {
 }
 
 impl RecordHandler for SwarmStore {
-    fn handle(&mut self, record: &Record<'_>) -> Result<(), String> {
+    fn handle(&mut self, record: &WalRecord<'_>) -> Result<(), String> {
         match record.record_type {
             ENTRY => self.add_entry(record.data),
             STATE => {
-                let commit = number(record.data, 3).map_err(|Malformed| "malformed state")?;
+                let commit = number_field(record.data, 3).map_err(|Malformed| "malformed state")?;
                 self.commit = self.commit.max(commit);
                 Ok(())
             }
             SNAPSHOT => {
-                // A manager that was away for long gets a snapshot instead of the entries before it.
-                let index = number(record.data, 1).map_err(|Malformed| "malformed snapshot")?;
+                // A manager that has fallen far behind receives a snapshot instead of the entries that it missed.
+                let index = number_field(record.data, 1).map_err(|Malformed| "malformed snapshot")?;
                 self.last = self.last.max(index);
                 Ok(())
             }
@@ -229,36 +233,39 @@ fn missing_entries(last: u64, end: u64) -> String {
 }
 
 /// Parses a `StoreAction`. `None` if it concerns a kind that no engine lists.
-fn parse_action(action: &[u8]) -> Result<Option<Change>, Malformed> {
+fn parse_action(action: &[u8]) -> Result<Option<ObjectChange>, Malformed> {
     const REMOVE: u64 = 3;
-    let is_removed = number(action, 1)? == REMOVE;
+    let is_removed = number_field(action, 1)? == REMOVE;
     let mut fields = Fields(action);
     while let Some((field, value)) = fields.next()? {
-        if let (Some(kind), FieldValue::Bytes(object)) = (SwarmObjectKind::of_action(field), value) {
+        if let (Some(kind), FieldValue::Bytes(object)) = (SwarmObjectKind::from_action_field(field), value) {
             let (id, object) = parse_object(kind, object)?;
-            return Ok(Some(Change { key: (kind, id), object: object.filter(|_| !is_removed) }));
+            let object = if is_removed { None } else { object };
+            return Ok(Some(ObjectChange { key: (kind, id), object }));
         }
     }
     Ok(None)
 }
 
-/// Parses an object, and returns its ID. All kinds begin with the same fields: ID, metadata and specification. There is no object
-/// if engines use it only internally.
+/// Returns the ID and the properties of an object. The properties are `None` if Docker only uses the object internally.
+/// All kinds begin with the same fields: the ID (1), the metadata (2) and the specification (3).
 fn parse_object(kind: SwarmObjectKind, object: &[u8]) -> Result<(String, Option<SwarmObject>), Malformed> {
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-    let specification = message(object, 3)?;
-    let annotations = message(specification, 1)?;
-    let version = number(message(message(object, 2)?, 1)?, 1)?;
+    let specification = bytes_field(object, 3)?;
+    let annotations = bytes_field(specification, 1)?;
+    let metadata = bytes_field(object, 2)?;
+    let version = number_field(bytes_field(metadata, 1)?, 1)?;
     let data = match kind {
-        SwarmObjectKind::Config => Some(Sha256::digest(message(specification, 2)?).into()),
+        SwarmObjectKind::Config => Some(Sha256::digest(bytes_field(specification, 2)?).into()),
         _ => None,
     };
     let is_hidden = match kind {
-        SwarmObjectKind::Secret => number(object, 4)? != 0,
+        // Field 4 of a secret is its flag `internal`.
+        SwarmObjectKind::Secret => number_field(object, 4)? != 0,
         SwarmObjectKind::Network => has_label(annotations, PREDEFINED_LABEL)?,
         _ => false,
     };
-    let (id, name) = (text(message(object, 1)?), text(message(annotations, 1)?));
+    let (id, name) = (text(bytes_field(object, 1)?), text(bytes_field(annotations, 1)?));
     Ok((id, (!is_hidden).then_some(SwarmObject { name, version, data })))
 }
 
@@ -266,7 +273,7 @@ fn has_label(annotations: &[u8], name: &[u8]) -> Result<bool, Malformed> {
     let mut fields = Fields(annotations);
     while let Some((field, value)) = fields.next()? {
         if let (2, FieldValue::Bytes(label)) = (field, value)
-            && message(label, 1)? == name
+            && bytes_field(label, 1)? == name
         {
             return Ok(true);
         }
@@ -274,8 +281,8 @@ fn has_label(annotations: &[u8], name: &[u8]) -> Result<bool, Malformed> {
     Ok(false)
 }
 
-/// The content of a field, empty if it is missing. Of several, the last counts.
-fn message(bytes: &[u8], wanted: u64) -> Result<&[u8], Malformed> {
+/// Returns the content of a field, or an empty slice if it is missing. If the field is repeated, the last one is used.
+fn bytes_field(bytes: &[u8], wanted: u64) -> Result<&[u8], Malformed> {
     let (mut fields, mut found) = (Fields(bytes), &[][..]);
     while let Some((field, value)) = fields.next()? {
         match value {
@@ -286,8 +293,8 @@ fn message(bytes: &[u8], wanted: u64) -> Result<&[u8], Malformed> {
     Ok(found)
 }
 
-/// The value of a field, 0 if it is missing.
-fn number(bytes: &[u8], wanted: u64) -> Result<u64, Malformed> {
+/// Returns the value of a numeric field, or 0 if it is missing.
+fn number_field(bytes: &[u8], wanted: u64) -> Result<u64, Malformed> {
     let (mut fields, mut found) = (Fields(bytes), 0);
     while let Some((field, value)) = fields.next()? {
         match value {

@@ -1,5 +1,5 @@
-//! Removes the autolock from a key file: decrypts the private key and the keys of the Raft log, and writes them as the
-//! engine does without autolock.
+//! Removes the autolock from a key file. It decrypts the private key and the keys of the Raft log, and writes them in
+//! the form that Docker uses without autolock.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,9 +14,9 @@ use crate::result::ProbeResult;
 
 /// Go's `encoding/pem` writes lines of this length.
 const LINE_BYTES: usize = 64;
-/// More than all headers take.
+/// An upper bound for the size of all PEM headers together.
 const HEADER_BYTES: usize = 512;
-/// [`KEY_BYTES`] in a record.
+/// [`KEY_BYTES`] as the one-byte length of a protobuf field.
 const PLAIN_KEY_LENGTH: u8 = 32;
 
 /// Why a key file could not be unlocked.
@@ -40,11 +40,11 @@ impl From<DecryptionError> for UnlockError {
     }
 }
 
-/// Returns the content of `key_file` (`swarm-node.key`) without encryption, or `None` if it is not encrypted. Each of the unlock
-/// keys is tried.
+/// Returns the content of `key_file` (`swarm-node.key`) without encryption, or `None` if it is not encrypted. The
+/// unlock keys are tried in turn.
 ///
-/// The version of the unlock key becomes 0, as without autolock: the engine refuses another key with the same version, and can turn
-/// autolock on again.
+/// The header `kek-version` is reset to 0, its value without autolock. Docker refuses a different key that has the same
+/// version, so the reset allows autolock to be turned on again.
 ///
 /// # Errors
 /// See [`UnlockError`].
@@ -54,14 +54,19 @@ pub fn unlock_key_file(key_file: &[u8], unlock_keys: &[UnlockKey]) -> Result<Opt
     if !file.is_encrypted && !keys.is_locked() {
         return Ok(None);
     }
-    let attempts = unlock_keys.iter().map(|unlock_key| decrypt(&file, &keys, unlock_key));
-    let mut attempts = attempts.skip_while(|attempt| matches!(attempt, Err(UnlockError::WrongKey)));
-    attempts.next().unwrap_or(Err(UnlockError::WrongKey)).map(Some)
+
+    for unlock_key in unlock_keys {
+        match decrypt(&file, &keys, unlock_key) {
+            Err(UnlockError::WrongKey) => {}
+            outcome => return outcome.map(Some),
+        }
+    }
+    Err(UnlockError::WrongKey)
 }
 
-/// Decrypts all keys in the file, and writes it again.
+/// Decrypts all keys in the file, and returns the content of an equivalent file without encryption.
 fn decrypt(file: &PemFile<'_>, keys: &SwarmKeyFile, unlock_key: &UnlockKey) -> Result<Secret, UnlockError> {
-    // These are authenticated, so a wrong unlock key is certain before the private key is tried.
+    // The log keys come first because they are authenticated, so they reliably reveal a wrong unlock key.
     let current = keys.current.as_ref().map(|key| decrypt_log_key(key, unlock_key)).transpose()?;
     let pending = keys.pending.as_ref().map(|key| decrypt_log_key(key, unlock_key)).transpose()?;
     let (label, private_key) = match file.dek_info {
@@ -78,6 +83,7 @@ fn decrypt(file: &PemFile<'_>, keys: &SwarmKeyFile, unlock_key: &UnlockKey) -> R
         }
         Err(error) => return Err(error.into()),
     };
+
     let mut headers = Zeroizing::new(String::with_capacity(HEADER_BYTES));
     headers.push_str("kek-version: 0\n");
     push_log_key(&mut headers, "raft-dek: ", current.as_deref());
@@ -85,10 +91,14 @@ fn decrypt(file: &PemFile<'_>, keys: &SwarmKeyFile, unlock_key: &UnlockKey) -> R
         headers.push_str("raft-dek-needs-rotation: true\n");
     }
     push_log_key(&mut headers, "raft-dek-pending: ", pending.as_deref());
-    let body = Zeroizing::new(STANDARD.encode(&private_key));
-    // Large enough for all of it: a growing buffer would leave copies of the keys in memory.
+    Ok(encode_pem(label, &headers, &private_key))
+}
+
+fn encode_pem(label: &str, headers: &str, private_key: &[u8]) -> Secret {
+    let body = Zeroizing::new(STANDARD.encode(private_key));
+    // The buffer must never grow, because that would leave copies of the keys in freed memory.
     let mut text = Vec::with_capacity(HEADER_BYTES.saturating_add(body.len().saturating_mul(2)));
-    for part in ["-----BEGIN ", label, "-----\n", &headers, "\n"] {
+    for part in ["-----BEGIN ", label, "-----\n", headers, "\n"] {
         text.extend_from_slice(part.as_bytes());
     }
     for line in body.as_bytes().chunks(LINE_BYTES) {
@@ -98,10 +108,10 @@ fn decrypt(file: &PemFile<'_>, keys: &SwarmKeyFile, unlock_key: &UnlockKey) -> R
     for part in ["-----END ", label, "-----\n"] {
         text.extend_from_slice(part.as_bytes());
     }
-    Ok(Secret::new(text))
+    Secret::new(text)
 }
 
-/// Adds a header with the key as an unencrypted `MaybeEncryptedRecord`: field 2 alone.
+/// Adds a header that holds the key as an unencrypted `MaybeEncryptedRecord`, which has only field 2 (tag 0x12).
 fn push_log_key(headers: &mut String, name: &str, key: Option<&[u8; KEY_BYTES]>) {
     let Some(key) = key else { return };
     let mut record = Zeroizing::new(Vec::with_capacity(KEY_BYTES + 2));

@@ -1,4 +1,4 @@
-//! The unlock key of a Swarm with autolock, as `docker swarm unlock-key` prints it.
+//! Parses the unlock key of a Swarm with autolock, in the form that `docker swarm unlock-key` prints.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;

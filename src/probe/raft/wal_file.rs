@@ -1,4 +1,6 @@
-//! Probe `raft-log`: checks one WAL file of a Raft log.
+//! The probe `raft-log` checks one write-ahead log (WAL) file of a Raft log.
+//!
+//! `frames` splits the file into records. This module checks their content, and summarizes the file for `node`.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
@@ -8,7 +10,7 @@ use veritar_core::{code, to_u64};
 
 use super::encryption::MaybeEncrypted;
 use super::file_name::{self, WalName};
-use super::frames::{CHECKSUM, ENTRY, FileEnd, FrameReader, METADATA, Record, RecordHandler, SNAPSHOT, STATE};
+use super::frames::{CHECKSUM, ENTRY, FileEnd, FrameReader, METADATA, RecordHandler, SNAPSHOT, STATE, WalRecord};
 use super::hidden_records::HiddenRecords;
 use super::leftover::Leftover;
 use super::lock;
@@ -39,7 +41,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// Gaps and snapshot records that are kept of one file.
+/// The most gaps, and the most snapshot records, that are kept for one file.
 const MAX_KEPT: usize = 256;
 
 /// One WAL file, as [`check_node`](super::check_node) needs it.
@@ -56,24 +58,24 @@ pub struct WalFile {
     /// Index of the last entry that adds or removes a manager; 0 if there is none.
     pub(super) last_membership_change: u64,
     pub(super) first: Option<u64>,
-    /// Index of the last entry, or of the one before the file.
+    /// The index of the last entry. If the file has none, it is the index of the last entry before the file.
     pub(super) last: u64,
-    /// Gaps that a snapshot from the leader fills: the last entry before and the first after each.
+    /// The gaps that a snapshot from the leader fills, each as the indices of the entries before and after it.
     pub(super) gaps: VecDeque<(u64, u64)>,
     /// Index and term of each snapshot that the log records.
     pub(super) snapshots: VecDeque<(u64, u64)>,
     pub(super) state: Option<HardState>,
-    /// Shared, because all files together are shrunk when they hold too much.
+    /// The mutex allows the entries to be shrunk later, when all files together hold too much memory.
     encrypted: Mutex<EncryptedEntries>,
     max_held_bytes: u64,
-    /// Plain entries in a log that must be encrypted: index of the first, and their number.
+    /// If an encrypted log has unencrypted entries, the index of the first and their number.
     pub(super) plain_entries: Option<(u64, u64)>,
     is_encrypted: bool,
     newest_snapshot: u64,
     node: Option<String>,
 }
 
-/// Raft's hard state, without the vote.
+/// The state that Raft stores durably (its "hard state"), except for the node's vote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct HardState {
     pub(super) term: u64,
@@ -102,7 +104,7 @@ struct WalProbe {
     content: WalContent,
 }
 
-/// Collects what the records say.
+/// Receives the records of a file and builds its summary.
 struct WalContent {
     file: WalFile,
     records: u64,
@@ -170,10 +172,12 @@ impl WalFile {
                 _ => {}
             }
         }
-        // Only normal entries may be empty: an empty configuration change is a record whose type was altered.
+        // Type 0 is a normal entry, and types 1 and 2 are configuration changes. Only normal entries may be empty, so
+        // an empty configuration change is a record whose type was altered.
         if index == 0 || (entry_type > 0 && content.is_empty()) || entry_type > 2 {
             return Err("invalid entry: no index, no content, or an unknown type".to_owned());
         }
+
         let previous = self.last.max(self.newest_snapshot);
         if self.name.is_some() && index > previous.saturating_add(1) {
             return Err(format!("entry {index} follows entry {previous}; those between them are missing"));
@@ -181,6 +185,7 @@ impl WalFile {
         if index > self.last.saturating_add(1) {
             push_newest(&mut self.gaps, (self.last, index));
         }
+
         self.first = self.first.or(Some(index));
         self.last = index;
         self.entries = self.entries.saturating_add(1);
@@ -215,6 +220,7 @@ impl WalFile {
         while let Some((field, value)) = fields.next().map_err(|_| "malformed hard state")? {
             match (field, value) {
                 (1, FieldValue::Number(number)) => term = number,
+                // Field 2 is the vote.
                 (2, FieldValue::Number(_)) => {}
                 (3, FieldValue::Number(number)) => commit = number,
                 _ => return Err("malformed hard state".to_owned()),
@@ -334,7 +340,7 @@ impl EncryptedEntries {
 }
 
 impl RecordHandler for WalContent {
-    fn handle(&mut self, record: &Record<'_>) -> Result<(), String> {
+    fn handle(&mut self, record: &WalRecord<'_>) -> Result<(), String> {
         self.records = self.records.saturating_add(1);
         match record.record_type {
             CHECKSUM if record.data.is_empty() => Ok(()),

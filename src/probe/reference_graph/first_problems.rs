@@ -9,19 +9,20 @@ use veritar_core::{to_u64, to_usize};
 use super::ReferenceGraph;
 use super::search::{BrokenEdge, Problem};
 
-/// Problems that are reported as one finding.
-pub(super) struct Found {
+/// A problem that is reported as one finding, although several references may have it.
+pub(super) struct KeptProblem {
     /// The most severe reference with the problem.
     pub(super) broken: BrokenEdge,
-    /// The number of references with it.
+    /// The number of references that have the problem.
     pub(super) count: u64,
     /// See [`BrokenReference::is_role_confirmed`](super::BrokenReference::is_role_confirmed).
     pub(super) is_role_confirmed: bool,
-    /// Number of later ones of the same kind that were dropped.
+    /// The number of later problems of the same kind that were dropped.
     pub(super) further: u64,
 }
 
-/// Problems with the same one get the same finding code and severity.
+/// The variant of a problem, its severity, and whether its role is confirmed. Problems that agree in all three get the
+/// same finding code and severity.
 type ProblemKind = (Discriminant<Problem>, Option<Severity>, bool);
 
 pub(super) struct FirstProblems<'g> {
@@ -29,14 +30,15 @@ pub(super) struct FirstProblems<'g> {
     /// The roles of references that lead to a defined name.
     confirmed_roles: HashSet<&'g str>,
     max: usize,
-    by_kind: HashMap<ProblemKind, (Vec<Found>, u64)>,
+    /// For each kind, the problems that are kept and the number that were dropped.
+    by_kind: HashMap<ProblemKind, (Vec<KeptProblem>, u64)>,
 }
 
 impl<'g> FirstProblems<'g> {
     /// Keeps `max` problems of each kind.
     pub(super) fn new(graph: &'g ReferenceGraph, max: usize) -> Self {
         let is_defined = |name| graph.names.get(to_usize(name)).is_some_and(|name| name.is_defined);
-        let confirmed = graph.edges.iter().filter(|edge| is_defined(edge.to));
+        let confirmed = graph.edges.iter().filter(|edge| is_defined(edge.target));
         let confirmed = confirmed.filter_map(|edge| graph.kinds.get(to_usize(edge.kind)));
         let confirmed_roles = confirmed.map(|kind| &*kind.role).collect();
         Self { graph, confirmed_roles, max, by_kind: HashMap::new() }
@@ -46,36 +48,37 @@ impl<'g> FirstProblems<'g> {
         let edge = self.graph.edge(broken.edge);
         let is_role_confirmed = edge.is_some_and(|(_, kind)| self.confirmed_roles.contains(&*kind.role));
         let kind = (discriminant(&broken.problem), broken.severity, is_role_confirmed);
-        let (first, further) = self.by_kind.entry(kind).or_default();
-        first.push(Found { broken: *broken, count, is_role_confirmed, further: 0 });
-        if first.len() > self.max.saturating_mul(2) {
-            *further = further.saturating_add(keep_first(self.graph, first, self.max));
+        let (kept, further) = self.by_kind.entry(kind).or_default();
+        kept.push(KeptProblem { broken: *broken, count, is_role_confirmed, further: 0 });
+        // Problems arrive in any order. Trimming only at twice the limit avoids sorting for each one.
+        if kept.len() > self.max.saturating_mul(2) {
+            *further = further.saturating_add(keep_first(self.graph, kept, self.max));
         }
     }
 
     /// The problems, in the order in which the references were added.
-    pub(super) fn finish(self) -> Vec<Found> {
-        let mut all = Vec::new();
-        for (mut first, mut further) in self.by_kind.into_values() {
-            further = further.saturating_add(keep_first(self.graph, &mut first, self.max));
-            if let Some(last) = first.last_mut() {
+    pub(super) fn finish(self) -> Vec<KeptProblem> {
+        let mut problems = Vec::new();
+        for (mut kept, mut further) in self.by_kind.into_values() {
+            further = further.saturating_add(keep_first(self.graph, &mut kept, self.max));
+            if let Some(last) = kept.last_mut() {
                 last.further = further;
             }
-            all.append(&mut first);
+            problems.append(&mut kept);
         }
-        sort(self.graph, &mut all);
-        all
+        sort(self.graph, &mut problems);
+        problems
     }
 }
 
-fn sort(graph: &ReferenceGraph, found: &mut [Found]) {
-    found.sort_by_key(|found| (graph.order(found.broken.edge), found.broken.problem));
+fn sort(graph: &ReferenceGraph, problems: &mut [KeptProblem]) {
+    problems.sort_by_key(|kept| (graph.order(kept.broken.edge), kept.broken.problem));
 }
 
 /// Drops all but the first `max`, and returns how many were dropped.
-fn keep_first(graph: &ReferenceGraph, found: &mut Vec<Found>, max: usize) -> u64 {
-    sort(graph, found);
-    let dropped = found.len().saturating_sub(max);
-    found.truncate(max);
+fn keep_first(graph: &ReferenceGraph, problems: &mut Vec<KeptProblem>, max: usize) -> u64 {
+    sort(graph, problems);
+    let dropped = problems.len().saturating_sub(max);
+    problems.truncate(max);
     to_u64(dropped)
 }

@@ -1,13 +1,15 @@
-//! References are resolved as the programs that read the archive do.
+//! Tests that the graph resolves references in the same way as the programs that restore the archive.
 
 use super::*;
 
-/// Builds a graph of one line for each member, and lists its broken references:
-/// - `D name [size]` defines a name,
-/// - `L name scope` links it into a scope,
-/// - `R parent|- name severity|- [size]` refers to it,
-/// - `S scope name severity|-` refers to it from a scope, `T` does too, and the name must be complete,
-/// - `A parent name severity|-` refers to one of several alternatives, `O` to something optional.
+/// Builds a graph and lists its broken references. Each line describes one member, and `-` stands for no value:
+/// - `D name [size]` defines a name.
+/// - `L name scope` links a name into a scope.
+/// - `R parent name severity [size]` refers to a name.
+/// - `S scope name severity` refers to a name from a scope.
+/// - `T scope name severity` is like `S`, but the name must also be complete.
+/// - `A parent name severity` refers to one of several alternatives.
+/// - `O parent name severity` refers to an optional name.
 ///
 /// Names with a parent or a scope must be linked.
 fn problems(lines: &[&str]) -> Vec<String> {
@@ -56,7 +58,10 @@ fn problems(lines: &[&str]) -> Vec<String> {
         }
     }
     let broken = graph.finish(usize::MAX).unwrap();
-    broken.iter().map(|one| format!("{:?} {:?} {}", one.problem, one.severity, one.fault().message)).collect()
+    broken
+        .iter()
+        .map(|broken| format!("{:?} {:?} {}", broken.problem, broken.severity, broken.fault().message))
+        .collect()
 }
 
 #[test]
@@ -104,7 +109,7 @@ fn names_must_be_linked_in_each_scope_that_needs_them() {
 #[test]
 fn one_alternative_must_be_complete() {
     // An index with two images and an attestation; both images have a layer of their own, and share another.
-    let all = [
+    let lines = [
         "T team i -",
         "D i",
         "L i team",
@@ -130,14 +135,14 @@ fn one_alternative_must_be_complete() {
     ];
     let without = |names: &[&str]| {
         let is_kept = |line: &&str| !names.iter().any(|name| line.starts_with(&format!("D {name}")));
-        let found = problems(&all.into_iter().filter(is_kept).collect::<Vec<_>>());
+        let found = problems(&lines.into_iter().filter(is_kept).collect::<Vec<_>>());
         let incomplete = found.iter().filter(|problem| problem.starts_with("Incomplete None layer")).count();
         (found.len() - incomplete, incomplete)
     };
     assert_eq!(without(&[]), (0, 0));
-    // An image that is missing may never have been copied. One that is there needs its layers.
-    for (one, incomplete) in [("m", 0), ("n", 0), ("o", 0), ("a", 1), ("b", 1)] {
-        assert_eq!(without(&[one]), (1, incomplete), "{one}");
+    // A missing image may never have been copied, but an image that is present needs its layers.
+    for (name, incomplete) in [("m", 0), ("n", 0), ("o", 0), ("a", 1), ("b", 1)] {
+        assert_eq!(without(&[name]), (1, incomplete), "{name}");
     }
     assert_eq!(without(&["c"]), (1, 1));
     for both in [["a", "b"], ["m", "b"], ["m", "n"]] {
@@ -145,7 +150,7 @@ fn one_alternative_must_be_complete() {
     }
     // The index is the only alternative of another one.
     let nested = ["T team x -", "D x", "L x team", "A x i warning"];
-    let inner = all[1..].iter().copied().filter(|line| *line != "D c");
+    let inner = lines[1..].iter().copied().filter(|line| *line != "D c");
     let found = problems(&nested.into_iter().chain(inner).collect::<Vec<_>>());
     assert_eq!(
         found,
@@ -191,7 +196,7 @@ fn order_does_not_matter() {
     assert_eq!(sorted(&lines).len(), 3);
 }
 
-/// The limit `references` stands for memory: 60,000 images with 25 items each need 100 MB at most.
+/// The limit `references` is meant to bound memory: 60,000 images with 25 items each must fit into 100 MB.
 #[test]
 fn items_take_little_memory() {
     let mut graph = ReferenceGraph::new(&Limits::default());
@@ -209,7 +214,7 @@ fn items_take_little_memory() {
             graph.refer(path.as_bytes(), &Reference { name, parent, ..Reference::default() });
         }
     }
-    // Pages of a vector that were not written to take no memory.
+    // Lengths are counted instead of capacities, because untouched pages of a vector take no memory.
     let held = graph.names.len() * size_of::<Name>()
         + graph.edges.len() * size_of::<Edge>()
         + graph.links.len() * size_of::<u64>()

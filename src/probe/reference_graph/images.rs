@@ -1,4 +1,4 @@
-//! Compares the layers that manifests list with the configurations of the images, as engines do when they unpack them.
+//! Compares the layers of each image with its configuration, as an engine does when it unpacks the image.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -7,19 +7,19 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{escaped_short, hex, to_usize};
 
 use super::texts::TextId;
-use super::{BrokenReference, NONE, NameId, ReferenceGraph, ReferenceProblem};
+use super::{BrokenReference, NameId, NameText, ReferenceGraph, ReferenceProblem};
 use crate::image::{ImagePart, ImagePartKind, LayerContent, NeededBy, TarDigest, UnpackedLayer};
 
 /// The parts of all images. Names are interned, because an image shares most of its layers with others.
 #[derive(Default)]
 pub(super) struct Images {
-    manifests: Vec<Manifest>,
-    /// The SHA-256 of each unpacked layer, by configuration.
+    manifests: Vec<StoredManifest>,
+    /// The SHA-256 of each uncompressed layer (its diff ID), by the name of the configuration.
     configs: HashMap<NameId, Box<[[u8; 32]]>>,
     layers: HashMap<NameId, StoredLayer>,
 }
 
-struct Manifest {
+struct StoredManifest {
     name: NameId,
     config: NameId,
     /// `NONE` for layers that are not compared.
@@ -30,21 +30,21 @@ struct Manifest {
     needed_by: NeededBy,
 }
 
-impl Manifest {
+impl StoredManifest {
     /// The reason why containerd refuses the layer at `position`, although Docker accepts it.
-    fn caveat<'a>(&self, position: usize, content: &'a LayerContent) -> Option<&'a str> {
+    fn containerd_refusal<'a>(&self, position: usize, content: &'a LayerContent) -> Option<&'a str> {
         let is_compressed = matches!(content.digest, TarDigest::Known(_));
         if is_compressed && self.declared_uncompressed.binary_search(&position).is_ok() {
             return Some(
                 "it is compressed although its media type is that of a plain tar, and only Docker detects that",
             );
         }
-        content.caveat.as_deref()
+        content.containerd_refusal.as_deref()
     }
 }
 
 enum StoredLayer {
-    /// With the SHA-256 of the member.
+    /// The result of unpacking the layer, and the SHA-256 of the member that holds it.
     Unpacked(Arc<UnpackedLayer>, Option<[u8; 32]>),
     OverLimit,
     Link(NameId),
@@ -54,36 +54,44 @@ enum StoredLayer {
 pub(super) struct ImageProblem {
     /// Index in [`Images::manifests`].
     manifest: usize,
-    /// If all images with this layer have the same problem.
+    /// The layer at fault, if every image that contains this layer has the same problem.
     layer: Option<NameId>,
     code: &'static Code,
     message: String,
-    /// Whether Docker accepts the image all the same.
-    suits_docker: bool,
+    /// Whether Docker accepts the image despite the problem.
+    docker_accepts: bool,
 }
 
 impl ReferenceGraph {
-    /// Adds what the member at `path` says about an image. `sha256` is that of its content. What is over the limit is left out, and reported for
-    /// the whole graph.
+    /// Adds the member at `path` as a part of an image. `sha256` is the digest of its content. A part that exceeds the
+    /// limit is left out, and [`finish`](Self::finish) then reports the limit for the whole graph.
     pub fn add_image_part(&mut self, path: &[u8], part: &ImagePart, sha256: Option<[u8; 32]>) {
         let _ = self.try_add_image_part(path, part, sha256);
     }
 
     fn try_add_image_part(&mut self, path: &[u8], part: &ImagePart, sha256: Option<[u8; 32]>) -> Option<()> {
         let ImagePart { namespace, name, kind } = part;
-        let own_name = || Some(format!("sha256:{}", hex(&sha256?)));
-        let name = self.name_id(namespace, &name.clone().or_else(own_name)?, false)?;
+        let name = match name {
+            Some(name) => self.name_id(namespace, name, NameText::Discard)?,
+            None => self.name_id(namespace, &format!("sha256:{}", hex(&sha256?)), NameText::Discard)?,
+        };
         match kind {
             ImagePartKind::Manifest { config, layers, declared_uncompressed, needed_by } => {
-                let config = self.name_id(namespace, config, false)?;
-                let mut layer_id = |layer: &Option<String>| match layer {
-                    Some(layer) => self.name_id(namespace, layer, true),
-                    None => Some(NONE),
-                };
-                let layers = layers.iter().map(&mut layer_id).collect::<Option<_>>()?;
-                let (path, needed_by) = (self.path(path)?, *needed_by);
+                let config = self.name_id(namespace, config, NameText::Discard)?;
+                let layer_ids =
+                    layers.iter().map(|layer| self.optional_name_id(namespace, layer.as_deref(), NameText::Keep));
+                let layers = layer_ids.collect::<Option<_>>()?;
+                let path = self.store_path(path)?;
+                let needed_by = *needed_by;
                 let declared_uncompressed = declared_uncompressed.as_slice().into();
-                self.images.manifests.push(Manifest { name, config, layers, declared_uncompressed, path, needed_by });
+                self.images.manifests.push(StoredManifest {
+                    name,
+                    config,
+                    layers,
+                    declared_uncompressed,
+                    path,
+                    needed_by,
+                });
             }
             ImagePartKind::Config(diff_ids) => {
                 if self.reserve(size_of_val(diff_ids.as_slice())) {
@@ -98,26 +106,33 @@ impl ReferenceGraph {
                 self.images.layers.insert(name, stored);
             }
             ImagePartKind::Link(target) => {
-                let target = self.name_id(namespace, target, false)?;
+                let target = self.name_id(namespace, target, NameText::Discard)?;
                 self.images.layers.insert(name, StoredLayer::Link(target));
             }
         }
         Some(())
     }
 
-    /// Waits until all layers are unpacked, and finds the images that do not fit together. What refers to one counts as incomplete.
+    /// Waits until all layers are unpacked, and finds the images whose parts do not match. Their manifests are marked
+    /// as damaged, so that anything that refers to them counts as incomplete.
     pub(super) fn find_image_problems(&mut self) -> Vec<ImageProblem> {
         let mut problems = Vec::new();
         for (index, manifest) in self.images.manifests.iter().enumerate() {
             self.compare_layers(manifest, &mut |layer, code, message| {
-                problems.push(ImageProblem { manifest: index, layer, code, message, suits_docker: false });
+                problems.push(ImageProblem { manifest: index, layer, code, message, docker_accepts: false });
             });
             for (position, layer) in self.unpacked_layers(manifest).enumerate() {
                 let Some((layer, content)) = layer else { continue };
-                let Some(caveat) = manifest.caveat(position, content) else { continue };
-                let message = format!("layer {}: {caveat}", self.layer_name(layer));
+                let Some(containerd_refusal) = manifest.containerd_refusal(position, content) else { continue };
+                let message = format!("layer {}: {containerd_refusal}", self.layer_name(layer));
                 let code = &code::IMAGE_LAYER_REFUSED;
-                problems.push(ImageProblem { manifest: index, layer: Some(layer), code, message, suits_docker: true });
+                problems.push(ImageProblem {
+                    manifest: index,
+                    layer: Some(layer),
+                    code,
+                    message,
+                    docker_accepts: true,
+                });
             }
         }
         for problem in problems.iter().filter(|problem| problem.code == &code::IMAGE_LAYERS) {
@@ -130,11 +145,12 @@ impl ReferenceGraph {
     }
 
     /// The layers of an image from the bottom up. An item is `None` if that layer was not unpacked.
-    fn unpacked_layers(&self, manifest: &Manifest) -> impl Iterator<Item = Option<(NameId, &LayerContent)>> {
+    fn unpacked_layers(&self, manifest: &StoredManifest) -> impl Iterator<Item = Option<(NameId, &LayerContent)>> {
         let stored = &self.images.layers;
         // Other artifacts are stored like images, but no engine unpacks them.
         let is_image = self.images.configs.get(&manifest.config).is_some_and(|diff_ids| !diff_ids.is_empty());
-        manifest.layers.iter().filter(move |_| is_image).map(move |layer| {
+        let layers: &[NameId] = if is_image { &manifest.layers } else { &[] };
+        layers.iter().map(move |layer| {
             let target = match stored.get(layer) {
                 Some(StoredLayer::Link(target)) => target,
                 _ => layer,
@@ -150,24 +166,34 @@ impl ReferenceGraph {
         self.names.get(to_usize(layer)).map(|name| self.text_of(name.text)).unwrap_or_default()
     }
 
-    /// Reports a hard link whose target is in no layer below it. Nothing is known above a layer that was not read.
-    fn check_hard_links(&self, manifest: &Manifest, add: &mut dyn FnMut(Option<NameId>, &'static Code, String)) {
+    /// Reports the first hard link whose target is in none of the layers below it. The check stops at a layer that was
+    /// not read, because that layer could hold any target.
+    fn check_hard_links(
+        &self,
+        manifest: &StoredManifest,
+        report: &mut dyn FnMut(Option<NameId>, &'static Code, String),
+    ) {
         let mut lower = Vec::new();
-        let layers = self.unpacked_layers(manifest).map_while(|layer| layer);
-        for (layer, content) in layers.take_while(|(_, content)| content.fault.is_none()) {
+        for layer in self.unpacked_layers(manifest) {
+            let Some((layer, content)) = layer else { return };
+            if content.fault.is_some() {
+                return;
+            }
             if let Some(target) = content.names.missing_target(&lower) {
                 let (name, target) = (self.layer_name(layer), escaped_short(target));
                 let message =
                     format!("layer cannot be unpacked: {name}: no layer has {target}, the target of a hard link");
-                return add(None, &code::IMAGE_LAYERS, message);
+                return report(None, &code::IMAGE_LAYERS, message);
             }
             lower.push(&content.names);
         }
     }
 
-    fn compare_layers(&self, manifest: &Manifest, add: &mut dyn FnMut(Option<NameId>, &'static Code, String)) {
+    /// Compares the layers of an image with the diff IDs in its configuration. The arguments of `report` become the
+    /// fields `layer`, `code` and `message` of an [`ImageProblem`].
+    fn compare_layers(&self, manifest: &StoredManifest, report: &mut dyn FnMut(Option<NameId>, &'static Code, String)) {
         let Images { configs, layers: stored, .. } = &self.images;
-        // Without any, nothing is known about the layers.
+        // Without diff IDs, there is nothing to compare the layers with.
         let Some(diff_ids) = configs.get(&manifest.config).filter(|diff_ids| !diff_ids.is_empty()) else { return };
         if manifest.layers.len() != diff_ids.len() {
             let message = format!(
@@ -175,16 +201,16 @@ impl ReferenceGraph {
                 manifest.layers.len(),
                 diff_ids.len()
             );
-            return add(None, &code::IMAGE_LAYERS, message);
+            return report(None, &code::IMAGE_LAYERS, message);
         }
-        self.check_hard_links(manifest, add);
+        self.check_hard_links(manifest, report);
         for (position, (layer, diff_id)) in (1_u64..).zip(manifest.layers.iter().zip(diff_ids)) {
             let target = match stored.get(layer) {
                 Some(StoredLayer::Link(target)) => target,
                 _ => layer,
             };
             let Some(StoredLayer::Unpacked(unpacked, sha256)) = stored.get(target) else { continue };
-            let LayerContent { digest, fault, doubt, .. } = unpacked.wait();
+            let LayerContent { digest, fault, docker_refusal, .. } = unpacked.wait();
             let digest = match digest {
                 TarDigest::Unknown => None,
                 TarDigest::OfMember => *sha256,
@@ -192,79 +218,94 @@ impl ReferenceGraph {
             };
             let name = || self.layer_name(*layer);
             if let Some((code, fault)) = fault {
-                add(Some(*target), code, format!("layer cannot be unpacked: {}: {fault}", name()));
+                report(Some(*target), code, format!("layer cannot be unpacked: {}: {fault}", name()));
             } else if digest.is_some_and(|digest| digest != *diff_id) {
                 let is_elsewhere = digest.is_some_and(|digest| diff_ids.contains(&digest));
                 let what = if is_elsewhere { "has another place" } else { "is another one" };
-                add(None, &code::IMAGE_LAYERS, format!("layer {position} {what} in the configuration: {}", name()));
+                report(None, &code::IMAGE_LAYERS, format!("layer {position} {what} in the configuration: {}", name()));
             }
-            if let Some(doubt) = doubt {
-                add(Some(*target), &code::IMAGE_LAYER_REFUSED, format!("layer {}: {doubt}", name()));
+            if let Some(docker_refusal) = docker_refusal {
+                report(Some(*target), &code::IMAGE_LAYER_REFUSED, format!("layer {}: {docker_refusal}", name()));
             }
         }
     }
 
-    /// The problems of images that something needs. `is_followed` tells whether references lead to a name. Those of a layer are reported once, with
-    /// the number of images that have it.
+    /// Converts the problems of needed images to broken references. `is_followed` tells whether any needed reference
+    /// leads to a name. The problem of a shared layer is reported once, with the number of images that have the layer.
     pub(super) fn report_images(
         &self,
         problems: Vec<ImageProblem>,
         is_followed: impl Fn(NameId) -> bool,
         max_problems: usize,
     ) -> Vec<BrokenReference> {
-        let is_needed = |manifest: &&Manifest| manifest.needed_by != NeededBy::References || is_followed(manifest.name);
-        let (mut reported, mut by_layer): (Vec<BrokenReference>, BTreeMap<_, usize>) = Default::default();
+        let is_needed =
+            |manifest: &&StoredManifest| manifest.needed_by != NeededBy::References || is_followed(manifest.name);
+        let mut reported: Vec<BrokenReference> = Vec::new();
+        let mut index_by_layer: BTreeMap<(NameId, &str), usize> = BTreeMap::new();
         let mut further: BTreeMap<&str, u64> = BTreeMap::new();
-        for ImageProblem { manifest, layer, code, message, suits_docker } in problems {
+        for ImageProblem { manifest, layer, code, message, docker_accepts } in problems {
             let Some(manifest) = self.images.manifests.get(manifest).filter(is_needed) else { continue };
-            let known =
-                layer.and_then(|layer| by_layer.get(&(layer, code.id))).and_then(|index| reported.get_mut(*index));
-            if let Some(known) = known {
-                known.count = known.count.saturating_add(1);
+
+            if let Some(layer) = layer
+                && let Some(index) = index_by_layer.get(&(layer, code.id))
+                && let Some(earlier) = reported.get_mut(*index)
+            {
+                earlier.count = earlier.count.saturating_add(1);
                 continue;
             }
-            if reported.iter().filter(|one| one.is_image_problem(code)).count() >= max_problems {
+            if reported.iter().filter(|broken| broken.is_image_problem(code)).count() >= max_problems {
                 let further = further.entry(code.id).or_default();
                 *further = further.saturating_add(1);
                 continue;
             }
-            by_layer.extend(layer.map(|layer| ((layer, code.id), reported.len())));
-            let is_only_doubt = code == &code::IMAGE_LAYER_REFUSED && manifest.needed_by != NeededBy::DockerLoad;
-            let is_warning = is_only_doubt || suits_docker || manifest.needed_by == NeededBy::Unknown;
+
+            if let Some(layer) = layer {
+                index_by_layer.insert((layer, code.id), reported.len());
+            }
+            let other_engine_suffices =
+                code == &code::IMAGE_LAYER_REFUSED && manifest.needed_by != NeededBy::DockerLoad;
+            let is_warning = other_engine_suffices || docker_accepts || manifest.needed_by == NeededBy::Unknown;
             reported.push(BrokenReference {
                 severity: is_warning.then_some(Severity::Warning),
-                ..BrokenReference::of_image(self.texts.get(manifest.path), code, message)
+                ..BrokenReference::for_image(self.texts.get(manifest.path), code, message)
             });
         }
         for (id, further) in further {
             let last = reported
                 .iter_mut()
-                .rfind(|one| matches!(&one.problem, ReferenceProblem::Image(code, _) if code.id == id));
-            last.into_iter().for_each(|last| last.further = further);
+                .rfind(|broken| matches!(&broken.problem, ReferenceProblem::Image(code, _) if code.id == id));
+            if let Some(last) = last {
+                last.further = further;
+            }
         }
         reported.extend(self.report_not_unpacked(is_needed));
         reported
     }
 
-    fn report_not_unpacked(&self, is_needed: impl Fn(&&Manifest) -> bool) -> Option<BrokenReference> {
+    /// Reports how many layers of needed images were not unpacked because of the limit.
+    fn report_not_unpacked(&self, is_needed: impl Fn(&&StoredManifest) -> bool) -> Option<BrokenReference> {
         let needed = self.images.manifests.iter().filter(is_needed).flat_map(|manifest| &manifest.layers);
         let layers: BTreeSet<&NameId> = needed.filter(|layer| self.images.layers.contains_key(*layer)).collect();
-        let is_over_limit = |layer: &&&NameId| matches!(self.images.layers.get(**layer), Some(StoredLayer::OverLimit));
-        let left = layers.iter().filter(is_over_limit).count();
+        let is_over_limit = |layer: &NameId| matches!(self.images.layers.get(layer), Some(StoredLayer::OverLimit));
+        let skipped = layers.iter().filter(|layer| is_over_limit(layer)).count();
+        if skipped == 0 {
+            return None;
+        }
+
         let message =
-            format!("{left} of {} layers were not unpacked, and only compared with their digests", layers.len());
-        (left > 0).then(|| BrokenReference::of_image(Vec::new(), &code::IMAGE_NOT_UNPACKED, message))
+            format!("{skipped} of {} layers were not unpacked, and only compared with their digests", layers.len());
+        Some(BrokenReference::for_image(Vec::new(), &code::IMAGE_NOT_UNPACKED, message))
     }
 }
 
 impl BrokenReference {
-    fn of_image(path: Vec<u8>, code: &'static Code, message: String) -> Self {
+    fn for_image(path: Vec<u8>, code: &'static Code, message: String) -> Self {
         let problem = ReferenceProblem::Image(code, message);
         let (role, name) = ("".into(), String::new());
         Self { path, role, name, problem, severity: None, count: 1, is_role_confirmed: true, further: 0 }
     }
 
-    fn is_image_problem(&self, of: &Code) -> bool {
-        matches!(&self.problem, ReferenceProblem::Image(code, _) if *code == of)
+    fn is_image_problem(&self, wanted: &Code) -> bool {
+        matches!(&self.problem, ReferenceProblem::Image(code, _) if *code == wanted)
     }
 }

@@ -5,8 +5,11 @@
 //!                    └──► layer
 //!            manifest ──► layer           not needed: nothing refers to this manifest, so its layers may be gone
 //! ```
-//! Definitions and references may come in any order. Past the limit `references` nothing is reported as missing. Each
-//! of them takes about 50 bytes, because a registry may have millions.
+//! A *definition* says that a name exists, and a *reference* says that a name is needed. They may arrive in any order.
+//! A *scope*, such as a repository, can additionally require that a name is *linked* into it.
+//!
+//! A registry may have millions of definitions and references, so each takes only about 50 bytes. Once the limit
+//! `references` is reached, nothing is reported as missing.
 
 mod first_problems;
 mod images;
@@ -22,9 +25,9 @@ use veritar_core::{HashIndex, Limits, escaped, to_u64, to_usize};
 use crate::evidence::{Definition, Need, Reference};
 use crate::registry;
 use crate::result::ContentFault;
-use first_problems::Found;
+use first_problems::KeptProblem;
 use images::Images;
-use search::{EdgeId, Problem, Search};
+use search::{EdgeId, Problem, ReferenceSearch};
 use texts::{TextId, Texts};
 
 /// Long texts count towards the limit once for each piece of this length.
@@ -33,7 +36,7 @@ const TEXT_BYTES_PER_ITEM: usize = 64;
 /// Index in [`ReferenceGraph::names`].
 type NameId = u32;
 
-/// Mark a missing name, text or size.
+/// These values stand for an absent name, text or size. An `Option` would make millions of items larger.
 const NONE: u32 = u32::MAX;
 const NO_SIZE: u64 = u64::MAX;
 
@@ -46,41 +49,50 @@ pub struct ReferenceGraph {
     is_limit_reached: bool,
     /// Whether a member that may define names could not be read.
     has_unread_member: bool,
-    /// By namespace and name.
+    /// Maps a namespace and a name to the bytes of their [`NameId`].
     name_ids: HashIndex<[u8; 4]>,
     names: Vec<Name>,
     kind_ids: HashMap<EdgeKind, u32>,
     kinds: Vec<EdgeKind>,
     edges: Vec<Edge>,
-    /// Names that are linked into a scope; see [`link`].
+    /// The names that are linked into a scope, each encoded by [`link_key`].
     links: Vec<u64>,
-    /// Path and name of members whose unique name another member defines, too.
+    /// The path and the name of each member that redefines a name that must be unique.
     duplicates: Vec<(TextId, TextId)>,
-    /// The last change in any full backup, and references of incremental ones, which are only needed after it.
+    /// The number of the latest change that any full backup contains.
     full_up_to: u64,
+    /// The references of incremental backups, each with its member's path. They are resolved at the end, because they
+    /// are only needed if they come after `full_up_to`.
     increments: Vec<(Vec<u8>, Reference)>,
     texts: Texts,
     last_path: (Vec<u8>, TextId),
     images: Images,
 }
 
+/// Determines whether the text of a name is stored. It is only needed if a message may show the name.
+#[derive(Clone, Copy, PartialEq)]
+enum NameText {
+    Keep,
+    Discard,
+}
+
 struct Name {
     size: u64,
-    /// Only for messages, so names without references have none.
+    /// The text of the name, or `NONE` if no message can show it.
     text: TextId,
     is_defined: bool,
     is_manifest: bool,
     is_damaged: bool,
 }
 
-/// A reference.
+/// The compact form of a [`Reference`].
 struct Edge {
     parent: NameId,
-    to: NameId,
+    target: NameId,
     scope: NameId,
     /// Index in [`ReferenceGraph::kinds`].
     kind: u32,
-    /// The member that has it.
+    /// The path of the member that has the reference.
     path: TextId,
     size: u64,
 }
@@ -105,19 +117,20 @@ pub struct BrokenReference {
     pub role: Cow<'static, str>,
     /// The name referred to. A long name is shortened.
     pub name: String,
-    /// What is wrong.
+    /// The way in which the reference is broken.
     pub problem: ReferenceProblem,
     /// Replaces the code's own severity.
     pub severity: Option<Severity>,
     /// How many references have this problem.
     pub count: u64,
-    /// Whether another reference with the same role leads to a defined name, which shows that such references are understood.
+    /// Whether another reference with the same role leads to a defined name. If so, veritar evidently interprets such
+    /// references correctly.
     pub is_role_confirmed: bool,
     /// Number of later problems of the same kind and severity that are not returned.
     pub further: u64,
 }
 
-/// What is wrong with a reference.
+/// The ways in which a reference can be broken.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReferenceProblem {
     /// The name is not defined.
@@ -142,8 +155,9 @@ pub enum ReferenceProblem {
     Image(&'static Code, String),
 }
 
-/// A name that is linked into a scope, as an item of [`ReferenceGraph::links`]. Some links only make manifests available.
-fn link(name: NameId, scope: NameId, is_manifest: bool) -> u64 {
+/// Encodes an item of [`ReferenceGraph::links`]: 32 bits for the name, 31 for the scope, and one that says whether the
+/// link makes the name available only as a manifest.
+fn link_key(name: NameId, scope: NameId, is_manifest: bool) -> u64 {
     u64::from(name) << 32 | (u64::from(scope) << 1 & 0xFFFF_FFFF) | u64::from(is_manifest)
 }
 
@@ -151,7 +165,7 @@ impl ReferenceGraph {
     /// An empty graph, bounded by `--limit references`.
     pub fn new(limits: &Limits) -> Self {
         Self {
-            // `link` stores identifiers in 31 bits.
+            // `link_key` stores identifiers in 31 bits.
             limit: limits.references.min(u64::from(NONE / 2)),
             last_path: (Vec::new(), NONE),
             ..Self::default()
@@ -163,24 +177,27 @@ impl ReferenceGraph {
         self.kept
     }
 
-    /// Adds a definition by the member at `path`. If a name is defined several times, the first counts. `is_damaged` means
-    /// that the content of the member has errors.
+    /// Adds a definition by the member at `path`. If a name is defined several times, the first definition is used.
+    /// `is_damaged` means that the content of the member has errors.
     pub fn define(&mut self, path: &[u8], definition: &Definition, is_damaged: bool) {
         let Definition { name, namespace, size, scope, is_manifest, is_unique, full_up_to } = definition;
         self.full_up_to = self.full_up_to.max(full_up_to.unwrap_or_default());
-        let Some(id) = self.name_id(namespace, name, false) else { return };
+        let Some(id) = self.name_id(namespace, name, NameText::Discard) else { return };
         if let Some(scope) = scope {
-            let Some(scope) = self.name_id(namespace, scope, true) else { return };
+            let Some(scope) = self.name_id(namespace, scope, NameText::Keep) else { return };
             if self.reserve(0) {
-                self.links.push(link(id, scope, *is_manifest));
+                self.links.push(link_key(id, scope, *is_manifest));
             }
             return;
         }
         let Some(known) = self.names.get_mut(to_usize(id)) else { return };
         if !known.is_defined {
             known.size = size.unwrap_or(NO_SIZE);
-            (known.is_defined, known.is_manifest, known.is_damaged) = (true, *is_manifest, is_damaged);
-        } else if *is_unique && let (Some(path), Some(name)) = (self.path(path), self.text(name.as_bytes())) {
+            known.is_defined = true;
+            known.is_manifest = *is_manifest;
+            known.is_damaged = is_damaged;
+        } else if *is_unique && let (Some(path), Some(name)) = (self.store_path(path), self.store_text(name.as_bytes()))
+        {
             self.duplicates.push((path, name));
         }
     }
@@ -194,19 +211,14 @@ impl ReferenceGraph {
             return;
         }
         let namespace = &reference.namespace;
-        let mut optional_id = |name: &Option<String>, has_text| match name {
-            Some(name) => self.name_id(namespace, name, has_text),
-            None => Some(NONE),
-        };
-        let (Some(parent), Some(scope)) = (optional_id(&reference.parent, false), optional_id(&reference.scope, true))
-        else {
-            return;
-        };
-        let Some(to) = self.name_id(namespace, &reference.name, true) else { return };
-        let (Some(kind), Some(path)) = (self.kind_id(reference), self.path(path)) else { return };
+        let parent = self.optional_name_id(namespace, reference.parent.as_deref(), NameText::Discard);
+        let scope = self.optional_name_id(namespace, reference.scope.as_deref(), NameText::Keep);
+        let (Some(parent), Some(scope)) = (parent, scope) else { return };
+        let Some(target) = self.name_id(namespace, &reference.name, NameText::Keep) else { return };
+        let (Some(kind), Some(path)) = (self.kind_id(reference), self.store_path(path)) else { return };
         if self.reserve(0) {
             let size = reference.size.unwrap_or(NO_SIZE);
-            self.edges.push(Edge { parent, to, scope, kind, path, size });
+            self.edges.push(Edge { parent, target, scope, kind, path, size });
         }
     }
 
@@ -215,7 +227,7 @@ impl ReferenceGraph {
         self.has_unread_member = true;
     }
 
-    /// Whether one more item may be kept, with a text of this length.
+    /// Counts one item with a text of this length towards the limit, and returns whether the item may be kept.
     fn reserve(&mut self, text_bytes: usize) -> bool {
         let cost = to_u64(text_bytes / TEXT_BYTES_PER_ITEM).saturating_add(1);
         self.kept = self.kept.saturating_add(cost);
@@ -223,20 +235,37 @@ impl ReferenceGraph {
         !self.is_limit_reached
     }
 
-    fn name_id(&mut self, namespace: &[u8], name: &str, has_text: bool) -> Option<NameId> {
+    /// Like [`name_id`](Self::name_id), but returns `Some(NONE)` if there is no name.
+    fn optional_name_id(&mut self, namespace: &[u8], name: Option<&str>, name_text: NameText) -> Option<NameId> {
+        match name {
+            Some(name) => self.name_id(namespace, name, name_text),
+            None => Some(NONE),
+        }
+    }
+
+    /// Returns the ID of a name, and adds the name if it is new. Returns `None` if that exceeds the limit.
+    fn name_id(&mut self, namespace: &[u8], name: &str, name_text: NameText) -> Option<NameId> {
         let hash = self.name_ids.hash((namespace, name));
         let id = match self.name_ids.get(hash) {
             Some(id) => NameId::from_ne_bytes(id),
             None => {
-                let id = NameId::try_from(self.names.len()).ok().filter(|_| self.reserve(0))?;
+                let id = NameId::try_from(self.names.len()).ok()?;
+                if !self.reserve(0) {
+                    return None;
+                }
                 self.name_ids.insert(hash, id.to_ne_bytes());
-                let (is_defined, is_manifest, is_damaged) = (false, false, false);
-                self.names.push(Name { size: NO_SIZE, text: NONE, is_defined, is_manifest, is_damaged });
+                self.names.push(Name {
+                    size: NO_SIZE,
+                    text: NONE,
+                    is_defined: false,
+                    is_manifest: false,
+                    is_damaged: false,
+                });
                 id
             }
         };
-        if has_text && self.names.get(to_usize(id))?.text == NONE {
-            let text = self.text(name.as_bytes())?;
+        if name_text == NameText::Keep && self.names.get(to_usize(id))?.text == NONE {
+            let text = self.store_text(name.as_bytes())?;
             self.names.get_mut(to_usize(id))?.text = text;
         }
         Some(id)
@@ -249,14 +278,19 @@ impl ReferenceGraph {
         if let Some(id) = self.kind_ids.get(&kind) {
             return Some(*id);
         }
-        let id = u32::try_from(self.kinds.len()).ok().filter(|_| self.reserve(kind.role.len().saturating_mul(4)))?;
+
+        let id = u32::try_from(self.kinds.len()).ok()?;
+        // The role is stored twice and is not compressed, so it costs more than other texts.
+        if !self.reserve(kind.role.len().saturating_mul(4)) {
+            return None;
+        }
         self.kind_ids.insert(kind.clone(), id);
         self.kinds.push(kind);
         Some(id)
     }
 
-    /// Keeps a text for messages.
-    fn text(&mut self, text: &[u8]) -> Option<TextId> {
+    /// Stores a text for messages. A short text is covered by the cost of its item, but a long one counts separately.
+    fn store_text(&mut self, text: &[u8]) -> Option<TextId> {
         if text.len() >= TEXT_BYTES_PER_ITEM.saturating_mul(2) && !self.reserve(text.len().min(texts::MAX_BYTES)) {
             return None;
         }
@@ -265,20 +299,23 @@ impl ReferenceGraph {
         id
     }
 
-    /// Consecutive references often come from one member, so its path is kept once.
-    fn path(&mut self, path: &[u8]) -> Option<TextId> {
-        if self.last_path.1 == NONE || self.last_path.0 != path {
-            self.last_path = (path.to_vec(), self.text(path)?);
+    /// Stores the path of a member. Consecutive references often come from the same member, and then share one copy.
+    fn store_path(&mut self, path: &[u8]) -> Option<TextId> {
+        let (last_path, last_id) = &self.last_path;
+        if *last_id != NONE && last_path == path {
+            return Some(*last_id);
         }
-        Some(self.last_path.1)
+        let id = self.store_text(path)?;
+        self.last_path = (path.to_vec(), id);
+        Some(id)
     }
 
     /// Returns the broken references that are needed, in the order in which they were added. Several references with
-    /// the same problem are returned as one, with the highest severity among them. Of each kind of problem, only the first
-    /// `max_problems` are returned, and the last of them states the number of [further](BrokenReference::further) ones.
+    /// the same problem are returned as one, with the highest severity among them. At most `max_problems` of each kind
+    /// are returned, and the last of them states the number of [further](BrokenReference::further) ones.
     ///
     /// # Errors
-    /// A fault where a limit was reached: a name that was not kept or read cannot be told from one that is missing.
+    /// Returns a fault if a limit was reached, because a name that was not kept or read looks like a missing one.
     pub fn finish(mut self, max_problems: usize) -> Result<Vec<BrokenReference>, ContentFault> {
         let unchecked = |message| ContentFault { code: &code::LIMIT_REACHED, severity: None, message, offset: None };
         if self.has_unread_member {
@@ -289,17 +326,31 @@ impl ReferenceGraph {
                 self.refer(&path, &Reference { needed_after: None, ..reference });
             }
         }
+
+        // No more names are looked up, so the memory of the index can be released before the search.
         self.name_ids = HashIndex::default();
-        let images = self.find_image_problems();
-        let problems = if self.is_limit_reached { None } else { Search::new(&mut self, max_problems).find_problems() };
-        let Some((problems, followed)) = problems.map(|(problems, followed)| (problems.finish(), followed)) else {
-            let message = format!(
-                "references not checked: more than {} names and references; raise --limit references=N",
-                self.limit
-            );
+        let image_problems = self.find_image_problems();
+
+        let limit = self.limit;
+        let search_result =
+            if self.is_limit_reached { None } else { ReferenceSearch::new(&mut self, max_problems).find_problems() };
+        let Some((problems, followed_by)) = search_result else {
+            let message =
+                format!("references not checked: more than {limit} names and references; raise --limit references=N");
             return Err(unchecked(message));
         };
-        let broken = problems.iter().filter_map(|problem| self.broken_reference(problem));
+        let problems = problems.finish();
+
+        let mut broken: Vec<BrokenReference> =
+            problems.iter().filter_map(|problem| self.broken_reference(problem)).collect();
+        broken.extend(self.report_duplicates(max_problems));
+        let is_followed = |name| followed_by.get(to_usize(name)).is_some_and(|scope_number| *scope_number > 0);
+        broken.extend(self.report_images(image_problems, is_followed, max_problems));
+        Ok(broken)
+    }
+
+    /// Reports the first `max_problems` members that redefine a unique name.
+    fn report_duplicates(&self, max_problems: usize) -> Vec<BrokenReference> {
         let duplicates = self.duplicates.iter().take(max_problems).map(|(path, name)| BrokenReference {
             path: self.texts.get(*path),
             role: "".into(),
@@ -310,13 +361,11 @@ impl ReferenceGraph {
             is_role_confirmed: true,
             further: 0,
         });
-        let mut broken: Vec<BrokenReference> = broken.chain(duplicates).collect();
-        if let Some(last) = broken.last_mut().filter(|last| last.problem == ReferenceProblem::Duplicate) {
+        let mut broken: Vec<BrokenReference> = duplicates.collect();
+        if let Some(last) = broken.last_mut() {
             last.further = to_u64(self.duplicates.len().saturating_sub(max_problems));
         }
-        let is_followed = |name| followed.get(to_usize(name)).is_some_and(|scope| *scope > 0);
-        broken.extend(self.report_images(images, is_followed, max_problems));
-        Ok(broken)
+        broken
     }
 
     fn edge(&self, id: EdgeId) -> Option<(&Edge, &EdgeKind)> {
@@ -326,18 +375,18 @@ impl ReferenceGraph {
 
     /// The name that a reference leads to.
     fn target(&self, edge: EdgeId) -> NameId {
-        self.edges.get(to_usize(edge)).map_or(NONE, |edge| edge.to)
+        self.edges.get(to_usize(edge)).map_or(NONE, |edge| edge.target)
     }
 
-    /// Sorts references in the order of the members that have them.
+    /// Returns a key that sorts references in the order of the members that have them.
     fn order(&self, edge: EdgeId) -> (TextId, NameId, EdgeId) {
-        self.edges.get(to_usize(edge)).map_or((NONE, NONE, edge), |found| (found.path, found.to, edge))
+        self.edges.get(to_usize(edge)).map_or((NONE, NONE, edge), |found| (found.path, found.target, edge))
     }
 
-    fn broken_reference(&self, found: &Found) -> Option<BrokenReference> {
-        let Found { broken, count, is_role_confirmed, further } = *found;
+    fn broken_reference(&self, found: &KeptProblem) -> Option<BrokenReference> {
+        let KeptProblem { broken, count, is_role_confirmed, further } = *found;
         let (edge, kind) = self.edge(broken.edge)?;
-        let name = self.names.get(to_usize(edge.to))?;
+        let name = self.names.get(to_usize(edge.target))?;
         let problem = match broken.problem {
             Problem::Missing => ReferenceProblem::Missing,
             Problem::Size(expected) => ReferenceProblem::Size { expected, actual: name.size },
@@ -360,7 +409,7 @@ impl BrokenReference {
     /// The fault to report for the member at its path.
     pub fn fault(&self) -> ContentFault {
         let name = escaped(self.name.as_bytes());
-        // People know an image by its tag.
+        // Users know an image by its tag, so the message shows the tag instead of the role.
         let image = registry::tagged_image(&self.path).map(|image| format!("image {image}"));
         let role = image.as_deref().unwrap_or(&self.role);
         let (code, mut message) = match &self.problem {

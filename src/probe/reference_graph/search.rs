@@ -1,7 +1,7 @@
 //! Follows all needed references, and finds broken ones.
 //!
-//! Each scope is searched alone, with everything that its references lead to. So the memory depends on the number of names and
-//! references, not on the number of scopes that need them.
+//! The search starts at the roots, which are the references without a parent. It handles one scope at a time, together
+//! with everything that the roots of that scope lead to. Its memory therefore does not grow with the number of scopes.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -11,13 +11,14 @@ use veritar_core::code::Severity;
 use veritar_core::{to_u64, to_usize};
 
 use super::first_problems::FirstProblems;
-use super::{Edge, EdgeKind, NO_SIZE, NONE, NameId, ReferenceGraph, link};
+use super::{Edge, EdgeKind, NO_SIZE, NONE, NameId, ReferenceGraph, link_key};
 use crate::evidence::Need;
 
-/// Steps allowed for each item of the limit: a manifest is followed once for each repository that has it.
+/// The steps that the search may take for each item that the limit allows. It needs several, because it follows a
+/// manifest once for each repository that has it.
 const STEPS_PER_REFERENCE: u64 = 16;
 
-/// Severities of broken references, in ascending order. `None` is that of the finding code.
+/// The severities of broken references, in ascending order. `None` stands for the default of the finding code.
 const LEVELS: [Option<Severity>; 4] = [Some(Severity::Info), Some(Severity::Warning), Some(Severity::Error), None];
 
 /// Index in [`LEVELS`].
@@ -44,23 +45,26 @@ pub(super) struct BrokenEdge {
     pub(super) problem: Problem,
 }
 
-pub(super) struct Search<'g> {
+pub(super) struct ReferenceSearch<'g> {
     graph: &'g ReferenceGraph,
-    /// Index of the first reference of each name; those of the next name follow, and at the end those without a parent.
+    /// For each name, the index of its first outgoing edge. Edges are sorted by parent, so the edges of a name end
+    /// where those of the next name begin. One extra item at the end is the index of the first root.
     first_edges: Vec<EdgeId>,
-    /// The highest severity at which any scope needs each reference; the outer `None` where none does.
+    /// For each edge, the highest severity at which any scope needs it. The outer `Option` is `None` if no scope does.
     needed: Vec<Option<Option<Severity>>>,
-    /// Number of the last scope that followed the references of each name.
+    /// For each name, the number of the last scope that followed its references, or 0 if none did.
     followed_by: Vec<u32>,
     scope_number: u32,
     steps_left: u64,
     problems: FirstProblems<'g>,
 }
 
-impl<'g> Search<'g> {
+impl<'g> ReferenceSearch<'g> {
     pub(super) fn new(graph: &'g mut ReferenceGraph, max_problems: usize) -> Self {
         graph.links.sort_unstable();
-        graph.edges.sort_unstable_by_key(|edge| (edge.parent, edge.scope, edge.to, edge.kind, edge.size, edge.path));
+        graph
+            .edges
+            .sort_unstable_by_key(|edge| (edge.parent, edge.scope, edge.target, edge.kind, edge.size, edge.path));
         let mut first_edges = Vec::with_capacity(graph.names.len().saturating_add(1));
         let mut next: EdgeId = 0;
         for id in 0..=graph.names.len() {
@@ -80,22 +84,26 @@ impl<'g> Search<'g> {
         }
     }
 
-    /// The first problems of each kind, and a number above 0 for each name that something needs. `None` where the search takes more steps than the
-    /// limit allows.
+    /// Returns the first problems of each kind, and `followed_by`, which is above 0 for every name that is needed.
+    /// Returns `None` if the search takes more steps than the limit allows.
     pub(super) fn find_problems(mut self) -> Option<(FirstProblems<'g>, Vec<u32>)> {
         let mut next = self.first_edges.last().copied().unwrap_or_default();
         let roots = self.graph.edges.get(to_usize(next)..).unwrap_or_default();
-        for roots in roots.chunk_by(|one, other| one.scope == other.scope) {
+        for roots in roots.chunk_by(|left, right| left.scope == right.scope) {
             let first = next;
             next = next.saturating_add(u32::try_from(roots.len()).ok()?);
             self.search_scope(roots.first()?.scope, first..next)?;
         }
-        let needed = (0..).zip(&self.needed).filter_map(|(edge, severity)| Some((edge, (*severity)?)));
-        let broken = needed.filter_map(|(edge, severity)| {
-            let problem = self.problem_anywhere(edge)?;
-            Some(BrokenEdge { edge, severity, problem })
-        });
-        self.add_problems(broken.collect());
+
+        let mut broken = Vec::new();
+        for (edge, needed) in (0..).zip(&self.needed) {
+            if let Some(severity) = *needed
+                && let Some(problem) = self.problem_anywhere(edge)
+            {
+                broken.push(BrokenEdge { edge, severity, problem });
+            }
+        }
+        self.add_problems(broken);
         Some((self.problems, self.followed_by))
     }
 
@@ -121,7 +129,7 @@ impl<'g> Search<'g> {
             if is_unlinked {
                 unlinked.push(BrokenEdge { edge: *id, severity, problem: Problem::Unlinked(scope) });
             }
-            // A wrong size is often only a wrong description.
+            // A wrong size does not make the parent incomplete, because often only the stated size is wrong.
             if is_unlinked || problem == Some(Problem::Missing) || self.is_damaged(self.graph.target(*id)) {
                 broken.push(*id);
             }
@@ -132,8 +140,8 @@ impl<'g> Search<'g> {
         self.add_problems(unlinked);
         let incomplete = self.find_incomplete(needed, broken);
         for root in roots {
-            let (Edge { to, .. }, EdgeKind { must_be_complete, severity, .. }) = self.graph.edge(root)?;
-            if *must_be_complete && (incomplete.contains(to) || self.is_damaged(*to)) {
+            let (Edge { target, .. }, EdgeKind { must_be_complete, severity, .. }) = self.graph.edge(root)?;
+            if *must_be_complete && (incomplete.contains(target) || self.is_damaged(*target)) {
                 let problem = Problem::Incomplete;
                 self.problems.add(&BrokenEdge { edge: root, severity: *severity, problem }, 1);
             }
@@ -141,7 +149,7 @@ impl<'g> Search<'g> {
         Some(())
     }
 
-    /// The references that `roots` need, themselves included, each with the severity that it has because of its parents.
+    /// Returns `roots` and all references that they lead to. The severity of each is capped by that of its parents.
     fn follow(&mut self, roots: Range<EdgeId>) -> Option<Vec<(EdgeId, Level)>> {
         self.scope_number = self.scope_number.saturating_add(1);
         let mut pending: [Vec<EdgeId>; LEVELS.len()] = Default::default();
@@ -149,7 +157,7 @@ impl<'g> Search<'g> {
             pending.get_mut(level_of(self.graph.edge(root)?.1.severity))?.push(root);
         }
         let mut needed = Vec::new();
-        // The most severe first, so that the first visit to a name has the highest severity.
+        // The most severe references are followed first, so that the first visit to a name has the highest severity.
         for level in (0..LEVELS.len()).rev() {
             while let Some(edge) = pending.get_mut(level)?.pop() {
                 needed.push((edge, level));
@@ -168,10 +176,10 @@ impl<'g> Search<'g> {
         Some(needed)
     }
 
-    /// A problem that the reference has in every scope.
+    /// Returns the problem of a reference that does not depend on the scope.
     fn problem_anywhere(&self, id: EdgeId) -> Option<Problem> {
         let (edge, kind) = self.graph.edge(id)?;
-        let name = self.graph.names.get(to_usize(edge.to))?;
+        let name = self.graph.names.get(to_usize(edge.target))?;
         if !name.is_defined || kind.must_be_manifest && !name.is_manifest {
             return Some(Problem::Missing);
         }
@@ -181,70 +189,75 @@ impl<'g> Search<'g> {
 
     /// Whether the name must be linked into the scope, and is not.
     fn is_unlinked(&self, id: EdgeId, scope: NameId) -> bool {
-        let Some((edge, kind)) = self.graph.edge(id).filter(|(_, kind)| kind.must_be_linked && scope != NONE) else {
+        let Some((edge, kind)) = self.graph.edge(id) else { return false };
+        if !kind.must_be_linked || scope == NONE {
             return false;
-        };
-        let is_linked = |is_manifest| self.graph.links.binary_search(&link(edge.to, scope, is_manifest)).is_ok();
-        !(is_linked(false) || kind.must_be_manifest && is_linked(true))
+        }
+        let has_link = |is_manifest| self.graph.links.binary_search(&link_key(edge.target, scope, is_manifest)).is_ok();
+        let is_linked = has_link(false) || (kind.must_be_manifest && has_link(true));
+        !is_linked
     }
 
     fn is_damaged(&self, name: NameId) -> bool {
         self.graph.names.get(to_usize(name)).is_some_and(|name| name.is_damaged)
     }
 
-    /// Adds one problem for each name, because other references to the same name add nothing. Those that must be complete are reported
-    /// separately.
+    /// Adds one problem for each broken name, however many references lead to it. References that must be complete,
+    /// such as tags, are the exception: each of them gets its own problem.
     fn add_problems(&mut self, mut broken: Vec<BrokenEdge>) {
         let graph = self.graph;
         let key = |broken: &BrokenEdge| (graph.target(broken.edge), broken.problem);
         let must_be_complete =
             |broken: &&BrokenEdge| graph.edge(broken.edge).is_some_and(|(_, kind)| kind.must_be_complete);
         broken.sort_unstable_by_key(key);
-        for same in broken.chunk_by(|one, other| key(one) == key(other)) {
-            if same.iter().any(|broken| must_be_complete(&broken)) {
-                same.iter().filter(must_be_complete).for_each(|broken| self.problems.add(broken, 1));
+        for group in broken.chunk_by(|left, right| key(left) == key(right)) {
+            if group.iter().any(|broken| must_be_complete(&broken)) {
+                group.iter().filter(must_be_complete).for_each(|broken| self.problems.add(broken, 1));
                 continue;
             }
-            let worst = same.iter().max_by_key(|broken| (level_of(broken.severity), Reverse(graph.order(broken.edge))));
+            let worst =
+                group.iter().max_by_key(|broken| (level_of(broken.severity), Reverse(graph.order(broken.edge))));
             if let Some(worst) = worst {
-                self.problems.add(worst, to_u64(same.len()));
+                self.problems.add(worst, to_u64(group.len()));
             }
         }
     }
 
-    /// The names that lack something, because one of the `needed` references is `broken`.
+    /// Propagates the `broken` references upwards through the `needed` ones, and returns the names that are incomplete.
     fn find_incomplete(&self, mut needed: Vec<(EdgeId, Level)>, mut broken: Vec<EdgeId>) -> HashSet<NameId> {
         needed.sort_unstable_by_key(|(edge, _)| self.graph.target(*edge));
-        let (mut incomplete, mut known) = (HashSet::new(), HashSet::new());
-        // Number of alternatives of each name that are not known to be broken.
-        let mut left = HashMap::new();
+        let (mut incomplete, mut visited) = (HashSet::new(), HashSet::new());
+        // For each parent, the number of its alternatives that are not known to be broken.
+        let mut intact_alternatives = HashMap::new();
         while let Some(edge) = broken.pop() {
-            let Some((Edge { parent, to, .. }, kind)) = self.graph.edge(edge) else { continue };
-            if *parent == NONE || !known.insert(edge) {
+            let Some((Edge { parent, target, .. }, kind)) = self.graph.edge(edge) else { continue };
+            if *parent == NONE || !visited.insert(edge) {
                 continue;
             }
             let is_incomplete = match kind.need {
                 Need::Required => true,
                 Need::Optional => false,
-                // An alternative may never have been there, but this one is, without all of its parts.
-                Need::Alternative if incomplete.contains(to) => true,
+                // A missing alternative may never have been copied, but this one is present and incomplete.
+                Need::Alternative if incomplete.contains(target) => true,
                 Need::Alternative => {
-                    let left = left.entry(*parent).or_insert_with(|| {
-                        let needs =
-                            self.edges_of(*parent).filter_map(|edge| self.graph.edge(edge)).map(|(_, kind)| kind.need);
-                        needs.filter(|need| *need == Need::Alternative).count()
-                    });
-                    *left = left.saturating_sub(1);
-                    *left == 0
+                    let intact = intact_alternatives.entry(*parent).or_insert_with(|| self.count_alternatives(*parent));
+                    *intact = intact.saturating_sub(1);
+                    *intact == 0
                 }
             };
             if is_incomplete && incomplete.insert(*parent) {
+                // Every needed reference to this parent is now broken as well.
                 let first = needed.partition_point(|(edge, _)| self.graph.target(*edge) < *parent);
                 let edges = needed.iter().skip(first).map(|(edge, _)| *edge);
                 broken.extend(edges.take_while(|edge| self.graph.target(*edge) == *parent));
             }
         }
         incomplete
+    }
+
+    fn count_alternatives(&self, parent: NameId) -> usize {
+        let edges = self.edges_of(parent).filter_map(|edge| self.graph.edge(edge));
+        edges.filter(|(_, kind)| kind.need == Need::Alternative).count()
     }
 }
 

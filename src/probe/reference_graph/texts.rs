@@ -1,25 +1,27 @@
 //! Stores texts for messages: the paths of members, and the names that they refer to.
 //!
-//! There may be millions, and only those of the first problems are ever read. So they are compressed in blocks. Neighbours resemble
-//! each other, and of two texts with the same SHA-256 hardly more than its 32 bytes remain.
+//! There may be millions of texts, and only those of the first problems are ever read, so they are compressed in
+//! blocks. This works well because consecutive texts are similar. Two texts that contain the same SHA-256 shrink to
+//! little more than its 32 bytes.
 
 use veritar_core::to_usize;
 use zstd_safe::CCtx;
 
-/// Bytes of a text that are kept.
+/// Longer texts are truncated to this length.
 pub(super) const MAX_BYTES: usize = 512;
 /// Bytes of a block before compression. An offset in it takes 16 bits.
 const BLOCK_BYTES: usize = 1 << 16;
 /// Higher levels are slower, and no better for such short blocks.
 const COMPRESSION_LEVEL: i32 = 1;
 
-/// Position of a text in [`Texts`]: the number of its block and the offset in it, 16 bits each. Later texts have higher ones.
+/// The position of a text in [`Texts`]. The upper 16 bits are the number of its block, and the lower 16 bits are its
+/// offset in the block. Later texts have higher IDs.
 pub(super) type TextId = u32;
 
 #[derive(Default)]
 pub(super) struct Texts {
     compressed: Vec<Box<[u8]>>,
-    /// The block after them. Each text has its length in front, in two bytes.
+    /// The current block, which is not compressed yet. Each text is preceded by its length in two bytes.
     block: Vec<u8>,
     compressor: Option<CCtx<'static>>,
 }
@@ -49,9 +51,9 @@ impl Texts {
     }
 
     pub(super) fn get(&self, id: TextId) -> Vec<u8> {
-        let [high, low] = [id >> 16, id & 0xFFFF].map(to_usize);
+        let [block_number, offset] = [id >> 16, id & 0xFFFF].map(to_usize);
         let mut decompressed = Vec::new();
-        let block = match self.compressed.get(high) {
+        let block = match self.compressed.get(block_number) {
             Some(compressed) => {
                 decompressed.resize(BLOCK_BYTES, 0);
                 let bytes = zstd_safe::decompress(&mut *decompressed, compressed).unwrap_or_default();
@@ -59,7 +61,7 @@ impl Texts {
             }
             None => &self.block,
         };
-        let text = block.get(low..).and_then(<[u8]>::split_first_chunk);
+        let text = block.get(offset..).and_then(<[u8]>::split_first_chunk);
         let text = text.and_then(|(length, rest)| rest.get(..usize::from(u16::from_le_bytes(*length))));
         text.unwrap_or_default().to_vec()
     }

@@ -1,11 +1,12 @@
-//! Probes `registry-blob` and `oci-blob`: check a blob that is stored under its SHA-256, and collect the references of manifests.
+//! The probes `registry-blob` and `oci-blob` check a blob, which is a file that is stored under its SHA-256. If the
+//! blob is a manifest, they also collect its references to other blobs.
 
 use veritar_core::code::{self, Severity};
 use veritar_core::escaped_short;
 
-use super::content::BlobContent;
+use super::content::{BlobContent, Unpacking};
 use super::path::{BlobPath, digest_bytes, layout_root, parse_digest, storage_root};
-use crate::evidence::{Definition, Evidence, Reference};
+use crate::evidence::{Definition, Evidence};
 use crate::image::{ImagePart, NeededBy};
 use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind};
 use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
@@ -35,15 +36,15 @@ pub(super) const OCI_KIND: ProbeKind = ProbeKind {
 struct BlobProbe {
     result: ProbeResult,
     namespace: Vec<u8>,
-    /// From the path. `None` where the registry would not find the blob there.
+    /// The digest in the path. It is `None` if a registry would not find the blob at this path.
     digest: Option<String>,
     content: BlobContent,
-    /// The path of a blob in an OCI image layout: `manifest.json` refers to it.
+    /// The path of the blob if it is in an OCI image layout, where `manifest.json` refers to blobs by path.
     layout_path: Option<String>,
 }
 
 impl BlobProbe {
-    /// `path` is an error where it is not that of a blob.
+    /// Creates the probe. If the member's path is not a valid blob path, `path` holds the message to report.
     fn new(
         input: &ProbeInput<'_>,
         path: Result<BlobPath<'_>, &'static str>,
@@ -51,13 +52,13 @@ impl BlobProbe {
         layout_path: Option<String>,
     ) -> Self {
         let mut result = ProbeResult::default();
-        let expected = path.as_ref().err().copied().unwrap_or("name is not a SHA-256 of 64 digits");
+        let path_problem = path.as_ref().err().copied().unwrap_or("name is not a SHA-256 of 64 digits");
         let path = path.ok();
         let digest = path.as_ref().and_then(|path| parse_digest(path.name));
         match (&path, digest) {
             (Some(path), Some(digest)) => {
-                if !path.is_in_right_folder() {
-                    let (actual, expected) = (escaped_short(path.folder), digest.get(..2).unwrap_or_default());
+                if !path.is_in_right_directory() {
+                    let (actual, expected) = (escaped_short(path.directory), digest.get(..2).unwrap_or_default());
                     let message = format!("blob is in folder {actual}, expected {expected}");
                     result.add_fault(&code::REGISTRY_BLOB_MISPLACED, None, message);
                 }
@@ -69,12 +70,14 @@ impl BlobProbe {
                 };
                 result.expected_digest = Some(ExpectedDigest { sha256: digest_bytes(digest), on_mismatch });
             }
-            _ => result.add_fault(&code::REGISTRY_BLOB_MISPLACED, None, expected),
+            _ => result.add_fault(&code::REGISTRY_BLOB_MISPLACED, None, path_problem),
         }
-        let is_in_right_folder = path.is_some_and(|path| path.is_in_right_folder());
-        let digest = digest.filter(|_| is_in_right_folder).map(str::to_owned);
-        // All layers of an archive for `docker load` are unpacked.
-        let content = BlobContent::new(input, layout_path.is_some());
+        let is_in_right_directory = path.is_some_and(|path| path.is_in_right_directory());
+        let digest = if is_in_right_directory { digest.map(str::to_owned) } else { None };
+
+        // `docker load` needs every layer of an OCI image layout, so all of them are unpacked.
+        let unpacking = if layout_path.is_some() { Unpacking::Always } else { Unpacking::WithinLimit };
+        let content = BlobContent::new(input, unpacking);
         Self { result, namespace, digest, content, layout_path }
     }
 }
@@ -90,35 +93,36 @@ impl Probe for BlobProbe {
 
     fn evidence_from_path(self: Box<Self>) -> Vec<Evidence> {
         let Self { namespace, digest, .. } = *self;
-        let name = digest.map(|digest| format!("sha256:{digest}"));
-        // The blob may be a manifest.
-        let define = |name| Definition { name, namespace, is_manifest: true, ..Definition::default() };
-        name.map(define).map(Evidence::Definition).into_iter().collect()
+        let Some(digest) = digest else { return Vec::new() };
+        let name = format!("sha256:{digest}");
+        // The content is unknown, so the blob may be a manifest.
+        vec![Evidence::Definition(Definition { name, namespace, is_manifest: true, ..Definition::default() })]
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {
         let Self { mut result, namespace, digest, content, layout_path } = *self;
         let Some(digest) = digest else { return result };
         let mut references = Vec::new();
-        let bytes = content.bytes;
+        let size = Some(content.bytes);
         let (is_manifest, part) = content.finish(&digest, NeededBy::References, &mut result, &mut references);
-        // `docker save` and `skopeo copy` save the images of some platforms, and an index that lists all.
-        let severity = |reference: &Reference| match reference.severity {
-            Some(Severity::Warning) if layout_path.is_some() => Some(Severity::Info),
-            severity => severity,
-        };
-        let with_namespace = |reference: Reference| Reference {
-            namespace: namespace.clone(),
-            severity: severity(&reference),
-            ..reference
-        };
-        result.evidence.extend(references.into_iter().map(with_namespace).map(Evidence::Reference));
-        let (name, size) = (format!("sha256:{digest}"), Some(bytes));
-        let path = layout_path.map(|name| Definition { name, size, ..Definition::default() });
-        result.evidence.extend(path.map(Evidence::Definition));
+
+        for mut reference in references {
+            reference.namespace.clone_from(&namespace);
+            // `docker save` and `skopeo copy` often save only some of the platforms that an index lists.
+            if layout_path.is_some() && reference.severity == Some(Severity::Warning) {
+                reference.severity = Some(Severity::Info);
+            }
+            result.evidence.push(Evidence::Reference(reference));
+        }
+        if let Some(name) = layout_path {
+            result.evidence.push(Evidence::Definition(Definition { name, size, ..Definition::default() }));
+        }
+        if let Some(kind) = part {
+            result.evidence.push(Evidence::Image(ImagePart { namespace: namespace.clone(), name: None, kind }));
+        }
+
+        let name = format!("sha256:{digest}");
         let definition = Definition { name, namespace, size, is_manifest, ..Definition::default() };
-        let part = part.map(|kind| ImagePart { namespace: definition.namespace.clone(), name: None, kind });
-        result.evidence.extend(part.map(Evidence::Image));
         result.evidence.push(Evidence::Definition(definition));
         result
     }

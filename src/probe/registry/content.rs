@@ -1,4 +1,6 @@
-//! What a blob is by its content: a manifest, a configuration or a layer.
+//! Detects from its content whether a blob is a manifest, an image configuration or a layer.
+//!
+//! Manifests and configurations are JSON objects, which are buffered and parsed. Any other blob is treated as a layer.
 
 use veritar_core::to_u64;
 
@@ -12,32 +14,43 @@ use crate::result::ProbeResult;
 /// Registries refuse larger manifests.
 const MAX_MANIFEST_BYTES: u64 = 4 << 20;
 
+/// Determines whether a blob that turns out to be a layer is unpacked.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Unpacking {
+    Always,
+    /// The layer is only unpacked if `--limit layer-bytes` allows it.
+    WithinLimit,
+}
+
 pub(super) struct BlobContent {
     pub(super) bytes: u64,
     /// The content, as long as it may be a manifest.
     buffer: Option<ContentBuffer>,
-    /// Unpacks the content; `None` if that would be too much.
+    /// Unpacks the content. It is `None` if the blob exceeds the limit or cannot be a layer.
     layer: Option<LayerReader>,
     /// Whether anything but whitespace has arrived.
     has_started: bool,
-    size: u64,
+    /// The bytes that unpacking this blob counts towards `--limit layer-bytes`.
+    charged_bytes: u64,
 }
 
 impl BlobContent {
-    /// Unpacks it as far as `--limit layer-bytes` allows, or `always`.
-    pub(super) fn new(input: &ProbeInput<'_>, always: bool) -> Self {
+    pub(super) fn new(input: &ProbeInput<'_>, unpacking: Unpacking) -> Self {
+        let always = unpacking == Unpacking::Always;
         let is_unpacked = always || input.size <= input.limits.layer_bytes;
         Self {
             bytes: 0,
             buffer: Some(ContentBuffer::with_limit(input.limits.probe_bytes.min(MAX_MANIFEST_BYTES))),
             layer: is_unpacked.then(|| LayerReader::new(input)),
             has_started: false,
-            size: if always { 0 } else { input.size },
+            charged_bytes: if always { 0 } else { input.size },
         }
     }
 
     pub(super) fn use_threads(&mut self, threads: usize) {
-        self.layer.iter_mut().for_each(|layer| layer.use_threads(threads));
+        if let Some(layer) = &mut self.layer {
+            layer.use_threads(threads);
+        }
     }
 
     pub(super) fn update(&mut self, bytes: &[u8]) {
@@ -50,8 +63,9 @@ impl BlobContent {
                 self.buffer = None;
             }
         }
-        // Too long for a manifest, and no layer begins like this.
-        if self.bytes > MAX_MANIFEST_BYTES && self.buffer.take().is_some() {
+        // The blob is too long for a manifest, and it cannot be a layer because it begins like JSON.
+        if self.bytes > MAX_MANIFEST_BYTES && self.buffer.is_some() {
+            self.buffer = None;
             self.layer = None;
         }
         match (&mut self.buffer, &mut self.layer) {
@@ -61,7 +75,8 @@ impl BlobContent {
         }
     }
 
-    /// Returns whether it is a manifest, or may have been one, and what it says about an image. Adds the references of a manifest with this digest.
+    /// Returns whether the blob is or may be a manifest, and its role in an image. If it is a manifest, its references
+    /// are added to `references`. `digest` is the digest of the blob.
     pub(super) fn finish(
         self,
         digest: &str,
@@ -70,7 +85,7 @@ impl BlobContent {
         references: &mut Vec<Reference>,
     ) -> (bool, Option<ImagePartKind>) {
         let Some(buffer) = self.buffer else {
-            result.unpacked_bytes = self.layer.as_ref().map_or(0, |_| self.size);
+            result.unpacked_bytes = if self.layer.is_some() { self.charged_bytes } else { 0 };
             return (false, Some(ImagePartKind::Layer(self.layer.map(LayerReader::finish))));
         };
         match buffer.into_bytes() {
@@ -79,7 +94,7 @@ impl BlobContent {
                 (JsonKind::Other, _) => (false, diff_ids(&content).map(ImagePartKind::Config)),
                 (_, image) => (true, image),
             },
-            // It may be a manifest. Its references were not checked.
+            // The blob was too large to buffer. It may be a manifest whose references were not checked.
             Err(fault) => {
                 result.push_fault(fault);
                 (true, None)

@@ -1,12 +1,12 @@
-//! Probe `registry-id-blob`: checks a blob that DTR 2.6 and later store under an ID.
+//! The probe `registry-id-blob` checks a blob that Docker Trusted Registry (DTR) 2.6 and later store under an ID.
 //!
-//! Only the metadata backup names the digest of such a blob, so its content cannot be verified here, except that the layers of an image must fit
-//! its configuration.
+//! The digest of such a blob is only in DTR's separate metadata backup, so the content cannot be compared with it.
+//! The layers of an image can still be compared with the image's configuration.
 
 use veritar_core::code::{self, Severity};
 use veritar_core::escaped_short;
 
-use super::content::BlobContent;
+use super::content::{BlobContent, Unpacking};
 use super::path::BlobPath;
 use crate::evidence::{Definition, Evidence};
 use crate::image::{ImagePart, NeededBy};
@@ -31,21 +31,21 @@ impl IdBlobProbe {
         let mut result = ProbeResult::default();
         let path = BlobPath::parse(input.path, b"id");
         let message = match &path {
-            Some(path) if path.is_in_right_folder() => None,
+            Some(path) if path.is_in_right_directory() => None,
             Some(path) => Some(format!(
                 "blob is in folder {}, but its ID is {}",
-                escaped_short(path.folder),
+                escaped_short(path.directory),
                 escaped_short(path.name)
             )),
             None => Some("path is not blobs/id/<two characters>/<id>/data".to_owned()),
         };
-        // Only a warning, because the layout is known from a few archives only.
+        // This is only a warning, because our knowledge of the layout comes from just a few archives.
         if let Some(message) = message {
             let severity = Some(Severity::Warning);
             result.push_fault(ContentFault { code: &code::REGISTRY_BLOB_MISPLACED, severity, message, offset: None });
         }
         let name = path.and_then(|path| Some(format!("id:{}", std::str::from_utf8(path.name).ok()?)));
-        Self { result, name, content: BlobContent::new(input, false) }
+        Self { result, name, content: BlobContent::new(input, Unpacking::WithinLimit) }
     }
 }
 
@@ -62,9 +62,9 @@ impl Probe for IdBlobProbe {
         let Self { mut result, name, content } = *self;
         let bytes = content.bytes;
         // The tags that refer to the image are in the backup of the metadata.
-        let mut of_content = ProbeResult::default();
-        let (_, part) = content.finish("", NeededBy::Unknown, &mut of_content, &mut Vec::new());
-        result.unpacked_bytes = of_content.unpacked_bytes;
+        let mut content_result = ProbeResult::default();
+        let (_, part) = content.finish("", NeededBy::Unknown, &mut content_result, &mut Vec::new());
+        result.unpacked_bytes = content_result.unpacked_bytes;
         let part = part.map(|kind| ImagePart { namespace: Vec::new(), name: None, kind });
         result.evidence.extend(part.map(Evidence::Image));
         if bytes == 0 {

@@ -1,4 +1,4 @@
-//! Probe `oci-index`: reads `index.json` of an OCI image layout, which lists its images.
+//! The probe `oci-index` reads the file `index.json`, which lists the images of an OCI image layout.
 
 use veritar_core::{code, parent_path};
 
@@ -13,7 +13,7 @@ pub(super) const KIND: ProbeKind = ProbeKind {
     name: "oci-index",
     about: "reads `index.json` of an OCI image layout: all images that it lists must exist and be complete",
     ..ProbeKind::new(|input| {
-        // The root folder of the layout, as for its blobs.
+        // The namespace is the root directory of the layout, which its blobs also use.
         let namespace = parent_path(input.path).to_vec();
         check_whole(input, move |content, result| check(content, &namespace, result))
     })
@@ -21,11 +21,12 @@ pub(super) const KIND: ProbeKind = ProbeKind {
 
 fn check(content: &[u8], namespace: &[u8], result: &mut ProbeResult) {
     let mut references = Vec::new();
-    // The index is no blob, so it has no digest.
-    if parse_manifest(content, "", NeededBy::References, result, &mut references).0 != JsonKind::Manifest {
+    // The index is not a blob, so it has no digest.
+    let (kind, _) = parse_manifest(content, "", NeededBy::References, result, &mut references);
+    if kind != JsonKind::Manifest {
         result.add_fault(&code::REGISTRY_MANIFEST_MALFORMED, None, "not an image index");
     }
-    let image = |reference| Reference {
+    let to_required_image = |reference| Reference {
         role: "image".into(),
         namespace: namespace.to_vec(),
         severity: None,
@@ -34,5 +35,5 @@ fn check(content: &[u8], namespace: &[u8], result: &mut ProbeResult) {
         must_be_complete: true,
         ..reference
     };
-    result.evidence.extend(references.into_iter().map(image).map(Evidence::Reference));
+    result.evidence.extend(references.into_iter().map(to_required_image).map(Evidence::Reference));
 }

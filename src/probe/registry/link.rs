@@ -1,4 +1,7 @@
-//! Probe `registry-link`: checks a link file, which holds the digest of a manifest or blob.
+//! The probe `registry-link` checks a link file of a registry.
+//!
+//! A link file contains only `sha256:` and a digest. It makes that blob available in a repository, or assigns that
+//! manifest to a tag.
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{escaped, to_u64};
@@ -36,7 +39,7 @@ struct LinkProbe {
 impl LinkProbe {
     fn new(input: &ProbeInput<'_>) -> Self {
         let path = LinkPath::parse(input.path);
-        // Not shortened: two long names that start alike are different scopes.
+        // The name is not shortened, because two long names with the same beginning are different scopes.
         let repository = escaped(path.repository);
         let scope = format!("repository {repository}");
         let tag = path.tag.map(|tag| format!("tag {repository}:{}", escaped(tag)));
@@ -45,11 +48,12 @@ impl LinkProbe {
         Self { kind: path.kind, scope, tag, namespace, path_digest, content: Vec::new(), bytes: 0 }
     }
 
-    /// Evidence from the path alone: the link makes a blob available in its repository, or belongs to a tag.
+    /// Returns the evidence that follows from the path alone: the link makes a blob available in its repository, or it
+    /// belongs to a tag.
     fn evidence(&self) -> Option<Evidence> {
         let blob = || Some(format!("sha256:{}", self.path_digest.as_ref()?));
         let (name, scope) = match self.kind {
-            // Registry 2.1.0 linked manifests like layers, and all later ones find them there.
+            // Registry 2.1.0 linked manifests under `_layers`, and all later versions still find them there.
             LinkKind::Revision | LinkKind::Layer => (blob()?, Some(self.scope.clone())),
             LinkKind::CurrentTag => (self.tag.clone()?, None),
             _ => return self.tag_reference(),
@@ -64,7 +68,8 @@ impl LinkProbe {
         Some(Evidence::Reference(Reference { role: "current/link".into(), name, namespace, ..Reference::default() }))
     }
 
-    /// The blob that must exist. Garbage collection deletes blobs and leaves links to them, except for these.
+    /// Returns a reference to the linked blob if that blob must exist. Garbage collection deletes blobs but leaves
+    /// their links under `_layers` and in the history of a tag, so those links may dangle.
     fn reference(&self, digest: &str) -> Option<Evidence> {
         let is_tag = self.kind == LinkKind::CurrentTag;
         let (role, severity) = match self.kind {
@@ -130,8 +135,10 @@ impl Probe for LinkProbe {
                 result.add_fault(&code::REGISTRY_LINK_MALFORMED, None, message);
             }
         }
-        // Where content and path differ, the digest in the path is the one that is needed.
-        if let Some(digest) = self.path_digest.as_deref().or(digest.filter(|_| has_right_size)) {
+
+        // If the content and the path disagree, the registry needs the blob that the path names.
+        let content_digest = if has_right_size { digest } else { None };
+        if let Some(digest) = self.path_digest.as_deref().or(content_digest) {
             result.evidence.extend(self.reference(digest));
         }
         result

@@ -1,7 +1,11 @@
 //! Recognizes manifests among the blobs, and lists the blobs that each of them refers to.
 //!
-//! Nothing in the storage says which blobs are manifests, so they are recognized by their fields: the config of an
-//! image, for one, is JSON too.
+//! A manifest lists the configuration and the layers of an image. An index is a manifest that lists other manifests,
+//! usually one for each platform. Each item of such a list is a descriptor: an object with a digest, a size and a
+//! media type.
+//!
+//! The storage does not record which blobs are manifests, and other blobs such as configurations are also JSON. So a
+//! manifest is recognized by its fields.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -15,13 +19,13 @@ use crate::image::{ImagePartKind, NeededBy};
 use crate::json::{JsonPointer, JsonValue, read_values};
 use crate::result::ProbeResult;
 
-/// What a blob is that starts like a JSON object.
+/// The classification of a blob that starts like a JSON object.
 #[derive(Debug, PartialEq)]
 pub(super) enum JsonKind {
     /// An image manifest or an index of manifests.
     Manifest,
     Other,
-    /// Damaged, so that it may have been a manifest.
+    /// The JSON is invalid, so the blob may be a damaged manifest.
     Invalid,
 }
 
@@ -45,7 +49,7 @@ const INDEX_TYPES: &[&str] =
     &["application/vnd.docker.distribution.manifest.list.v2+json", "application/vnd.oci.image.index.v1+json"];
 const IMAGE_TYPES: &[&str] =
     &["application/vnd.docker.distribution.manifest.v2+json", "application/vnd.oci.image.manifest.v1+json"];
-/// Of the configurations of container images.
+/// The media types of container image configurations.
 const CONFIG_TYPES: &[&str] =
     &["application/vnd.docker.container.image.v1+json", "application/vnd.oci.image.config.v1+json"];
 const ARTIFACT_TYPE: &str = "application/vnd.oci.artifact.manifest.v1+json";
@@ -70,7 +74,7 @@ enum Field {
 
 #[derive(Clone, Copy)]
 enum DescriptorField {
-    /// The descriptor itself, to notice one without fields.
+    /// The descriptor object itself. It is read so that a descriptor without any fields is noticed.
     Whole,
     Digest,
     Size,
@@ -82,7 +86,7 @@ enum DescriptorField {
     Variant,
 }
 
-/// Refers to a blob.
+/// The description of a blob that a manifest refers to.
 #[derive(Default)]
 struct Descriptor {
     digest: Option<String>,
@@ -100,12 +104,12 @@ struct Manifest {
     has_config: bool,
     /// The [`LISTS`] that are present, and whether each is a JSON array.
     lists: BTreeMap<usize, bool>,
-    /// By list and position; the config's has no list.
+    /// The key is the index in [`LISTS`] and the position in that list. The configuration has the key `(None, 0)`.
     descriptors: BTreeMap<(Option<usize>, usize), Descriptor>,
 }
 
-/// Parses a blob that starts like a JSON object, and adds the references of a manifest. `digest` is that of the blob. Returns the layers of a
-/// container image, too.
+/// Parses a blob that starts like a JSON object and has the digest `digest`. If it is a manifest, its references are
+/// added to `references`. If it describes a container image, the image's parts are also returned.
 pub(super) fn parse_manifest(
     bytes: &[u8],
     digest: &str,
@@ -126,7 +130,9 @@ pub(super) fn parse_manifest(
     if is_json && !is_manifest {
         return (JsonKind::Other, None);
     }
-    // Invalid JSON is not reported: if the blob is damaged, its digest does not match.
+
+    // Invalid JSON is not reported, because a damaged blob already fails the comparison with its digest. The exception
+    // is a manifest that exceeds what the parser can read.
     let faults = json_result.faults().iter();
     let reported = faults.filter(|fault| is_json || (is_manifest && std::ptr::eq(fault.code, &code::JSON_BEYOND)));
     result.extend_faults(reported.cloned());
@@ -172,7 +178,7 @@ impl Manifest {
             (Field::List(index), JsonValue::Array(_)) => drop(self.lists.insert(index, true)),
             (Field::List(index), value) if value != JsonValue::Null => drop(self.lists.insert(index, false)),
             (Field::Descriptor(list, field), value) => {
-                let position = list.and(indices.get(1)).copied().unwrap_or(0);
+                let position = if list.is_some() { indices.get(1).copied().unwrap_or(0) } else { 0 };
                 self.descriptors.entry((list, position)).or_default().set(field, value);
             }
             _ => {}
@@ -201,35 +207,41 @@ impl Manifest {
         }
     }
 
-    /// The layers of a container image. Charts, signatures, attestations and caches have none, or other configurations.
+    /// Returns the parts of the container image that this manifest describes. Returns `None` for charts, signatures,
+    /// attestations and caches, which have no tar layers or another type of configuration.
     fn container_image(&self, needed_by: NeededBy) -> Option<ImagePartKind> {
         let config = self.descriptors.get(&(None, 0)).filter(|config| CONFIG_TYPES.contains(&&*config.media_type))?;
-        let is_in_list = |list: &Option<usize>| {
-            list.and_then(|index| LISTS.get(index)).is_some_and(|list| list.pointer == "/layers")
-        };
-        let layers = self.descriptors.iter().filter(|((list, _), _)| is_in_list(list));
-        let layers: Vec<&Descriptor> = layers.map(|(_, descriptor)| descriptor).collect();
-        // Layers encrypted by `ocicrypt` have another digest once they are open.
-        let is_tar = |media_type: &str| media_type.contains(".tar") && !media_type.contains("encrypted");
-        let is_layer = |layer: &Descriptor| layer.media_type.is_empty() || is_tar(&layer.media_type);
-        let is_artifact = !layers.is_empty() && !layers.iter().any(|layer| is_layer(layer));
+        let mut layers: Vec<&Descriptor> = Vec::new();
+        for ((list, _), descriptor) in &self.descriptors {
+            if list.and_then(|index| LISTS.get(index)).is_some_and(|list| list.pointer == "/layers") {
+                layers.push(descriptor);
+            }
+        }
+
+        let is_artifact = !layers.is_empty() && !layers.iter().any(|layer| layer.is_tar_layer());
         if self.is_index() || is_artifact {
             return None;
         }
-        let name = |layer: &Descriptor| layer.digest.clone().filter(|_| is_layer(layer));
-        let is_plain =
-            |position: &usize| layers.get(*position).is_some_and(|layer| layer.media_type == PLAIN_LAYER_TYPE);
+
+        let mut names = Vec::new();
+        let mut declared_uncompressed = Vec::new();
+        for (position, layer) in layers.into_iter().enumerate() {
+            names.push(if layer.is_tar_layer() { layer.digest.clone() } else { None });
+            if layer.media_type == PLAIN_LAYER_TYPE {
+                declared_uncompressed.push(position);
+            }
+        }
         Some(ImagePartKind::Manifest {
             config: config.digest.clone()?,
-            declared_uncompressed: (0..layers.len()).filter(is_plain).collect(),
-            layers: layers.into_iter().map(name).collect(),
+            declared_uncompressed,
+            layers: names,
             needed_by,
         })
     }
 
     /// Reports what is missing in the manifest, and adds its references.
     fn check(&self, digest: &str, result: &mut ProbeResult, references: &mut Vec<Reference>) {
-        // The one list that this type of manifest uses. Others are ignored.
+        // Each type of manifest uses one list and ignores the others.
         let list_pointer = if self.schema_version.as_deref() == Some("1") {
             "/fsLayers"
         } else if self.media_type == ARTIFACT_TYPE {
@@ -289,6 +301,12 @@ impl Descriptor {
         }
     }
 
+    /// Whether the blob is a tar that can be compared with the configuration. A layer that `ocicrypt` has encrypted
+    /// cannot, because the configuration has the digest of the decrypted content.
+    fn is_tar_layer(&self) -> bool {
+        self.media_type.is_empty() || (self.media_type.contains(".tar") && !self.media_type.contains("encrypted"))
+    }
+
     /// The platform, such as `linux/arm64/v8`.
     fn platform(&self) -> String {
         let parts = self.platform.iter().map(String::as_str).filter(|part| !part.is_empty());
@@ -301,6 +319,7 @@ impl Descriptor {
         self.has_urls
     }
 
+    /// Returns the reference to the described blob, or `None` if its digest is valid but not a SHA-256.
     fn reference(&self, role: &'static str, manifest_digest: &str) -> Result<Option<Reference>, InvalidDigest> {
         let digest = self.digest.as_deref().ok_or(InvalidDigest)?;
         let Some(digits) = digest.strip_prefix("sha256:") else {
@@ -328,11 +347,11 @@ impl Descriptor {
         }
         let (role, need) = match self.platform().as_str() {
             "" => (role.into(), Need::Alternative),
-            // Build tools list attestations like this beside each image. They are not a platform.
+            // Build tools list an attestation for each image under this placeholder platform.
             "unknown/unknown" => ("attestation".into(), Need::Optional),
             platform => (format!("manifest for {platform}").into(), Need::Alternative),
         };
-        // Only a warning, because an index may list platforms that were never pushed.
+        // A missing manifest is only a warning, because an index may list platforms that were never pushed.
         Ok(Some(Reference { role, need, severity: Some(Severity::Warning), ..reference }))
     }
 }

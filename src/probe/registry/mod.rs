@@ -1,4 +1,7 @@
-//! Probes for the storage of a Docker registry: blobs, manifests among them, and the link files that refer to them.
+//! Probes for the storage of a Docker registry.
+//!
+//! A registry stores all content as blobs, which are named after their SHA-256. A manifest is a blob that lists the
+//! other blobs of an image. Small link files assign blobs to repositories and manifests to tags.
 //!
 //! ```text
 //!   repositories/team/app/_manifests/tags/1.0/current/link ─┐
@@ -21,7 +24,7 @@ pub(crate) use path::{digest_bytes, parse_digest, tagged_image};
 use crate::image::{ImagePartKind, NeededBy};
 use crate::result::ProbeResult;
 
-/// The layers of a container image, if this is its manifest.
+/// Returns the parts of a container image if `content` is the manifest of one.
 pub(crate) fn container_image(content: &[u8]) -> Option<ImagePartKind> {
     manifest::parse_manifest(content, "", NeededBy::Always, &mut ProbeResult::default(), &mut Vec::new()).1
 }

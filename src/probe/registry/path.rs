@@ -5,7 +5,7 @@ use veritar_core::{escaped, from_hex, last_name, normalized, parent_path};
 /// Checks that `text` is a SHA-256 as registries write it: 64 lower-case hexadecimal digits.
 pub(crate) fn parse_digest(text: &[u8]) -> Option<&str> {
     let is_digest = text.len() == 64 && text.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
-    std::str::from_utf8(text).ok().filter(|_| is_digest)
+    if is_digest { std::str::from_utf8(text).ok() } else { None }
 }
 
 /// Decodes a digest that [`parse_digest`] returned.
@@ -13,10 +13,10 @@ pub(crate) fn digest_bytes(digest: &str) -> [u8; 32] {
     from_hex(digest.as_bytes()).unwrap_or_default()
 }
 
-/// `…/blobs/<kind>/<folder>/<name>/data`
+/// The variable parts of the path `…/blobs/<kind>/<directory>/<name>/data`.
 #[derive(Debug, PartialEq)]
 pub(super) struct BlobPath<'a> {
-    pub(super) folder: &'a [u8],
+    pub(super) directory: &'a [u8],
     /// The blob's digest or ID.
     pub(super) name: &'a [u8],
 }
@@ -25,38 +25,42 @@ impl<'a> BlobPath<'a> {
     /// Parses the path of a blob of this kind: `sha256` or `id`.
     pub(super) fn parse(path: &'a [u8], kind: &[u8]) -> Option<Self> {
         let mut components = path.rsplit(|byte| *byte == b'/');
-        let (file, name, folder) = (components.next()?, components.next()?, components.next()?);
+        let (file, name, directory) = (components.next()?, components.next()?, components.next()?);
         let is_blob = file == b"data" && components.next()? == kind && components.next()? == b"blobs";
-        is_blob.then_some(Self { folder, name })
+        is_blob.then_some(Self { directory, name })
     }
 
-    /// Parses the path of a blob in an OCI image layout, `…/blobs/sha256/<name>`, or in a folder of skopeo, `…/<name>`.
+    /// Parses the path of a blob in an OCI image layout (`…/blobs/sha256/<name>`) or a skopeo directory (`…/<name>`).
     pub(super) fn parse_in_layout(path: &'a [u8]) -> Option<Self> {
         let name = last_name(path);
         let is_blob = parent_path(path).ends_with(b"blobs/sha256") || parse_digest(name).is_some();
-        is_blob.then_some(Self { folder: name.get(..2)?, name })
+        is_blob.then_some(Self { directory: name.get(..2)?, name })
     }
 
-    /// A registry looks for a blob in the folder of the first two characters of its name.
-    pub(super) fn is_in_right_folder(&self) -> bool {
-        self.name.get(..2) == Some(self.folder)
+    /// A registry looks for a blob in the directory that is named after the first two characters of the blob's name.
+    pub(super) fn is_in_right_directory(&self) -> bool {
+        self.name.get(..2) == Some(self.directory)
     }
 }
 
-/// The root folder of the OCI image layout, or the folder of skopeo, that holds the blob at `path`.
+/// Returns the root of the OCI image layout or skopeo directory that holds the blob at `path`.
 pub(super) fn layout_root(path: &[u8]) -> Vec<u8> {
-    let folder = parent_path(path);
-    folder.strip_suffix(b"blobs/sha256").map_or(folder, |root| root.strip_suffix(b"/").unwrap_or(root)).to_vec()
+    let directory = parent_path(path);
+    let Some(root) = directory.strip_suffix(b"blobs/sha256") else { return directory.to_vec() };
+    root.strip_suffix(b"/").unwrap_or(root).to_vec()
 }
 
-/// The image whose tag the link file at `path` is, such as `team/app:1`.
+/// Returns the name of an image, such as `team/app:1`, if `path` is the link from a tag to its current manifest.
 pub(crate) fn tagged_image(path: &[u8]) -> Option<String> {
     let link = LinkPath::parse(path);
-    let tag = link.tag.filter(|_| link.kind == LinkKind::CurrentTag)?;
+    if link.kind != LinkKind::CurrentTag {
+        return None;
+    }
+    let tag = link.tag?;
     Some(escaped(&[link.repository, b":", tag].concat()).to_string())
 }
 
-/// The root folder of the storage that holds the blob or link at `path`. An archive may hold several storages.
+/// Returns the root directory of the storage that holds the blob or link at `path`. An archive may hold several.
 pub(super) fn storage_root(path: &[u8]) -> Vec<u8> {
     let path = normalized(path);
     let components: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
@@ -64,9 +68,10 @@ pub(super) fn storage_root(path: &[u8]) -> Vec<u8> {
         [root @ .., b"blobs", _, _, _, b"data"] => root,
         // A repository or tag may itself be called `repositories`.
         components => {
-            let versioned = components.windows(2).position(|pair| matches!(pair, [b"v2", b"repositories"]));
-            let first = || components.iter().position(|component| *component == b"repositories");
-            let end = versioned.map(|index| index.saturating_add(1)).or_else(first);
+            let end = match components.windows(2).position(|pair| matches!(pair, [b"v2", b"repositories"])) {
+                Some(version_index) => Some(version_index.saturating_add(1)),
+                None => components.iter().position(|component| *component == b"repositories"),
+            };
             end.and_then(|end| components.get(..end)).unwrap_or_default()
         }
     };
@@ -88,14 +93,14 @@ pub(super) enum LinkKind {
     Unknown,
 }
 
-/// What the path of a link file says.
+/// The parsed path of a link file.
 #[derive(Debug, PartialEq)]
 pub(super) struct LinkPath<'a> {
     pub(super) kind: LinkKind,
     /// Name of the repository.
     pub(super) repository: &'a [u8],
     pub(super) tag: Option<&'a [u8]>,
-    /// The digest in the path, if any, which the file must hold too.
+    /// The digest in the path, if there is one. The file must contain the same digest.
     pub(super) digest: Option<&'a str>,
 }
 
@@ -119,12 +124,20 @@ impl<'a> LinkPath<'a> {
             _ => LinkKind::Unknown,
         };
         let tag = if let [b"_manifests", b"tags", tag, ..] = inner { Some(*tag) } else { None };
-        let first = outer.iter().rposition(|component| *component == b"repositories");
-        let first = first.map_or(0, |index| index.saturating_add(1));
-        let start: usize = outer.iter().take(first).map(|component| component.len().saturating_add(1)).sum();
-        let end: usize = outer.iter().map(|component| component.len().saturating_add(1)).sum();
-        Self { kind, repository: path.get(start..end.saturating_sub(1)).unwrap_or_default(), tag, digest }
+        Self { kind, repository: repository_name(path, outer), tag, digest }
     }
+}
+
+/// Returns the name of the repository as a slice of `path`. `outer` holds the components of `path` that come before
+/// `_manifests` or `_layers`, and the name is the part of them after the last `repositories`.
+fn repository_name<'a>(path: &'a [u8], outer: &[&[u8]]) -> &'a [u8] {
+    let marker = outer.iter().rposition(|component| *component == b"repositories");
+    let skipped_components = marker.map_or(0, |index| index.saturating_add(1));
+
+    let length_with_slash = |component: &&[u8]| component.len().saturating_add(1);
+    let start: usize = outer.iter().take(skipped_components).map(length_with_slash).sum();
+    let end: usize = outer.iter().map(length_with_slash).sum();
+    path.get(start..end.saturating_sub(1)).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -162,13 +175,13 @@ mod tests {
     #[test]
     fn blob_paths() {
         let path = format!("blobs/sha256/01/{DIGEST}/data");
-        assert!(BlobPath::parse(path.as_bytes(), b"sha256").is_some_and(|path| path.is_in_right_folder()));
+        assert!(BlobPath::parse(path.as_bytes(), b"sha256").is_some_and(|path| path.is_in_right_directory()));
         assert!(BlobPath::parse(path.as_bytes(), b"id").is_none() && BlobPath::parse(b"data", b"id").is_none());
         let path = format!("./x/blobs/sha256/{DIGEST}");
         assert!(BlobPath::parse_in_layout(path.as_bytes()).is_some_and(|path| path.name == DIGEST.as_bytes()));
         assert!(BlobPath::parse_in_layout(b"blobs/sha512/0123").is_none());
         assert_eq!((layout_root(path.as_bytes()), layout_root(b"blobs/sha256/0")), (b"./x".to_vec(), Vec::new()));
-        assert!(BlobPath::parse(b"blobs/id/12/1/data", b"id").is_some_and(|path| !path.is_in_right_folder()));
+        assert!(BlobPath::parse(b"blobs/id/12/1/data", b"id").is_some_and(|path| !path.is_in_right_directory()));
     }
 
     #[test]

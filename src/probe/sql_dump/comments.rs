@@ -1,31 +1,36 @@
-//! Reads comments between `/*` and `*/`. PostgreSQL nests them, and some are code for MySQL: `/*!40101 SET … */`.
+//! Reads SQL comments between `/*` and `*/`.
+//!
+//! PostgreSQL allows comments to nest. MySQL executes the content of a comment that starts with `!` and an optional
+//! minimum server version, as in `/*!40101 SET … */`. MariaDB also executes `/*M!…*/`.
 
 use super::dialect::Dialect;
 
-/// The longest version in a comment of MySQL: `M!` and six digits.
+/// The length of the longest prefix that marks a comment as code: `M!` and six digits.
 const MAX_VERSION_BYTES: usize = 8;
 
-/// The version that no server has: the comment is not executed.
+/// No server has this version, so a comment that requires it is never executed.
 const NO_VERSION: &[u8] = b"999999";
 
 #[derive(Default)]
 pub(super) struct Comment {
-    is_nested: bool,
-    /// Whether it may be code, and the version up to here.
+    can_nest: bool,
+    /// Whether the bytes so far could be the prefix that marks the comment as code.
     may_be_code: bool,
+    /// The part of that prefix that has been read.
     version: Vec<u8>,
-    /// Comments that are open around this one.
+    /// The number of enclosing comments that are still open.
     outer: usize,
     last: u8,
 }
 
 impl Comment {
-    /// The text after `/*`.
+    /// Creates a reader for the text that follows `/*`.
     pub(super) fn new(dialect: Dialect) -> Self {
-        Self { is_nested: dialect == Dialect::Postgres, may_be_code: dialect == Dialect::Mysql, ..Self::default() }
+        Self { can_nest: dialect == Dialect::Postgres, may_be_code: dialect == Dialect::Mysql, ..Self::default() }
     }
 
-    /// Returns the bytes used, and whether the comment ends there, or is code from there on.
+    /// Returns the number of bytes consumed, and whether code follows them. That is the case after `*/`, and after the
+    /// prefix of a comment that MySQL executes.
     pub(super) fn read(&mut self, bytes: &[u8]) -> (usize, bool) {
         let mut used = 0_usize;
         for byte in bytes {
@@ -44,16 +49,16 @@ impl Comment {
             match (std::mem::replace(&mut self.last, *byte), *byte) {
                 (b'*', b'/') if self.outer == 0 => return (used, true),
                 (b'*', b'/') => self.outer = self.outer.saturating_sub(1),
-                (b'/', b'*') if self.is_nested => self.outer = self.outer.saturating_add(1),
+                (b'/', b'*') if self.can_nest => self.outer = self.outer.saturating_add(1),
                 _ => continue,
             }
-            // Neither character belongs to another mark.
+            // The second character of a delimiter must not also begin another one, as it would in `/*/`.
             self.last = 0;
         }
         (used, false)
     }
 
-    /// Whether the byte continues the start of code: `!`, `M!` and digits.
+    /// Whether the byte continues the prefix of an executable comment, which is `!` or `M!` followed by digits.
     fn is_version(&self, byte: u8) -> bool {
         self.version.len() < MAX_VERSION_BYTES
             && match self.version.as_slice() {

@@ -1,4 +1,7 @@
-//! What the comments and statements of a dump say: where it begins and ends, and facts about it.
+//! Interprets the comments and statements of a dump, to find out whether it is complete and what it restores.
+//!
+//! Most dump programs open a dump with a fixed line and close it with another one, the *end marker*. A dump whose end
+//! marker is missing is truncated.
 
 use memchr::memmem;
 use veritar_archive::SqlProgram;
@@ -6,20 +9,20 @@ use veritar_core::code::{self, Severity};
 use veritar_core::escaped_short;
 
 use super::quoted;
-use super::statements::Part;
+use super::statements::DumpPart;
 use super::syntax::SyntaxCheck;
 use super::values::Flaw;
 use crate::restored::Restored;
 use crate::result::ProbeResult;
 
-/// What a program writes last.
+/// The line with which a program ends a complete dump.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum EndMarker {
     Database,
     Cluster,
     Mysql,
     MysqlPump,
-    /// The statement that restores a variable, where comments are left out. phpMyAdmin has no other end.
+    /// A statement that restores a variable. It is the only end marker of phpMyAdmin, and of dumps without comments.
     Variable(&'static str),
     Commit,
 }
@@ -37,57 +40,59 @@ impl EndMarker {
     }
 }
 
-/// Variables that dumps by `mysqldump` and phpMyAdmin save at their start, and the lines that restore them at their end.
+/// The variables that dumps by `mysqldump` and phpMyAdmin save at the start, each with the line that restores it.
 const SAVED_VARIABLES: [(&str, &str); 2] = [
     ("@OLD_SQL_NOTES", "/*!40111 SET SQL_NOTES=@OLD_SQL_NOTES */;"),
     ("@OLD_COLLATION_CONNECTION", "/*!40101 SET COLLATION_CONNECTION=@OLD_COLLATION_CONNECTION */;"),
 ];
 
-pub(super) struct Contents {
+pub(super) struct DumpContents {
     program: SqlProgram,
     /// The end markers that are still missing.
-    missing: Vec<EndMarker>,
+    missing_markers: Vec<EndMarker>,
+    /// Whether the dump has opened with a line that requires an end marker.
     has_marker: bool,
-    /// Whether a database of PostgreSQL begins in it. `pg_dumpall --globals-only` writes none.
+    /// Whether the dump contains a PostgreSQL database. The output of `pg_dumpall --globals-only` does not.
     has_database: bool,
     /// Offset of the last end marker.
     ended_at: Option<u64>,
     has_statement: bool,
-    /// Whether a program for MySQL says that rows follow, even if there are none.
+    /// Whether a MySQL dump has the comment that introduces the rows of a table, even if no rows follow.
     has_data_part: bool,
     /// Whether there is more than what `sqlite3` writes for an empty database.
     has_content: bool,
-    /// The key of a `\restrict` that must be lifted again.
+    /// The key of a `\restrict` command whose `\unrestrict` has not been seen yet.
     restriction: Option<Vec<u8>>,
     /// Whether the current lines are those of a routine or trigger of MySQL.
     is_in_routine: bool,
-    /// Where another dump begins before the last one ended.
+    /// The offset at which another dump begins although the previous one has not ended.
     restarted_at: Option<u64>,
-    /// Where the rows of a table begin that have not ended yet. Without locks in the dump, that is not known.
+    /// The offset of a `LOCK TABLES` whose `UNLOCK TABLES` has not been seen yet. The two enclose the rows of a table,
+    /// unless the dump was written without locks.
     locked_at: Option<u64>,
-    /// Where the rows of a table ended early: `mysqldump --force` continues with the next one.
-    cut_at: Option<u64>,
-    /// Offset and text of a message of the program.
+    /// The offset of the first table whose rows ended early. `mysqldump --force` then continues with the next table.
+    rows_truncated_at: Option<u64>,
+    /// The offset and the text of the first error message that the program wrote into the dump.
     message: Option<(u64, String)>,
     /// Offset and description of the first row with a wrong number of columns.
     wrong_row: Option<(u64, String)>,
     syntax: SyntaxCheck,
     server_version: Option<String>,
     database: Option<String>,
-    /// A database that a dump of a cluster must have, until it is found.
+    /// The database that a dump of a cluster is required to contain. It becomes `None` when it is found.
     pub(super) missing_database: Option<String>,
     restored: Restored,
     /// The schema of the next definition; empty if it is not known.
     schema: Vec<u8>,
     rows: Option<u64>,
-    characters: Characters,
+    characters: CharsetCheck,
 }
 
-impl Contents {
+impl DumpContents {
     pub(super) fn new(program: SqlProgram) -> Self {
         Self {
             program,
-            missing: Vec::new(),
+            missing_markers: Vec::new(),
             has_marker: false,
             has_database: false,
             ended_at: None,
@@ -98,7 +103,7 @@ impl Contents {
             is_in_routine: false,
             restarted_at: None,
             locked_at: None,
-            cut_at: None,
+            rows_truncated_at: None,
             message: None,
             wrong_row: None,
             syntax: SyntaxCheck::default(),
@@ -108,7 +113,7 @@ impl Contents {
             restored: Restored::default(),
             schema: Vec::new(),
             rows: None,
-            characters: Characters::default(),
+            characters: CharsetCheck::default(),
         }
     }
 
@@ -123,34 +128,34 @@ impl Contents {
 
     fn begin(&mut self, marker: EndMarker, offset: u64) {
         self.has_marker = true;
-        if self.missing.contains(&marker) {
+        if self.missing_markers.contains(&marker) {
             self.restarted_at.get_or_insert(offset);
         } else {
-            self.missing.push(marker);
+            self.missing_markers.push(marker);
         }
     }
 
     fn end(&mut self, marker: EndMarker, offset: u64) {
         self.ended_at = Some(offset);
-        self.missing.retain(|missing| *missing != marker);
+        self.missing_markers.retain(|missing| *missing != marker);
     }
 
     /// Adds a part of a dump by PostgreSQL or SQLite.
-    pub(super) fn add_part(&mut self, part: &Part<'_>, offset: u64) {
+    pub(super) fn add_part(&mut self, part: &DumpPart<'_>, offset: u64) {
         match part {
-            Part::Comment(text) if self.program != SqlProgram::Sqlite => {
+            DumpPart::Comment(text) if self.program != SqlProgram::Sqlite => {
                 self.add_postgres_comment(text.trim_ascii(), offset)
             }
-            Part::Comment(_) => {}
-            Part::Command(text) => {
+            DumpPart::Comment(_) => {}
+            DumpPart::Command(text) => {
                 self.syntax.add_command(text, offset);
                 self.add_command(text.trim_ascii());
             }
-            Part::Unfinished(start) => {
+            DumpPart::Unfinished(start) => {
                 self.find_message(start, offset);
                 self.syntax.add_start(self.program, start, offset, true);
             }
-            Part::Statement(start) => {
+            DumpPart::Statement(start) => {
                 self.syntax.add_start(self.program, start, offset, false);
                 self.has_statement = true;
                 self.find_message(start, offset);
@@ -165,22 +170,23 @@ impl Contents {
                     start => self.has_content |= !start.starts_with(b"PRAGMA "),
                 }
             }
-            Part::DumpInRows => {
+            DumpPart::DumpInRows => {
                 self.restarted_at.get_or_insert(offset);
             }
-            Part::WrongRow(statement, row) => {
+            DumpPart::WrongRow(statement, row) => {
                 self.wrong_row.get_or_insert_with(|| (offset, format!("{}: {row}", table(statement))));
             }
-            Part::Flawed(statement, flaw) => self.add_flaw(statement, offset, *flaw),
+            DumpPart::Flawed(statement, flaw) => self.add_flaw(statement, offset, *flaw),
         }
     }
 
-    /// Adds a part of a dump by MySQL, MariaDB or phpMyAdmin. Only its syntax counts: the rest is known from its lines.
-    pub(super) fn add_mysql_part(&mut self, part: &Part<'_>, offset: u64) {
+    /// Adds a part of a dump by MySQL, MariaDB or phpMyAdmin. It is only checked for syntax errors, because everything
+    /// else is taken from the lines in [`add_line`](Self::add_line).
+    pub(super) fn add_mysql_part(&mut self, part: &DumpPart<'_>, offset: u64) {
         match part {
-            Part::Statement(start) => self.syntax.add_start(self.program, start, offset, false),
-            Part::Unfinished(start) => self.syntax.add_start(self.program, start, offset, true),
-            Part::Flawed(statement, flaw) => self.add_flaw(statement, offset, *flaw),
+            DumpPart::Statement(start) => self.syntax.add_start(self.program, start, offset, false),
+            DumpPart::Unfinished(start) => self.syntax.add_start(self.program, start, offset, true),
+            DumpPart::Flawed(statement, flaw) => self.add_flaw(statement, offset, *flaw),
             _ => {}
         }
     }
@@ -216,23 +222,26 @@ impl Contents {
         }
     }
 
-    /// Adds the comment before a definition, such as `Name: users; Type: TABLE; Schema: public; Owner: app`. Names have no quotes here.
+    /// Adds the comment before a definition, such as `Name: users; Type: TABLE; Schema: public; Owner: app`. Unlike the
+    /// definition itself, it has the names without quotes.
     fn add_title(&mut self, name: &[u8]) {
         let Some(at) = memmem::rfind(name, b"; Type: ") else { return };
         let (name, rest) = name.split_at(at);
         if rest.starts_with(b"; Type: SCHEMA;") {
             self.restored.add_schema(name);
         }
-        let schema = memmem::find(rest, b"; Schema: ").and_then(|at| rest.get(at.saturating_add(10)..));
-        let schema = schema.unwrap_or_default();
-        self.schema = schema.get(..memmem::find(schema, b"; Owner: ").unwrap_or_default()).unwrap_or_default().to_vec();
+
+        let schema_and_rest = text_after(rest, b"; Schema: ").unwrap_or_default();
+        let schema_bytes = memmem::find(schema_and_rest, b"; Owner: ").unwrap_or_default();
+        self.schema = schema_and_rest.get(..schema_bytes).unwrap_or_default().to_vec();
     }
 
-    /// Adds a command of `psql`. Since 2025, a dump forbids further commands at its start, and allows them at its end.
+    /// Adds a `psql` command. Since 2025, a dump begins with `\restrict KEY`, which forbids further commands, and ends
+    /// with `\unrestrict KEY`.
     fn add_command(&mut self, text: &[u8]) {
         if let Some(key) = text.strip_prefix(b"restrict ") {
-            // The script in a dump by `--format tar` never lifts it, and has no key.
-            self.restriction = Some(key.to_vec()).filter(|key| key != b"(null)");
+            // The script in a dump by `--format tar` has the key `(null)`, and never lifts the restriction.
+            self.restriction = if key == b"(null)" { None } else { Some(key.to_vec()) };
         } else if let Some(key) = text.strip_prefix(b"unrestrict ") {
             self.restriction.take_if(|known| known == key);
         } else if let Some(name) = text.strip_prefix(b"connect ") {
@@ -255,7 +264,7 @@ impl Contents {
         if line.is_empty() || self.is_in_routine {
             return;
         }
-        // A row of a statement above, which most lines are.
+        // Most lines are rows that continue an `INSERT`.
         if line.starts_with(b"(") {
             self.has_statement = true;
             return;
@@ -263,24 +272,36 @@ impl Contents {
         if let Some(text) = line.strip_prefix(b"--") {
             self.add_mysql_comment(text.trim_ascii(), offset);
         } else {
-            let is_setting = [&b"/*"[..], b"SET ", b"START TRANSACTION;"].iter().any(|start| line.starts_with(start));
-            self.has_statement |= !is_setting;
-            self.find_message(line, offset);
-            self.add_definition(line);
-            self.characters.add_line(line);
-            if line.starts_with(b"LOCK TABLES ") {
-                self.cut_at = self.cut_at.or(self.locked_at.replace(offset));
-            } else if line.starts_with(b"UNLOCK TABLES") {
-                self.locked_at = None;
-            }
-            for (name, last_line) in SAVED_VARIABLES.iter().filter(|_| is_setting) {
-                let Some(at) = memmem::find(line, name.as_bytes()) else { continue };
-                let marker = EndMarker::Variable(last_line);
-                if line.get(at.saturating_add(name.len())..).is_some_and(|rest| rest.starts_with(b"=@@")) {
-                    self.begin(marker, offset);
-                } else {
-                    self.end(marker, offset);
-                }
+            self.add_mysql_statement(line, offset);
+        }
+    }
+
+    fn add_mysql_statement(&mut self, line: &[u8], offset: u64) {
+        let is_setting = [&b"/*"[..], b"SET ", b"START TRANSACTION;"].iter().any(|start| line.starts_with(start));
+        self.has_statement |= !is_setting;
+        self.find_message(line, offset);
+        self.add_definition(line);
+        self.characters.add_line(line);
+
+        if line.starts_with(b"LOCK TABLES ") {
+            // If the previous table is still locked, its rows did not end properly.
+            let still_locked_at = self.locked_at.replace(offset);
+            self.rows_truncated_at = self.rows_truncated_at.or(still_locked_at);
+        } else if line.starts_with(b"UNLOCK TABLES") {
+            self.locked_at = None;
+        }
+
+        if !is_setting {
+            return;
+        }
+        for (name, last_line) in SAVED_VARIABLES {
+            let Some(rest) = text_after(line, name.as_bytes()) else { continue };
+            let marker = EndMarker::Variable(last_line);
+            // `@OLD_X=@@X` saves the variable. Any other use of the name restores it.
+            if rest.starts_with(b"=@@") {
+                self.begin(marker, offset);
+            } else {
+                self.end(marker, offset);
             }
         }
     }
@@ -301,12 +322,9 @@ impl Contents {
         } else if let Some(version) = text.strip_prefix(b"Server version") {
             set_once(&mut self.server_version, first_word(version.strip_prefix(b":").unwrap_or(version)));
         } else if text.starts_with(b"Host: ") || text.starts_with(b"Database: ") {
-            let name = memmem::find(text, b"Database: ").and_then(|at| text.get(at.saturating_add(10)..));
-            let name = name.unwrap_or_default().trim_ascii();
-            set_once(
-                &mut self.database,
-                name.strip_prefix(b"`").and_then(|name| name.strip_suffix(b"`")).unwrap_or(name),
-            );
+            let name = text_after(text, b"Database: ").unwrap_or_default().trim_ascii();
+            let unquoted = name.strip_prefix(b"`").and_then(|name| name.strip_suffix(b"`"));
+            set_once(&mut self.database, unquoted.unwrap_or(name));
         }
     }
 
@@ -317,26 +335,27 @@ impl Contents {
         }
     }
 
-    /// Adds what a statement restores. `statement` lacks names in quotes.
+    /// Records the object or the rows that a statement restores. Quoted text has been removed from `statement`.
     fn add_definition(&mut self, statement: &[u8]) {
-        let after = |starts: &[&[u8]]| starts.iter().find_map(|start| statement.strip_prefix(*start));
-        if after(&[b"CREATE TABLE ", b"CREATE UNLOGGED TABLE ", b"CREATE FOREIGN TABLE "]).is_some() {
+        let starts_with_any = |starts: &[&[u8]]| starts.iter().any(|start| statement.starts_with(start));
+        if starts_with_any(&[b"CREATE TABLE ", b"CREATE UNLOGGED TABLE ", b"CREATE FOREIGN TABLE "]) {
             self.restored.add_table(&std::mem::take(&mut self.schema));
-            // Its rows are in another database.
+            // The rows of a foreign table are in another database, so the dump is not expected to have them.
             self.restored.has_rows |= statement.starts_with(b"CREATE FOREIGN ");
         } else if statement.starts_with(b"CREATE EXTENSION ") {
             self.restored.add_extension();
-        } else if after(&[b"INSERT ", b"REPLACE "]).is_some()
-            // The script of `pg_dump --format tar` names a file, which is in quotes.
-            || statement.starts_with(b"COPY ") && statement.trim_ascii_end().ends_with(b" FROM")
+        } else if starts_with_any(&[b"INSERT ", b"REPLACE "])
+            // The script of `pg_dump --format tar` copies from a file. Its quoted name has been removed here.
+            || (statement.starts_with(b"COPY ") && statement.trim_ascii_end().ends_with(b" FROM"))
         {
             self.restored.has_rows = true;
         } else {
-            // Programs for MySQL write versions before some statements.
+            // MySQL wraps some statements in an executable comment. Skip its five-digit version and the space.
             let statement = statement.strip_prefix(b"/*!").and_then(|rest| rest.get(6..)).unwrap_or(statement);
-            let is_frame = [&b"CREATE DATABASE "[..], b"CREATE ROLE "].iter().any(|start| statement.starts_with(start));
+            let is_container =
+                [&b"CREATE DATABASE "[..], b"CREATE ROLE "].iter().any(|start| statement.starts_with(start));
             let has_object = statement.starts_with(b"CREATE ") || statement.starts_with(b"SELECT pg_catalog.lo_create");
-            self.restored.has_others |= has_object && !is_frame;
+            self.restored.has_others |= has_object && !is_container;
         }
     }
 
@@ -344,7 +363,7 @@ impl Contents {
         self.characters.find_replacement(bytes);
     }
 
-    /// In what a dump by MySQL ends, if not after a statement. `tail` is the end of the dump.
+    /// Describes where a MySQL dump breaks off, or returns `None` if it ends after a statement. `tail` is its end.
     pub(super) fn unfinished_line(&self, tail: &[u8]) -> Option<&'static str> {
         let tail = tail.trim_ascii_end();
         let last_line = tail.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
@@ -357,66 +376,80 @@ impl Contents {
         }
     }
 
-    /// Reports a dump without its end. `end` says in what it ends, and `message` is the last line if the program wrote a message there.
+    /// Reports a dump that is truncated or has no end marker. `end` describes where the dump breaks off, such as
+    /// "inside quotes". `message` is the program's error message in the last line, if there is one.
     pub(super) fn report_end(&self, end: Option<&'static str>, message: Option<String>, result: &mut ProbeResult) {
-        let mut add = |problem: &str| {
-            let message = message.as_ref().map_or_else(String::new, |message| format!("; it ends with {message}"));
-            result.add_fault(&code::SQL_TRUNCATED, None, format!("SQL dump is truncated: {problem}{message}"));
-        };
         let is_unknown = self.program == SqlProgram::Unknown;
         let has_no_marker = !self.has_marker && end.is_none() && self.program != SqlProgram::Sqlite;
-        if has_no_marker || is_unknown && !(self.has_marker && self.missing.is_empty()) {
+        let has_ended_properly = self.has_marker && self.missing_markers.is_empty();
+        if has_no_marker || (is_unknown && !has_ended_properly) {
             let message = format!("SQL dump by {} has no end marker, so it may be truncated", self.program.as_str());
             result.add_fault(&code::SQL_NO_END, None, message);
             return;
         }
-        let place = end.map_or_else(String::new, |end| format!(" {end},"));
+
+        let Some(problem) = self.describe_truncation(end) else { return };
+        let message = message.map(|message| format!("; it ends with {message}")).unwrap_or_default();
+        result.add_fault(&code::SQL_TRUNCATED, None, format!("SQL dump is truncated: {problem}{message}"));
+    }
+
+    /// Returns the best evidence that the dump is truncated, or `None` if it is complete.
+    fn describe_truncation(&self, end: Option<&'static str>) -> Option<String> {
+        let place = end.map(|end| format!(" {end},")).unwrap_or_default();
         if let Some(offset) = self.restarted_at {
-            add(&format!("another dump begins before it ends, after offset {offset}"));
-        } else if let Some(marker) = self.missing.first() {
-            add(&format!("it ends{place} without the line `{}`", marker.as_str()));
-        } else if let Some(offset) = self.cut_at.or(self.locked_at) {
-            add(&format!(
+            Some(format!("another dump begins before it ends, after offset {offset}"))
+        } else if let Some(marker) = self.missing_markers.first() {
+            Some(format!("it ends{place} without the line `{}`", marker.as_str()))
+        } else if let Some(offset) = self.rows_truncated_at.or(self.locked_at) {
+            Some(format!(
                 "the rows of the table at offset {offset} have no end, `UNLOCK TABLES`; mysqldump could not read it"
-            ));
+            ))
         } else if self.restriction.is_some() {
-            add(&format!("it ends{place} without the line `\\unrestrict`"));
-        } else if let Some(end) = end.filter(|end| !self.has_marker || *end != "inside a statement") {
-            add(&format!("it ends {end}"));
+            Some(format!("it ends{place} without the line `\\unrestrict`"))
+        } else if let Some(end) = end
+            && (!self.has_marker || end != "inside a statement")
+        {
+            // An unfinished statement after the end marker is stray text, which the syntax check reports.
+            Some(format!("it ends {end}"))
         } else if !self.has_marker {
-            add("it ends before its first statement");
+            Some("it ends before its first statement".to_owned())
+        } else {
+            None
         }
     }
 
-    /// Whether the last bytes have an end marker that was taken for a part of a wrong statement.
+    /// Whether `tail` has an end marker that was missed, because a syntax error made it part of a statement.
     pub(super) fn hides_end(&self, tail: &[u8], tail_offset: u64) -> bool {
-        !self.missing.is_empty() && self.restarted_at.is_none() && self.syntax.hides_end(tail, tail_offset)
+        !self.missing_markers.is_empty() && self.restarted_at.is_none() && self.syntax.hides_end(tail, tail_offset)
     }
 
     /// Reports a syntax error, unless the start of another dump or a message explains it.
     pub(super) fn report_syntax(&self, is_end_hidden: bool, result: &mut ProbeResult) {
         if self.message.is_none() && self.restarted_at.is_none() {
-            self.syntax.report(self.ended_at.filter(|_| self.missing.is_empty()), is_end_hidden, result);
+            let end_offset = if self.missing_markers.is_empty() { self.ended_at } else { None };
+            self.syntax.report(end_offset, is_end_hidden, result);
         }
     }
 
-    /// Reports a complete dump that is useless, or in part. What other programs and SQLite write is not known well enough.
-    pub(super) fn report_use(&self, result: &mut ProbeResult) {
+    /// Reports a dump that is complete but wholly or partly useless, for example because it has no rows. Dumps by
+    /// SQLite and by unknown programs are skipped, because too little is known about their content.
+    pub(super) fn report_usefulness(&self, result: &mut ProbeResult) {
         let has_only_roles = self.program == SqlProgram::PgDumpAll && !self.has_database;
         if !matches!(self.program, SqlProgram::Sqlite | SqlProgram::Unknown) && !has_only_roles {
             // `mysqldump --tab` writes the rows of each table into another file.
-            let is_definition = self.restored.tables == 1 && !self.has_data_part;
-            let is_of_postgres = matches!(self.program, SqlProgram::PgDump | SqlProgram::PgDumpAll);
-            if is_of_postgres || !is_definition {
+            let is_only_definition = self.restored.tables == 1 && !self.has_data_part;
+            let is_postgres = matches!(self.program, SqlProgram::PgDump | SqlProgram::PgDumpAll);
+            if is_postgres || !is_only_definition {
                 self.restored.report(result);
             }
             self.characters.report(result);
         }
     }
 
-    /// Reports a message of the program in the dump, unless there are some before it, and facts.
+    /// Adds the remaining faults and the facts. An error message within the dump is not reported if `has_messages`
+    /// says that messages before the dump have been reported already.
     pub(super) fn report(&self, has_messages: bool, result: &mut ProbeResult) {
-        if let Some((offset, message)) = self.message.as_ref().filter(|_| !has_messages) {
+        if !has_messages && let Some((offset, message)) = &self.message {
             let message = format!("SQL dump contains a message of the program that wrote it: {message}");
             result.add_fault(&code::SQL_MESSAGE, *offset, message);
         }
@@ -424,11 +457,13 @@ impl Contents {
             let message = "no tables: the database is empty; sqlite3 makes an empty one if its path is wrong";
             result.add_fault(&code::SQLITE_NO_TABLE, None, message);
         }
-        // Other damage explains such a row.
+
+        // A row with the wrong number of columns is only reported if no other damage explains it.
         let is_explained = result.faults().iter().any(|fault| fault.severity != Some(Severity::Warning));
-        if let Some((offset, problem)) = self.wrong_row.as_ref().filter(|_| !is_explained) {
+        if !is_explained && let Some((offset, problem)) = &self.wrong_row {
             result.add_fault(&code::SQL_COLUMNS, *offset, format!("wrong number of columns in {problem}"));
         }
+
         if self.program != SqlProgram::Unknown {
             result.add_fact("program", self.program.as_str());
         }
@@ -444,29 +479,31 @@ impl Contents {
     }
 }
 
-/// Whether the dump is in a smaller character set than its tables, so that characters were replaced.
+/// Detects a MySQL dump whose character set is smaller than that of its tables. MySQL then writes `?` in place of
+/// every character that does not fit.
 #[derive(Default)]
-struct Characters {
-    is_small: bool,
-    has_large_table: bool,
+struct CharsetCheck {
+    has_small_charset: bool,
+    has_utf8mb4_table: bool,
     has_replacement: bool,
 }
 
-impl Characters {
+impl CharsetCheck {
     fn add_line(&mut self, line: &[u8]) {
-        /// All characters of utf8mb4 are in these, too.
+        /// These character sets can represent all characters of utf8mb4.
         const LARGE: [&[u8]; 3] = [b"utf8mb4", b"binary", b"gb18030"];
-        if let Some(at) = memmem::find(line, b"SET NAMES ") {
-            let set = line.get(at.saturating_add(10)..).unwrap_or_default().trim_ascii_start();
+        if let Some(rest) = text_after(line, b"SET NAMES ") {
+            let set = rest.trim_ascii_start();
             let set = set.strip_prefix(b"'").unwrap_or(set);
-            self.is_small |= !LARGE.iter().any(|large| set.starts_with(large));
+            self.has_small_charset |= !LARGE.iter().any(|large| set.starts_with(large));
         }
-        self.has_large_table |= line.starts_with(b")") && memmem::find(line, b"CHARSET=utf8mb4").is_some();
+        self.has_utf8mb4_table |= line.starts_with(b")") && memmem::find(line, b"CHARSET=utf8mb4").is_some();
     }
 
     fn find_replacement(&mut self, bytes: &[u8]) {
-        self.has_replacement =
-            self.has_replacement || self.is_small && self.has_large_table && memchr::memchr(b'?', bytes).is_some();
+        if !self.has_replacement && self.has_small_charset && self.has_utf8mb4_table {
+            self.has_replacement = memchr::memchr(b'?', bytes).is_some();
+        }
     }
 
     fn report(&self, result: &mut ProbeResult) {
@@ -477,12 +514,23 @@ impl Characters {
     }
 }
 
-/// The table in the start of a `COPY` or `INSERT`, which lacks names in quotes.
+/// Returns the text after the first occurrence of `marker`.
+fn text_after<'a>(text: &'a [u8], marker: &[u8]) -> Option<&'a [u8]> {
+    let start = memmem::find(text, marker)?.saturating_add(marker.len());
+    text.get(start..)
+}
+
+/// Describes the table of a `COPY` or `INSERT` for a message. Quoted text has been removed from `statement`, so a table
+/// with a quoted name is just "a table".
 fn table(statement: &[u8]) -> String {
     let mut words = statement.split(|byte| byte.is_ascii_whitespace() || *byte == b'(').filter(|word| !word.is_empty());
     let name = words.find(|word| ![&b"COPY"[..], b"INSERT", b"INTO"].contains(word));
-    let name = name.filter(|name| !name.starts_with(b".") && !name.ends_with(b".") && *name != b"VALUES");
-    name.map_or_else(|| "a table".to_owned(), |name| format!("table {}", escaped_short(name)))
+    match name {
+        Some(name) if !name.starts_with(b".") && !name.ends_with(b".") && name != b"VALUES" => {
+            format!("table {}", escaped_short(name))
+        }
+        _ => "a table".to_owned(),
+    }
 }
 
 fn first_word(text: &[u8]) -> &[u8] {

@@ -1,4 +1,4 @@
-//! Reads `COPY … FROM stdin` in dumps by PostgreSQL, and the rows after it, up to a line with `\.`.
+//! Reads the statement `COPY … FROM stdin` in PostgreSQL dumps, and the rows that follow it up to a line with `\.`.
 
 use memchr::memchr_iter;
 use veritar_core::to_u64;
@@ -6,12 +6,12 @@ use veritar_core::to_u64;
 use super::stream_finder::StreamFinder;
 use crate::postgres::{CopyRows, WrongRow};
 
-/// What ends the column list of a `COPY` with rows.
+/// These words in a `COPY` statement mean that its rows follow in the dump.
 const FROM_STDIN: &[u8] = b"from stdin";
 
 /// How the rows of a table end.
 pub(super) enum RowsEnd {
-    Whole,
+    Intact,
     /// Another dump starts where they should end.
     OtherDump,
     WrongRow(WrongRow),
@@ -21,15 +21,16 @@ pub(super) struct CopyReader {
     /// The last bytes of the statement.
     end: Vec<u8>,
     has_rows: bool,
-    /// The columns that it names: commas outside of quotes, and whether there is a list.
+    /// The number of commas outside quotes. If the statement has a column list, this is one less than its length.
     commas: u64,
     has_list: bool,
-    /// The start of the last statement, and its rows, unless it has options.
+    /// The start of the most recent statement.
     statement: Vec<u8>,
+    /// Counts the columns of each row. It is `None` if the statement has options, which may change the row format.
     rows: Option<CopyRows>,
     rows_end: StreamFinder,
     other_dump: StreamFinder,
-    /// Line ends in rows, one more for each table than it has rows.
+    /// The number of line ends in all row data. Each table has one more than it has rows.
     line_ends: u64,
     tables_with_rows: u64,
 }
@@ -61,7 +62,7 @@ impl CopyReader {
     }
 
     /// Takes a piece of the statement outside of quotes.
-    pub(super) fn code(&mut self, text: &[u8]) {
+    pub(super) fn add_code(&mut self, text: &[u8]) {
         self.commas = self.commas.saturating_add(to_u64(memchr_iter(b',', text).count()));
         self.has_list |= text.contains(&b'(');
         self.end.extend_from_slice(text);
@@ -87,11 +88,11 @@ impl CopyReader {
         has_rows
     }
 
-    /// Reads rows. Returns the bytes used, and how the rows end if they do.
+    /// Reads rows. Returns the number of bytes consumed and, if the rows end within them, how they end.
     pub(super) fn read_rows(&mut self, bytes: &[u8]) -> (usize, Option<RowsEnd>) {
         let end = self.rows_end.find(bytes);
         let rows = end.and_then(|end| bytes.get(..end)).unwrap_or(bytes);
-        // A row of one column may be any text, but a row of several has tabs.
+        // Another dump is only detectable in a table with several columns. With one column, any line is a valid row.
         let other_dump = if self.commas > 0 { self.other_dump.find(rows) } else { None };
         let used = other_dump.or(end).unwrap_or(bytes.len());
         let rows = bytes.get(..used).unwrap_or(bytes);
@@ -105,8 +106,11 @@ impl CopyReader {
         self.tables_with_rows = self.tables_with_rows.saturating_add(1);
         self.commas = 0;
         let wrong = self.rows.take().and_then(|rows| rows.wrong());
-        let end =
-            if other_dump.is_some() { RowsEnd::OtherDump } else { wrong.map_or(RowsEnd::Whole, RowsEnd::WrongRow) };
+        let end = match wrong {
+            _ if other_dump.is_some() => RowsEnd::OtherDump,
+            Some(row) => RowsEnd::WrongRow(row),
+            None => RowsEnd::Intact,
+        };
         (used, Some(end))
     }
 }

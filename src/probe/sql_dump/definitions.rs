@@ -1,7 +1,9 @@
-//! Checks the lines of `CREATE TABLE` in dumps by MySQL. It writes each definition on its own line, so that a message in one of them leaves
-//! a line that continues nothing.
+//! Detects stray text, such as an error message, inside a `CREATE TABLE` statement of a MySQL dump.
+//!
+//! MySQL writes each column definition on its own line, which ends with a comma. A line that follows one without a
+//! comma must therefore continue that definition. If it starts with a word that cannot do so, it is stray text.
 
-/// Words with which people continue the definition of a column on the next line: types and attributes.
+/// The types and attributes with which a hand-written column definition may continue on the next line.
 const CONTINUATIONS: &str = " ALWAYS AND AS ASCII AUTO_INCREMENT BIGINT BINARY BIT BLOB BOOL BOOLEAN BTREE BY BYTE CASCADE CASE CHAR CHARACTER \
     CHARSET CHECK COLLATE COLUMN_FORMAT COMMENT COMPRESSED CONSTRAINT CURRENT_TIMESTAMP DATE DATETIME DEC DECIMAL DEFAULT DELETE DOUBLE DYNAMIC \
     ELSE END ENFORCED ENGINE_ATTRIBUTE ENUM FALSE FIXED FLOAT FOREIGN FOR GENERATED GEOMCOLLECTION GEOMETRY GEOMETRYCOLLECTION HASH \
@@ -21,18 +23,18 @@ pub(super) struct DefinitionLines {
     /// Whether the statement is a `CREATE TABLE`.
     is_active: bool,
     depth: u64,
-    /// The last byte that is no space, and the last word.
+    /// The last byte other than white space.
     last: u8,
     word: Vec<u8>,
     is_in_word: bool,
-    /// Whether the current line continues a definition, and nothing of it was read yet, or only a part of its first word.
+    /// Whether the current line must continue a definition, and its first word has not been checked yet.
     is_continued: bool,
     is_wrong: bool,
 }
 
 impl DefinitionLines {
     /// Takes a piece of the statement outside of quotes.
-    pub(super) fn code(&mut self, text: &[u8]) {
+    pub(super) fn add_code(&mut self, text: &[u8]) {
         if !self.is_active {
             return;
         }
@@ -61,8 +63,9 @@ impl DefinitionLines {
         }
     }
 
-    /// Takes the start of a text or name in quotes. `statement` is the start of the statement: the first name is that of the table.
-    pub(super) fn quote(&mut self, quote: u8, statement: &[u8]) {
+    /// Handles the opening `quote` of a string or name. `statement` is the start of the current statement. The check
+    /// begins at the first quote of a `CREATE TABLE`, which opens the name of the table.
+    pub(super) fn add_quote(&mut self, quote: u8, statement: &[u8]) {
         self.is_active |= statement.starts_with(b"CREATE TABLE ");
         if !self.is_active {
             return;
@@ -73,7 +76,7 @@ impl DefinitionLines {
         self.last = quote;
     }
 
-    /// Ignores the first character of a comment, after which any line may follow.
+    /// Discards the last character, which has turned out to begin a comment. Any line may follow a comment.
     pub(super) fn forget_last(&mut self) {
         self.last = b',';
         self.is_continued = false;
@@ -86,7 +89,7 @@ impl DefinitionLines {
         }
     }
 
-    /// Whether a line was neither a definition nor continued one.
+    /// Whether some line neither began a definition nor continued one.
     pub(super) fn is_wrong(&self) -> bool {
         self.is_wrong
     }

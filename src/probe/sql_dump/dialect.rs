@@ -1,4 +1,4 @@
-//! The dialects of SQL that dumps are in, and the characters that matter in them.
+//! Distinguishes the SQL dialects of dumps, and finds the characters at which the statement reader changes its state.
 
 use veritar_archive::SqlProgram;
 
@@ -19,7 +19,8 @@ impl Dialect {
     }
 }
 
-/// The next byte that may begin or end a text, a comment or a statement. The sign of a number does not.
+/// Finds the next byte that may begin or end a string, a comment or a statement. The minus sign of a negative number
+/// is skipped, because it cannot begin a comment.
 pub(super) fn find_special(bytes: &[u8]) -> Option<usize> {
     let mut from = 0_usize;
     loop {

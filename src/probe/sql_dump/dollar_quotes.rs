@@ -1,4 +1,5 @@
-//! Reads text between two tags in dollar signs, such as the body of a function: `$_$ … $_$`.
+//! Reads PostgreSQL's dollar-quoted strings, which hold the bodies of functions. Such a string is enclosed by two equal
+//! tags, as in `$body$ … $body$`.
 
 use memchr::memchr;
 
@@ -13,12 +14,13 @@ pub(super) struct DollarQuote {
 }
 
 impl DollarQuote {
-    /// The text after a first dollar sign.
+    /// Creates a reader for the text that follows the first dollar sign.
     pub(super) fn new() -> Self {
         Self { tag: vec![b'$'], matched: 0 }
     }
 
-    /// Reads the opening tag. Returns the bytes used, and whether it is one if that is known: `$1` is a parameter.
+    /// Reads the opening tag. Returns the number of bytes consumed, and whether they form a tag, or `None` if that
+    /// depends on further input. For example, `$1` is a parameter and not a tag.
     pub(super) fn read_tag(&mut self, bytes: &[u8]) -> (usize, Option<bool>) {
         let mut used = 0_usize;
         for byte in bytes {
@@ -36,7 +38,7 @@ impl DollarQuote {
         (used, None)
     }
 
-    /// Reads the text. Returns the bytes used, and whether it ends there.
+    /// Reads the string. Returns the number of bytes consumed, and whether they end with the closing tag.
     pub(super) fn read(&mut self, bytes: &[u8]) -> (usize, bool) {
         let mut used = 0_usize;
         while let Some(rest) = bytes.get(used..).filter(|rest| !rest.is_empty()) {
@@ -47,7 +49,7 @@ impl DollarQuote {
             } else {
                 used = used.saturating_add(1);
                 let is_next = rest.first() == self.tag.get(self.matched);
-                // Only the first and the last character of a tag are dollar signs.
+                // A tag has no dollar sign inside it, so after a mismatch only this byte can start a new match.
                 let restarted = usize::from(rest.first() == Some(&b'$'));
                 self.matched = if is_next { self.matched.saturating_add(1) } else { restarted };
             }

@@ -1,15 +1,16 @@
-//! Splits a dump by `mysqldump` or phpMyAdmin into lines. Both escape line ends in values, so that lines show its structure.
+//! Splits a dump by `mysqldump` or phpMyAdmin into lines. Both programs escape the line ends in values, so the lines
+//! reflect the structure of the dump.
 
 use veritar_core::to_u64;
 
-/// Bytes of a line that are kept. A line with rows can have gigabytes.
+/// Only this many bytes at the start of a line are kept, because a line with rows can have gigabytes.
 pub(super) const MAX_LINE_BYTES: usize = 512;
 
 #[derive(Default)]
 pub(super) struct LineReader {
-    /// The start of a line that the last piece cut.
+    /// The start of a line that continues in the next piece of input.
     partial: Vec<u8>,
-    /// Bytes of it, those that are not kept included.
+    /// The length of that line so far, including the bytes that were not kept.
     partial_bytes: u64,
     /// Offset of the current line.
     offset: u64,
@@ -21,17 +22,17 @@ impl LineReader {
         Self { offset, ..Self::default() }
     }
 
-    /// Passes the start of each line that ends in `bytes` to `line`, with its offset.
-    pub(super) fn update(&mut self, bytes: &[u8], mut line: impl FnMut(&[u8], u64)) {
+    /// Passes the start of each line that ends in `bytes` to `on_line`, with its offset.
+    pub(super) fn update(&mut self, bytes: &[u8], mut on_line: impl FnMut(&[u8], u64)) {
         let mut rest = bytes;
         while let Some((text, later)) = memchr::memchr(b'\n', rest).and_then(|end| rest.split_at_checked(end)) {
             let offset = self.offset;
             if self.partial_bytes == 0 {
-                line(text.get(..MAX_LINE_BYTES).unwrap_or(text), offset);
+                on_line(text.get(..MAX_LINE_BYTES).unwrap_or(text), offset);
                 self.offset = offset.saturating_add(to_u64(text.len()));
             } else {
                 self.keep(text);
-                line(&self.partial, offset);
+                on_line(&self.partial, offset);
                 self.partial.clear();
                 self.offset = offset.saturating_add(std::mem::take(&mut self.partial_bytes));
             }

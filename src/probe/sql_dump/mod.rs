@@ -1,11 +1,14 @@
-//! The probe `sql-dump`: a database dump as SQL. It must have the end marker of the program that wrote it.
+//! The probe `sql-dump` checks a database dump in SQL. A complete dump has the *end marker* of the program that wrote
+//! it, a fixed last line such as `-- Dump completed`.
 //!
 //! ```text
 //!   first lines ──► program ──┬─ PostgreSQL, SQLite ─► StatementReader ─┐
-//!                             └─ MySQL, MariaDB ─┬───► LineReader ──────┼─► Contents ──► end marker, faults, facts
-//!                                                └─► StatementReader ─┘
+//!                             └─ MySQL, MariaDB ─┬───► LineReader ──────┼─► DumpContents ──► faults, facts
+//!                                                └───► StatementReader ─┘
 //! ```
 //! SQL has no checksum, so changed bytes are found only where they break this structure.
+//!
+//! A dump can also contain *messages*: errors or warnings that got into it because stderr was redirected to the file.
 
 mod comments;
 mod contents;
@@ -27,7 +30,7 @@ use veritar_core::{escaped, to_u64};
 use crate::kind::{Probe, ProbeKind, ProbeSettings};
 use crate::result::{ContentFault, ProbeResult};
 use crate::settings::{has_word, value};
-use contents::Contents;
+use contents::DumpContents;
 use lines::LineReader;
 use statements::StatementReader;
 use stream_finder::StreamFinder;
@@ -66,7 +69,7 @@ fn required_database(settings: &ProbeSettings) -> Result<Option<String>, String>
     value(settings, "database", "one name")
 }
 
-/// Bytes at the end of the dump in which a last message is searched for.
+/// This many bytes at the end of the dump are searched for a final error message.
 const TAIL_BYTES: usize = 512;
 
 /// Bytes of a message that are quoted.
@@ -74,7 +77,7 @@ const MAX_QUOTED_BYTES: usize = 100;
 
 #[derive(Default)]
 pub(crate) struct SqlDumpProbe {
-    /// Whether the file is one of those of a dump, which have no end marker.
+    /// Whether the file is one part of a dump in several files. Such parts have no end marker.
     is_part: bool,
     required_database: Option<String>,
     bytes: u64,
@@ -88,31 +91,34 @@ pub(crate) struct SqlDumpProbe {
 
 /// A dump whose program is known.
 struct Dump {
-    reader: Reader,
-    contents: Contents,
+    reader: DumpReader,
+    contents: DumpContents,
     /// Messages of the program before the dump.
-    messages: Option<Messages>,
-    /// If the dump says that it is in UTF-8: the server refuses other bytes. Programs for MySQL write binary values as they are.
+    messages: Option<LeadingMessages>,
+    /// Checks the encoding of a PostgreSQL dump that declares UTF-8, because the server refuses invalid bytes. MySQL
+    /// dumps are not checked, because they contain binary values unencoded.
     utf8: Option<Utf8Check>,
 }
 
-/// The setting in dumps of PostgreSQL.
+/// A PostgreSQL dump declares UTF-8 with this setting.
 const UTF8_SETTING: &[u8] = b"client_encoding = 'UTF8'";
 
-/// The setting before each routine by mydumper.
+/// mydumper writes this setting before each routine.
 const ROUTINE_SETTING: &[u8] = b"SET @PREV_CHARACTER_SET_CLIENT=";
 
-enum Reader {
+enum DumpReader {
     Statements(Box<StatementReader>),
-    /// Statements are read only of programs whose output is known.
+    /// A MySQL dump is read by lines. It is also split into statements if its syntax is known well enough.
     Lines(LineReader, Option<Box<StatementReader>>),
 }
 
-struct Messages {
+/// The messages that come before the start of the dump.
+struct LeadingMessages {
     first: String,
-    is_of_program: bool,
+    is_from_dump_program: bool,
     /// Finds further messages of `pg_dump` in the dump itself.
     finder: StreamFinder,
+    /// Whether messages also interrupt the dump itself.
     are_inside: bool,
 }
 
@@ -131,25 +137,28 @@ impl SqlDumpProbe {
         let offset = start.offset.unwrap_or(head.len());
         let statements = StatementReader::new(start.program, to_u64(offset));
         let reader = match start.program {
-            SqlProgram::PgDump | SqlProgram::PgDumpAll | SqlProgram::Sqlite => Reader::Statements(Box::new(statements)),
+            SqlProgram::PgDump | SqlProgram::PgDumpAll | SqlProgram::Sqlite => {
+                DumpReader::Statements(Box::new(statements))
+            }
             program => {
                 // Triggers and procedures contain statements, and mydumper does not mark where they end.
                 let has_routines = self.is_part && memchr::memmem::find(&head, ROUTINE_SETTING).is_some();
                 let is_known = program != SqlProgram::Unknown && !has_ambiguous_bytes(&head) && !has_routines;
-                Reader::Lines(LineReader::new(to_u64(offset)), is_known.then(|| Box::new(statements)))
+                DumpReader::Lines(LineReader::new(to_u64(offset)), is_known.then(|| Box::new(statements)))
             }
         };
-        let messages = start.message.map(|message| Messages {
+        let messages = start.message.map(|message| LeadingMessages {
             first: quoted(message),
-            is_of_program: SqlProgram::of_message(message).is_some(),
+            is_from_dump_program: SqlProgram::of_message(message).is_some(),
             finder: StreamFinder::new(b"pg_dump: "),
             are_inside: start.offset.is_none(),
         });
         let is_utf8 = start.program == SqlProgram::PgDump && memchr::memmem::find(&head, UTF8_SETTING).is_some();
         let utf8 = is_utf8.then(|| Utf8Check::starting_at(to_u64(offset)));
-        let mut dump = Dump { reader, contents: Contents::new(start.program), messages, utf8 };
-        dump.contents.missing_database =
-            self.required_database.take().filter(|_| start.program == SqlProgram::PgDumpAll);
+        let mut dump = Dump { reader, contents: DumpContents::new(start.program), messages, utf8 };
+        if start.program == SqlProgram::PgDumpAll {
+            dump.contents.missing_database = self.required_database.take();
+        }
         dump.update(head.get(offset..).unwrap_or_default());
         self.dump = Some(dump);
         true
@@ -163,8 +172,10 @@ impl Dump {
             utf8.update(bytes);
         }
         match reader {
-            Reader::Statements(reader) => reader.update(bytes, &mut |part, offset| contents.add_part(&part, offset)),
-            Reader::Lines(reader, statements) => {
+            DumpReader::Statements(reader) => {
+                reader.update(bytes, &mut |part, offset| contents.add_part(&part, offset))
+            }
+            DumpReader::Lines(reader, statements) => {
                 reader.update(bytes, |line, offset| contents.add_line(line, offset));
                 if let Some(statements) = statements {
                     statements.update(bytes, &mut |part, offset| contents.add_mysql_part(&part, offset));
@@ -172,15 +183,48 @@ impl Dump {
             }
         }
         contents.add_bytes(bytes);
-        if let Some(messages) = messages.as_mut().filter(|messages| !messages.are_inside) {
+        if let Some(messages) = messages
+            && !messages.are_inside
+        {
             messages.are_inside = messages.finder.find(bytes).is_some();
         }
     }
 
-    /// Reports the messages before the dump. `psql` and `sqlite3` skip the first statement after them, which is a setting; `mysql` stops.
+    /// Ends the readers. Returns where the dump breaks off, such as "inside quotes", if it ends within a statement.
+    fn finish_reading(&mut self, tail: &[u8], result: &mut ProbeResult) -> Option<&'static str> {
+        let contents = &mut self.contents;
+        match &mut self.reader {
+            DumpReader::Statements(reader) => {
+                let end = reader.finish(&mut |part, offset| contents.add_part(&part, offset));
+                contents.set_rows(reader.rows());
+                if let Some(offset) = reader.changed_value() {
+                    let message = "line feeds were converted to CR LF, also those in values: they are restored changed";
+                    result.push_fault(ContentFault {
+                        code: &code::MANGLED_NEWLINES,
+                        severity: Some(Severity::Warning),
+                        message: message.to_owned(),
+                        offset: Some(offset),
+                    });
+                }
+                end
+            }
+            DumpReader::Lines(reader, statements) => {
+                if let Some(statements) = statements {
+                    statements.finish(&mut |part, offset| contents.add_mysql_part(&part, offset));
+                }
+                if let Some((line, offset)) = reader.finish() {
+                    contents.add_line(line, offset);
+                }
+                contents.unfinished_line(tail)
+            }
+        }
+    }
+
+    /// Reports the messages before the dump. They are only a warning for `psql` and `sqlite3`, which lose just the
+    /// first statement, a setting. `mysql` stops at them.
     fn report_messages(&self, result: &mut ProbeResult) {
         let Some(messages) = &self.messages else { return };
-        let writer = if messages.is_of_program { "its program" } else { "another program" };
+        let writer = if messages.is_from_dump_program { "its program" } else { "another program" };
         let skips_setting =
             matches!(self.contents.program(), SqlProgram::PgDump | SqlProgram::PgDumpAll | SqlProgram::Sqlite);
         result.push_fault(ContentFault {
@@ -200,6 +244,7 @@ impl Probe for SqlDumpProbe {
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
         self.tail.extend_from_slice(bytes.get(bytes.len().saturating_sub(TAIL_BYTES)..).unwrap_or_default());
         self.tail.drain(..self.tail.len().saturating_sub(TAIL_BYTES));
+
         if let Some(dump) = &mut self.dump {
             return dump.update(bytes);
         }
@@ -241,38 +286,18 @@ impl Probe for SqlDumpProbe {
             }
             return result;
         };
+
         dump.report_messages(&mut result);
-        if let Some(offset) = dump.utf8.as_ref().and_then(Utf8Check::invalid).filter(|_| self.nul_offset.is_none()) {
+        if self.nul_offset.is_none()
+            && let Some(offset) = dump.utf8.as_ref().and_then(Utf8Check::invalid)
+        {
             let message = format!("SQL dump in UTF-8 has other bytes, the first at offset {offset}");
             result.add_fault(&code::SQL_NOT_TEXT, offset, message);
         }
-        let contents = &mut dump.contents;
-        let end = match &mut dump.reader {
-            Reader::Statements(reader) => {
-                let end = reader.finish(&mut |part, offset| contents.add_part(&part, offset));
-                contents.set_rows(reader.rows());
-                result.extend_faults(
-                    reader.changed_value().map(|offset| ContentFault {
-                        code: &code::MANGLED_NEWLINES,
-                        severity: Some(Severity::Warning),
-                        message: "line feeds were converted to CR LF, also those in values: they are restored changed"
-                            .to_owned(),
-                        offset: Some(offset),
-                    }),
-                );
-                end
-            }
-            Reader::Lines(reader, statements) => {
-                if let Some(statements) = statements {
-                    statements.finish(&mut |part, offset| contents.add_mysql_part(&part, offset));
-                }
-                if let Some((line, offset)) = reader.finish() {
-                    contents.add_line(line, offset);
-                }
-                contents.unfinished_line(&self.tail)
-            }
-        };
-        // Messages inside a dump break its structure.
+
+        let end = dump.finish_reading(&self.tail, &mut result);
+        let contents = &dump.contents;
+        // NUL bytes and messages inside a dump break its structure, so the errors that follow from them are omitted.
         let is_explained =
             self.nul_offset.is_some() || dump.messages.as_ref().is_some_and(|messages| messages.are_inside);
         if !is_explained {
@@ -282,30 +307,33 @@ impl Probe for SqlDumpProbe {
             }
             contents.report_syntax(is_end_hidden, &mut result);
         }
+
         contents.report(dump.messages.is_some(), &mut result);
-        if let Some(name) = contents.missing_database.as_ref().filter(|_| result.faults().is_empty()) {
+        if result.faults().is_empty()
+            && let Some(name) = &contents.missing_database
+        {
             result.add_fault(&code::SQL_NO_DATABASE, None, format!("the dump does not have the database {name}"));
         }
         if self.is_part {
             result.retain_faults(|fault| fault.code != &code::SQL_NO_END);
         } else {
-            contents.report_use(&mut result);
+            contents.report_usefulness(&mut result);
         }
         result
     }
 }
 
-/// Whether a dump by MySQL is in a character set whose characters may end with a backslash.
+/// Whether a MySQL dump uses a multi-byte character set in which a character can end with the byte of a backslash.
 fn has_ambiguous_bytes(head: &[u8]) -> bool {
     let sets: [&[u8]; 4] = [b" NAMES big5", b" NAMES cp932", b" NAMES gb", b" NAMES sjis"];
     sets.iter().any(|set| memchr::memmem::find(head, set).is_some())
 }
 
-/// The message of a program in the last line of a dump, which may begin within a row.
+/// Returns the error message in the last line of a dump, if there is one. It may begin in the middle of a row.
 fn last_message(tail: &[u8]) -> Option<String> {
     let line = tail.trim_ascii_end().rsplit(|byte| *byte == b'\n').next()?;
-    let from = |at: usize| line.get(at..).filter(|text| SqlProgram::of_message(text).is_some());
-    (0..line.len()).find_map(from).map(quoted)
+    let mut suffixes = (0..line.len()).filter_map(|start| line.get(start..));
+    suffixes.find(|text| SqlProgram::of_message(text).is_some()).map(quoted)
 }
 
 fn quoted(text: &[u8]) -> String {

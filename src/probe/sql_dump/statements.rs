@@ -1,5 +1,7 @@
-//! Splits a dump into statements and comments, like `psql`, `mysql` and `sqlite3` do. Text in quotes, in functions and in the rows of `COPY`
-//! may look like any of them.
+//! Splits a dump into statements and comments in the same way as `psql`, `mysql` and `sqlite3`.
+//!
+//! This needs a state machine, because strings, function bodies and the rows of `COPY` may contain anything, including
+//! semicolons and end markers. Only the start of each statement is kept, without its quoted text.
 
 use memchr::{memchr, memchr2, memchr3};
 use veritar_archive::SqlProgram;
@@ -14,24 +16,24 @@ use super::stream_finder::StreamFinder;
 use super::values::{Flaw, StatementValues};
 use crate::postgres::WrongRow;
 
-/// Bytes of a statement that are kept: enough to recognise it.
+/// This many bytes of a statement are kept, which is enough to recognise it.
 const MAX_START_BYTES: usize = 96;
 
-/// Bytes of `REPLACE `: the words that tell `COPY` and rows from other statements are no longer.
+/// The length of `REPLACE `, the longest first word that identifies a statement with rows.
 const LONGEST_WORD_BYTES: usize = 8;
 
 /// Bytes of a comment or a command of `psql` that are kept.
 const MAX_LINE_BYTES: usize = 256;
 
 /// A part of a dump.
-pub(super) enum Part<'a> {
+pub(super) enum DumpPart<'a> {
     /// A line that starts with `--`, without these characters.
     Comment(&'a [u8]),
     /// A command of `psql`, without its backslash.
     Command(&'a [u8]),
     /// The start of a statement.
     Statement(&'a [u8]),
-    /// The start of a last statement that nothing ends.
+    /// The start of a last statement that has no semicolon.
     Unfinished(&'a [u8]),
     /// Another dump starts where the rows of a table should end.
     DumpInRows,
@@ -41,7 +43,7 @@ pub(super) enum Part<'a> {
     Flawed(&'a [u8], Flaw),
 }
 
-/// What the reader is in.
+/// The kind of text that the reader is currently in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Code,
@@ -59,7 +61,8 @@ enum State {
     DollarQuoted,
     /// The rows of `COPY`, up to a line with `\.`.
     Rows,
-    /// After `DELIMITER`: routines, up to the next one with a semicolon. It may be the last that was read.
+    /// The routines of a MySQL dump, from a `DELIMITER` command to the next `DELIMITER ;`. `may_end` is set right after
+    /// those words. The routines end there unless a second semicolon follows, as in `DELIMITER ;;`.
     Routines {
         may_end: bool,
     },
@@ -81,14 +84,17 @@ pub(super) struct StatementReader {
     copy: CopyReader,
     values: StatementValues,
     definitions: DefinitionLines,
-    /// Offset of the first text in quotes after a flaw in rows: such a statement can have a gigabyte.
+    /// The offset of the first quoted text after a flaw in the rows. It locates the flaw better than the offset of the
+    /// statement, which can have a gigabyte.
     flaw_offset: Option<u64>,
     line: Vec<u8>,
-    /// Whether comments end with CR LF, and the first value of an `INSERT` with a line end, which then was changed, too.
-    has_returns: bool,
+    /// Whether comments end with CR LF, which shows that the line ends of the dump were converted.
+    has_crlf: bool,
+    /// The offset of the first value in an `INSERT` that contains a line end, and that the conversion has thus changed.
     changed_value: Option<u64>,
-    /// Whether a backslash escapes quotes in the current text, and whether the last byte was one.
+    /// Whether a backslash is an escape character in the current string.
     has_escapes: bool,
+    /// Whether the previous byte was such a backslash.
     is_escaped: bool,
     dollar_quote: DollarQuote,
     comment: Comment,
@@ -113,7 +119,7 @@ impl StatementReader {
             definitions: DefinitionLines::default(),
             flaw_offset: None,
             line: Vec::new(),
-            has_returns: false,
+            has_crlf: false,
             changed_value: None,
             has_escapes: false,
             is_escaped: false,
@@ -124,7 +130,7 @@ impl StatementReader {
     }
 
     /// Passes each part that ends in `bytes` to `report`, with the offset where it starts.
-    pub(super) fn update(&mut self, bytes: &[u8], report: &mut impl FnMut(Part<'_>, u64)) {
+    pub(super) fn update(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) {
         let mut rest = bytes;
         while !rest.is_empty() {
             let used = match self.state {
@@ -142,8 +148,9 @@ impl StatementReader {
         }
     }
 
-    /// Passes a last comment, command or statement to `report`. Returns in what the dump ends.
-    pub(super) fn finish(&mut self, report: &mut impl FnMut(Part<'_>, u64)) -> Option<&'static str> {
+    /// Passes any unfinished comment, command or statement to `report`. Returns where the dump breaks off, such as
+    /// "inside quotes", or `None` if it ends between statements.
+    pub(super) fn finish(&mut self, report: &mut impl FnMut(DumpPart<'_>, u64)) -> Option<&'static str> {
         match self.state {
             State::Line { is_command } => {
                 self.report_line(is_command, report);
@@ -153,14 +160,16 @@ impl StatementReader {
                 if self.statement.is_empty() {
                     return None;
                 }
-                report(Part::Unfinished(&self.statement), self.statement_offset);
+                report(DumpPart::Unfinished(&self.statement), self.statement_offset);
                 Some("inside a statement")
             }
             State::Comment => Some("inside a comment"),
             State::Quoted { .. } | State::DollarQuoted => {
-                report(Part::Unfinished(&self.statement), self.statement_offset);
-                if let Some(flaw) = self.values.flaw().filter(|_| self.is_insert) {
-                    report(Part::Flawed(&self.statement, flaw), self.flaw_offset.unwrap_or(self.statement_offset));
+                report(DumpPart::Unfinished(&self.statement), self.statement_offset);
+                if self.is_insert
+                    && let Some(flaw) = self.values.flaw()
+                {
+                    report(DumpPart::Flawed(&self.statement, flaw), self.flaw_offset.unwrap_or(self.statement_offset));
                 }
                 Some("inside quotes")
             }
@@ -179,7 +188,7 @@ impl StatementReader {
         self.changed_value
     }
 
-    fn read_code(&mut self, bytes: &[u8], report: &mut impl FnMut(Part<'_>, u64)) -> usize {
+    fn read_code(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) -> usize {
         let length = find_special(bytes).unwrap_or(bytes.len());
         let (text, rest) = bytes.split_at_checked(length).unwrap_or((bytes, &[]));
         self.add_to_statement(text, self.offset);
@@ -195,7 +204,7 @@ impl StatementReader {
     }
 
     /// Reads a character that may begin or end a text, a comment or a statement.
-    fn read_special(&mut self, byte: u8, offset: u64, report: &mut impl FnMut(Part<'_>, u64)) {
+    fn read_special(&mut self, byte: u8, offset: u64, report: &mut impl FnMut(DumpPart<'_>, u64)) {
         let [before, last] = self.recent;
         self.recent = [last, byte];
         let state = match byte {
@@ -204,21 +213,16 @@ impl StatementReader {
                 State::Quoted { end: byte }
             }
             b'\'' => {
-                // A quote after the last one continues the text.
+                // A doubled quote continues the previous string. Otherwise, PostgreSQL only has escapes in `E'…'`.
                 if last != b'\'' {
                     self.has_escapes =
                         self.dialect == Dialect::Postgres && matches!(last, b'e' | b'E') && !is_in_name(before);
                 }
                 State::Quoted { end: b'\'' }
             }
-            b'"' | b'`' | b'['
-                if byte == b'"'
-                    || byte == b'`' && self.dialect != Dialect::Postgres
-                    || self.dialect == Dialect::Sqlite =>
-            {
-                self.has_escapes = false;
-                State::Quoted { end: if byte == b'[' { b']' } else { byte } }
-            }
+            b'"' => self.start_quoted_name(b'"'),
+            b'`' if self.dialect != Dialect::Postgres => self.start_quoted_name(b'`'),
+            b'[' if self.dialect == Dialect::Sqlite => self.start_quoted_name(b']'),
             b'$' if self.dialect == Dialect::Postgres && !is_in_name(last) => {
                 self.dollar_quote = DollarQuote::new();
                 State::Tag
@@ -233,7 +237,7 @@ impl StatementReader {
                 self.comment = Comment::new(self.dialect);
                 State::Comment
             }
-            // The end of a comment that is code.
+            // This ends a comment whose content MySQL executes.
             b'/' if last == b'*' && self.dialect == Dialect::Mysql => return self.forget_last(),
             b'\\' if self.dialect == Dialect::Postgres && self.statement.is_empty() => State::Line { is_command: true },
             b';' => match self.end_statement([before, last] == *b"R ", report) {
@@ -245,26 +249,40 @@ impl StatementReader {
         self.enter(state, offset);
     }
 
-    /// Ends the statement at a semicolon, which may be that of `DELIMITER ;`. Returns what follows if it is no statement.
-    fn end_statement(&mut self, is_delimiter: bool, report: &mut impl FnMut(Part<'_>, u64)) -> Option<State> {
+    fn start_quoted_name(&mut self, end: u8) -> State {
+        self.has_escapes = false;
+        State::Quoted { end }
+    }
+
+    /// Ends the statement at a semicolon. `is_delimiter` says that the semicolon follows `R `, as in `DELIMITER ;`.
+    /// Returns the next state if rows or routines follow.
+    fn end_statement(&mut self, is_delimiter: bool, report: &mut impl FnMut(DumpPart<'_>, u64)) -> Option<State> {
         let starts =
             |words: &[u8]| self.statement.get(..words.len()).is_some_and(|start| start.eq_ignore_ascii_case(words));
         if self.dialect == Dialect::Postgres && self.values.is_in_bracket() && starts(b"CREATE RULE ") {
-            // The commands of a rule are in brackets.
+            // A rule encloses several commands in brackets, so this semicolon does not end the statement.
             return None;
         }
+
         let has_delimiter = self.dialect == Dialect::Mysql && starts(b"DELIMITER ");
         let has_wrong_line = std::mem::take(&mut self.definitions).is_wrong();
-        let flaw = self.values.end(self.is_insert).or_else(|| has_wrong_line.then_some(Flaw::Definition));
-        let flaw = flaw.filter(|_| !has_delimiter);
-        report(Part::Statement(&self.statement), self.statement_offset);
-        if let Some(flaw) = flaw {
-            report(Part::Flawed(&self.statement, flaw), self.flaw_offset.unwrap_or(self.statement_offset));
+        let mut flaw = self.values.end(self.is_insert);
+        if has_delimiter {
+            flaw = None;
+        } else if flaw.is_none() && has_wrong_line {
+            flaw = Some(Flaw::Definition);
         }
+
+        report(DumpPart::Statement(&self.statement), self.statement_offset);
+        if let Some(flaw) = flaw {
+            report(DumpPart::Flawed(&self.statement, flaw), self.flaw_offset.unwrap_or(self.statement_offset));
+        }
+
         let has_rows = self.is_copy && self.copy.end_statement(&self.statement);
         self.statement.clear();
         self.flaw_offset = None;
-        (self.is_copy, self.is_insert) = (false, false);
+        self.is_copy = false;
+        self.is_insert = false;
         if has_delimiter {
             self.routines_end.reset();
             return Some(State::Routines { may_end: is_delimiter });
@@ -276,22 +294,25 @@ impl StatementReader {
         if let State::Quoted { end } = state
             && self.dialect == Dialect::Mysql
         {
-            self.definitions.quote(end, &self.statement);
+            self.definitions.add_quote(end, &self.statement);
         }
         if self.values.flaw().is_some() {
             self.flaw_offset.get_or_insert(offset);
         }
-        (self.state, self.state_offset) = (state, offset);
+        self.state = state;
+        self.state_offset = offset;
     }
 
     fn add_to_statement(&mut self, text: &[u8], offset: u64) {
-        self.values.code(text);
-        self.definitions.code(text);
+        self.values.add_code(text);
+        self.definitions.add_code(text);
         let known = self.statement.len();
         if known >= MAX_START_BYTES && !self.is_copy {
             return;
         }
-        let (whole, text) = (text, if known == 0 { text.trim_ascii_start() } else { text });
+
+        let untrimmed_bytes = text.len();
+        let text = if known == 0 { text.trim_ascii_start() } else { text };
         let missing = MAX_START_BYTES.saturating_sub(known);
         if missing > 0 {
             self.statement.extend_from_slice(text.get(..missing).unwrap_or(text));
@@ -304,14 +325,14 @@ impl StatementReader {
             }
         }
         if known == 0 {
-            self.statement_offset = offset.saturating_add(to_u64(whole.len().saturating_sub(text.len())));
+            self.statement_offset = offset.saturating_add(to_u64(untrimmed_bytes.saturating_sub(text.len())));
         }
         if self.is_copy {
-            self.copy.code(text);
+            self.copy.add_code(text);
         }
     }
 
-    /// Removes the first character of a comment from the statement.
+    /// Removes the last character from the statement, because it has turned out to be part of a comment delimiter.
     fn forget_last(&mut self) {
         if self.statement.len() < MAX_START_BYTES {
             self.statement.pop();
@@ -320,33 +341,34 @@ impl StatementReader {
         self.definitions.forget_last();
     }
 
-    fn read_line(&mut self, bytes: &[u8], is_command: bool, report: &mut impl FnMut(Part<'_>, u64)) -> usize {
+    fn read_line(&mut self, bytes: &[u8], is_command: bool, report: &mut impl FnMut(DumpPart<'_>, u64)) -> usize {
         let end = memchr(b'\n', bytes);
         let text = end.and_then(|end| bytes.get(..end)).unwrap_or(bytes);
         let missing = MAX_LINE_BYTES.saturating_sub(self.line.len());
         self.line.extend_from_slice(text.get(..missing).unwrap_or(text));
         let Some(end) = end else { return bytes.len() };
         self.report_line(is_command, report);
-        self.leave();
+        self.return_to_code();
         end.saturating_add(1)
     }
 
-    fn report_line(&mut self, is_command: bool, report: &mut impl FnMut(Part<'_>, u64)) {
-        let part = if is_command { Part::Command(&self.line) } else { Part::Comment(&self.line) };
+    fn report_line(&mut self, is_command: bool, report: &mut impl FnMut(DumpPart<'_>, u64)) {
+        let part = if is_command { DumpPart::Command(&self.line) } else { DumpPart::Comment(&self.line) };
         report(part, self.state_offset);
-        self.has_returns |= self.line.ends_with(b"\r");
+        self.has_crlf |= self.line.ends_with(b"\r");
         self.line.clear();
     }
 
     /// Returns to the code after a comment or a text.
-    fn leave(&mut self) {
-        (self.state, self.recent) = (State::Code, [b' '; 2]);
+    fn return_to_code(&mut self) {
+        self.state = State::Code;
+        self.recent = [b' '; 2];
     }
 
     fn read_comment(&mut self, bytes: &[u8]) -> usize {
         let (used, is_end) = self.comment.read(bytes);
         if is_end {
-            self.leave();
+            self.return_to_code();
         }
         used
     }
@@ -355,6 +377,7 @@ impl StatementReader {
         if std::mem::take(&mut self.is_escaped) {
             return 1;
         }
+        // MySQL escapes the line ends in rows, so a literal one is a sign of damage.
         let is_mysql_row = self.has_escapes && self.is_insert && self.dialect == Dialect::Mysql;
         let found = match self.has_escapes {
             true if is_mysql_row => memchr3(end, b'\\', b'\n', bytes),
@@ -362,15 +385,18 @@ impl StatementReader {
             false => memchr(end, bytes),
         };
         let text = bytes.get(..found.unwrap_or(bytes.len())).unwrap_or_default();
-        self.values.quoted(text);
-        if self.has_returns && self.is_insert && self.changed_value.is_none() && text.contains(&b'\n') {
+        self.values.add_quoted(text);
+        if self.has_crlf && self.is_insert && self.changed_value.is_none() && text.contains(&b'\n') {
             self.changed_value = Some(self.state_offset);
         }
         let Some(at) = found else { return bytes.len() };
         match bytes.get(at) {
             Some(b'\\') => self.is_escaped = true,
             Some(b'\n') if is_mysql_row => self.values.add_line_end(),
-            _ => (self.state, self.recent) = (State::Code, [b' ', end]),
+            _ => {
+                self.state = State::Code;
+                self.recent = [b' ', end];
+            }
         }
         at.saturating_add(1)
     }
@@ -379,7 +405,10 @@ impl StatementReader {
         let (used, is_tag) = self.dollar_quote.read_tag(bytes);
         match is_tag {
             Some(true) => self.state = State::DollarQuoted,
-            Some(false) => (self.state, self.recent) = (State::Code, [b' ', b'$']),
+            Some(false) => {
+                self.state = State::Code;
+                self.recent = [b' ', b'$'];
+            }
             None => {}
         }
         used
@@ -388,26 +417,26 @@ impl StatementReader {
     fn read_dollar_quoted(&mut self, bytes: &[u8]) -> usize {
         let (used, is_end) = self.dollar_quote.read(bytes);
         if is_end {
-            self.leave();
+            self.return_to_code();
         }
         used
     }
 
-    fn read_rows(&mut self, bytes: &[u8], report: &mut impl FnMut(Part<'_>, u64)) -> usize {
+    fn read_rows(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) -> usize {
         let (used, end) = self.copy.read_rows(bytes);
         match end {
-            Some(RowsEnd::OtherDump) => report(Part::DumpInRows, self.state_offset),
-            Some(RowsEnd::WrongRow(row)) => report(Part::WrongRow(self.copy.statement(), row), self.state_offset),
-            Some(RowsEnd::Whole) => {}
+            Some(RowsEnd::OtherDump) => report(DumpPart::DumpInRows, self.state_offset),
+            Some(RowsEnd::WrongRow(row)) => report(DumpPart::WrongRow(self.copy.statement(), row), self.state_offset),
+            Some(RowsEnd::Intact) => {}
             None => return used,
         }
-        self.leave();
+        self.return_to_code();
         used
     }
 
     fn read_routines(&mut self, bytes: &[u8], may_end: bool) -> usize {
         if may_end && bytes.first() != Some(&b';') {
-            self.leave();
+            self.return_to_code();
             return 0;
         }
         let end = self.routines_end.find(bytes);
@@ -426,7 +455,7 @@ mod tests {
             let (mut reader, mut flaws) = (StatementReader::new(SqlProgram::MysqlDump, 0), Vec::new());
             for piece in lines.as_bytes().chunks(size) {
                 reader.update(piece, &mut |part, offset| {
-                    if let Part::Flawed(_, flaw) = part {
+                    if let DumpPart::Flawed(_, flaw) = part {
                         flaws.push((flaw, offset));
                     }
                 });

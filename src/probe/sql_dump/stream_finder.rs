@@ -1,10 +1,10 @@
-//! Finds a pattern in content that comes in pieces.
+//! Finds a pattern in content that arrives in pieces, even if the pattern spans two of them.
 
 use memchr::memmem::Finder;
 
 pub(super) struct StreamFinder {
     finder: Finder<'static>,
-    /// The last bytes of earlier pieces, fewer than the pattern has.
+    /// The last bytes of the earlier pieces, which could be the start of a match. They are shorter than the pattern.
     tail: Vec<u8>,
 }
 
@@ -13,14 +13,19 @@ impl StreamFinder {
         Self { finder: Finder::new(pattern), tail: Vec::new() }
     }
 
-    /// The offset in `bytes` after the first occurrence that ends there. The search then starts anew.
+    /// Returns the offset in `bytes` at which the first match ends. After a match, the earlier input is forgotten.
     pub(super) fn find(&mut self, bytes: &[u8]) -> Option<usize> {
         let length = self.finder.needle().len();
         let max_tail = length.saturating_sub(1);
         let tail_bytes = self.tail.len();
+
+        // Look for a match that began in an earlier piece before searching this piece alone.
         self.tail.extend_from_slice(bytes.get(..max_tail).unwrap_or(bytes));
-        let across = self.finder.find(&self.tail).map(|at| at.saturating_add(length).saturating_sub(tail_bytes));
-        let found = across.or_else(|| self.finder.find(bytes).map(|at| at.saturating_add(length)));
+        let found = match self.finder.find(&self.tail) {
+            Some(start) => Some(start.saturating_add(length).saturating_sub(tail_bytes)),
+            None => self.finder.find(bytes).map(|start| start.saturating_add(length)),
+        };
+
         if found.is_some() {
             self.tail.clear();
         } else if let Some(end) = bytes.len().checked_sub(max_tail).and_then(|start| bytes.get(start..)) {

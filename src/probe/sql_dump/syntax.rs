@@ -1,4 +1,5 @@
-//! The first place where a restore stops with a syntax error: a message of another program, or the edge of a lost part.
+//! Finds the first syntax error at which a restore would stop. The usual causes are a message that another program
+//! wrote into the dump, and a lost part of the dump.
 
 use memchr::{memchr, memmem};
 use veritar_archive::SqlProgram;
@@ -17,24 +18,25 @@ pub(super) struct SyntaxCheck {
 struct SyntaxError {
     offset: u64,
     problem: String,
-    /// Whether nothing ends the statement: the dump may be truncated there.
+    /// Whether the statement has no semicolon, in which case the dump may simply be truncated there.
     is_unfinished: bool,
 }
 
 impl SyntaxCheck {
     /// Checks how a statement starts.
     pub(super) fn add_start(&mut self, program: SqlProgram, start: &[u8], offset: u64, is_unfinished: bool) {
-        // A last comment may be cut after its first character.
-        let is_cut_comment = is_unfinished && matches!(start, b"-" | b"/");
-        if self.error.is_none() && !is_cut_comment && !program.begins_statement(start) {
+        // The dump may be truncated after the first character of a comment.
+        let is_truncated_comment = is_unfinished && matches!(start, b"-" | b"/");
+        if self.error.is_none() && !is_truncated_comment && !program.begins_statement(start) {
             self.error = Some(SyntaxError { offset, problem: describe(start), is_unfinished });
         }
     }
 
-    /// Checks a command of `psql`, without its backslash. Outside of `COPY`, it reads rows as commands.
+    /// Checks a `psql` command, given without its backslash. If the `COPY` statement is lost, `psql` takes the `\N` and
+    /// `\.` in its rows for commands.
     pub(super) fn add_command(&mut self, command: &[u8], offset: u64) {
         if matches!(command, [b'.' | b'N', ..]) {
-            self.add(offset, || ROWS.to_owned());
+            self.add(offset, || ROWS_OUTSIDE_COPY.to_owned());
         }
     }
 
@@ -57,13 +59,15 @@ impl SyntaxCheck {
         }
     }
 
-    /// Whether the end marker of PostgreSQL is in the last bytes of a dump, and was taken for a part of a wrong statement.
+    /// Whether PostgreSQL's end marker is in `tail` but comes after the error, so that it was read as part of the
+    /// invalid statement.
     pub(super) fn hides_end(&self, tail: &[u8], tail_offset: u64) -> bool {
         let marker = memmem::rfind(tail, b" dump complete").map(|at| tail_offset.saturating_add(to_u64(at)));
         self.error.as_ref().zip(marker).is_some_and(|(error, marker)| error.offset < marker)
     }
 
-    /// Reports the error. `end` is the offset of the end marker, if the dump is complete: what follows it is no part of the dump.
+    /// Reports the error. `end` is the offset of the end marker if the dump is complete. An error after the end marker
+    /// is only a warning, because that text is not part of the dump.
     pub(super) fn report(&self, end: Option<u64>, is_end_hidden: bool, result: &mut ProbeResult) {
         let Some(error) = &self.error else { return };
         let is_after_end = end.is_some_and(|end| error.offset > end);
@@ -78,13 +82,14 @@ impl SyntaxCheck {
     }
 }
 
-const ROWS: &str = "rows of a table are outside of a `COPY` statement";
+const ROWS_OUTSIDE_COPY: &str = "rows of a table are outside of a `COPY` statement";
 
-/// Describes text that begins no statement. It is quoted only if it looks like a message: rows are not for reports.
+/// Describes text that does not begin a statement. The text is only quoted if it looks like an error message, because
+/// the data in rows must not appear in reports.
 fn describe(start: &[u8]) -> String {
     let line = memchr(b'\n', start).and_then(|end| start.get(..end)).unwrap_or(start).trim_ascii();
     if line.contains(&b'\t') {
-        ROWS.to_owned()
+        ROWS_OUTSIDE_COPY.to_owned()
     } else if memmem::find(line, b": ").is_some() {
         format!("the text {} is no statement", quoted(line))
     } else {

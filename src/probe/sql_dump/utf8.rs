@@ -1,4 +1,4 @@
-//! Finds bytes that are no UTF-8 in text that comes in pieces.
+//! Finds the first invalid UTF-8 in text that arrives in pieces.
 
 use veritar_core::to_u64;
 
@@ -38,10 +38,13 @@ impl Utf8Check {
             }
         };
         self.offset = self.offset.saturating_add(to_u64(valid));
-        self.pending = bytes.get(valid..).filter(|_| self.invalid.is_none()).unwrap_or_default().to_vec();
+        if self.invalid.is_none() {
+            self.pending = bytes.get(valid..).unwrap_or_default().to_vec();
+        }
     }
 
-    /// Offset of the first invalid byte. A character that is cut at the end is no such: the dump is truncated.
+    /// Returns the offset of the first invalid byte. An incomplete character at the very end does not count, because it
+    /// only means that the dump is truncated.
     pub(crate) fn invalid(&self) -> Option<u64> {
         self.invalid
     }

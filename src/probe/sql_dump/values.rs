@@ -1,25 +1,27 @@
-//! Follows the brackets of statements, and counts the values in the rows of `INSERT`. Where a part of a dump was lost, two halves of different
-//! rows stand together.
+//! Matches the brackets of a statement, and counts the values in each row of an `INSERT`.
+//!
+//! If part of a dump is lost, the halves of two different rows are joined. The result usually has the wrong number of
+//! values, or unbalanced brackets.
 
 use memchr::{memchr_iter, memchr2};
 use veritar_core::to_u64;
 
-/// Why a restore stops at a statement, although its words are known.
+/// The reason why a restore stops at a statement that begins correctly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Flaw {
     /// A row has more or fewer values than those around it.
     Values { values: u64, expected: u64 },
-    /// A line ends inside a text in a row, where the program escapes line ends.
+    /// A string in a row contains a literal line end, although the program always escapes them.
     LineEnd,
     /// Neither another row nor the end of the statement follows a row.
     AfterRow,
     /// Brackets do not match.
     Brackets,
-    /// A line of `CREATE TABLE` is no definition.
+    /// A line in a `CREATE TABLE` statement is not a definition.
     Definition,
 }
 
-/// Follows the brackets of a statement. Text in quotes counts only in names.
+/// Tracks the brackets and values of one statement at a time. Quoted text is ignored, except in the name of the table.
 #[derive(Debug, Default)]
 pub(super) struct StatementValues {
     /// Hash of everything before the first bracket, which names the table.
@@ -27,41 +29,45 @@ pub(super) struct StatementValues {
     has_bracket: bool,
     depth: u64,
     commas: u64,
-    /// The last bytes outside of brackets, one more than `values` has.
+    /// The last bytes outside brackets, in lower case and without white space. They reveal the keyword `values`.
     last: [u8; 7],
     /// Whether the current bracket is a row, or the list of columns.
     is_row: bool,
-    rows: Rows,
+    rows: RowsState,
     /// The first bytes after the last row.
     after_row: Vec<u8>,
-    /// Values of each row, by the list of columns, the first row or the statement before.
+    /// The number of values that each row must have. It comes from the previous `INSERT` into the same table, or else
+    /// from the list of columns or the first row.
     expected: Option<u64>,
     /// The first flaw in rows.
     flaw: Option<Flaw>,
     has_stray_bracket: bool,
-    /// The table of the last statement, and the values of its rows.
+    /// The table of the previous `INSERT`, and the number of values in each of its rows.
     previous: Option<(u64, u64)>,
 }
 
-/// Where the rows after `VALUES` are.
+/// The position of the reader relative to the rows that follow `VALUES`.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-enum Rows {
+enum RowsState {
     #[default]
-    Ahead,
-    Here,
-    /// A clause follows them, which may have any brackets.
+    NotStarted,
+    Reading,
+    /// A clause such as `ON DUPLICATE KEY` has followed the rows. Its brackets are not rows.
     Ended,
 }
+
+/// The multiplier of the FNV-1a hash, with which the name of the table is hashed.
+const FNV_PRIME: u64 = 0x0100_0000_01b3;
 
 /// Bytes after a row that are kept: enough to recognise a clause.
 const MAX_AFTER_ROW_BYTES: usize = 16;
 
-/// What may follow the rows of an `INSERT`.
+/// The first words of the clauses that may follow the rows of an `INSERT`.
 const CLAUSES: [&[u8]; 8] = [b"on ", b"as ", b"returning ", b"union ", b"except ", b"intersect ", b"order ", b"limit "];
 
 impl StatementValues {
     /// Takes a piece of the statement outside of quotes.
-    pub(super) fn code(&mut self, text: &[u8]) {
+    pub(super) fn add_code(&mut self, text: &[u8]) {
         let mut rest = text;
         while let Some((byte, after)) = rest.split_first() {
             if self.depth > 0 {
@@ -93,7 +99,7 @@ impl StatementValues {
     }
 
     /// Takes a piece of a text in quotes.
-    pub(super) fn quoted(&mut self, text: &[u8]) {
+    pub(super) fn add_quoted(&mut self, text: &[u8]) {
         if !self.has_bracket {
             text.iter().for_each(|byte| self.add_to_name(*byte));
         }
@@ -103,12 +109,12 @@ impl StatementValues {
         }
     }
 
-    /// Takes a line end in a text of a row that should have none.
+    /// Records a literal line end in a string of a row.
     pub(super) fn add_line_end(&mut self) {
         self.flaw.get_or_insert(Flaw::LineEnd);
     }
 
-    /// Removes the first character of a comment, which was taken for code.
+    /// Discards the last character, which has turned out to be part of a comment delimiter.
     pub(super) fn forget_last(&mut self) {
         if self.depth == 0 {
             self.last.rotate_right(1);
@@ -129,7 +135,7 @@ impl StatementValues {
 
     fn add_after_row(&mut self, byte: u8) {
         let is_space = byte.is_ascii_whitespace();
-        if self.rows == Rows::Here
+        if self.rows == RowsState::Reading
             && self.after_row.len() < MAX_AFTER_ROW_BYTES
             && !(is_space && matches!(self.after_row.last(), None | Some(b' ')))
         {
@@ -139,7 +145,7 @@ impl StatementValues {
 
     fn add_to_name(&mut self, byte: u8) {
         if !self.has_bracket {
-            self.table = (self.table ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+            self.table = (self.table ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
         }
     }
 
@@ -149,19 +155,19 @@ impl StatementValues {
             let previous = self.previous.filter(|(table, _)| *table == self.table);
             self.expected = previous.map(|(_, values)| values);
         }
-        if self.rows == Rows::Here && self.after_row.trim_ascii_end() != b"," {
+        if self.rows == RowsState::Reading && self.after_row.trim_ascii_end() != b"," {
             self.end_rows();
-        } else if self.rows == Rows::Ahead && self.last.ends_with(b"values") {
-            self.rows = Rows::Here;
+        } else if self.rows == RowsState::NotStarted && self.last.ends_with(b"values") {
+            self.rows = RowsState::Reading;
         }
-        self.is_row = is_first || self.rows == Rows::Here;
+        self.is_row = is_first || self.rows == RowsState::Reading;
         self.after_row.clear();
         self.commas = 0;
     }
 
-    /// Takes what follows the last row for a clause.
+    /// Ends the rows, and records a flaw unless the text after the last row begins a known clause.
     fn end_rows(&mut self) {
-        self.rows = Rows::Ended;
+        self.rows = RowsState::Ended;
         if !CLAUSES.iter().any(|clause| self.after_row.trim_ascii_start().starts_with(clause)) {
             self.flaw.get_or_insert(Flaw::AfterRow);
         }
@@ -178,17 +184,23 @@ impl StatementValues {
             self.flaw.get_or_insert(Flaw::Values { values, expected });
         }
     }
-    /// Ends the statement. Rows of other statements than `INSERT` are ignored, but another table with the same name may follow them.
+
+    /// Ends the statement and returns its first flaw. Rows are only checked in an `INSERT`. Any other statement resets
+    /// the expected number of values, because a different table with the same name may follow it.
     pub(super) fn end(&mut self, is_insert: bool) -> Option<Flaw> {
-        if self.rows == Rows::Here && !self.after_row.trim_ascii().is_empty() {
+        if self.rows == RowsState::Reading && !self.after_row.trim_ascii().is_empty() {
             self.end_rows();
         }
         let ended = std::mem::take(self);
         if is_insert {
             self.previous = ended.expected.map(|values| (ended.table, values));
         }
+
+        if is_insert && ended.flaw.is_some() {
+            return ended.flaw;
+        }
         let has_wrong_brackets = ended.depth > 0 || ended.has_stray_bracket;
-        ended.flaw.filter(|_| is_insert).or_else(|| has_wrong_brackets.then_some(Flaw::Brackets))
+        has_wrong_brackets.then_some(Flaw::Brackets)
     }
 
     /// The first flaw in the rows so far.

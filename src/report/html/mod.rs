@@ -1,6 +1,6 @@
-//! A report as one HTML page that loads nothing else.
+//! Writes a report as a single, self-contained HTML page.
 //!
-//! A script in the page shows its JSON document. Where scripts do not run, the page shows the report as text.
+//! The page embeds the JSON report and a script that renders it. If scripts are disabled, it shows the text report.
 
 use std::io::{self, BufRead, Write};
 
@@ -18,7 +18,7 @@ const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str =
     concat!(include_str!("script.js"), include_str!("time.js"), include_str!("rows.js"), "showReport();\n");
 
-/// How every page begins, in all versions.
+/// Every page begins with these lines. They must stay the same in all versions, so that old pages are recognised.
 const START: &str = "<!doctype html>\n<!-- Report by veritar; the next one may replace this file. -->\n";
 const DOCUMENT_START: &str = r#"<script type="application/json" id="data">"#;
 const SCRIPT_END: &str = "</script>";
@@ -55,7 +55,7 @@ impl From<Overall> for Headline {
     }
 }
 
-/// Writes a page that shows `document`, a JSON report, and `text`, the same report without styles.
+/// Writes a page from the JSON report `document` and from `text`, which is the same report as text without styles.
 ///
 /// # Errors
 /// The output could not be written.
@@ -66,6 +66,7 @@ pub fn write_html(
     document: &impl Serialize,
     text: &str,
 ) -> io::Result<()> {
+    // The template has placeholders of the form `{{name}}`.
     let mut pieces = TEMPLATE.split("{{");
     out.write_all(pieces.next().unwrap_or_default().as_bytes())?;
     for piece in pieces {
@@ -83,6 +84,7 @@ pub fn write_html(
             "style" => out.write_all(STYLE.as_bytes())?,
             "script" => out.write_all(SCRIPT.as_bytes())?,
             "document" => json::write_for_html(out, document)?,
+            // The only other placeholder is the text report.
             _ => out.write_all(text.replace('&', "&amp;").replace('<', "&lt;").as_bytes())?,
         }
         out.write_all(rest.as_bytes())?;

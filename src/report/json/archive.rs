@@ -1,7 +1,8 @@
-//! Outcomes as the JSON report has them.
+//! Converts the outcomes of verifications to the records of the JSON report.
 //!
 //! ```json
-//! { "schema": 1, "tool": {"name": "veritar", "version": "…"}, "verdict": "pass|fail|inconclusive|error", "archives": [ … ] }
+//! { "schema": 1, "tool": {"name": "veritar", "version": "…"},
+//!   "verdict": "pass|fail|inconclusive|error", "archives": [ … ] }
 //! ```
 
 use std::borrow::Cow;
@@ -25,15 +26,15 @@ use crate::archive_report::ArchiveReport;
 use crate::summary::Summary;
 use veritar_verify::document::ContentChecks;
 
-/// The document on `reports`.
+/// Builds the JSON report for all `reports`.
 pub fn report_document(reports: &[ArchiveReport]) -> Report<Vec<ArchiveRecord>> {
     Report::new(Summary::of(reports).overall(), reports.iter().map(|report| archive_record(report, None)).collect())
 }
 
-/// The object that [`report_document`] has for the archive of `report`, with the time that the verification took.
+/// Builds the record of one archive, as it appears in [`report_document`]. `time` is how long its verification took.
 pub fn archive_record(report: &ArchiveReport, time: Option<Duration>) -> ArchiveRecord {
     let record = match report {
-        ArchiveReport::Outcome(outcome) => of_outcome(outcome),
+        ArchiveReport::Outcome(outcome) => outcome_record(outcome),
         _ => ArchiveRecord {
             source: report.source().to_owned(),
             error: report.error().map(str::to_owned),
@@ -57,7 +58,7 @@ pub(crate) fn is_document(input: impl io::Read) -> bool {
     serde_json::from_reader(input).is_ok_and(|document: AnyDocument| document.tool.is_this())
 }
 
-fn of_outcome(outcome: &Outcome) -> ArchiveRecord {
+fn outcome_record(outcome: &Outcome) -> ArchiveRecord {
     let time = |seconds: i64| Timestamp::from_second(seconds).ok();
     let has_members = outcome.totals.is_some();
     ArchiveRecord {
@@ -91,12 +92,13 @@ fn compared(comparison: &Comparison) -> Compared {
 }
 
 fn layer(layer: &veritar_verify::Layer) -> Layer {
-    // The details of the innermost layer are the counts of checked members, which have a field of their own here.
-    let details = layer.details.iter().filter(|_| layer.integrity.is_some());
+    // The innermost layer has no integrity status. Its details are the counts of checked members, which the record
+    // has in a separate field.
+    let details: &[_] = if layer.integrity.is_some() { &layer.details } else { &[] };
     Layer {
         format: Cow::Borrowed(layer.format),
         integrity: layer.integrity.map(|integrity| Cow::Borrowed(integrity.as_str())),
-        details: details.map(|(name, value)| (Cow::Borrowed(*name), value.clone())).collect(),
+        details: details.iter().map(|(name, value)| (Cow::Borrowed(*name), value.clone())).collect(),
     }
 }
 

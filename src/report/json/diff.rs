@@ -1,4 +1,4 @@
-//! The JSON document on the differences between two archives.
+//! Writes the differences between two archives as a JSON document.
 
 use std::io::{self, Write};
 
@@ -84,7 +84,7 @@ impl CountsObject {
     }
 }
 
-/// Writes one after the other, because there can be millions.
+/// Serializes the differences one at a time instead of collecting them first, because there can be millions.
 fn differences<S: Serializer>(differences: &Option<&Differences>, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_seq(differences.iter().flat_map(|differences| differences.iter()).map(SerializedDifference))
 }

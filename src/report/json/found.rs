@@ -1,4 +1,4 @@
-//! A member that was found in an archive, as one JSON object on a line.
+//! Writes a member that a search found as one line of JSON.
 
 use std::io::{self, Write};
 
@@ -12,7 +12,7 @@ use crate::listing::DecodedNames;
 #[derive(Serialize)]
 struct FoundObject<'a> {
     archive: &'a str,
-    /// `first`, `same` or `changed`, compared with the archive before.
+    /// `first`, `same` or `changed`, compared with the previous archive.
     change: &'static str,
     #[serde(flatten)]
     member: MemberObject<'a>,

@@ -1,11 +1,11 @@
-//! A frame of an archive as a JSON object.
+//! Converts a frame of an archive, such as a header or padding, to a JSON object.
 
 use serde::Serialize;
 use veritar_verify::document::TextOrBytes;
 
 use crate::frame::ListedFrame;
 
-/// See [`frame_object`].
+/// The serializable form of a [`ListedFrame`].
 #[derive(Debug, Serialize)]
 pub struct FrameObject<'a> {
     offset: u64,
@@ -15,7 +15,7 @@ pub struct FrameObject<'a> {
     path: Option<TextOrBytes<'a>>,
 }
 
-/// The JSON object of `frame`.
+/// Converts `frame` to its JSON object. Only a header has a `path`.
 pub fn frame_object<'a>(frame: &ListedFrame<'a>) -> FrameObject<'a> {
     let path = (!frame.path.is_empty()).then(|| TextOrBytes::of(frame.path));
     FrameObject { offset: frame.offset, bytes: frame.bytes, what: frame.what, path }

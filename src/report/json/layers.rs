@@ -1,13 +1,14 @@
-//! The layers of an archive as a JSON document.
+//! Describes the layers of an archive, such as encryption, compression and tar, as a JSON document.
 //!
 //! ```json
 //! { "schema": 1, "tool": {"name": "veritar", "version": "…"}, "source": "…", "bytes": 0, "digests": {},
 //!   "layers": [ {"format": "gzip", "integrity": "verified", "encrypted": false, "input_bytes": 0, "output_bytes": 0,
 //!                "ratio": 1.0, "details": {}},
-//!               {"format": "tar", "input_bytes": 0, "members": 0, "accounts": { … }, "end_marker": "whole|short|missing"} ],
+//!               {"format": "tar", "input_bytes": 0, "members": 0, "accounts": { … },
+//!                "end_marker": "whole|short|missing"} ],
 //!   "findings": [ … ] }
 //! ```
-//! If the last layer is no archive format, the archive was not reached.
+//! If the last layer is not an archive format, reading stopped before it reached the archive.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ use veritar_verify::document::{Accounts, Finding, Tool};
 use super::archive::accounts;
 use crate::listing::ArchiveFile;
 
-/// See [`layers_document`].
+/// The JSON document that [`layers_document`] builds.
 #[derive(Debug, Serialize)]
 pub struct LayersDocument<'a> {
     schema: u32,
@@ -30,41 +31,45 @@ pub struct LayersDocument<'a> {
     digests: BTreeMap<&'static str, String>,
     /// Files that are not `source` itself: its volumes, or the archive around it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    files: Vec<File<'a>>,
-    layers: Vec<Layer<'a>>,
+    files: Vec<FileObject<'a>>,
+    layers: Vec<LayerObject<'a>>,
     findings: Vec<Finding>,
 }
 
 #[derive(Debug, Serialize)]
-struct File<'a> {
+struct FileObject<'a> {
     source: &'a str,
     bytes: u64,
     digests: BTreeMap<&'static str, String>,
 }
 
-/// The document on the layers of an archive that was read, with further digests of its `files`.
+/// Builds the document for an archive that was read. `files` holds additional digests of the archive and its volumes.
 pub fn layers_document<'a>(outcome: &'a ReadOutcome, files: &'a [ArchiveFile]) -> LayersDocument<'a> {
-    let (own, others): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.source == outcome.archive);
-    let file = |file: &'a ArchiveFile| File {
+    let (source_files, others): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.source == outcome.archive);
+    let file = |file: &'a ArchiveFile| FileObject {
         source: &file.source,
         bytes: file.bytes,
         digests: file.digests.iter().cloned().collect(),
     };
-    let layers = outcome.layers.iter().map(Layer::of);
+    let layers = outcome.layers.iter().map(LayerObject::of);
     LayersDocument {
         schema: 1,
         tool: Tool::default(),
         source: &outcome.archive,
         bytes: outcome.bytes,
-        digests: outcome.digests.named().chain(own.into_iter().flat_map(|file| file.digests.clone())).collect(),
+        digests: outcome
+            .digests
+            .named()
+            .chain(source_files.into_iter().flat_map(|file| file.digests.clone()))
+            .collect(),
         files: others.into_iter().map(file).collect(),
-        layers: layers.chain(outcome.summary.as_ref().map(Layer::of_archive)).collect(),
+        layers: layers.chain(outcome.summary.as_ref().map(LayerObject::from_archive)).collect(),
         findings: outcome.all_findings().map(Finding::from).collect(),
     }
 }
 
 #[derive(Debug, Default, Serialize)]
-struct Layer<'a> {
+struct LayerObject<'a> {
     format: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     integrity: Option<&'static str>,
@@ -87,7 +92,7 @@ struct Layer<'a> {
     end_marker: Option<&'static str>,
 }
 
-impl<'a> Layer<'a> {
+impl<'a> LayerObject<'a> {
     fn of(layer: &'a LayerReport) -> Self {
         let percent = layer.ratio_percent().and_then(|percent| u32::try_from(percent).ok());
         Self {
@@ -102,7 +107,7 @@ impl<'a> Layer<'a> {
         }
     }
 
-    fn of_archive(summary: &WalkSummary) -> Self {
+    fn from_archive(summary: &WalkSummary) -> Self {
         Self {
             format: summary.format.as_str(),
             input_bytes: Some(summary.counts.total_bytes()),

@@ -1,4 +1,4 @@
-//! Archives as lines of JSON, each as in the report on all of them.
+//! Handles reports in JSON Lines, where each line is the record that the JSON report has for one archive.
 
 use std::cell::Cell;
 use std::io;
@@ -8,11 +8,12 @@ use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
-/// The array of the archives in `lines`, of which only one is in memory at a time. It can be written once.
+/// Serializes lines of JSON as an array, with only one of them in memory at a time. Serializing consumes the lines, so
+/// it only works once.
 pub struct JsonLines<I>(Cell<Option<I>>);
 
 impl<I: Iterator<Item = io::Result<String>>> JsonLines<I> {
-    /// The archives in `lines`.
+    /// Wraps an iterator that yields the record of one archive for each line.
     pub fn new(lines: I) -> Self {
         Self(Cell::new(Some(lines)))
     }
@@ -29,7 +30,7 @@ impl<I: Iterator<Item = io::Result<String>>> Serialize for JsonLines<I> {
     }
 }
 
-/// Whether each line of `input` is an archive, as `archive` writes it.
+/// Whether `input` is not empty and each of its lines is the record of an archive.
 pub(crate) fn is_lines(input: impl io::BufRead) -> io::Result<bool> {
     #[derive(Deserialize)]
     struct AnyArchive {

@@ -1,4 +1,4 @@
-//! A member in the documents on differences and on found members.
+//! Defines the JSON object for a member, which the documents on differences and on found members share.
 
 use schemars::JsonSchema;
 use serde::Serialize;

@@ -1,5 +1,6 @@
-//! JSON documents for programs. Within a version, fields are added, never changed or removed. Those that are read again have their types in
-//! [`document`](veritar_verify::document).
+//! Writes JSON documents for programs. Within a schema version, fields may be added but are never changed or removed.
+//!
+//! The documents that veritar also reads back have their types in [`document`](veritar_verify::document).
 
 mod archive;
 mod diff;

@@ -13,7 +13,7 @@ use veritar_core::is_plain;
 /// The output could not be written.
 pub fn write_json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
     value
-        .serialize(&mut Serializer::with_formatter(out, Escaping { formatter: CompactFormatter, markup: false }))
+        .serialize(&mut Serializer::with_formatter(out, Escaping { formatter: CompactFormatter, escapes_html: false }))
         .map_err(io::Error::from)
 }
 
@@ -23,7 +23,10 @@ pub fn write_json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()>
 /// The output could not be written.
 pub fn write_json_pretty(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
     value
-        .serialize(&mut Serializer::with_formatter(out, Escaping { formatter: PrettyFormatter::new(), markup: false }))
+        .serialize(&mut Serializer::with_formatter(
+            out,
+            Escaping { formatter: PrettyFormatter::new(), escapes_html: false },
+        ))
         .map_err(io::Error::from)
 }
 
@@ -32,22 +35,24 @@ pub fn write_json_pretty(out: &mut dyn Write, value: &impl Serialize) -> io::Res
 /// # Errors
 /// The output could not be written.
 pub(crate) fn write_for_html(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
-    let formatter = Escaping { formatter: CompactFormatter, markup: true };
+    let formatter = Escaping { formatter: CompactFormatter, escapes_html: true };
     value.serialize(&mut Serializer::with_formatter(out, formatter)).map_err(io::Error::from)
 }
 
 /// Adds escapes to the strings that another formatter writes.
 struct Escaping<F> {
     formatter: F,
-    /// Whether characters with a meaning in HTML are escaped, too.
-    markup: bool,
+    /// Whether `<`, `>` and `&` are also escaped.
+    escapes_html: bool,
 }
 
 impl<F: Formatter> Formatter for Escaping<F> {
     fn write_string_fragment<W: ?Sized + Write>(&mut self, out: &mut W, fragment: &str) -> io::Result<()> {
         let mut written = 0;
         let needs_escape = |character: char| {
-            !is_plain(character) && character != '\\' || self.markup && matches!(character, '<' | '>' | '&')
+            // serde_json has already escaped backslashes.
+            let is_unsafe_on_terminal = !is_plain(character) && character != '\\';
+            is_unsafe_on_terminal || (self.escapes_html && matches!(character, '<' | '>' | '&'))
         };
         for (offset, character) in fragment.char_indices().filter(|(_, character)| needs_escape(*character)) {
             out.write_all(fragment.get(written..offset).unwrap_or_default().as_bytes())?;

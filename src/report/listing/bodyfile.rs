@@ -1,8 +1,8 @@
-//! The body file of The Sleuth Kit 3 and later, from which `mactime` makes a timeline.
+//! Writes a listing as a body file of The Sleuth Kit 3 and later, from which `mactime` makes a timeline.
 //!
-//! `MD5|name|inode|mode|UID|GID|size|atime|mtime|ctime|crtime`. Fields that are not known are 0. The inode
-//! is the offset of the member's first header, which is unique. Names are escaped as in the text listing; then `%` and
-//! `|` become `%25` and `%7C`, which `mactime` decodes.
+//! Each line is `MD5|name|inode|mode|UID|GID|size|atime|mtime|ctime|crtime`, with 0 for unknown fields. The offset of
+//! the member's first header serves as its inode, because it is unique. Names are escaped as in the text listing. In
+//! addition, `%` and `|` become `%25` and `%7C`, which `mactime` decodes.
 
 use std::io::{self, Write};
 
@@ -47,7 +47,7 @@ fn escape_field(bytes: &[u8]) -> String {
     escaped(bytes).to_string().replace('%', "%25").replace('|', "%7C")
 }
 
-/// The Sleuth Kit's letter for the kind. A hard link has that of a file.
+/// Returns The Sleuth Kit's letter for a kind of member. A hard link counts as a regular file.
 fn kind_letter(kind: EntryKind) -> char {
     match kind {
         EntryKind::File | EntryKind::Sparse | EntryKind::Contiguous | EntryKind::Hardlink => 'r',

@@ -1,7 +1,7 @@
-//! Comma-separated values (RFC 4180): a header row, then one row per member, each ended by CR LF.
+//! Writes a listing as comma-separated values (RFC 4180): a header row, then one row per member, each ended by CR LF.
 //!
-//! Text is escaped as in the text listing. If the first character of a cell would make a spreadsheet evaluate it as a
-//! formula, that character is escaped, too. Reading the escapes back gives the original name.
+//! Text is escaped as in the text listing. The first character of a cell is also escaped if it would make a spreadsheet
+//! evaluate the cell as a formula. Decoding the escapes gives the original name.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -19,11 +19,12 @@ impl CsvWriter {
     /// The names of the digest columns.
     fn digest_columns(&self) -> impl Iterator<Item = &'static str> {
         let Columns { hashes, legacy, .. } = self.columns;
-        let all = [("sha256", hashes.sha256), ("blake3", hashes.blake3), ("md5", legacy.md5), ("sha1", legacy.sha1)];
-        all.into_iter().filter_map(|(name, is_selected)| is_selected.then_some(name))
+        let columns =
+            [("sha256", hashes.sha256), ("blake3", hashes.blake3), ("md5", legacy.md5), ("sha1", legacy.sha1)];
+        columns.into_iter().filter_map(|(name, is_selected)| is_selected.then_some(name))
     }
 
-    /// Writes the digest columns, which are empty for those that `digests` lacks.
+    /// Writes the digest columns. A column is empty if `digests` has no value for it.
     fn write_digests(&self, out: &mut dyn Write, digests: &[(&str, String)]) -> io::Result<()> {
         self.digest_columns().try_for_each(|column| {
             write!(out, ",{}", digests.iter().find(|(name, _)| *name == column).map_or("", |(_, value)| value))
@@ -37,18 +38,27 @@ impl CsvWriter {
         out.write_all(b"\r\n")
     }
 
-    /// The last cells of a row, each after a comma.
+    /// Formats the optional cells for decoded names and file offsets. Each is preceded by a comma.
     fn extra_cells(&self, extras: &Extras<'_>) -> String {
         let text = |text: Option<&str>| cell(text.unwrap_or_default().as_bytes());
-        let names = extras.decoded.as_ref().map(|names| {
-            let (path, link) = (text(names.path.as_deref()), text(names.link.as_deref()));
-            format!(",{path},{link},{},{}", names.charset, names.guessed)
-        });
-        let file =
-            extras.file.map(|file| format!(",{},{},{}", text(file.volume), file.offset, file.precision.names().0));
-        let names = self.columns.has_charset.then(|| names.as_deref().unwrap_or(",,,,"));
-        let file = self.columns.has_file_offsets.then(|| file.as_deref().unwrap_or(",,,"));
-        names.into_iter().chain(file).collect()
+        let mut cells = String::new();
+        // Writing to a string cannot fail.
+        if self.columns.has_charset {
+            if let Some(names) = &extras.decoded {
+                let (path, link) = (text(names.path.as_deref()), text(names.link.as_deref()));
+                let _ = write!(cells, ",{path},{link},{},{}", names.charset, names.guessed);
+            } else {
+                cells.push_str(",,,,");
+            }
+        }
+        if self.columns.has_file_offsets {
+            if let Some(file) = extras.file {
+                let _ = write!(cells, ",{},{},{}", text(file.volume), file.offset, file.precision.name());
+            } else {
+                cells.push_str(",,,");
+            }
+        }
+        cells
     }
 }
 
@@ -95,7 +105,7 @@ impl ListingWriter for CsvWriter {
     }
 
     fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
-        ListingLine { name: self.extra_cells(extras).into_bytes(), ..self.line(entry) }
+        ListingLine { tail: self.extra_cells(extras).into_bytes(), ..self.line(entry) }
     }
 
     fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
@@ -107,7 +117,7 @@ impl ListingWriter for CsvWriter {
             (false, false) => "",
         };
         write!(out, ",{salvage},{}", result.anomalies.join(" "))?;
-        out.write_all(&line.name)?;
+        out.write_all(&line.tail)?;
         self.end_row(out, result.content())
     }
 

@@ -1,4 +1,4 @@
-//! What a listing has only if an option asks for it: decoded names, offsets in the file, and the digests of the file itself.
+//! Defines the optional parts of a listing: decoded names, offsets in the archive file, and digests of that file.
 
 use std::io::{self, Write};
 
@@ -9,15 +9,15 @@ use veritar_verify::{HashAlgorithms, LegacyAlgorithms};
 /// The optional columns of a table.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Columns {
-    /// Digests.
+    /// Whether SHA-256 and BLAKE3 get columns.
     pub hashes: HashAlgorithms,
-    /// MD5 and SHA-1.
+    /// Whether MD5 and SHA-1 get columns.
     pub legacy: LegacyAlgorithms,
-    /// [`DecodedNames`].
+    /// Whether there are columns for the [`DecodedNames`].
     pub has_charset: bool,
-    /// [`FilePosition`].
+    /// Whether there are columns for the [`FilePosition`].
     pub has_file_offsets: bool,
-    /// What is known about salvaged content.
+    /// Whether there is a column for the condition of salvaged content.
     pub has_condition: bool,
 }
 
@@ -27,31 +27,31 @@ impl From<HashAlgorithms> for Columns {
     }
 }
 
-/// What is known about a member besides its header.
+/// Optional information about a member that its header does not contain.
 #[derive(Debug, Clone, Default)]
 pub struct Extras<'a> {
-    /// Its names, if any is in another character set.
+    /// The decoded names, if any of them is in another character set.
     pub decoded: Option<DecodedNames>,
-    /// Where its header is.
+    /// The position of the member's header in the archive file.
     pub file: Option<FilePosition<'a>>,
 }
 
 impl Extras<'_> {
-    /// The entry with the decoded names.
-    pub(super) fn shown<'a>(&'a self, entry: &Entry<'a>) -> Entry<'a> {
+    /// Returns a copy of `entry` in which the decoded names replace the raw ones.
+    pub(super) fn with_decoded_names<'a>(&'a self, entry: &Entry<'a>) -> Entry<'a> {
         let Some(names) = &self.decoded else { return entry.clone() };
-        let or = |decoded: &'a Option<String>, raw| decoded.as_ref().map_or(raw, String::as_bytes);
+        let decoded_or_raw = |decoded: &'a Option<String>, raw| decoded.as_ref().map_or(raw, String::as_bytes);
         Entry {
-            path: or(&names.path, entry.path),
-            link: or(&names.link, entry.link),
-            uname: or(&names.uname, entry.uname),
-            gname: or(&names.gname, entry.gname),
+            path: decoded_or_raw(&names.path, entry.path),
+            link: decoded_or_raw(&names.link, entry.link),
+            uname: decoded_or_raw(&names.uname, entry.uname),
+            gname: decoded_or_raw(&names.gname, entry.gname),
             ..entry.clone()
         }
     }
 }
 
-/// Those names of a member that a character set changes.
+/// The names of a member, converted from another character set. A name is `None` if the conversion leaves it unchanged.
 #[derive(Debug, Clone, Serialize)]
 pub struct DecodedNames {
     pub(crate) charset: &'static str,
@@ -67,7 +67,7 @@ pub struct DecodedNames {
 }
 
 impl DecodedNames {
-    /// `None` if no name changes.
+    /// Decodes the names of `entry`. Returns `None` if that changes none of them.
     pub fn of(entry: &Entry<'_>, charset: Charset) -> Option<Self> {
         let names = [entry.path, entry.link, entry.uname, entry.gname].map(|name| charset.decode(name));
         let is_changed = names.iter().any(Option::is_some);
@@ -75,25 +75,25 @@ impl DecodedNames {
         is_changed.then_some(Self { charset: charset.name(), guessed: charset.is_guessed, path, link, uname, gname })
     }
 
-    /// What follows a name in text: the mark of a guess.
+    /// Returns the note that follows a name in text output if its character set was guessed.
     pub(crate) fn mark(&self) -> String {
         if self.guessed { format!("  (guessed as {})", self.charset) } else { String::new() }
     }
 }
 
-/// Where in the file the first header of a member is.
+/// The position of a member's first header in the archive file, which may be compressed.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct FilePosition<'a> {
-    /// The name of the file, if there are several.
+    /// The name of the volume, if the archive consists of several files.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub volume: Option<&'a str>,
-    /// Bytes from its start.
+    /// The number of bytes from the start of the file.
     pub offset: u64,
-    /// How exact that is.
+    /// The precision of `offset`.
     pub precision: Precision,
 }
 
-/// How exact an offset in the file is.
+/// The precision of an offset in the archive file. Compression makes most offsets approximate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Precision {
@@ -108,13 +108,23 @@ pub enum Precision {
 }
 
 impl Precision {
-    /// Its name in tables, and its sign before a number.
-    pub(super) fn names(self) -> (&'static str, &'static str) {
+    /// Returns the name that tables use.
+    pub(super) fn name(self) -> &'static str {
         match self {
-            Self::Exact => ("exact", ""),
-            Self::Near => ("near", "~"),
-            Self::AtMost => ("at-most", "<="),
-            Self::Decompressed => ("decompressed", "*"),
+            Self::Exact => "exact",
+            Self::Near => "near",
+            Self::AtMost => "at-most",
+            Self::Decompressed => "decompressed",
+        }
+    }
+
+    /// Returns the symbol that the text listing writes before an offset.
+    pub(super) fn symbol(self) -> &'static str {
+        match self {
+            Self::Exact => "",
+            Self::Near => "~",
+            Self::AtMost => "<=",
+            Self::Decompressed => "*",
         }
     }
 }
@@ -131,7 +141,7 @@ pub struct ArchiveFile {
 }
 
 impl ArchiveFile {
-    /// Writes a line for each digest after `prefix`, as `cksum --check` reads it.
+    /// Writes one line for each digest, in the format that `cksum --check` reads. Each line starts with `prefix`.
     pub(super) fn write_tagged(&self, out: &mut dyn Write, prefix: &str) -> io::Result<()> {
         let name = escaped(self.source.as_bytes());
         self.digests

@@ -1,5 +1,7 @@
-//! One JSON object per member. Fields are added, never changed. An object with `finding` is no member: it concerns the
-//! member before it, or none if it has no `entry`. One with `archive_file` describes the file itself.
+//! Writes a listing in JSON Lines, with one object per member. Later versions may add fields, but never change them.
+//!
+//! Two kinds of objects are not members. An object with `finding` concerns the member before it, or the whole archive
+//! if it has no `entry`. An object with `archive_file` describes the archive file itself.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -16,10 +18,10 @@ pub(super) struct JsonlWriter;
 impl ListingWriter for JsonlWriter {
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut head = Vec::new();
-        // Writing to memory cannot fail. `write` adds more fields and the closing brace.
-        let _ = json::write_json(&mut head, &MemberLine::new(entry, rfc3339(entry.mtime))).inspect(|()| {
+        // The closing brace is removed, because `write` adds more fields and then closes the object.
+        if json::write_json(&mut head, &MemberLine::new(entry, rfc3339(entry.mtime))).is_ok() {
             head.pop();
-        });
+        }
         ListingLine { head, salvaged: entry.salvaged, ..ListingLine::default() }
     }
 

@@ -1,7 +1,7 @@
-//! Listings of members, one file per format.
+//! Writes listings of the members of an archive. Each format has its own module.
 //!
-//! A line is begun when the member's header is known, and written once its digests and findings are. Each format
-//! escapes names in its own way, so that its readers get the original name back.
+//! A line is prepared as soon as the member's header has been read, and written when its digests and findings are
+//! known. Each format escapes names in its own way, so that its readers get the original name back.
 
 mod bodyfile;
 mod csv;
@@ -38,7 +38,7 @@ pub enum ListingFormat {
     Bodyfile,
     /// Input for `sha256sum --check`. The only format with unescaped names.
     Sha256sum,
-    /// The same for a terminal, with escaped names.
+    /// Like `Sha256sum`, but with names that are escaped for a terminal.
     Sha256sumEscaped,
 }
 
@@ -46,7 +46,7 @@ impl ListingFormat {
     /// A writer of this format, with these columns if it is a table.
     pub fn writer(self, columns: impl Into<Columns>) -> Box<dyn ListingWriter> {
         match self {
-            Self::Text => Box::new(text::TextWriter::default()),
+            Self::Text => Box::new(text::TextListingWriter::default()),
             Self::Names => Box::new(names::NamesWriter::default()),
             Self::Jsonl => Box::new(jsonl::JsonlWriter),
             Self::Csv => Box::new(csv::CsvWriter { columns: columns.into() }),
@@ -71,9 +71,10 @@ pub trait ListingWriter {
     /// Begins the line of `entry`.
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine;
 
-    /// The same with what options add. Formats without a place for it show the decoded names.
+    /// Like [`line`](Self::line), but includes the optional `extras`. By default, the decoded names replace the raw
+    /// ones and the other extras are left out.
     fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
-        self.line(&extras.shown(entry))
+        self.line(&extras.with_decoded_names(entry))
     }
 
     /// Writes a line once `result` is known.
@@ -93,7 +94,7 @@ pub trait ListingWriter {
         Ok(())
     }
 
-    /// Writes the digests of the archive file after all members; as comments, unless the format has a better place.
+    /// Writes the digests of the archive file, after all members. By default, they are written as comments.
     ///
     /// # Errors
     /// The output could not be written.
@@ -102,7 +103,7 @@ pub trait ListingWriter {
     }
 }
 
-/// What is known about a member only after its content.
+/// The information about a member that is only available after its content has been read.
 #[derive(Debug, Clone, Default)]
 pub struct EntryResult {
     /// The digests of its content.
@@ -111,12 +112,12 @@ pub struct EntryResult {
     pub legacy: LegacyDigests,
     /// The codes of its findings.
     pub anomalies: Vec<&'static str>,
-    /// What is known about the content, if a damaged archive is salvaged.
+    /// The condition of the content, if a damaged archive is being salvaged.
     pub condition: Option<Condition>,
 }
 
 impl EntryResult {
-    /// What is known about salvaged content. The part of a member that is there can be proved, but not the member.
+    /// Returns the condition of salvaged content. A partial member is never proved, even if its remaining part is.
     pub fn content(&self) -> Option<Condition> {
         self.condition.map(|condition| if self.is_partial() { condition.max(Condition::Unproved) } else { condition })
     }
@@ -140,7 +141,7 @@ pub struct ListingLine {
     /// The text before the digests.
     head: Vec<u8>,
     /// The text after the digests.
-    name: Vec<u8>,
+    tail: Vec<u8>,
     /// See [`has_file_content`].
     has_file_content: bool,
     /// Whether the member was found after damage.
@@ -148,9 +149,9 @@ pub struct ListingLine {
 }
 
 impl ListingLine {
-    /// The memory it uses, in bytes.
+    /// Returns the memory that the line uses, in bytes.
     pub fn weight(&self) -> usize {
-        self.head.len().saturating_add(self.name.len())
+        self.head.len().saturating_add(self.tail.len())
     }
 }
 
@@ -164,8 +165,9 @@ fn has_file_content(entry: &Entry<'_>) -> bool {
     }
 }
 
-/// The path of the extracted file: relative, without empty components or `.`, and empty for the root. `None` if
-/// programs refuse or change the path: it contains `..` or a NUL, or it ends with a slash and is not a directory's.
+/// Returns the path that the extracted file would have. It is relative, has no empty components or `.`, and is empty
+/// for the root. Returns `None` if extracting programs would refuse or change the path, which happens if it contains
+/// `..` or a NUL, or if it ends with a slash although the member is not a directory.
 fn extracted_path<'a>(entry: &Entry<'a>) -> Option<Cow<'a, [u8]>> {
     // Programs do not extract archives after the end-of-archive marker.
     if entry.archive > 0 {
@@ -181,14 +183,14 @@ fn extracted_path<'a>(entry: &Entry<'a>) -> Option<Cow<'a, [u8]>> {
 /// The permission bits like `ls -l` shows them, with setuid, setgid and sticky.
 pub(crate) fn permissions(mode: u32) -> String {
     let mut text = String::with_capacity(9);
-    // User, group, others: each with its special bit and the letters for it.
-    for (shift, special, letters) in [(6, 0o4000, ('s', 'S')), (3, 0o2000, ('s', 'S')), (0, 0o1000, ('t', 'T'))] {
+    // For the user, the group and others, a special bit replaces the `x`. Its letter is a capital if `x` is not set.
+    for (shift, special, letter) in [(6, 0o4000, 's'), (3, 0o2000, 's'), (0, 0o1000, 't')] {
         let bits = mode >> shift;
         text.push(if bits & 4 == 0 { '-' } else { 'r' });
         text.push(if bits & 2 == 0 { '-' } else { 'w' });
         text.push(match (bits & 1 != 0, mode & special != 0) {
-            (true, true) => letters.0,
-            (false, true) => letters.1,
+            (true, true) => letter,
+            (false, true) => letter.to_ascii_uppercase(),
             (true, false) => 'x',
             (false, false) => '-',
         });
@@ -196,7 +198,7 @@ pub(crate) fn permissions(mode: u32) -> String {
     text
 }
 
-/// RFC 3339 in UTC, or `@` and the seconds if the year does not have four digits.
+/// Formats a time as RFC 3339 in UTC. If the year does not have four digits, the result is `@` and the Unix time.
 pub(crate) fn rfc3339(time: Timestamp) -> String {
     match jiff::Timestamp::new(time.seconds, i32::try_from(time.nanoseconds).unwrap_or(0)) {
         Ok(at) => at.to_string(),

@@ -1,8 +1,8 @@
-//! An mtree(5) specification for bsdtar, libarchive and NetBSD's mtree.
+//! Writes a listing as an mtree(5) specification, which bsdtar, libarchive and NetBSD's mtree can read.
 //!
-//! Comments hold what the format cannot express: members that no program extracts under their own name, and the targets
-//! of hard links, which are listed as files without size and digest. Missing parent directories are added with their
-//! type alone, because NetBSD's mtree requires them.
+//! The format cannot express two things, which are therefore written as comments: members that no program extracts
+//! under their own name, and the targets of hard links. A hard link is listed as a file without size and digest.
+//! NetBSD's mtree requires all parent directories, so missing ones are added with only their type.
 
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -12,10 +12,10 @@ use veritar_core::{Entry, EntryKind, MAX_PATH_BYTES, clipped_path, known_size};
 
 use super::{EntryResult, ListingLine, ListingWriter, extracted_path, has_file_content};
 
-/// Listed directories to remember. After more, some may be listed again.
+/// The most listed directories that are remembered. Beyond this number, a directory may be listed twice.
 const MAX_DIRECTORIES: usize = 1 << 18;
 
-/// Components of a path: each may add a line for a directory.
+/// The most components that a path may have, because each of them may add a line for a directory.
 const MAX_COMPONENTS: usize = 256;
 
 #[derive(Default)]
@@ -25,7 +25,7 @@ pub(super) struct MtreeWriter {
 }
 
 impl MtreeWriter {
-    /// Remembers a listed directory; false if it was listed before.
+    /// Remembers a directory as listed. Returns false if it was listed before.
     fn add_directory(&mut self, path: &[u8]) -> bool {
         if self.directories.len() >= MAX_DIRECTORIES {
             self.directories.clear();
@@ -44,6 +44,7 @@ impl MtreeWriter {
             write!(out, "# not extracted: {}", encode(clipped_path(entry.path)))?;
             return Ok(());
         };
+
         for (end, _) in path.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
             let parent = path.get(..end).unwrap_or_default();
             if self.add_directory(parent) {
@@ -53,13 +54,14 @@ impl MtreeWriter {
         if is_directory {
             self.add_directory(&path);
         }
+
         if entry.kind == EntryKind::Hardlink {
             writeln!(out, "# hard link to {}", encode(clipped_path(entry.link)))?;
         }
         write!(out, "{} type={} mode={:04o}", encode_path(&path), type_name(entry.kind), entry.mode)?;
         write!(out, " uid={} gid={}", entry.uid, entry.gid)?;
         for (keyword, name) in [("uname", entry.uname), ("gname", entry.gname)] {
-            // Readers do not decode escapes in these fields. The number identifies the owner, too.
+            // Readers do not decode escapes in these fields. An unusual name is omitted, since the ID is also given.
             if !name.is_empty() && name.iter().all(is_plain) {
                 write!(out, " {keyword}={}", encode(name))?;
             }
@@ -73,7 +75,9 @@ impl MtreeWriter {
             }
             (EntryKind::Symlink, _) => write!(out, " link={}", encode(entry.link))?,
             (EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse | EntryKind::Other, _) => {
-                known_size(entry.size).map_or(Ok(()), |size| write!(out, " size={size}"))?;
+                if let Some(size) = known_size(entry.size) {
+                    write!(out, " size={size}")?;
+                }
             }
             _ => {}
         }
@@ -89,12 +93,13 @@ impl ListingWriter for MtreeWriter {
 
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut head = Vec::new();
-        // Writing to memory cannot fail. The root must be the first entry.
-        let _ = if self.add_directory(b"") && !extracted_path(entry).is_some_and(|path| path.is_empty()) {
-            head.write_all(b". type=dir\n").and_then(|()| self.write_entry(&mut head, entry))
-        } else {
-            self.write_entry(&mut head, entry)
-        };
+        // The root must be the first line, so it is added unless the first member is the root itself.
+        let is_first = self.add_directory(b"");
+        if is_first && !extracted_path(entry).is_some_and(|path| path.is_empty()) {
+            head.extend_from_slice(b". type=dir\n");
+        }
+        // Writing to memory cannot fail.
+        let _ = self.write_entry(&mut head, entry);
         ListingLine { head, has_file_content: has_file_content(entry), ..ListingLine::default() }
     }
 

@@ -1,4 +1,4 @@
-//! Names only, like `tar --list`, escaped as in the text listing.
+//! Writes a listing with only the names, like `tar --list`. They are escaped as in the text listing.
 
 use std::io::{self, Write};
 
@@ -8,24 +8,24 @@ use super::{EntryResult, ListingLine, ListingWriter};
 
 #[derive(Default)]
 pub(super) struct NamesWriter {
-    /// The memory of a written line, for the next one.
+    /// The buffer of a line that has been written, which the next line reuses.
     spare: Vec<u8>,
 }
 
 impl ListingWriter for NamesWriter {
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
-        let mut name = std::mem::take(&mut self.spare);
-        name.clear();
-        escaped(entry.path).append_to(&mut name);
-        name.push(b'\n');
-        ListingLine { name, ..ListingLine::default() }
+        let mut tail = std::mem::take(&mut self.spare);
+        tail.clear();
+        escaped(entry.path).append_to(&mut tail);
+        tail.push(b'\n');
+        ListingLine { tail, ..ListingLine::default() }
     }
 
     fn write(&self, out: &mut dyn Write, line: &ListingLine, _result: &EntryResult) -> io::Result<()> {
-        out.write_all(&line.name)
+        out.write_all(&line.tail)
     }
 
     fn reuse(&mut self, line: ListingLine) {
-        self.spare = line.name;
+        self.spare = line.tail;
     }
 }

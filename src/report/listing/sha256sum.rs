@@ -1,8 +1,8 @@
-//! Input for `sha256sum --check` in the folder of the extracted files.
+//! Writes a listing that `sha256sum --check` can verify in the directory of the extracted files.
 //!
-//! Listed are only members whose payload is the content of a file. Truncated members have no digest and no line;
-//! members that no program extracts under their own name are comments. Names are unescaped, except that backslashes, LF
-//! and CR are escaped as GNU coreutils does, with a backslash at the start of the line.
+//! Only members whose payload is the content of a file are listed. A truncated member has no digest and gets no line.
+//! A member that no program extracts under its own name becomes a comment. Names are written unescaped, except for
+//! backslashes, LF and CR. As in GNU coreutils, these are escaped, and the line then starts with a backslash.
 
 use std::io::{self, Write};
 
@@ -22,7 +22,7 @@ impl ListingWriter for Sha256sumWriter {
         }
         let (mut head, mut name) = (Vec::new(), Vec::new());
         match extracted_path(entry).filter(|path| !path.is_empty()) {
-            // A comment, because no extracted file has this path.
+            // The line becomes a comment, because no extracted file has this path.
             None => {
                 head.push(b'#');
                 name = escaped(entry.path).to_string().into_bytes();
@@ -30,7 +30,7 @@ impl ListingWriter for Sha256sumWriter {
             Some(path) if self.escape_names => name = escaped(&path).to_string().into_bytes(),
             Some(path) => {
                 if *path == *b"-" {
-                    // `-` alone is standard input.
+                    // `sha256sum` would take `-` alone for standard input.
                     name.extend_from_slice(b"./");
                 }
                 for byte in path.iter() {
@@ -46,17 +46,18 @@ impl ListingWriter for Sha256sumWriter {
                 }
             }
         }
-        ListingLine { head, name, has_file_content: true, ..ListingLine::default() }
+        ListingLine { head, tail: name, has_file_content: true, ..ListingLine::default() }
     }
 
     fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
-        let Some(digest) = result.digests.and_then(|digests| digests.sha256).filter(|_| line.has_file_content) else {
+        if !line.has_file_content {
             return Ok(());
-        };
+        }
+        let Some(digest) = result.digests.and_then(|digests| digests.sha256) else { return Ok(()) };
         out.write_all(&line.head)?;
         out.write_all(hex(&digest).as_bytes())?;
         out.write_all(b"  ")?;
-        out.write_all(&line.name)?;
+        out.write_all(&line.tail)?;
         out.write_all(b"\n")
     }
 }

@@ -1,4 +1,4 @@
-//! One line per member like `tar --list --verbose`, with digests before the name. Times are in UTC.
+//! Writes a listing like `tar --list --verbose`, with any digests before the name. Times are in UTC.
 
 use std::io::{self, Write};
 
@@ -6,20 +6,23 @@ use veritar_core::{Condition, Entry, EntryKind, Finding, Timestamp, UNKNOWN_SIZE
 
 use super::{ArchiveFile, EntryResult, Extras, FilePosition, ListingLine, ListingWriter, permissions};
 
+/// The owner and the size share a column of this width, as in GNU tar.
+const OWNER_AND_SIZE_WIDTH: usize = 19;
+
 #[derive(Default)]
-pub(super) struct TextWriter {
+pub(super) struct TextListingWriter {
     /// The number of the current archive: a file may contain several.
     archive: u64,
 }
 
-impl ListingWriter for TextWriter {
+impl ListingWriter for TextListingWriter {
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         self.line_at(entry, None)
     }
 
     fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
-        let mut line = self.line_at(&extras.shown(entry), extras.file.as_ref());
-        line.name.extend(extras.decoded.iter().flat_map(|names| names.mark().into_bytes()));
+        let mut line = self.line_at(&extras.with_decoded_names(entry), extras.file.as_ref());
+        line.tail.extend(extras.decoded.iter().flat_map(|names| names.mark().into_bytes()));
         line
     }
 
@@ -28,7 +31,7 @@ impl ListingWriter for TextWriter {
         for (_, digest) in result.named_digests() {
             write!(out, "{digest} ")?;
         }
-        out.write_all(&line.name)?;
+        out.write_all(&line.tail)?;
         let content = match result.condition {
             _ if result.is_partial() => "partial",
             Some(Condition::Damaged) => "full length, content damaged",
@@ -52,16 +55,17 @@ impl ListingWriter for TextWriter {
     }
 }
 
-impl TextWriter {
+impl TextListingWriter {
     fn line_at(&mut self, entry: &Entry<'_>, position: Option<&FilePosition<'_>>) -> ListingLine {
-        let (mut head, mut name) = (Vec::new(), Vec::new());
+        let (mut head, mut tail) = (Vec::new(), Vec::new());
         // Writing to memory cannot fail.
-        let _ = self
-            .write_archive_heading(&mut head, entry)
-            .and_then(|()| position.map_or(Ok(()), |position| write_offsets(&mut head, entry, position)))
-            .and_then(|()| write_columns(&mut head, entry))
-            .and_then(|()| write_name(&mut name, entry));
-        ListingLine { head, name, salvaged: entry.salvaged, ..ListingLine::default() }
+        let _ = self.write_archive_heading(&mut head, entry);
+        if let Some(position) = position {
+            let _ = write_offsets(&mut head, entry, position);
+        }
+        let _ = write_columns(&mut head, entry);
+        let _ = write_name(&mut tail, entry);
+        ListingLine { head, tail, salvaged: entry.salvaged, ..ListingLine::default() }
     }
 
     /// Writes a heading before the first member of each further archive in the file.
@@ -74,10 +78,10 @@ impl TextWriter {
     }
 }
 
-/// The offsets in the archive and in the file.
+/// Writes the offset of a member in the decoded archive, and its offset in the file on disk.
 fn write_offsets(out: &mut dyn Write, entry: &Entry<'_>, position: &FilePosition<'_>) -> io::Result<()> {
     let volume = position.volume.map_or_else(String::new, |name| format!("{}:", escaped(name.as_bytes())));
-    let in_file = format!("{volume}{}{}", position.precision.names().1, position.offset);
+    let in_file = format!("{volume}{}{}", position.precision.symbol(), position.offset);
     write!(out, "{:>10} {in_file:>width$} ", entry.offset, width = volume.len() + 12)
 }
 
@@ -89,7 +93,7 @@ fn write_columns(out: &mut dyn Write, entry: &Entry<'_>) -> io::Result<()> {
         None if entry.size == UNKNOWN_SIZE => "?".to_owned(),
         None => entry.size.to_string(),
     };
-    let width = 19_usize.saturating_sub(owner.len() + 1).max(size.len());
+    let width = OWNER_AND_SIZE_WIDTH.saturating_sub(owner.len() + 1).max(size.len());
     let (kind, permissions) = (kind_letter(entry.kind), permissions(entry.mode));
     write!(out, "{kind}{permissions} {owner} {size:>width$} {} ", format_minute(entry.mtime))
 }
