@@ -82,16 +82,21 @@ struct ContainerInfo {
     arguments: Vec<String>,
 }
 
-fn check(bytes: &[u8], expected_container: Option<&[u8]>, result: &mut ProbeResult) {
-    // Docker's API returns the description as an object, while `docker inspect` wraps it in an array. Each field is
-    // therefore looked up in both places.
+/// Returns the pointers to read, and the field that each of them selects.
+///
+/// Docker's API returns the description as an object, while `docker inspect` wraps it in an array. Each field is
+/// therefore looked up in both places.
+fn field_pointers() -> (Vec<JsonPointer>, Vec<Field>) {
     let with_prefix =
         |prefix: &'static str| FIELDS.iter().map(move |(path, field)| (format!("{prefix}{path}"), *field));
-    let (pointers, fields): (Vec<JsonPointer>, Vec<Field>) = with_prefix("")
+    with_prefix("")
         .chain(with_prefix("/0"))
         .filter_map(|(path, field)| Some((JsonPointer::parse(&path).ok()?, field)))
-        .unzip();
+        .unzip()
+}
 
+fn check(bytes: &[u8], expected_container: Option<&[u8]>, result: &mut ProbeResult) {
+    let (pointers, fields) = field_pointers();
     let mut json_result = ProbeResult::default();
     let mut info = ContainerInfo::default();
 

@@ -21,9 +21,9 @@ const WIRE_FIXED_32: u64 = 5;
 
 /// The fields of a message that are still to be read.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
+pub(crate) struct ProtobufFields<'a>(pub(crate) &'a [u8]);
 
-impl<'a> Fields<'a> {
+impl<'a> ProtobufFields<'a> {
     /// Returns the number and value of the next field, or `None` at the end of the message.
     pub(crate) fn next(&mut self) -> Result<Option<(u64, FieldValue<'a>)>, Malformed> {
         if self.0.is_empty() {
@@ -72,7 +72,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// Appends a number as [`Fields::varint`] reads it.
+/// Appends a number as [`ProtobufFields::varint`] reads it.
 pub(crate) fn push_varint(bytes: &mut Vec<u8>, mut number: u64) {
     while number > 0x7F {
         let [low_byte, ..] = number.to_le_bytes();

@@ -14,7 +14,7 @@ const MAX_SCHEMAS: usize = 1 << 16;
 
 /// A summary of the objects that a dump creates.
 #[derive(Default)]
-pub(crate) struct Restored {
+pub(crate) struct DumpObjects {
     pub(crate) tables: u64,
     pub(crate) has_rows: bool,
     /// Whether the dump creates objects other than tables, such as views or functions.
@@ -27,7 +27,7 @@ pub(crate) struct Restored {
     missing_schema: Option<Vec<u8>>,
 }
 
-impl Restored {
+impl DumpObjects {
     /// Adds a table. `schema` is empty if it is not known.
     pub(crate) fn add_table(&mut self, schema: &[u8]) {
         self.tables = self.tables.saturating_add(1);

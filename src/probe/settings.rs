@@ -15,7 +15,7 @@ pub(crate) fn has_word(settings: &ProbeSettings, name: &str, word: &str) -> Resu
 
 /// Parses the setting `name`, if it is present. `what` describes a valid value for the error message, such as "a
 /// number".
-pub(crate) fn value<T: FromStr>(settings: &ProbeSettings, name: &str, what: &str) -> Result<Option<T>, String> {
+pub(crate) fn parse_setting<T: FromStr>(settings: &ProbeSettings, name: &str, what: &str) -> Result<Option<T>, String> {
     let Some(values) = settings.get(name) else { return Ok(None) };
     if let [text] = values.as_slice()
         && let Ok(value) = text.parse()

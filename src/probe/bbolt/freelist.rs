@@ -68,7 +68,7 @@ impl Freelist {
         } else if self.has_count {
             self.set_count(self.remaining, self.size);
         } else {
-            // Only the count is known to follow.
+            // The first number of the list is its real length. Until that is read, only this one number is expected.
             self.remaining = 1;
         }
     }

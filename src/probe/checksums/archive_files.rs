@@ -82,7 +82,7 @@ impl ArchiveFiles {
         self.sibling_archives.as_ref().map(|sibling_archives| sibling_archives.iter().any(|known| known == stem))
     }
 
-    /// Counts a file that is not added.
+    /// Counts a file that is not recorded, because no rule needs it at this point.
     pub fn skip_file(&mut self) {
         self.skipped = self.skipped.saturating_add(1);
     }

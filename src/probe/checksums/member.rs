@@ -50,7 +50,7 @@ impl MemberProbe {
     /// Returns the hasher. It is created on first use, because [`Probe::expect_checksums`] can still add algorithms
     /// before that.
     fn hasher(&mut self) -> &mut ChecksumHasher {
-        // The caller adds SHA-256.
+        // SHA-256 is left out, because `KIND.digest` makes the code that runs the probe compute it.
         let algorithms = self.algorithms.without(ChecksumAlgorithm::Sha256);
         self.hasher.get_or_insert_with(|| ChecksumHasher::new(algorithms))
     }

@@ -8,7 +8,7 @@ use veritar_core::code::{self, Severity};
 use super::ALARM;
 use super::revisions::Revisions;
 use crate::bbolt::Database;
-use crate::protobuf::{FieldValue, Fields};
+use crate::protobuf::{FieldValue, ProtobufFields};
 use crate::result::{ContentFault, ProbeResult};
 
 /// The number of the field that holds the alarm type in etcd's `AlarmMember` message. The next two constants are its
@@ -27,7 +27,7 @@ impl Alarms {
     /// Parses a key of the bucket `alarm`. The key is a protobuf message with the ID of a cluster member and its alarm.
     pub(super) fn parse(key: &[u8]) -> Self {
         let mut alarms = Self::default();
-        let mut fields = Fields(key);
+        let mut fields = ProtobufFields(key);
         while let Ok(Some((field, value))) = fields.next() {
             alarms.is_full |= (field, value) == (ALARM_FIELD, FieldValue::Number(NO_SPACE));
             alarms.is_corrupt |= (field, value) == (ALARM_FIELD, FieldValue::Number(CORRUPT));

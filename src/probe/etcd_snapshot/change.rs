@@ -7,7 +7,7 @@ use veritar_core::{to_u64, to_usize};
 
 use super::kubernetes::Namespaces;
 use crate::bbolt::fnv1a;
-use crate::protobuf::{Fields, push_varint};
+use crate::protobuf::{ProtobufFields, push_varint};
 
 /// A stored revision consists of two big-endian numbers of eight bytes with `_` between them.
 const REVISION_BYTES: usize = 17;
@@ -24,7 +24,7 @@ pub(super) struct Revision {
 }
 
 impl Revision {
-    /// An empty store is at revision 1, so that the first change is 2.
+    /// The revision of an empty store. The first change therefore has the main revision 2.
     pub(super) const START: Self = Self { main: 1, sub: 0 };
 
     /// Parses a key of the bucket. Returns the revision, and whether the change is a deletion.
@@ -114,7 +114,7 @@ impl KeyChange {
     fn read(records: &mut &[u8]) -> Option<Self> {
         let (key, rest) = records.split_first_chunk()?;
         let (namespaces, rest) = rest.split_first()?;
-        let mut numbers = Fields(rest);
+        let mut numbers = ProtobufFields(rest);
         let mut number = || numbers.varint().ok();
         let (main, sub, version) = (number()?, number()?, number()?);
         *records = numbers.0;
@@ -156,7 +156,7 @@ impl<'a> KeyValue<'a> {
     fn parse(start: &'a [u8], bytes: u64) -> Option<Self> {
         let is_truncated = to_u64(start.len()) < bytes;
         let mut record = Self::default();
-        let mut fields = Fields(start);
+        let mut fields = ProtobufFields(start);
         while !fields.0.is_empty() {
             let (Ok(tag), Ok(number)) = (fields.varint(), fields.varint()) else {
                 return is_truncated.then_some(Self { is_truncated, ..record });
@@ -178,7 +178,7 @@ impl<'a> KeyValue<'a> {
                     if tag == KEY_TAG {
                         record.key = content;
                     }
-                    fields = Fields(rest);
+                    fields = ProtobufFields(rest);
                 }
                 MODIFIED_TAG => record.revision = number,
                 VERSION_TAG => record.version = number,

@@ -14,27 +14,20 @@ pub(super) fn check(database: &Database<'_, Revisions>, is_snapshot: bool, resul
     if !database.is_complete {
         return;
     }
-    let Some(keys) = database.bucket(KEY) else {
+    let Some(key_bucket) = database.bucket(KEY) else {
         result.add_fault(&code::ETCD_NO_KEYS, None, "bucket `key` is missing");
         return;
     };
-    // The bucket `cluster` is optional, because the first versions of etcd 3 did not have it.
-    for (id, name) in (1..).zip(BUCKETS).filter(|(id, _)| *id != CLUSTER) {
-        if database.bucket(id).is_none() {
-            let message =
-                format!("bucket `{}` is missing, although etcd always creates it", String::from_utf8_lossy(name));
-            result.add_fault(&code::ETCD_INCONSISTENT, None, message);
-        }
-    }
+    check_required_buckets(database, result);
     if is_snapshot && !database.has_equal_metas() {
         let message = "the two meta pages differ, although `snapshot save` writes them with the same content";
         result.add_fault(&code::ETCD_INCONSISTENT, None, message);
     }
 
-    if keys.summary.has_other_keys() {
+    if key_bucket.summary.has_other_keys() {
         result.add_fault(&code::ETCD_INCONSISTENT, None, "bucket `key` has a key that is no revision");
     }
-    if let Some(revision) = keys.summary.damaged() {
+    if let Some(revision) = key_bucket.summary.damaged() {
         let message = format!("the record of revision {revision} is damaged");
         result.add_fault(&code::ETCD_INCONSISTENT, None, message);
     }
@@ -46,10 +39,22 @@ pub(super) fn check(database: &Database<'_, Revisions>, is_snapshot: bool, resul
     if database.value(META, CONSISTENT_INDEX).is_none() && database.has_dropped_values() {
         return;
     }
-    if keys.keys > 0 && database.value(META, CONSISTENT_INDEX).is_none() {
+    if key_bucket.keys > 0 && database.value(META, CONSISTENT_INDEX).is_none() {
         result.add_fault(&code::ETCD_INCONSISTENT, None, "`consistent_index` is missing, although there are keys");
     }
-    check_history(database, keys.summary, result);
+    check_history(database, key_bucket.summary, result);
+}
+
+fn check_required_buckets(database: &Database<'_, Revisions>, result: &mut ProbeResult) {
+    // The ID of a bucket is its position in `BUCKETS`, counted from 1.
+    for (id, name) in (1..).zip(BUCKETS) {
+        // The bucket `cluster` is optional, because the first versions of etcd 3 did not have it.
+        if id != CLUSTER && database.bucket(id).is_none() {
+            let message =
+                format!("bucket `{}` is missing, although etcd always creates it", String::from_utf8_lossy(name));
+            result.add_fault(&code::ETCD_INCONSISTENT, None, message);
+        }
+    }
 }
 
 /// Reports changes that are missing although no compaction can have removed them.

@@ -19,7 +19,7 @@ use crate::bbolt::{Database, DatabaseReader, TrackedNames, check_database};
 use crate::evidence::Evidence;
 use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
 use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
-use crate::settings::{has_word, value};
+use crate::settings::{has_word, parse_setting};
 use history::History;
 use revisions::Revisions;
 
@@ -106,7 +106,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
 };
 
 fn min_keys(settings: &ProbeSettings) -> Result<u64, String> {
-    value(settings, "min-keys", "a number").map(Option::unwrap_or_default)
+    parse_setting(settings, "min-keys", "a number").map(Option::unwrap_or_default)
 }
 
 /// Keeps the last 32 bytes of a stream, which are the SHA-256 of a snapshot.

@@ -67,7 +67,7 @@ impl Revisions {
         self.last == Revision::default()
     }
 
-    /// The last revision; zeros without records.
+    /// Returns the last revision. Both of its numbers are zero if there are no records.
     pub(super) fn last(&self) -> Revision {
         self.last
     }

@@ -3,6 +3,8 @@
 //! A pack stores an object either in full or as a delta, which is a list of instructions that build the object from
 //! another one, its base.
 
+use std::ops::Range;
+
 use veritar_core::to_usize;
 
 /// This bit is set in every byte of a number except the last one.
@@ -86,23 +88,35 @@ pub(super) fn apply_delta(base: &[u8], instructions: &mut impl Iterator<Item = u
                 return None;
             }
         } else {
-            // The instruction is followed by an offset of four bytes and a length of three. It has one bit for each of
-            // these bytes. A byte whose bit is clear is omitted and counts as zero.
-            let mut numbers = [0; 8];
-            for (bit, byte) in [1, 2, 4, 8, 16, 32, 64].into_iter().zip(&mut numbers) {
-                if instruction & bit != 0 {
-                    *byte = instructions.next()?;
-                }
-            }
-            let offset = u32::from_le_bytes(*numbers.first_chunk()?);
-            let length = u32::from_le_bytes(*numbers.last_chunk()?);
-            let length = if length == 0 { DEFAULT_COPY_BYTES } else { length };
-            let start = to_usize(offset);
-            content.extend_from_slice(base.get(start..start.checked_add(to_usize(length))?)?);
+            content.extend_from_slice(base.get(read_copy_range(instruction, instructions)?)?);
         }
         if content.len() > size {
             return None;
         }
     }
     (content.len() == size).then_some(content)
+}
+
+/// Reads the operands of a copy instruction, and returns the range of the base that it copies.
+fn read_copy_range(instruction: u8, bytes: &mut impl Iterator<Item = u8>) -> Option<Range<usize>> {
+    // Bits 0 to 3 of the instruction say which bytes of the offset follow, and bits 4 to 6 which bytes of the length.
+    let offset = read_operand(instruction & 0b1111, bytes)?;
+    let length = match read_operand((instruction >> 4) & 0b111, bytes)? {
+        0 => DEFAULT_COPY_BYTES,
+        length => length,
+    };
+    let start = to_usize(offset);
+    Some(start..start.checked_add(to_usize(length))?)
+}
+
+/// Reads a little-endian number of which only some bytes are stored. Byte `n` is stored if bit `n` of `stored` is set,
+/// and is zero otherwise.
+fn read_operand(stored: u8, bytes: &mut impl Iterator<Item = u8>) -> Option<u32> {
+    let mut number = [0; 4];
+    for (bit, byte) in [1, 2, 4, 8].into_iter().zip(&mut number) {
+        if stored & bit != 0 {
+            *byte = bytes.next()?;
+        }
+    }
+    Some(u32::from_le_bytes(number))
 }

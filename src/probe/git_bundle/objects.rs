@@ -37,14 +37,14 @@ pub(super) enum SearchOutcome {
         name: Vec<u8>,
         /// The offset in the bundle of the reference to `name`.
         offset: u64,
-        /// False if they may be in the pack after all, as files or directories whose names could not be computed.
+        /// False if the objects could be among the files and directories whose names were not computed.
         is_certain: bool,
     },
     /// The parents of some commits are missing.
     MissingParents,
 }
 
-/// Reads objects until all names are found.
+/// Reads the objects of a pack until all wanted objects have been found.
 pub(super) struct ObjectSearch {
     format: ChecksumAlgorithm,
     wanted: HashMap<Vec<u8>, Tip>,
@@ -374,7 +374,7 @@ impl ObjectSearch {
 }
 
 impl OpenObject {
-    /// Adds decompressed content. `None` if there is more than the header says.
+    /// Adds decompressed content. Returns `None` if the content exceeds the size in the object's header.
     fn add(&mut self, bytes: &[u8]) -> Option<()> {
         self.read = self.read.saturating_add(to_u64(bytes.len()));
         if let Some(hasher) = &mut self.hasher {

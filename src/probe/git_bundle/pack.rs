@@ -25,7 +25,8 @@ pub(super) struct PackReader {
 }
 
 impl PackReader {
-    /// Creates a reader for the pack that follows `header`, and moves the tips out of the header.
+    /// Creates a reader for the pack that follows `header`. It takes the header's tips, which are the objects that
+    /// the bundle's branches and tags point to, in order to search for them in the pack.
     pub(super) fn new(header: &mut BundleHeader) -> Self {
         let (format, tips) = (header.format, std::mem::take(&mut header.tips));
         let is_complete = header.prerequisites == 0 && header.filter.is_none();
@@ -43,18 +44,19 @@ impl PackReader {
     pub(super) fn update(&mut self, bytes: &[u8]) {
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
         self.hash(bytes);
+
         let missing = HEADER_BYTES.saturating_sub(self.header.len());
-        let (header, objects) = bytes.split_at_checked(missing).unwrap_or((bytes, &[]));
+        let (header_bytes, object_bytes) = bytes.split_at_checked(missing).unwrap_or((bytes, &[]));
         if missing > 0 {
-            self.header.extend_from_slice(header);
-            if let Some(objects) = self.objects() {
-                self.search.start(to_u64(HEADER_BYTES), objects);
+            self.header.extend_from_slice(header_bytes);
+            if let Some(object_count) = self.object_count() {
+                self.search.start(to_u64(HEADER_BYTES), object_count);
             }
         }
-        self.search.update(objects);
+        self.search.update(object_bytes);
     }
 
-    /// Hashes all but the last bytes.
+    /// Hashes the stream, but holds back as many bytes in `tail` as the checksum at its end has.
     fn hash(&mut self, bytes: &[u8]) {
         let digest_bytes = self.format.digest_bytes();
         if let Some(end) = bytes.len().checked_sub(digest_bytes) {
@@ -65,14 +67,14 @@ impl PackReader {
             self.tail.extend_from_slice(tail);
         } else {
             self.tail.extend_from_slice(bytes);
-            let hashed = self.tail.len().saturating_sub(digest_bytes);
-            self.hasher.update(self.tail.get(..hashed).unwrap_or_default());
-            self.tail.drain(..hashed);
+            let excess = self.tail.len().saturating_sub(digest_bytes);
+            self.hasher.update(self.tail.get(..excess).unwrap_or_default());
+            self.tail.drain(..excess);
         }
     }
 
     /// The number of objects, if the header is complete and valid.
-    fn objects(&self) -> Option<u32> {
+    fn object_count(&self) -> Option<u32> {
         let (version, objects) = self.header.strip_prefix(b"PACK")?.split_first_chunk()?;
         if !matches!(u32::from_be_bytes(*version), 2 | 3) {
             return None;
@@ -86,7 +88,7 @@ impl PackReader {
         if self.bytes < to_u64(smallest) {
             return Err(damaged(self.offset.saturating_add(self.bytes), "it is truncated before its first object"));
         }
-        let Some(objects) = self.objects() else {
+        let Some(object_count) = self.object_count() else {
             return Err(damaged(self.offset, "invalid header of its pack"));
         };
         if self.hasher.finish_one() != self.tail {
@@ -95,6 +97,6 @@ impl PackReader {
         }
         let searched =
             self.search.finish(self.offset).map_err(|offset| damaged(offset, "invalid object in its pack"))?;
-        Ok((objects, searched))
+        Ok((object_count, searched))
     }
 }

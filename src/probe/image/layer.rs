@@ -4,7 +4,7 @@
 //! files in the same way as layers, so a fault is only reported later, if an image turns out to refer to the layer.
 //!
 //! ```text
-//! update ──► queue ──► thread: envelope::open ──► SHA-256 ──► walk_tar ──► LayerContent
+//! update ──► queue ──► thread: open_in_parallel ──► SHA-256 ──► walk_tar ──► LayerContent
 //! ```
 
 use std::io;
@@ -44,7 +44,7 @@ const WAITING_BYTES: usize = 64 << 20;
 /// has been unpacked.
 const LARGE_BYTES: u64 = 32 << 20;
 
-/// Hashing this many bytes takes as long as decoding one.
+/// The budget measures work in decoded bytes. Hashing this many bytes takes about as long as decoding one byte.
 const HASHED_BYTES_PER_WORK: u64 = 2;
 
 /// The result of unpacking a layer.
@@ -58,7 +58,7 @@ pub struct LayerContent {
     pub docker_refusal: Option<String>,
     /// The reason why containerd refuses the layer although Docker accepts it.
     pub containerd_refusal: Option<String>,
-    /// The names of its files.
+    /// The names of the files in the layer.
     pub names: FileNames,
 }
 
@@ -198,14 +198,15 @@ impl LayerReader {
         if self.threads == 1 {
             self.layer.wait();
         }
-        // The budget waits for the layer, so that its work is charged at the same point with any number of threads.
+        // The layer may still be unpacking. The budget is told how to wait for it, so that the work is charged at the
+        // same point however many threads there are.
         let layer = Arc::clone(&self.layer);
         self.limits.budget().continues_until(move || _ = layer.wait());
         self.layer
     }
 }
 
-/// A queue with only this content.
+/// Returns a queue that yields `content` and then ends.
 fn queue_with(content: Vec<u8>) -> Receiver<Bytes> {
     let (sender, receiver) = sync_channel(1);
     let _ = sender.send(content.into());
@@ -268,7 +269,8 @@ impl ChunkStream for HashingStream {
         self.bytes = self.bytes.saturating_add(chunk.as_ref().map_or(0, |chunk| to_u64(chunk.bytes.len())));
         if let (Some(chunk), Some(sha256)) = (&chunk, &mut self.sha256) {
             sha256.update(&chunk.bytes);
-            // Zeros are cheap to decode, but not to hash.
+            // Hashing is charged separately, because a run of zeros is cheap to decode but takes the usual time to
+            // hash.
             self.budget.add_work(to_u64(chunk.bytes.len()).div_ceil(HASHED_BYTES_PER_WORK));
         }
         Ok(chunk.map(|chunk| chunk.bytes))

@@ -76,8 +76,8 @@ enum Purpose {
     Fact(String),
     /// The value is a URL, whose scheme is reported as the fact with this name.
     Scheme(String),
-    /// The value fills the placeholder number `part` in the template number `name` of the setting `defines`.
-    Defines { name: usize, part: usize },
+    /// The value fills a placeholder in a template of the setting `defines`. Both are identified by their index.
+    Defines { template: usize, placeholder: usize },
     /// The value must be unique. `index` is the position of `pointer` in the setting `unique`.
     Unique { index: usize, pointer: String },
     /// The value is the size of the item that the document defines.
@@ -124,8 +124,8 @@ struct Query {
     purposes: Vec<Purpose>,
     /// The role of each pointer in `refers`, such as `layer`.
     roles: Vec<String>,
-    /// For each template in `defines`, the literal text before, between and after its placeholders.
-    names: Vec<Vec<String>>,
+    /// The templates of the setting `defines`.
+    templates: Vec<NameTemplate>,
 }
 
 impl Query {
@@ -151,11 +151,11 @@ impl Query {
         }
 
         for text in values("defines") {
-            let (pointers, texts) = split_template(text)?;
-            for (part, pointer) in pointers.iter().enumerate() {
-                query.add(parse_single(pointer)?, Purpose::Defines { name: query.names.len(), part });
+            let template = NameTemplate::parse(text)?;
+            for (placeholder, pointer) in template.pointers.iter().enumerate() {
+                query.add(parse_single(pointer)?, Purpose::Defines { template: query.templates.len(), placeholder });
             }
-            query.names.push(texts);
+            query.templates.push(template);
         }
 
         for (index, text) in values("unique").iter().enumerate() {
@@ -214,29 +214,60 @@ fn parse_single(text: &str) -> Result<JsonPointer, String> {
     Ok(pointer)
 }
 
-/// Splits `{/a}:{/b}` into its pointers, and the texts before, between and after them.
-fn split_template(text: &str) -> Result<(Vec<String>, Vec<String>), String> {
-    if text.starts_with('/') {
-        return Ok((vec![text.to_owned()], vec![String::new(), String::new()]));
+/// A template such as `{/a}:{/b}`, which builds a name from values of the document.
+struct NameTemplate {
+    /// The pointer in each placeholder.
+    pointers: Vec<String>,
+    /// The text before, between and after the placeholders.
+    literals: Vec<String>,
+}
+
+impl NameTemplate {
+    /// Parses a template. A pointer without braces counts as a single placeholder.
+    fn parse(text: &str) -> Result<Self, String> {
+        if text.starts_with('/') {
+            return Ok(Self { pointers: vec![text.to_owned()], literals: vec![String::new(), String::new()] });
+        }
+        let mut parts = text.split('{');
+        let mut literals = vec![parts.next().unwrap_or_default().to_owned()];
+        let mut pointers = Vec::new();
+        for part in parts {
+            let (pointer, after) = part.split_once('}').ok_or_else(|| format!("`}}` is missing in {text:?}"))?;
+            pointers.push(pointer.to_owned());
+            literals.push(after.to_owned());
+        }
+        if pointers.is_empty() {
+            return Err(format!("{text:?} must be a pointer that begins with a slash, or contain one in braces"));
+        }
+        Ok(Self { pointers, literals })
     }
-    let mut parts = text.split('{');
-    let mut texts = vec![parts.next().unwrap_or_default().to_owned()];
-    let mut pointers = Vec::new();
-    for part in parts {
-        let (pointer, after) = part.split_once('}').ok_or_else(|| format!("`}}` is missing in {text:?}"))?;
-        pointers.push(pointer.to_owned());
-        texts.push(after.to_owned());
+
+    /// Builds the name. `value_of` returns the value for the placeholder with a given index. Returns `None` if a value
+    /// is missing.
+    fn fill<'v>(&self, value_of: impl Fn(usize) -> Option<&'v String>) -> Option<String> {
+        let mut literals = self.literals.iter();
+        let mut name = literals.next().cloned().unwrap_or_default();
+        for (placeholder, literal) in literals.enumerate() {
+            name.push_str(value_of(placeholder)?);
+            name.push_str(literal);
+        }
+        Some(name)
     }
-    if pointers.is_empty() {
-        return Err(format!("{text:?} must be a pointer that begins with a slash, or contain one in braces"));
-    }
-    Ok((pointers, texts))
 }
 
 /// Splits `NAME=POINTER`.
 fn split_name(text: &str) -> Option<(&str, &str)> {
     let (name, pointer) = text.split_once('=')?;
     (!name.is_empty() && !name.starts_with('/')).then_some((name, pointer))
+}
+
+/// Identifies one reference in a document, such as the third match of `/layers/*/digest`.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ReferenceKey {
+    /// The position of the pointer in the setting `refers`.
+    index: usize,
+    /// The path to the element that the last `*` matched, as positions in the enclosing arrays and objects.
+    element: Vec<usize>,
 }
 
 /// The values found for one reference.
@@ -262,7 +293,8 @@ impl UniqueValue {
             "" => ("content".to_owned(), document),
             pointer => (format!("value at {}", escaped_short(pointer.as_bytes())), self.text.as_bytes()),
         };
-        // Messages show the name, and the value may be a secret. So a hash of the value goes into the namespace.
+        // Two definitions clash if both their name and their namespace are equal. Messages show the name, so the value,
+        // which may be a secret, is hashed and made part of the namespace instead.
         let namespace = [directory, b"\0", blake3::hash(value).as_bytes()].concat();
         Definition { name, namespace, is_unique: true, ..Definition::default() }
     }
@@ -277,14 +309,14 @@ struct FoundValues {
     required: Vec<usize>,
     facts: Vec<(String, String)>,
     /// The values for the templates of `defines`, by the index of the template and of the placeholder.
-    names: BTreeMap<(usize, usize), String>,
+    placeholders: BTreeMap<(usize, usize), String>,
     unique: Option<UniqueValue>,
     size: Option<u64>,
-    /// The references, keyed by [`ReferenceId::index`] and the positions that lead to the element with the reference.
-    references: BTreeMap<(usize, Vec<usize>), FoundReference>,
+    references: BTreeMap<ReferenceKey, FoundReference>,
     max_references: u64,
     has_more_references: bool,
-    /// A description of the last value, if it had the wrong type or was too long for its purpose.
+    /// [`Self::add`] sets this to a description of a value that has the wrong type or is too long. The caller takes it
+    /// after each call and reports it.
     unexpected: Option<String>,
 }
 
@@ -306,9 +338,9 @@ impl FoundValues {
                     self.facts.push((name.clone(), scheme.to_owned()));
                 }
             }
-            Purpose::Defines { name, part } => {
+            Purpose::Defines { template, placeholder } => {
                 if let Some(text) = self.text(value) {
-                    self.names.insert((*name, *part), text);
+                    self.placeholders.insert((*template, *placeholder), text);
                 }
             }
             Purpose::Unique { index, pointer } => {
@@ -339,7 +371,7 @@ impl FoundValues {
 
     /// Applies `update` to the reference that the value at `positions` belongs to, and creates it if necessary.
     fn update_reference(&mut self, id: ReferenceId, positions: &[usize], update: impl FnOnce(&mut FoundReference)) {
-        let key = (id.index, positions.get(..id.depth).unwrap_or_default().to_vec());
+        let key = ReferenceKey { index: id.index, element: positions.get(..id.depth).unwrap_or_default().to_vec() };
         let count = to_u64(self.references.len());
         if count < self.max_references || self.references.contains_key(&key) {
             update(self.references.entry(key).or_default());
@@ -391,10 +423,15 @@ fn from_yaml(bytes: &[u8]) -> Result<Vec<u8>, String> {
 }
 
 fn check(bytes: &[u8], query: &Query, max_references: u64, directory: &[u8], result: &mut ProbeResult) {
-    let converted = if query.is_yaml { from_yaml(bytes).map(Some) } else { Ok(None) };
-    let bytes = match &converted {
-        Ok(json) => json.as_deref().unwrap_or(bytes),
-        Err(problem) => return result.add_fault(&code::JSON_MALFORMED, None, problem.clone()),
+    let converted;
+    let bytes = if query.is_yaml {
+        converted = match from_yaml(bytes) {
+            Ok(json) => json,
+            Err(problem) => return result.add_fault(&code::JSON_MALFORMED, None, problem),
+        };
+        converted.as_slice()
+    } else {
+        bytes
     };
 
     let mut found = FoundValues { max_references, ..FoundValues::default() };
@@ -422,18 +459,6 @@ fn check(bytes: &[u8], query: &Query, max_references: u64, directory: &[u8], res
     report(query, found, result);
 }
 
-/// Builds a name from the literal `texts` of template number `index` and the values between them. Returns `None` if the
-/// document lacks one of the values.
-fn fill_template(texts: &[String], index: usize, values: &BTreeMap<(usize, usize), String>) -> Option<String> {
-    let mut texts = texts.iter();
-    let mut name = texts.next().cloned().unwrap_or_default();
-    for (part, text) in texts.enumerate() {
-        name.push_str(values.get(&(index, part))?);
-        name.push_str(text);
-    }
-    Some(name)
-}
-
 /// Reports missing values, facts, and the evidence to check against other members.
 fn report(query: &Query, found: FoundValues, result: &mut ProbeResult) {
     if query.purposes.iter().any(|purpose| matches!(purpose, Purpose::Object)) && !found.has_members {
@@ -451,18 +476,18 @@ fn report(query: &Query, found: FoundValues, result: &mut ProbeResult) {
     for (name, value) in found.facts {
         result.add_fact(name, value);
     }
-    for (index, texts) in query.names.iter().enumerate() {
-        if let Some(name) = fill_template(texts, index, &found.names) {
+    for (index, template) in query.templates.iter().enumerate() {
+        if let Some(name) = template.fill(|placeholder| found.placeholders.get(&(index, placeholder))) {
             let definition = Definition { name, size: found.size, ..Definition::default() };
             result.evidence.push(Evidence::Definition(definition));
         }
     }
 
-    for ((index, _), reference) in found.references {
+    for (key, reference) in found.references {
         if !reference.is_optional
             && let Some(name) = reference.name
         {
-            let role = query.roles.get(index).cloned().unwrap_or_default().into();
+            let role = query.roles.get(key.index).cloned().unwrap_or_default().into();
             let reference = Reference { role, name, size: reference.size, ..Reference::default() };
             result.evidence.push(Evidence::Reference(reference));
         }

@@ -1,7 +1,7 @@
 //! Parses JSON pointers (RFC 6901), such as `/layers/0/digest`. As an extension, the step `*` matches every element of
 //! an array and every member of an object.
 
-/// The path to a value in a JSON document, or to several.
+/// A path that selects a value in a JSON document. A path with a `*` can select several values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct JsonPointer {
     steps: Vec<PointerStep>,

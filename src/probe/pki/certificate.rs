@@ -73,23 +73,14 @@ impl Certificate {
         let algorithm = outer.expect(SEQUENCE, "signature algorithm")?;
         let signature = outer.expect(BIT_STRING, "signature")?;
         outer.expect_end("certificate")?;
+        // These two calls only validate. The fields are kept as ranges, and are decoded when the signature is checked.
         signature.bit_string()?;
         SignatureAlgorithm::parse(&algorithm)?;
 
         let mut fields = signed_part.reader();
         let version = match fields.optional(constructed_field(0))? {
             None => 1,
-            Some(tagged) => {
-                let mut version = tagged.reader();
-                let number = version.expect(INTEGER, "version")?;
-                version.expect_end("version")?;
-                match number.small_integer() {
-                    Some(0) => 1,
-                    Some(1) => 2,
-                    Some(2) => 3,
-                    _ => return Err(DerError::new(number.offset, "unknown certificate version")),
-                }
-            }
+            Some(tagged) => parse_version(&tagged)?,
         };
         let serial = fields.expect(INTEGER, "serial number")?;
         let signed_algorithm = fields.expect(SEQUENCE, "signature algorithm in the signed part")?;
@@ -97,6 +88,7 @@ impl Certificate {
             let message = "signature algorithm differs between the signed part and the signature";
             return Err(DerError::new(signed_algorithm.offset, message));
         }
+
         let issuer = fields.expect(SEQUENCE, "issuer")?;
         name::check(&issuer)?;
         let mut validity = fields.expect(SEQUENCE, "validity")?.reader();
@@ -208,10 +200,10 @@ impl Certificate {
 
     /// Checks that this certificate may be the issuer in a chain that has `cas_below` other CAs below it.
     pub(super) fn check_may_issue(&self, cas_below: u64) -> Result<(), String> {
+        if self.extensions.may_sign_certificates == Some(false) {
+            return Err("its key usage does not include signing certificates".into());
+        }
         match self.extensions.basic_constraints {
-            _ if self.extensions.may_sign_certificates == Some(false) => {
-                Err("its key usage does not include signing certificates".into())
-            }
             // Versions before 3 have no extensions.
             None if self.version < 3 => Ok(()),
             Some(BasicConstraints { is_ca: true, max_path_length: Some(max) }) if cas_below > max => {
@@ -227,7 +219,7 @@ impl Certificate {
         self.issuer_digest == self.subject_digest
     }
 
-    /// Whether the issuer's name is the subject of `issuer`.
+    /// Whether this certificate names the subject of the given certificate as its issuer.
     pub fn issuer_name_matches(&self, issuer: &Self) -> bool {
         self.issuer_digest == issuer.subject_digest
     }
@@ -271,6 +263,19 @@ impl Certificate {
     fn compute_signature_check(&self, issuer: &Self) -> SignatureCheck {
         let (message, signature) = (self.field(&self.signed_part), self.field(&self.signature));
         self.signature_algorithm().verify(&issuer.public_key, message, signature)
+    }
+}
+
+/// Parses the version field, which stores the versions 1 to 3 as 0 to 2.
+fn parse_version(tagged: &DerValue<'_>) -> Result<u8, DerError> {
+    let mut reader = tagged.reader();
+    let number = reader.expect(INTEGER, "version")?;
+    reader.expect_end("version")?;
+    match number.small_integer() {
+        Some(0) => Ok(1),
+        Some(1) => Ok(2),
+        Some(2) => Ok(3),
+        _ => Err(DerError::new(number.offset, "unknown certificate version")),
     }
 }
 

@@ -13,7 +13,7 @@ use crate::content_buffer::check_whole;
 use crate::evidence::Evidence;
 use crate::kind::{ProbeKind, ProbeSettings};
 use crate::result::{ContentFault, ProbeResult};
-use crate::settings::{has_word, value};
+use crate::settings::{has_word, parse_setting};
 
 /// The catalog entry of the probe `certificate`.
 pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
@@ -90,7 +90,7 @@ impl Settings {
                 Some(severity.ok_or("`expired` must be \"error\", \"warning\" or \"info\"")?)
             }
         };
-        let min_days = value::<u16>(settings, "min-days", "a number of days up to 65535")?;
+        let min_days = parse_setting::<u16>(settings, "min-days", "a number of days up to 65535")?;
         Ok(Self {
             needs_authority: has_word(settings, "authority", "required")?,
             allows_empty: has_word(settings, "empty", "allowed")?,
@@ -266,7 +266,7 @@ impl CertificateChecker {
             }
             let algorithm = certificate.signature_algorithm();
             if algorithm.is_weak() {
-                // A root is trusted for its key, not for its signature.
+                // Clients do not rely on the signature of a root certificate, so a weak algorithm is harmless there.
                 let severity = certificate.is_self_issued().then_some(Severity::Info);
                 report(
                     &code::CERTIFICATE_WEAK,

@@ -10,7 +10,7 @@ use veritar_core::{escaped_short, normalized, parent_path, to_u64};
 use super::{Certificate, MAX_SIGNATURE_CHECKS, PairCheck, PublicHalf, check_issuer, check_key};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
 
-/// Members that match the rules of a relation.
+/// The members that a rule has selected as keys, certificates or issuers.
 type Members<'m> = Vec<&'m MemberEvidence>;
 
 /// The members of one directory, by their role.
@@ -38,6 +38,25 @@ impl ComparisonBudget {
     }
 }
 
+fn group_by_directory<'m>(
+    keys: Members<'m>,
+    certificates: Members<'m>,
+    issuers: Members<'m>,
+) -> BTreeMap<Vec<u8>, DirectoryMembers<'m>> {
+    let directory_of = |member: &MemberEvidence| parent_path(&normalized(&member.path)).to_vec();
+    let mut directories: BTreeMap<Vec<u8>, DirectoryMembers<'m>> = BTreeMap::new();
+    for key in keys {
+        directories.entry(directory_of(key)).or_default().keys.push(key);
+    }
+    for certificate in certificates {
+        directories.entry(directory_of(certificate)).or_default().certificates.push(certificate);
+    }
+    for issuer in issuers {
+        directories.entry(directory_of(issuer)).or_default().issuers.push(issuer);
+    }
+    directories
+}
+
 /// Compares every certificate with the keys and issuers in its directory. `keys` and `issuers` are `None` if no rule
 /// names such members.
 pub fn check_folders(
@@ -47,17 +66,7 @@ pub fn check_folders(
     max_comparisons: u64,
 ) -> Vec<ComparedFault> {
     let (has_keys, has_issuers) = (keys.is_some(), issuers.is_some());
-    let directory_of = |member: &MemberEvidence| parent_path(&normalized(&member.path)).to_vec();
-    let mut directories: BTreeMap<Vec<u8>, DirectoryMembers<'_>> = BTreeMap::new();
-    for key in keys.unwrap_or_default() {
-        directories.entry(directory_of(key)).or_default().keys.push(key);
-    }
-    for certificate in certificates {
-        directories.entry(directory_of(certificate)).or_default().certificates.push(certificate);
-    }
-    for issuer in issuers.unwrap_or_default() {
-        directories.entry(directory_of(issuer)).or_default().issuers.push(issuer);
-    }
+    let directories = group_by_directory(keys.unwrap_or_default(), certificates, issuers.unwrap_or_default());
 
     let mut budget = ComparisonBudget(max_comparisons);
     let mut faults = Vec::new();
@@ -76,7 +85,7 @@ pub fn check_folders(
         }
         for certificate in certificates {
             let chain = certificates_in(&certificate.result.evidence);
-            // The probe reports files without a certificate.
+            // If the file has no certificate, the probe `certificate` has already reported that.
             if chain.is_empty() {
                 continue;
             }
@@ -93,14 +102,16 @@ pub fn check_folders(
                 faults.extend(missing_issuer(certificate, chain));
             }
             for issuer in issuers {
-                let issuers = certificates_in(&issuer.result.evidence);
-                if issuers.is_empty() {
+                let issuer_certificates = certificates_in(&issuer.result.evidence);
+                if issuer_certificates.is_empty() {
                     continue;
                 }
-                if !budget.spend(chain.len().saturating_add(issuers.len()).min(MAX_SIGNATURE_CHECKS), &mut faults) {
+                if !budget
+                    .spend(chain.len().saturating_add(issuer_certificates.len()).min(MAX_SIGNATURE_CHECKS), &mut faults)
+                {
                     return faults;
                 }
-                let outcome = check_issuer(chain, issuers);
+                let outcome = check_issuer(chain, issuer_certificates);
                 faults.extend(fault(certificate, outcome, &code::CERTIFICATE_NOT_ISSUED, issuer));
             }
         }

@@ -85,30 +85,8 @@ fn parse_pkcs8(info: &DerValue<'_>) -> Result<PrivateKey, DerError> {
     let public_key = fields.optional(primitive_field(1))?;
     fields.expect_end("private key")?;
 
-    let mut identifier = algorithm.reader();
-    let id = identifier.expect(OID, "key algorithm")?;
-    let parameters = if identifier.peek().is_some() { Some(identifier.next()?) } else { None };
-    identifier.expect_end("key algorithm")?;
-
-    let inner = || {
-        let mut reader = DerReader::new(key.content);
-        let value = reader.expect(SEQUENCE, "inner key")?;
-        reader.expect_end("inner key").map(|()| value)
-    };
-    let shifted = |error: DerError| error.shifted(key.content_offset());
-    let mut parsed = match Oid::from_bytes(id.content) {
-        Ok(oid::RSA | oid::RSA_PSS) => inner().and_then(|value| parse_pkcs1("PKCS#8", &value)).map_err(shifted)?,
-        Ok(oid::EC) => {
-            let curve = parameters.ok_or_else(|| DerError::new(algorithm.offset, "EC key without a curve"))?;
-            inner().and_then(|value| parse_sec1("PKCS#8", &value, Some(curve))).map_err(shifted)?
-        }
-        Ok(oid::ED25519) => parse_ed25519(key.content, public_key.as_ref()).map_err(shifted)?,
-        _ => {
-            let name = oid::algorithm(id.content);
-            let unavailable = PublicHalf::Unavailable(format!("key algorithm not supported: {name}"));
-            PrivateKey { algorithm: Some(name), ..PrivateKey::new("PKCS#8", unavailable) }
-        }
-    };
+    let algorithm = KeyAlgorithm::parse(&algorithm)?;
+    let mut parsed = parse_wrapped_key(&algorithm, &key, public_key.as_ref())?;
 
     match (version.small_integer(), public_key) {
         (Some(0), None) | (Some(1), Some(_)) => {}
@@ -119,15 +97,68 @@ fn parse_pkcs8(info: &DerValue<'_>) -> Result<PrivateKey, DerError> {
         }
         _ => return Err(DerError::new(version.offset, "unknown PKCS#8 version")),
     }
-    let has_usual_parameters = match Oid::from_bytes(id.content) {
-        Ok(oid::RSA) => parameters.is_some_and(|value| value.tag == NULL && value.content.is_empty()),
-        Ok(oid::ED25519) => parameters.is_none(),
-        _ => true,
-    };
-    if !has_usual_parameters {
+    if !algorithm.has_usual_parameters() {
         parsed.irregularities.push(DerError::new(algorithm.offset, "wrong parameters for the key algorithm"));
     }
     Ok(parsed)
+}
+
+/// The AlgorithmIdentifier of a PKCS#8 key.
+struct KeyAlgorithm<'a> {
+    offset: usize,
+    /// The encoded object identifier.
+    id: &'a [u8],
+    parameters: Option<DerValue<'a>>,
+}
+
+impl<'a> KeyAlgorithm<'a> {
+    fn parse(identifier: &DerValue<'a>) -> Result<Self, DerError> {
+        let mut fields = identifier.reader();
+        let id = fields.expect(OID, "key algorithm")?.content;
+        let parameters = if fields.peek().is_some() { Some(fields.next()?) } else { None };
+        fields.expect_end("key algorithm")?;
+        Ok(Self { offset: identifier.offset, id, parameters })
+    }
+
+    fn has_usual_parameters(&self) -> bool {
+        match Oid::from_bytes(self.id) {
+            Ok(oid::RSA) => self.parameters.is_some_and(|value| value.tag == NULL && value.content.is_empty()),
+            Ok(oid::ED25519) => self.parameters.is_none(),
+            _ => true,
+        }
+    }
+}
+
+/// Parses the key inside a PKCS#8 wrapper. `key` is the OCTET STRING that holds it, and `public_key` is the public key
+/// that the wrapper states.
+fn parse_wrapped_key(
+    algorithm: &KeyAlgorithm<'_>,
+    key: &DerValue<'_>,
+    public_key: Option<&DerValue<'_>>,
+) -> Result<PrivateKey, DerError> {
+    let parsed = match Oid::from_bytes(algorithm.id) {
+        Ok(oid::RSA | oid::RSA_PSS) => inner_sequence(key).and_then(|value| parse_pkcs1("PKCS#8", &value)),
+        Ok(oid::EC) => {
+            let curve =
+                algorithm.parameters.ok_or_else(|| DerError::new(algorithm.offset, "EC key without a curve"))?;
+            inner_sequence(key).and_then(|value| parse_sec1("PKCS#8", &value, Some(curve)))
+        }
+        Ok(oid::ED25519) => parse_ed25519(key.content, public_key),
+        _ => {
+            let name = oid::algorithm(algorithm.id);
+            let unavailable = PublicHalf::Unavailable(format!("key algorithm not supported: {name}"));
+            Ok(PrivateKey { algorithm: Some(name), ..PrivateKey::new("PKCS#8", unavailable) })
+        }
+    };
+    parsed.map_err(|error| error.shifted(key.content_offset()))
+}
+
+/// Returns the SEQUENCE that fills `key`. Its offsets are relative to the content of `key`.
+fn inner_sequence<'a>(key: &DerValue<'a>) -> Result<DerValue<'a>, DerError> {
+    let mut reader = DerReader::new(key.content);
+    let sequence = reader.expect(SEQUENCE, "inner key")?;
+    reader.expect_end("inner key")?;
+    Ok(sequence)
 }
 
 /// Parses an EncryptedPrivateKeyInfo. Without the password, only the length of the ciphertext can be checked.

@@ -83,7 +83,7 @@ impl Curve {
         })
     }
 
-    /// The public point of a private scalar. `None` if the scalar is out of range.
+    /// Computes the public point of a private scalar. Returns `None` if the scalar is out of range.
     pub(super) fn derive_point(self, scalar: &[u8]) -> Option<Vec<u8>> {
         use p256::elliptic_curve::sec1::ToEncodedPoint as _;
         macro_rules! derive {

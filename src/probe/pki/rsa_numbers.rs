@@ -23,7 +23,8 @@ pub(super) fn check(numbers: &[&[u8]; 8]) -> Result<(), &'static str> {
     }
     let (p_minus_1, q_minus_1) = (Zeroizing::new(&*p - &one), Zeroizing::new(&*q - &one));
     let ed = Zeroizing::new(&*e * &*d);
-    // The right side is also reduced, because the modulus is 1 if a prime is 2.
+    // `e * d` must be congruent to 1 modulo `p - 1` and `q - 1`. The 1 is reduced as well, because every remainder is 0
+    // if a prime is 2.
     if &*ed % &*p_minus_1 != &one % &*p_minus_1 || &*ed % &*q_minus_1 != &one % &*q_minus_1 {
         return Err("private exponent of the RSA key does not match the public exponent");
     }

@@ -24,7 +24,7 @@ pub struct CatalogRow {
     pub name: String,
     /// The OID of a table's tablespace, or 0 if the table is in the tablespace of its database.
     pub space: u32,
-    /// The pages that a table had when they were last counted.
+    /// The size of a table in pages, as the server last measured it.
     pub pages: u32,
     /// Whether this is an index or a sequence. These have a page from the moment they are created.
     pub is_never_empty: bool,

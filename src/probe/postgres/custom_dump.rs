@@ -19,7 +19,7 @@ use super::dump_head::{DumpHeader, FORMAT_CUSTOM, Fields, TocEntry};
 use super::rows::RowsProbe;
 use super::rows_decoder::RowsDecoder;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
-use crate::restored::Restored;
+use crate::restored::DumpObjects;
 use crate::result::{ContentFault, ProbeResult};
 use crate::sql_dump::Utf8Check;
 
@@ -100,7 +100,7 @@ struct CustomDumpProbe {
     rows: RowsProbe,
     /// Validates the rows, if the dump declares UTF-8 as its encoding.
     utf8: Option<Utf8Check>,
-    restored: Restored,
+    restored: DumpObjects,
     result: ProbeResult,
     /// The line ends at the start of the dump, where the table of contents holds SQL statements.
     line_ends: LineEndingCounts,

@@ -3,7 +3,7 @@
 //!
 //! Every parsing function here returns `None` if the input ends too early.
 
-use crate::restored::Restored;
+use crate::restored::DumpObjects;
 use crate::result::ProbeResult;
 
 /// The values of the header's format field.
@@ -112,7 +112,7 @@ impl<'b> TocEntry<'b> {
         Some(Self { number, has_data, tag, kind, statement, schema })
     }
 
-    pub(super) fn add_to(&self, restored: &mut Restored) {
+    pub(super) fn add_to(&self, restored: &mut DumpObjects) {
         match self.kind {
             b"TABLE" => restored.add_table(self.schema),
             b"SCHEMA" => restored.add_schema(self.tag),

@@ -11,7 +11,7 @@ use crate::checksums::{ChecksumList, FileTable};
 use crate::content_buffer::check_whole;
 use crate::evidence::Evidence;
 use crate::kind::ProbeKind;
-use crate::restored::Restored;
+use crate::restored::DumpObjects;
 use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
@@ -83,7 +83,7 @@ fn required_files(directory: &[u8], names: impl IntoIterator<Item = impl AsRef<[
 struct Toc<'t> {
     header: DumpHeader<'t>,
     files: Vec<Cow<'t, [u8]>>,
-    restored: Restored,
+    restored: DumpObjects,
 }
 
 impl<'t> Toc<'t> {
@@ -95,7 +95,7 @@ impl<'t> Toc<'t> {
             Err(problem) => return Some(Err(problem)),
         };
         let mut files = Vec::new();
-        let mut restored = Restored::default();
+        let mut restored = DumpObjects::default();
         for _ in 0..header.entries {
             let entry = TocEntry::read(&mut fields, header.version)?;
             entry.add_to(&mut restored);

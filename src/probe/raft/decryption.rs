@@ -44,26 +44,46 @@ impl<M: Copy> DecryptionCheck<'_, M> {
         }
         let keys = self.decrypt_keys(key_files, unlock_keys)?;
 
-        let mut decrypted: u64 = 0;
-        if let Some((member, record)) = encrypted_snapshot {
-            match try_keys(&lock(record), &keys) {
-                Decryption::Success => decrypted = decrypted.saturating_add(1),
-                Decryption::WrongKey => {
-                    let message = "snapshot cannot be decrypted with the node's key".to_owned();
-                    self.faults.add(member, &code::RAFT_NOT_AUTHENTIC, message);
-                }
-                Decryption::UnknownCipher(cipher) => self.report_unknown_cipher(member, cipher),
-            }
+        let mut decrypted = 0;
+        if let Some((member, record)) = encrypted_snapshot
+            && self.decrypt_snapshot(member, &lock(record), &keys)
+        {
+            decrypted = 1;
         }
+        self.decrypt_entries(&entries, &keys, &mut decrypted);
+        self.report_dropped(&entries);
+        Some(decrypted)
+    }
 
-        // The member and index of the first entry that cannot be decrypted, and the number of such entries.
-        let mut failed: Option<(M, u64, u64)> = None;
-        for (member, entry) in self.effective_entries(&entries) {
-            match try_keys(&entry.content, &keys) {
-                Decryption::Success => decrypted = decrypted.saturating_add(1),
+    /// Returns true if one of the keys decrypts the snapshot. Otherwise, it reports the reason.
+    fn decrypt_snapshot(&mut self, member: M, record: &MaybeEncrypted, keys: &[Zeroizing<Vec<u8>>]) -> bool {
+        match try_keys(record, keys) {
+            Decryption::Success => return true,
+            Decryption::WrongKey => {
+                let message = "snapshot cannot be decrypted with the node's key".to_owned();
+                self.faults.add(member, &code::RAFT_NOT_AUTHENTIC, message);
+            }
+            Decryption::UnknownCipher(cipher) => self.report_unknown_cipher(member, cipher),
+        }
+        false
+    }
+
+    /// Decrypts the entries after the snapshot, and reports those that fail. Each success is added to `decrypted`,
+    /// which already counts the snapshot.
+    fn decrypt_entries(
+        &mut self,
+        files: &[(M, MutexGuard<'_, EncryptedEntries>)],
+        keys: &[Zeroizing<Vec<u8>>],
+        decrypted: &mut u64,
+    ) {
+        let mut first_failure = None;
+        let mut failures: u64 = 0;
+        for (member, entry) in self.effective_entries(files) {
+            match try_keys(&entry.content, keys) {
+                Decryption::Success => *decrypted = decrypted.saturating_add(1),
                 Decryption::WrongKey => {
-                    let (first_member, first_index, count) = failed.unwrap_or((member, entry.index, 0));
-                    failed = Some((first_member, first_index, count.saturating_add(1)));
+                    first_failure.get_or_insert((member, entry.index));
+                    failures = failures.saturating_add(1);
                 }
                 Decryption::UnknownCipher(cipher) => {
                     self.report_unknown_cipher(member, cipher);
@@ -71,16 +91,14 @@ impl<M: Copy> DecryptionCheck<'_, M> {
                 }
             }
         }
-        if let Some((member, index, count)) = failed {
-            let message = if decrypted == 0 {
-                format!("no entry from {index} on can be decrypted: the key does not belong to this log")
-            } else {
-                format!("cannot be decrypted with the node's key: {}", describe_entries(index, count))
-            };
-            self.faults.add(member, &code::RAFT_NOT_AUTHENTIC, message);
-        }
-        self.report_dropped(&entries);
-        Some(decrypted)
+
+        let Some((member, index)) = first_failure else { return };
+        let message = if *decrypted == 0 {
+            format!("no entry from {index} on can be decrypted: the key does not belong to this log")
+        } else {
+            format!("cannot be decrypted with the node's key: {}", describe_entries(index, failures))
+        };
+        self.faults.add(member, &code::RAFT_NOT_AUTHENTIC, message);
     }
 
     /// Reports records that are not encrypted, but must be.

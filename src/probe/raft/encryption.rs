@@ -15,7 +15,7 @@ use sha2::Sha256;
 use veritar_core::Secret;
 use zeroize::Zeroizing;
 
-use super::protobuf::{FieldValue, Fields};
+use super::protobuf::{FieldValue, ProtobufFields};
 
 /// Length of the data-encryption key (DEK) and of the key-encryption key (KEK).
 pub(super) const KEY_BYTES: usize = 32;
@@ -52,7 +52,7 @@ impl MaybeEncrypted {
     pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
         // The protobuf fields are the algorithm (1), the data (2) and the nonce (3).
         let (mut algorithm, mut data, mut nonce) = (0, &[][..], &[][..]);
-        let mut fields = Fields(bytes);
+        let mut fields = ProtobufFields(bytes);
         while let Some((field, value)) = fields.next().ok()? {
             match (field, value) {
                 (1, FieldValue::Number(number)) => algorithm = number,
@@ -170,15 +170,15 @@ impl std::fmt::Debug for MaybeEncrypted {
 /// Both have an optional number in field 1 (tag 0x08) and a message in field 2 (tag 0x12). Field 1 of that message is
 /// a number (tag 0x08) or another message (tag 0x0A).
 fn is_message_start(start: &[u8]) -> bool {
-    let mut fields = Fields(start);
+    let mut fields = ProtobufFields(start);
     if let Some(after) = fields.0.strip_prefix(&[0x08]) {
-        fields = Fields(after);
+        fields = ProtobufFields(after);
         if fields.varint().is_err() {
             return false;
         }
     }
     let Some(after) = fields.0.strip_prefix(&[0x12]) else { return false };
-    fields = Fields(after);
+    fields = ProtobufFields(after);
     fields.varint().is_ok_and(|length| length > 0) && matches!(fields.0.first(), Some(0x08 | 0x0A))
 }
 

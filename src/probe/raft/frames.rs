@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 use super::extend;
 use super::hidden_records::HiddenRecords;
-use super::protobuf::{FieldValue, Fields};
+use super::protobuf::{FieldValue, ProtobufFields};
 use crate::crc32c;
 use crate::kind::ProbeInput;
 use crate::result::ContentFault;
@@ -163,7 +163,7 @@ impl FrameReader {
         }
     }
 
-    /// Handles a length or record that is complete.
+    /// Processes the current length field or record, if enough of it has arrived.
     fn advance(&mut self, handler: &mut impl RecordHandler) {
         match &self.state {
             State::Length { bytes, filled: 8 } => self.start_record(u64::from_le_bytes(*bytes)),
@@ -329,13 +329,13 @@ pub(super) struct RecordHeader {
 impl RecordHeader {
     /// Accepts only the order of fields that etcd writes. The data may be incomplete.
     pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
-        let mut fields = Fields(bytes);
+        let mut fields = ProtobufFields(bytes);
         let (1, FieldValue::Number(record_type)) = fields.next().ok()?? else { return None };
         let (2, FieldValue::Number(checksum)) = fields.next().ok()?? else { return None };
         let checksum = u32::try_from(checksum).ok()?;
         let mut data_bytes = 0;
         if let Some((&DATA_TAG, rest)) = fields.0.split_first() {
-            fields = Fields(rest);
+            fields = ProtobufFields(rest);
             data_bytes = fields.varint().ok()?;
         } else if !fields.0.is_empty() {
             return None;

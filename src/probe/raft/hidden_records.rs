@@ -7,7 +7,7 @@
 use veritar_core::to_usize;
 
 use super::frames::{ENTRY, RecordHeader, STATE, split_length};
-use super::protobuf::{FieldValue, Fields};
+use super::protobuf::{FieldValue, ProtobufFields};
 
 const ALIGNMENT: u64 = 8;
 /// This many bytes hold a length field, the header of a record, and either a hard state or the start of an entry.
@@ -18,9 +18,9 @@ const WINDOW_BYTES: usize = 96;
 pub(super) struct HiddenRecords {
     /// The offset of the first non-zero byte after the end of the log.
     pub(super) offset: u64,
-    /// Highest index of an entry; 0 if there is none.
+    /// The highest index among the hidden log entries, or 0 if none was found.
     pub(super) last_index: u64,
-    /// Highest commit index; 0 if there is none.
+    /// The highest commit index among the hidden records, or 0 if none was found.
     pub(super) commit: u64,
     /// Data that was not searched yet. It starts at a multiple of 8 bytes.
     pending: Vec<u8>,
@@ -78,7 +78,7 @@ impl HiddenRecord {
         let end = to_usize(length).min(bytes.len());
         let record = bytes.get(..end)?;
         let header = RecordHeader::parse(record).filter(|header| header.record_bytes() == length)?;
-        let mut fields = Fields(record.get(header.data_offset..)?);
+        let mut fields = ProtobufFields(record.get(header.data_offset..)?);
         let mut number = |field| match fields.next() {
             Ok(Some((found, FieldValue::Number(number)))) if found == field => Some(number),
             _ => None,

@@ -40,12 +40,12 @@ pub struct SwarmKeyFile {
 }
 
 impl SwarmKeyFile {
-    /// Parses a key file. `None` where it is invalid.
+    /// Parses a key file. Returns `None` if it is invalid.
     pub fn parse(bytes: &[u8]) -> Option<Self> {
         PemFile::parse(bytes).and_then(|file| file.check(&mut ProbeResult::default())).ok()
     }
 
-    /// Whether `unlock_key` decrypts its keys.
+    /// Whether `unlock_key` decrypts the keys in this file.
     pub fn is_opened_by(&self, unlock_key: &UnlockKey) -> bool {
         self.decrypt(Some(unlock_key)).is_some()
     }

@@ -46,20 +46,11 @@ pub fn check_node<M: Copy>(files: &NodeFiles<'_, M>, unlock_keys: &[Secret]) -> 
     let mut sorted: Vec<(M, &WalFile)> = files.logs.iter().filter(|(_, file)| file.name.is_some()).copied().collect();
     sorted.sort_by_key(|(_, file)| file.name);
 
-    // etcd writes a snapshot first and then records it in the log, and it ignores snapshots that are not recorded.
-    // SwarmKit, whose snapshots are encrypted, works in the opposite order and reads every snapshot.
-    let is_read = |snapshot: &RaftSnapshot| {
-        let record = (snapshot.name.index, snapshot.name.term);
-        !matches!(snapshot.content, SnapshotContent::Plain)
-            || sorted.iter().any(|(_, file)| file.snapshots.contains(&record))
-    };
-    let read = files.snapshots.iter().filter(|(_, snapshot)| is_read(snapshot));
-    let newest = read.max_by_key(|(_, snapshot)| snapshot.name).copied();
-
+    let newest = newest_usable_snapshot(&files.snapshots, &sorted);
     // Since version 3.7, etcd starts from its database, at the last snapshot that the log records.
     let applied = files.applied.map_or(0, |(_, applied)| applied);
-    let records = sorted.iter().flat_map(|(_, file)| &file.snapshots).map(|(index, _)| *index);
-    let recorded = records.filter(|index| *index <= applied).max().unwrap_or_default();
+    let recorded = last_recorded_snapshot(&sorted, applied);
+
     let mut check = NodeCheck {
         snapshot: newest,
         snapshot_index: newest.map_or(recorded, |(_, snapshot)| snapshot.name.index),
@@ -67,14 +58,7 @@ pub fn check_node<M: Copy>(files: &NodeFiles<'_, M>, unlock_keys: &[Secret]) -> 
         faults: NodeFaults(Vec::new()),
     };
     let needed = check.select_needed(&sorted);
-
-    if newest.is_none()
-        && recorded > 0
-        && let Some((member, _)) = needed.first()
-    {
-        let message = format!("no snapshot of entry {recorded}, without which etcd before version 3.7 does not start");
-        check.faults.add_with_severity(*member, &code::RAFT_SNAPSHOT_MISSING, Some(Severity::Warning), message);
-    }
+    check.check_snapshot_exists(needed, recorded);
     check.check_continuity(needed);
     check.check_snapshot_is_recorded(needed);
     let last_index = check.check_entries(needed);
@@ -85,16 +69,30 @@ pub fn check_node<M: Copy>(files: &NodeFiles<'_, M>, unlock_keys: &[Secret]) -> 
         check.check_database(member, applied, last_index);
     }
 
-    let mut facts = vec![("last-index", last_index.to_string())];
-    if newest.is_some() {
-        facts.push(("snapshot-index", check.snapshot_index.to_string()));
-    }
-    let NodeCheck { snapshot, snapshot_index, mut faults, .. } = check;
-    let decryption = DecryptionCheck { snapshot, snapshot_index, faults: &mut faults };
-    if let Some(decrypted) = decryption.run(needed, &files.keys, unlock_keys) {
-        facts.push(("opened", decrypted.to_string()));
-    }
-    NodeReport { faults: faults.0, facts }
+    check.finish(needed, last_index, &files.keys, unlock_keys)
+}
+
+/// Returns the newest of the snapshots that the server would read.
+///
+/// etcd writes a snapshot first and then records it in the log, and it ignores snapshots that are not recorded.
+/// SwarmKit, whose snapshots are encrypted, works in the opposite order and reads every snapshot.
+fn newest_usable_snapshot<'a, M: Copy>(
+    snapshots: &[(M, &'a RaftSnapshot)],
+    logs: &[(M, &WalFile)],
+) -> Option<(M, &'a RaftSnapshot)> {
+    let is_usable = |snapshot: &RaftSnapshot| {
+        let is_from_etcd = matches!(snapshot.content, SnapshotContent::Plain);
+        let record = (snapshot.name.index, snapshot.name.term);
+        !is_from_etcd || logs.iter().any(|(_, file)| file.snapshots.contains(&record))
+    };
+    let usable = snapshots.iter().filter(|(_, snapshot)| is_usable(snapshot));
+    usable.max_by_key(|(_, snapshot)| snapshot.name).copied()
+}
+
+/// Returns the highest snapshot index up to `max_index` that the log records, or 0 if there is none.
+fn last_recorded_snapshot<M>(logs: &[(M, &WalFile)], max_index: u64) -> u64 {
+    let indexes = logs.iter().flat_map(|(_, file)| &file.snapshots).map(|(index, _)| *index);
+    indexes.filter(|index| *index <= max_index).max().unwrap_or_default()
 }
 
 /// Collects the [`faults`](NodeReport::faults) of a report.
@@ -170,7 +168,19 @@ impl<M: Copy> NodeCheck<'_, M> {
         self.faults.0.len() > faults_before
     }
 
-    /// Each file must continue where the one before ends.
+    /// Warns if the log records a snapshot at the index `recorded`, but the node has no usable snapshot file.
+    fn check_snapshot_exists(&mut self, files: &[(M, &WalFile)], recorded: u64) {
+        if self.snapshot.is_none()
+            && recorded > 0
+            && let Some((member, _)) = files.first()
+        {
+            let message =
+                format!("no snapshot of entry {recorded}, without which etcd before version 3.7 does not start");
+            self.faults.add_with_severity(*member, &code::RAFT_SNAPSHOT_MISSING, Some(Severity::Warning), message);
+        }
+    }
+
+    /// Checks that each file continues where the previous one ends.
     fn check_continuity(&mut self, files: &[(M, &WalFile)]) {
         for [(member_before, before), (member, after)] in files.array_windows() {
             let numbers = (before.name.map(|name| name.sequence), after.name.map(|name| name.sequence));
@@ -325,5 +335,26 @@ impl<M: Copy> NodeCheck<'_, M> {
             self.faults.add(self.snapshot.map(|(member, _)| member), &code::RAFT_SNAPSHOT_UNKNOWN, message);
         }
         last
+    }
+
+    /// Checks that the node's keys decrypt the snapshot and `files`, and builds the report.
+    fn finish(
+        self,
+        files: &[(M, &WalFile)],
+        last_index: u64,
+        key_files: &[(M, &SwarmKeyFile)],
+        unlock_keys: &[Secret],
+    ) -> NodeReport<M> {
+        let Self { snapshot, snapshot_index, mut faults, .. } = self;
+        let mut facts = vec![("last-index", last_index.to_string())];
+        if snapshot.is_some() {
+            facts.push(("snapshot-index", snapshot_index.to_string()));
+        }
+
+        let decryption = DecryptionCheck { snapshot, snapshot_index, faults: &mut faults };
+        if let Some(decrypted) = decryption.run(files, key_files, unlock_keys) {
+            facts.push(("opened", decrypted.to_string()));
+        }
+        NodeReport { faults: faults.0, facts }
     }
 }

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use super::encryption::MaybeEncrypted;
 use super::file_name::{self, SnapshotName};
 use super::lock;
-use super::protobuf::{FieldValue, Fields};
+use super::protobuf::{FieldValue, ProtobufFields};
 use super::snapshot_content::{ContentCollector, SnapshotMessage};
 use crate::crc32c;
 use crate::evidence::Evidence;
@@ -103,11 +103,11 @@ impl SnapshotProbe {
     }
 
     fn parse_header(&mut self) {
-        let mut fields = Fields(&self.partial_header);
+        let mut fields = ProtobufFields(&self.partial_header);
         let Ok(Some((1, FieldValue::Number(checksum)))) = fields.next() else { return };
         let Ok(checksum) = u32::try_from(checksum) else { return };
         let Some(rest) = fields.0.strip_prefix(&[CONTENT_TAG]) else { return };
-        fields = Fields(rest);
+        fields = ProtobufFields(rest);
         let Ok(content_bytes) = fields.varint() else { return };
         self.header = Some(SnapshotHeader { checksum, content_bytes });
         let content = Zeroizing::new(fields.0.to_vec());

@@ -6,7 +6,7 @@ use zeroize::Zeroizing;
 
 use super::encryption::MaybeEncrypted;
 use super::extend;
-use super::protobuf::{FieldValue, Fields};
+use super::protobuf::{FieldValue, ProtobufFields};
 
 /// The size of the kept start and end. The start must cover the fields before the ciphertext and its first bytes. The
 /// end must cover the nonce and the metadata.
@@ -65,7 +65,7 @@ impl ContentCollector {
                 rest
             }
         };
-        let mut fields = Fields(rest);
+        let mut fields = ProtobufFields(rest);
         while let Some((field, value)) = fields.next().ok()? {
             match (field, value) {
                 (1, FieldValue::Bytes(data)) => message.record = MaybeEncrypted::parse(data),
@@ -94,7 +94,7 @@ fn parse_excerpt<'a>(start: &[u8], end: &'a [u8], content_bytes: u64) -> Option<
     let end_from = |offset: u64| end.get(usize::try_from(offset.checked_sub(end_offset)?).ok()?..);
 
     // 0x0A is the tag of field 1.
-    let mut fields = Fields(start.strip_prefix(&[0x0A])?);
+    let mut fields = ProtobufFields(start.strip_prefix(&[0x0A])?);
     let record_bytes = fields.varint().ok()?;
     let record_offset = to_u64(start.len().checked_sub(fields.0.len())?);
     let rest = end_from(record_offset.checked_add(record_bytes)?)?;
@@ -103,15 +103,15 @@ fn parse_excerpt<'a>(start: &[u8], end: &'a [u8], content_bytes: u64) -> Option<
     let mut record = || {
         let mut algorithm = 0;
         if let Some(after) = fields.0.strip_prefix(&[0x08]) {
-            fields = Fields(after);
+            fields = ProtobufFields(after);
             algorithm = fields.varint().ok()?;
         }
-        fields = Fields(fields.0.strip_prefix(&[0x12])?);
+        fields = ProtobufFields(fields.0.strip_prefix(&[0x12])?);
         let data_bytes = fields.varint().ok()?;
         let data_offset = to_u64(start.len().checked_sub(fields.0.len())?);
         let after = end_from(data_offset.checked_add(data_bytes)?)?;
         let after = after.get(..after.len().checked_sub(rest.len())?)?;
-        let nonce = match Fields(after).next().ok()? {
+        let nonce = match ProtobufFields(after).next().ok()? {
             Some((3, FieldValue::Bytes(nonce))) => nonce,
             _ => &[],
         };
@@ -123,7 +123,7 @@ fn parse_excerpt<'a>(start: &[u8], end: &'a [u8], content_bytes: u64) -> Option<
 
 impl SnapshotMessage {
     fn parse_metadata(&mut self, bytes: &[u8]) -> Option<()> {
-        let mut fields = Fields(bytes);
+        let mut fields = ProtobufFields(bytes);
         while let Some((field, value)) = fields.next().ok()? {
             match (field, value) {
                 (1, FieldValue::Bytes(members)) => self.voters = count_voters(members)?,
@@ -140,7 +140,7 @@ impl SnapshotMessage {
 /// Counts the IDs of the voting members. Protobuf stores them either in one field each, or packed into a single field.
 fn count_voters(members: &[u8]) -> Option<u64> {
     let mut count: u64 = 0;
-    let mut fields = Fields(members);
+    let mut fields = ProtobufFields(members);
     while let Some((field, value)) = fields.next().ok()? {
         match (field, value) {
             (1, FieldValue::Number(_)) => count = count.saturating_add(1),

@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 use super::encryption::MaybeEncrypted;
 use super::frames::{ENTRY, FileEnd, FrameReader, RecordHandler, SNAPSHOT, STATE, WalRecord};
 use super::key_file::SwarmKeyFile;
-use super::protobuf::{FieldValue, Fields, Malformed};
+use super::protobuf::{FieldValue, Malformed, ProtobufFields};
 use crate::kind::{ProbeInput, ProbeSettings};
 
 /// The label of networks that the engine makes on every node and does not list.
@@ -79,7 +79,7 @@ impl SwarmObjectKind {
 pub struct SwarmObject {
     /// The name of the object. It is empty for a node.
     pub name: String,
-    /// Index of the log entry before its last change.
+    /// The index of the log entry that precedes the last change to the object.
     pub version: u64,
     /// The SHA-256 of a config's data. Docker does not reveal the content of other kinds of objects.
     pub data: Option<[u8; 32]>,
@@ -127,7 +127,7 @@ impl SwarmStore {
         self.snapshot_index = number_field(metadata, 2).map_err(damaged)?;
         self.last = self.snapshot_index;
         let snapshot = self.decrypt(record).ok_or("the snapshot cannot be decrypted")?;
-        let mut fields = Fields(bytes_field(&snapshot, 3).map_err(damaged)?);
+        let mut fields = ProtobufFields(bytes_field(&snapshot, 3).map_err(damaged)?);
         while let Some((field, value)) = fields.next().map_err(damaged)? {
             if let (Some(kind), FieldValue::Bytes(object)) = (SwarmObjectKind::from_snapshot_field(field), value) {
                 let (id, object) = parse_object(kind, object).map_err(damaged)?;
@@ -195,7 +195,7 @@ impl SwarmStore {
         }
         let request = self.decrypt(record).ok_or_else(|| format!("entry {index} cannot be decrypted"))?;
         let mut changes = Vec::new();
-        let mut fields = Fields(&request);
+        let mut fields = ProtobufFields(&request);
         while let Some((field, value)) = fields.next().map_err(damaged)? {
             if let (2, FieldValue::Bytes(action)) = (field, value) {
                 changes.extend(parse_action(action).map_err(damaged)?);
@@ -236,7 +236,7 @@ fn missing_entries(last: u64, end: u64) -> String {
 fn parse_action(action: &[u8]) -> Result<Option<ObjectChange>, Malformed> {
     const REMOVE: u64 = 3;
     let is_removed = number_field(action, 1)? == REMOVE;
-    let mut fields = Fields(action);
+    let mut fields = ProtobufFields(action);
     while let Some((field, value)) = fields.next()? {
         if let (Some(kind), FieldValue::Bytes(object)) = (SwarmObjectKind::from_action_field(field), value) {
             let (id, object) = parse_object(kind, object)?;
@@ -270,7 +270,7 @@ fn parse_object(kind: SwarmObjectKind, object: &[u8]) -> Result<(String, Option<
 }
 
 fn has_label(annotations: &[u8], name: &[u8]) -> Result<bool, Malformed> {
-    let mut fields = Fields(annotations);
+    let mut fields = ProtobufFields(annotations);
     while let Some((field, value)) = fields.next()? {
         if let (2, FieldValue::Bytes(label)) = (field, value)
             && bytes_field(label, 1)? == name
@@ -283,7 +283,7 @@ fn has_label(annotations: &[u8], name: &[u8]) -> Result<bool, Malformed> {
 
 /// Returns the content of a field, or an empty slice if it is missing. If the field is repeated, the last one is used.
 fn bytes_field(bytes: &[u8], wanted: u64) -> Result<&[u8], Malformed> {
-    let (mut fields, mut found) = (Fields(bytes), &[][..]);
+    let (mut fields, mut found) = (ProtobufFields(bytes), &[][..]);
     while let Some((field, value)) = fields.next()? {
         match value {
             FieldValue::Bytes(bytes) if field == wanted => found = bytes,
@@ -295,7 +295,7 @@ fn bytes_field(bytes: &[u8], wanted: u64) -> Result<&[u8], Malformed> {
 
 /// Returns the value of a numeric field, or 0 if it is missing.
 fn number_field(bytes: &[u8], wanted: u64) -> Result<u64, Malformed> {
-    let (mut fields, mut found) = (Fields(bytes), 0);
+    let (mut fields, mut found) = (ProtobufFields(bytes), 0);
     while let Some((field, value)) = fields.next()? {
         match value {
             FieldValue::Number(number) if field == wanted => found = number,

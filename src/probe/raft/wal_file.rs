@@ -14,7 +14,7 @@ use super::frames::{CHECKSUM, ENTRY, FileEnd, FrameReader, METADATA, RecordHandl
 use super::hidden_records::HiddenRecords;
 use super::leftover::Leftover;
 use super::lock;
-use super::protobuf::{FieldValue, Fields};
+use super::protobuf::{FieldValue, ProtobufFields};
 use crate::evidence::Evidence;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
 use crate::result::ProbeResult;
@@ -148,7 +148,7 @@ impl WalFile {
             return Err("metadata differs from that at the start of the file".to_owned());
         }
         self.metadata = Some(metadata);
-        let mut fields = Fields(data);
+        let mut fields = ProtobufFields(data);
         while let Ok(Some((field, value))) = fields.next() {
             if let (2, FieldValue::Bytes(node)) = (field, value)
                 && let Ok(node) = std::str::from_utf8(node)
@@ -162,7 +162,7 @@ impl WalFile {
 
     fn add_entry(&mut self, data: &[u8]) -> Result<(), String> {
         let (mut entry_type, mut index, mut content) = (0, 0, &[][..]);
-        let mut fields = Fields(data);
+        let mut fields = ProtobufFields(data);
         while let Some((field, value)) = fields.next().map_err(|_| "malformed entry")? {
             match (field, value) {
                 (1, FieldValue::Number(number)) => entry_type = number,
@@ -216,7 +216,7 @@ impl WalFile {
 
     fn add_state(&mut self, data: &[u8]) -> Result<(), String> {
         let (mut term, mut commit) = (0, 0);
-        let mut fields = Fields(data);
+        let mut fields = ProtobufFields(data);
         while let Some((field, value)) = fields.next().map_err(|_| "malformed hard state")? {
             match (field, value) {
                 (1, FieldValue::Number(number)) => term = number,
@@ -235,7 +235,7 @@ impl WalFile {
 
     fn add_snapshot(&mut self, data: &[u8]) -> Result<(), String> {
         let (mut index, mut term) = (0, 0);
-        let mut fields = Fields(data);
+        let mut fields = ProtobufFields(data);
         while let Some((field, value)) = fields.next().map_err(|_| "malformed snapshot record")? {
             match (field, value) {
                 (1, FieldValue::Number(number)) => index = number,

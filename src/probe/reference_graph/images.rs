@@ -262,6 +262,7 @@ impl ReferenceGraph {
             if let Some(layer) = layer {
                 index_by_layer.insert((layer, code.id), reported.len());
             }
+            // Only an image for `docker load` depends on one particular engine.
             let other_engine_suffices =
                 code == &code::IMAGE_LAYER_REFUSED && manifest.needed_by != NeededBy::DockerLoad;
             let is_warning = other_engine_suffices || docker_accepts || manifest.needed_by == NeededBy::Unknown;
@@ -270,6 +271,8 @@ impl ReferenceGraph {
                 ..BrokenReference::for_image(self.texts.get(manifest.path), code, message)
             });
         }
+
+        // The last reported problem of each code states how many more were left out.
         for (id, further) in further {
             let last = reported
                 .iter_mut()

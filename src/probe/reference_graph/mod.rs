@@ -119,7 +119,7 @@ pub struct BrokenReference {
     pub name: String,
     /// The way in which the reference is broken.
     pub problem: ReferenceProblem,
-    /// Replaces the code's own severity.
+    /// The severity, if it differs from the default of the finding code.
     pub severity: Option<Severity>,
     /// How many references have this problem.
     pub count: u64,
@@ -144,7 +144,7 @@ pub enum ReferenceProblem {
     },
     /// The name is defined, but not linked where it is needed.
     Unlinked {
-        /// Where the link is missing.
+        /// The scope, such as a repository, that lacks the link.
         scope: String,
     },
     /// The name is defined, but a name that it needs is missing.
@@ -406,7 +406,7 @@ impl ReferenceGraph {
 }
 
 impl BrokenReference {
-    /// The fault to report for the member at its path.
+    /// Describes the problem as a fault of the member that has the reference.
     pub fn fault(&self) -> ContentFault {
         let name = escaped(self.name.as_bytes());
         // Users know an image by its tag, so the message shows the tag instead of the role.

@@ -107,7 +107,7 @@ impl<'g> ReferenceSearch<'g> {
         Some((self.problems, self.followed_by))
     }
 
-    /// The references of a name.
+    /// Returns the references that have `name` as their parent.
     fn edges_of(&self, name: NameId) -> Range<EdgeId> {
         let first = |id: usize| self.first_edges.get(id).copied().unwrap_or_default();
         first(to_usize(name))..first(to_usize(name).saturating_add(1))

@@ -31,7 +31,7 @@ struct LinkProbe {
     namespace: Vec<u8>,
     /// The digest in the path.
     path_digest: Option<String>,
-    /// The first bytes, as many as a valid link has.
+    /// The start of the content, up to the length of a valid link.
     content: Vec<u8>,
     bytes: u64,
 }

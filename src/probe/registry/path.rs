@@ -84,7 +84,7 @@ pub(super) enum LinkKind {
     Revision,
     /// The manifest that a tag refers to.
     CurrentTag,
-    /// A manifest that a tag refers to or once did.
+    /// A manifest that a tag refers to now, or referred to in the past.
     TagHistory,
     /// Makes a blob available in the repository.
     Layer,

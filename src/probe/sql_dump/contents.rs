@@ -8,11 +8,12 @@ use veritar_archive::SqlProgram;
 use veritar_core::code::{self, Severity};
 use veritar_core::escaped_short;
 
+use super::cutoff::Cutoff;
 use super::quoted;
 use super::statements::DumpPart;
 use super::syntax::SyntaxCheck;
 use super::values::Flaw;
-use crate::restored::Restored;
+use crate::restored::DumpObjects;
 use crate::result::ProbeResult;
 
 /// The line with which a program ends a complete dump.
@@ -59,7 +60,7 @@ pub(super) struct DumpContents {
     has_statement: bool,
     /// Whether a MySQL dump has the comment that introduces the rows of a table, even if no rows follow.
     has_data_part: bool,
-    /// Whether there is more than what `sqlite3` writes for an empty database.
+    /// Whether the dump has more than the statements that `sqlite3` writes for an empty database.
     has_content: bool,
     /// The key of a `\restrict` command whose `\unrestrict` has not been seen yet.
     restriction: Option<Vec<u8>>,
@@ -81,7 +82,7 @@ pub(super) struct DumpContents {
     database: Option<String>,
     /// The database that a dump of a cluster is required to contain. It becomes `None` when it is found.
     pub(super) missing_database: Option<String>,
-    restored: Restored,
+    restored: DumpObjects,
     /// The schema of the next definition; empty if it is not known.
     schema: Vec<u8>,
     rows: Option<u64>,
@@ -110,7 +111,7 @@ impl DumpContents {
             server_version: None,
             database: None,
             missing_database: None,
-            restored: Restored::default(),
+            restored: DumpObjects::default(),
             schema: Vec::new(),
             rows: None,
             characters: CharsetCheck::default(),
@@ -363,24 +364,26 @@ impl DumpContents {
         self.characters.find_replacement(bytes);
     }
 
-    /// Describes where a MySQL dump breaks off, or returns `None` if it ends after a statement. `tail` is its end.
-    pub(super) fn unfinished_line(&self, tail: &[u8]) -> Option<&'static str> {
+    /// Returns where a MySQL dump breaks off, or `None` if it ends after a statement. `tail` holds its last bytes.
+    pub(super) fn mysql_cutoff(&self, tail: &[u8]) -> Option<Cutoff> {
         let tail = tail.trim_ascii_end();
         let last_line = tail.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
         if self.is_in_routine {
-            Some("inside a routine")
+            Some(Cutoff::InRoutine)
         } else if !self.has_statement && !self.has_marker {
-            Some("before its first statement")
+            Some(Cutoff::BeforeFirstStatement)
+        } else if tail.ends_with(b";") || last_line.starts_with(b"--") {
+            None
         } else {
-            (!tail.ends_with(b";") && !last_line.starts_with(b"--")).then_some("inside a statement")
+            Some(Cutoff::InStatement)
         }
     }
 
-    /// Reports a dump that is truncated or has no end marker. `end` describes where the dump breaks off, such as
-    /// "inside quotes". `message` is the program's error message in the last line, if there is one.
-    pub(super) fn report_end(&self, end: Option<&'static str>, message: Option<String>, result: &mut ProbeResult) {
+    /// Reports a dump that is truncated or has no end marker. `message` is the program's error message in the last
+    /// line, if there is one.
+    pub(super) fn report_end(&self, cutoff: Option<Cutoff>, message: Option<String>, result: &mut ProbeResult) {
         let is_unknown = self.program == SqlProgram::Unknown;
-        let has_no_marker = !self.has_marker && end.is_none() && self.program != SqlProgram::Sqlite;
+        let has_no_marker = !self.has_marker && cutoff.is_none() && self.program != SqlProgram::Sqlite;
         let has_ended_properly = self.has_marker && self.missing_markers.is_empty();
         if has_no_marker || (is_unknown && !has_ended_properly) {
             let message = format!("SQL dump by {} has no end marker, so it may be truncated", self.program.as_str());
@@ -388,14 +391,14 @@ impl DumpContents {
             return;
         }
 
-        let Some(problem) = self.describe_truncation(end) else { return };
+        let Some(problem) = self.describe_truncation(cutoff) else { return };
         let message = message.map(|message| format!("; it ends with {message}")).unwrap_or_default();
         result.add_fault(&code::SQL_TRUNCATED, None, format!("SQL dump is truncated: {problem}{message}"));
     }
 
     /// Returns the best evidence that the dump is truncated, or `None` if it is complete.
-    fn describe_truncation(&self, end: Option<&'static str>) -> Option<String> {
-        let place = end.map(|end| format!(" {end},")).unwrap_or_default();
+    fn describe_truncation(&self, cutoff: Option<Cutoff>) -> Option<String> {
+        let place = cutoff.map(|cutoff| format!(" {},", cutoff.as_str())).unwrap_or_default();
         if let Some(offset) = self.restarted_at {
             Some(format!("another dump begins before it ends, after offset {offset}"))
         } else if let Some(marker) = self.missing_markers.first() {
@@ -406,11 +409,11 @@ impl DumpContents {
             ))
         } else if self.restriction.is_some() {
             Some(format!("it ends{place} without the line `\\unrestrict`"))
-        } else if let Some(end) = end
-            && (!self.has_marker || end != "inside a statement")
+        } else if let Some(cutoff) = cutoff
+            && (!self.has_marker || cutoff != Cutoff::InStatement)
         {
             // An unfinished statement after the end marker is stray text, which the syntax check reports.
-            Some(format!("it ends {end}"))
+            Some(format!("it ends {}", cutoff.as_str()))
         } else if !self.has_marker {
             Some("it ends before its first statement".to_owned())
         } else {

@@ -51,7 +51,7 @@ impl CopyReader {
         }
     }
 
-    /// Rows of all tables that were read to their end.
+    /// Returns the total number of rows in the tables that were read completely.
     pub(super) fn rows(&self) -> u64 {
         self.line_ends.saturating_sub(self.tables_with_rows)
     }

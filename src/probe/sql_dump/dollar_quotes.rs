@@ -3,7 +3,7 @@
 
 use memchr::memchr;
 
-/// The longest tag.
+/// The maximum length of a tag.
 const MAX_TAG_BYTES: usize = 256;
 
 #[derive(Default)]

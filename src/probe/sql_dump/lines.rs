@@ -17,7 +17,7 @@ pub(super) struct LineReader {
 }
 
 impl LineReader {
-    /// `offset` is that of the first line.
+    /// Creates a reader whose first line is at `offset` in the dump.
     pub(super) fn new(offset: u64) -> Self {
         Self { offset, ..Self::default() }
     }

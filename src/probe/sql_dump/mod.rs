@@ -13,6 +13,7 @@
 mod comments;
 mod contents;
 mod copy;
+mod cutoff;
 mod definitions;
 mod dialect;
 mod dollar_quotes;
@@ -29,8 +30,9 @@ use veritar_core::{escaped, to_u64};
 
 use crate::kind::{Probe, ProbeKind, ProbeSettings};
 use crate::result::{ContentFault, ProbeResult};
-use crate::settings::{has_word, value};
+use crate::settings::{has_word, parse_setting};
 use contents::DumpContents;
+use cutoff::Cutoff;
 use lines::LineReader;
 use statements::StatementReader;
 use stream_finder::StreamFinder;
@@ -66,7 +68,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
 };
 
 fn required_database(settings: &ProbeSettings) -> Result<Option<String>, String> {
-    value(settings, "database", "one name")
+    parse_setting(settings, "database", "one name")
 }
 
 /// This many bytes at the end of the dump are searched for a final error message.
@@ -123,7 +125,8 @@ struct LeadingMessages {
 }
 
 impl SqlDumpProbe {
-    pub(crate) fn of_part() -> Self {
+    /// Creates a probe for one file of a dump that consists of several files.
+    pub(crate) fn for_part() -> Self {
         Self { is_part: true, ..Self::default() }
     }
 
@@ -190,12 +193,12 @@ impl Dump {
         }
     }
 
-    /// Ends the readers. Returns where the dump breaks off, such as "inside quotes", if it ends within a statement.
-    fn finish_reading(&mut self, tail: &[u8], result: &mut ProbeResult) -> Option<&'static str> {
+    /// Ends the readers. Returns where the dump breaks off, or `None` if it ends between statements.
+    fn finish_reading(&mut self, tail: &[u8], result: &mut ProbeResult) -> Option<Cutoff> {
         let contents = &mut self.contents;
         match &mut self.reader {
             DumpReader::Statements(reader) => {
-                let end = reader.finish(&mut |part, offset| contents.add_part(&part, offset));
+                let cutoff = reader.finish(&mut |part, offset| contents.add_part(&part, offset));
                 contents.set_rows(reader.rows());
                 if let Some(offset) = reader.changed_value() {
                     let message = "line feeds were converted to CR LF, also those in values: they are restored changed";
@@ -206,7 +209,7 @@ impl Dump {
                         offset: Some(offset),
                     });
                 }
-                end
+                cutoff
             }
             DumpReader::Lines(reader, statements) => {
                 if let Some(statements) = statements {
@@ -215,13 +218,13 @@ impl Dump {
                 if let Some((line, offset)) = reader.finish() {
                     contents.add_line(line, offset);
                 }
-                contents.unfinished_line(tail)
+                contents.mysql_cutoff(tail)
             }
         }
     }
 
-    /// Reports the messages before the dump. They are only a warning for `psql` and `sqlite3`, which lose just the
-    /// first statement, a setting. `mysql` stops at them.
+    /// Reports the messages before the dump. `mysql` stops at such a message. `psql` and `sqlite3` only lose the
+    /// first statement, which is a setting, so for their dumps the fault is a warning.
     fn report_messages(&self, result: &mut ProbeResult) {
         let Some(messages) = &self.messages else { return };
         let writer = if messages.is_from_dump_program { "its program" } else { "another program" };
@@ -295,7 +298,7 @@ impl Probe for SqlDumpProbe {
             result.add_fault(&code::SQL_NOT_TEXT, offset, message);
         }
 
-        let end = dump.finish_reading(&self.tail, &mut result);
+        let cutoff = dump.finish_reading(&self.tail, &mut result);
         let contents = &dump.contents;
         // NUL bytes and messages inside a dump break its structure, so the errors that follow from them are omitted.
         let is_explained =
@@ -303,7 +306,7 @@ impl Probe for SqlDumpProbe {
         if !is_explained {
             let is_end_hidden = contents.hides_end(&self.tail, self.bytes.saturating_sub(to_u64(self.tail.len())));
             if !is_end_hidden {
-                contents.report_end(end, last_message(&self.tail), &mut result);
+                contents.report_end(cutoff, last_message(&self.tail), &mut result);
             }
             contents.report_syntax(is_end_hidden, &mut result);
         }

@@ -9,6 +9,7 @@ use veritar_core::to_u64;
 
 use super::comments::Comment;
 use super::copy::{CopyReader, RowsEnd};
+use super::cutoff::Cutoff;
 use super::definitions::DefinitionLines;
 use super::dialect::{Dialect, find_special};
 use super::dollar_quotes::{DollarQuote, is_in_name};
@@ -102,7 +103,7 @@ pub(super) struct StatementReader {
 }
 
 impl StatementReader {
-    /// `offset` is that of the first statement.
+    /// Creates a reader whose first statement is at `offset` in the dump.
     pub(super) fn new(program: SqlProgram, offset: u64) -> Self {
         Self {
             dialect: Dialect::of(program),
@@ -148,9 +149,9 @@ impl StatementReader {
         }
     }
 
-    /// Passes any unfinished comment, command or statement to `report`. Returns where the dump breaks off, such as
-    /// "inside quotes", or `None` if it ends between statements.
-    pub(super) fn finish(&mut self, report: &mut impl FnMut(DumpPart<'_>, u64)) -> Option<&'static str> {
+    /// Passes any unfinished comment, command or statement to `report`. Returns where the dump breaks off, or `None`
+    /// if it ends between statements.
+    pub(super) fn finish(&mut self, report: &mut impl FnMut(DumpPart<'_>, u64)) -> Option<Cutoff> {
         match self.state {
             State::Line { is_command } => {
                 self.report_line(is_command, report);
@@ -161,9 +162,9 @@ impl StatementReader {
                     return None;
                 }
                 report(DumpPart::Unfinished(&self.statement), self.statement_offset);
-                Some("inside a statement")
+                Some(Cutoff::InStatement)
             }
-            State::Comment => Some("inside a comment"),
+            State::Comment => Some(Cutoff::InComment),
             State::Quoted { .. } | State::DollarQuoted => {
                 report(DumpPart::Unfinished(&self.statement), self.statement_offset);
                 if self.is_insert
@@ -171,19 +172,19 @@ impl StatementReader {
                 {
                     report(DumpPart::Flawed(&self.statement, flaw), self.flaw_offset.unwrap_or(self.statement_offset));
                 }
-                Some("inside quotes")
+                Some(Cutoff::InQuotes)
             }
-            State::Rows => Some("inside the rows of a table"),
-            State::Routines { .. } => Some("inside a routine"),
+            State::Rows => Some(Cutoff::InRows),
+            State::Routines { .. } => Some(Cutoff::InRoutine),
         }
     }
 
-    /// Rows of all tables that were read to their end.
+    /// Returns the total number of rows in the tables that were read completely.
     pub(super) fn rows(&self) -> u64 {
         self.copy.rows()
     }
 
-    /// Offset of the first value whose line ends were changed with those of the dump.
+    /// If the dump's line ends were converted to CR LF, returns the offset of the first value that this has changed.
     pub(super) fn changed_value(&self) -> Option<u64> {
         self.changed_value
     }

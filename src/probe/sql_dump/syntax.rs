@@ -40,7 +40,7 @@ impl SyntaxCheck {
         }
     }
 
-    /// Adds a flaw other than the values of a row.
+    /// Records a flaw in the syntax of a statement. A row with the wrong number of values is reported elsewhere.
     pub(super) fn add_flaw(&mut self, statement: &[u8], table: &str, offset: u64, flaw: Flaw) {
         self.add(offset, || match flaw {
             Flaw::Definition => "a line of a `CREATE TABLE` statement is no definition".to_owned(),

@@ -170,7 +170,14 @@ impl<'a> DatabaseCheck<'a> {
             let name = row.name.as_deref().unwrap_or_default();
             let object_type = if is_table { "table" } else { "index" };
             let description = format!("{object_type} {}", escaped_short(name.as_bytes()));
-            let has_table_pages = if is_table { row.has_row_ids.then_some(true) } else { Some(false) };
+            let has_table_pages = if !is_table {
+                Some(false)
+            } else if row.has_row_ids {
+                Some(true)
+            } else {
+                // This may be a table `WITHOUT ROWID`, which is stored like an index.
+                None
+            };
             let tree = self.check_tree(root, &description, has_table_pages);
 
             if let Some(table) = row.indexed_table.as_deref() {

@@ -79,8 +79,16 @@ const READ_VERSION_AT: usize = 19;
 const RESERVED_BYTES_AT: usize = 20;
 const PAYLOAD_FRACTIONS_AT: std::ops::Range<usize> = 21..24;
 const CHANGE_COUNTER_AT: usize = 24;
+const PAGE_COUNT_AT: usize = 28;
+const FREELIST_AT: usize = 32;
+const FREE_PAGES_AT: usize = 36;
+const SCHEMA_COOKIE_AT: usize = 40;
 const SCHEMA_FORMAT_AT: usize = 44;
+const LARGEST_ROOT_AT: usize = 52;
+const ENCODING_AT: usize = 56;
+const INCREMENTAL_VACUUM_AT: usize = 64;
 const VERSION_VALID_FOR_AT: usize = 92;
+const SQLITE_VERSION_AT: usize = 96;
 
 /// The size of an entry in the pointer map: a type byte and a page number.
 pub(super) const MAP_ENTRY_BYTES: usize = 5;
@@ -118,23 +126,23 @@ pub(super) fn parse(bytes: &[u8]) -> Result<DatabaseHeader, HeaderError> {
 
     // Old versions of SQLite update the change counter, but neither its copy nor the page count.
     let is_page_count_valid = be_u32(bytes, CHANGE_COUNTER_AT) == be_u32(bytes, VERSION_VALID_FOR_AT);
-    let page_count = be_u32(bytes, 28);
+    let page_count = be_u32(bytes, PAGE_COUNT_AT);
     Ok(DatabaseHeader {
         page_bytes,
         usable_bytes,
         is_wal: byte(READ_VERSION_AT) == 2,
         page_count: (page_count > 0 && is_page_count_valid).then_some(page_count),
-        freelist: be_u32(bytes, 32),
-        free_pages: be_u32(bytes, 36),
-        schema_cookie: be_u32(bytes, 40),
-        largest_root: be_u32(bytes, 52),
-        is_incremental: be_u32(bytes, 64) != 0,
-        encoding: match be_u32(bytes, 56) & 3 {
+        freelist: be_u32(bytes, FREELIST_AT),
+        free_pages: be_u32(bytes, FREE_PAGES_AT),
+        schema_cookie: be_u32(bytes, SCHEMA_COOKIE_AT),
+        largest_root: be_u32(bytes, LARGEST_ROOT_AT),
+        is_incremental: be_u32(bytes, INCREMENTAL_VACUUM_AT) != 0,
+        encoding: match be_u32(bytes, ENCODING_AT) & 3 {
             2 => Encoding::Utf16Le,
             3 => Encoding::Utf16Be,
             _ => Encoding::Utf8,
         },
-        version: be_u32(bytes, 96),
+        version: be_u32(bytes, SQLITE_VERSION_AT),
     })
 }
 
@@ -145,7 +153,7 @@ pub(super) fn lock_page(page_bytes: usize) -> u32 {
 }
 
 impl DatabaseHeader {
-    /// The page that is never used, in databases that are large enough.
+    /// Returns the number of the page that SQLite reserves for file locks. Smaller databases end before this page.
     pub(super) fn lock_page(&self) -> u32 {
         lock_page(self.page_bytes)
     }

@@ -257,7 +257,7 @@ impl PageContents {
         if matches!(page.page_type, PageType::Tree { .. }) { range(&self.references, page) } else { &[] }
     }
 
-    /// The free pages that a page lists; `None` if it is no such list.
+    /// Returns the free pages that a freelist trunk page lists, or `None` for any other page.
     pub(super) fn free_pages_of(&self, page: PageInfo) -> Option<&[u32]> {
         (page.page_type == PageType::FreePages).then(|| range(&self.free_pages, page))
     }
@@ -301,7 +301,7 @@ struct CellLayout {
     is_leaf: bool,
     /// The number of payload bytes that fit into one overflow page.
     overflow_bytes: u64,
-    /// The least and the most payload that stays in a cell that has overflow pages.
+    /// When a payload continues in overflow pages, these are the bounds for the part that stays in the cell.
     min_local: u64,
     max_local: u64,
 }
