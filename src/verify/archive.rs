@@ -1,4 +1,4 @@
-//! An archive as the caller names it: a file, an object, a reader or any other source.
+//! Defines [`Archive`], the input of every read: a file, an object in a store, a reader or any other source.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -17,16 +17,16 @@ use crate::options::ReadOptions;
 use crate::records::FolderChecksums;
 use crate::search::Exclusions;
 
-/// An archive to read, with the name it is reported by.
+/// An archive to read, together with its name in reports.
 pub struct Archive {
     name: String,
     path: Option<PathBuf>,
     input: Input,
-    /// Where to look for what belongs to it. `None` for a stream.
-    pub(crate) place: Option<ArchivePath>,
+    /// The location at which to look for sidecar files. It is `None` for a stream.
+    pub(crate) location: Option<ArchivePath>,
     pub(crate) lists: Arc<FolderChecksums>,
     pub(crate) records: Vec<Record>,
-    is_folder: bool,
+    is_directory: bool,
     is_encrypted_later: bool,
     pub(crate) exclusions: Arc<Exclusions>,
     pub(crate) manifest: Option<BackupManifest>,
@@ -40,11 +40,19 @@ enum Input {
     Object(Box<io::Result<Object>>),
     Source(Box<dyn Source>),
     Volumes(Box<dyn Source>, VolumeLog),
-    /// An input whose digests are computed on a number of threads.
-    Hashed(Box<(Self, ArchiveHasher, ArchiveDigests, usize)>),
+    /// An input for which additional digests are computed while it is read.
+    Hashed(Box<HashedInput>),
+}
+
+struct HashedInput {
+    input: Input,
+    hasher: ArchiveHasher,
+    digests: ArchiveDigests,
+    threads: usize,
 }
 
 impl Input {
+    /// Opens the input. Returns its size as well, if that is known in advance.
     fn open(self) -> io::Result<(Box<dyn Source>, Option<u64>)> {
         let opened = match self {
             Self::Source(source) | Self::Volumes(source, _) => {
@@ -52,8 +60,9 @@ impl Input {
                 return Ok((source, bytes));
             }
             Self::Hashed(hashed) => {
-                let (input, hasher, digests, threads) = *hashed;
-                return input.open().map(|(source, bytes)| (hash_source_into(source, hasher, threads, digests), bytes));
+                let HashedInput { input, hasher, digests, threads } = *hashed;
+                let (source, bytes) = input.open()?;
+                return Ok((hash_source_into(source, hasher, threads, digests), bytes));
             }
             Self::Path(path) => open_file(&path),
             Self::Object(object) => (*object).map(Object::open),
@@ -68,10 +77,10 @@ impl Archive {
             name,
             path,
             input,
-            place: None,
+            location: None,
             lists: Arc::default(),
             records: Vec::new(),
-            is_folder: false,
+            is_directory: false,
             is_encrypted_later: false,
             exclusions: Arc::default(),
             manifest: None,
@@ -80,83 +89,88 @@ impl Archive {
         }
     }
 
-    /// The file, pipe or device at `path`.
+    /// Refers to the file, pipe or device at `path`.
     ///
-    /// Regular files are memory-mapped. When the first one is opened, a process-wide handler for SIGBUS is installed, so that a
-    /// file that is truncated meanwhile is reported as an error instead of killing the process. Faults outside these maps go to
-    /// the handler that was there before.
+    /// Regular files are memory-mapped. When the first one is opened, a process-wide handler for SIGBUS is installed,
+    /// so that a file that is truncated meanwhile is reported as an error instead of killing the process. Faults
+    /// outside these maps go to the handler that was there before.
     #[must_use]
     pub fn at(path: &Path) -> Self {
         let archive =
             Self::new(path.to_string_lossy().into_owned(), Some(path.to_owned()), Input::Path(path.to_owned()));
-        Self { place: Some(ArchivePath::File(path.to_owned())), ..archive }
+        Self { location: Some(ArchivePath::File(path.to_owned())), ..archive }
     }
 
-    /// The object at `url`. The store is asked for it here; reading the archive returns the error if there is none.
+    /// Refers to the object at `url`. This sends a request to the store. If the request fails, the error is returned
+    /// when the archive is read.
     #[must_use]
     pub fn at_url(url: &ObjectUrl) -> Self {
         Self::of(&ArchivePath::from(url.clone()))
     }
 
-    /// The archive at `path`. If it is an object, the store is asked for it.
+    /// Refers to the archive at `path`. For an object, this sends a request to the store.
     #[doc(hidden)]
     pub fn of(path: &ArchivePath) -> Self {
         match path {
             ArchivePath::StandardInput => Self::from_reader(&path.name(), io::stdin()),
             ArchivePath::File(file) => Self::at(file),
-            ArchivePath::Object(folder) if folder.url.is_folder() => {
+            ArchivePath::Object(directory) if directory.url.is_folder() => {
                 let object = Err(io::ErrorKind::IsADirectory.into());
-                Self { place: Some(path.clone()), ..Self::new(path.name(), None, Input::Object(Box::new(object))) }
+                Self { location: Some(path.clone()), ..Self::new(path.name(), None, Input::Object(Box::new(object))) }
             }
             ArchivePath::Object(object) => {
                 let (opened, object) = object.open();
                 let file_name = Some(object.url.file_name().into());
                 let archive = Self::new(path.name(), file_name, Input::Object(Box::new(opened)));
-                Self { place: Some(ArchivePath::Object(object)), ..archive }
+                Self { location: Some(ArchivePath::Object(object)), ..archive }
             }
         }
     }
 
-    /// Everything that `reader` returns, reported as `name`.
+    /// Reads the archive from `reader`. Reports call it `name`.
     #[must_use]
     pub fn from_reader(name: &str, reader: impl Read + Send + 'static) -> Self {
         Self::from_source(name, Box::new(BufferedSource::new(ReaderStream::new(reader))))
     }
 
-    /// The content of `source`, reported as `name`.
+    /// Reads the archive from `source`. Reports call it `name`.
     #[must_use]
     pub fn from_source(name: &str, source: Box<dyn Source>) -> Self {
         Self::new(name.to_owned(), None, Input::Source(source))
     }
 
-    /// The files of the folder `name`, which `reader` returns as a tar. Only the files are reported, not the tar.
+    /// Reads the directory `name`, which `reader` provides as a tar. Reports describe only the files, and not the tar.
     #[must_use]
     pub fn of_folder(name: &str, reader: impl Read + Send + 'static) -> Self {
-        Self { is_folder: true, ..Self::from_reader(name, reader) }
+        Self { is_directory: true, ..Self::from_reader(name, reader) }
     }
 
-    /// The volumes of a tar, or the parts of a file that was cut, in their order.
+    /// Joins the volumes of a multi-volume tar, or the parts of a split file. They must be given in order.
     #[doc(hidden)]
     #[must_use]
     pub fn of_volumes(volumes: Vec<Self>, options: &ReadOptions) -> Self {
         let name_of = |volume: Option<&Self>| volume.map(Self::name).unwrap_or_default().to_owned();
         let name = format!("{} to {}", name_of(volumes.first()), name_of(volumes.last()));
-        let volume = |Self { name, input, .. }| Volume { name, open: Box::new(move || Ok(input.open()?.0)) };
-        let (source, log) = join_volumes(volumes.into_iter().map(volume).collect(), &options.limits, options.salvage);
+        let into_volume = |Self { name, input, .. }| {
+            let open = move || input.open().map(|(source, _)| source);
+            Volume { name, open: Box::new(open) }
+        };
+        let volumes = volumes.into_iter().map(into_volume).collect();
+        let (source, log) = join_volumes(volumes, &options.limits, options.salvage);
         Self::new(name, None, Input::Volumes(source, log))
     }
 
-    /// What is known about its volumes, if it has several.
+    /// Returns the log of the volumes, if the archive consists of several.
     #[doc(hidden)]
     pub fn volumes(&self) -> Option<&VolumeLog> {
         if let Input::Volumes(_, log) = &self.input { Some(log) } else { None }
     }
 
-    /// Computes further digests of the file while it is read, also if it becomes one of several volumes.
+    /// Computes additional digests of the file while it is read, even if it is later joined with other volumes.
     #[doc(hidden)]
     #[must_use]
     pub fn hashed(self, hasher: ArchiveHasher, digests: ArchiveDigests, threads: usize) -> Self {
-        Self { input: Input::Hashed(Box::new((self.input, hasher, digests, threads))), ..self }
+        Self { input: Input::Hashed(Box::new(HashedInput { input: self.input, hasher, digests, threads })), ..self }
     }
 
     /// Shares the lists of checksums that were read for other archives.
@@ -179,21 +193,22 @@ impl Archive {
         self
     }
 
-    /// Adds the `backup_manifest` of PostgreSQL that stands beside the archive and lists its members.
+    /// Adds the PostgreSQL `backup_manifest` that lists the members of the archive.
     #[must_use]
     pub fn with_manifest(mut self, manifest: Option<BackupManifest>) -> Self {
         self.manifest = manifest;
         self
     }
 
-    /// States whether a log of SQLite, `DATABASE-wal`, is beside the file. If the file is a database, it is reported.
+    /// States whether there is an SQLite write-ahead log, `DATABASE-wal`, next to the file. If the file turns out to be
+    /// a database, the log is reported.
     #[must_use]
     pub fn with_write_ahead_log(mut self, exists: bool) -> Self {
         self.has_write_ahead_log = exists;
         self
     }
 
-    /// The content of `member` in the archive `outer`.
+    /// Reads an archive that is stored as `member` in the archive named `outer`.
     pub(crate) fn inside(outer: &str, member: &[u8], source: Box<dyn Source>) -> Self {
         let member = String::from_utf8_lossy(member).into_owned();
         let name = format!("{outer}!{member}");
@@ -201,7 +216,7 @@ impl Archive {
         Self { path, ..Self::from_source(&name, source) }
     }
 
-    /// A member that is verified as an archive of its own.
+    /// Reads a member that is verified like a separate archive. Its encryption is left to the outer archive.
     pub(crate) fn of_member(source: Box<dyn Source>) -> Self {
         Self { is_encrypted_later: true, ..Self::from_source("", source) }
     }
@@ -213,34 +228,34 @@ impl Archive {
         self
     }
 
-    /// Sets the start time of the backup that is writing this archive, in seconds since 1970. The archive has no receipt yet, so
-    /// rules compute its age from this time.
+    /// Sets the start time of the backup that is writing this archive, in seconds since 1970. The archive has no
+    /// receipt yet, so rules compute its age from this time.
     #[doc(hidden)]
     pub fn with_backup_time(self, time: i64) -> Self {
         Self { backup_time: Some(time), ..self }
     }
 
-    /// Whether nothing in the archive shows how its content is protected.
+    /// Whether encryption must not be required of this archive, because it is a directory or is encrypted later.
     pub(crate) fn is_protected_elsewhere(&self) -> bool {
-        self.is_folder || self.is_encrypted_later
+        self.is_directory || self.is_encrypted_later
     }
 
-    pub(crate) fn is_folder(&self) -> bool {
-        self.is_folder
+    pub(crate) fn is_directory(&self) -> bool {
+        self.is_directory
     }
 
-    /// The name it is reported by.
+    /// Returns the name of the archive in reports.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The last part of its path, if it has one.
+    /// Returns the last component of the path, if the archive has a path.
     pub(crate) fn file_name(&self) -> Option<&str> {
         self.path.as_deref().and_then(Path::file_name).and_then(|name| name.to_str())
     }
 
-    /// When the file was last modified, in seconds since 1970.
+    /// Returns the modification time of the file, in seconds since 1970.
     pub(crate) fn modified(&self) -> Option<i64> {
         match &self.input {
             Input::Path(path) => modified_time(path),
@@ -249,18 +264,21 @@ impl Archive {
         }
     }
 
-    /// All its bytes: mapped, or in a temporary file.
+    /// Returns all bytes of the archive. They are memory-mapped from the archive file or from a temporary copy.
     #[cfg(feature = "parity")]
     pub(crate) fn read_whole(self) -> Result<bytes::Bytes, Error> {
         let archive = self.name.clone();
         let (mut source, _) = self.open()?;
-        let bytes = veritar_io::whole_content(&mut *source).inspect(|bytes| veritar_io::touch_pages(bytes));
-        bytes
-            .and_then(|bytes| source.check_unchanged().map(|()| bytes))
-            .map_err(|error| Error::Input { archive, error })
+        let mut read = || {
+            let bytes = veritar_io::whole_content(&mut *source)?;
+            veritar_io::touch_pages(&bytes);
+            source.check_unchanged()?;
+            Ok(bytes)
+        };
+        read().map_err(|error| Error::Input { archive, error })
     }
 
-    /// Opens it, and returns its size if that is known in advance.
+    /// Opens the archive. Returns its size as well, if that is known in advance.
     pub(crate) fn open(self) -> Result<(Box<dyn Source>, Option<u64>), Error> {
         self.input.open().map_err(|error| Error::Input { archive: self.name, error })
     }
@@ -273,7 +291,7 @@ impl<P: AsRef<Path>> From<P> for Archive {
     }
 }
 
-/// The finding for a file name whose suffix does not fit the outermost layer.
+/// Returns a finding if the suffix of the file name does not match the format of the outermost layer.
 pub(crate) fn wrong_suffix(file_name: &str, layers: &[LayerReport]) -> Option<Finding> {
     let suffix = file_name.rsplit_once('.')?.1.to_ascii_lowercase();
     let expected = match suffix.as_str() {
@@ -289,9 +307,11 @@ pub(crate) fn wrong_suffix(file_name: &str, layers: &[LayerReport]) -> Option<Fi
         _ => return None,
     };
     let actual = layers.first().map(|layer| layer.format);
-    let word = |format: Option<Format>| format.unwrap_or(Format::Tar).as_str();
-    (expected != actual).then(|| {
-        let message = format!("file name ends with .{suffix}, but the content is {}", word(actual));
-        Finding::new(&code::WRAPPER_SUFFIX, Location::whole(), message)
-    })
+    if expected == actual {
+        return None;
+    }
+
+    let message =
+        format!("file name ends with .{suffix}, but the content is {}", actual.unwrap_or(Format::Tar).as_str());
+    Some(Finding::new(&code::WRAPPER_SUFFIX, Location::whole(), message))
 }

@@ -1,4 +1,7 @@
-//! The manifest that `pg_basebackup --format tar` writes beside its archives.
+//! Reads the `backup_manifest` that `pg_basebackup --format tar` writes next to its archives.
+//!
+//! Such a backup has several *parts*, each in its own archive: `base.tar`, `pg_wal.tar`, and one for each tablespace.
+//! The manifest lists the files of all parts with their checksums.
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, Limits, to_u64};
@@ -7,56 +10,59 @@ use veritar_probe::{BackupPart, Evidence, ProbeInput, ProbeResult, ProbeSettings
 use crate::compare::Comparison;
 use crate::records::POSTGRES_MANIFEST;
 
-/// How the names of archives end, compressed and encrypted or not. Others are checksums and signatures.
+/// The suffixes of archives, including compressed and encrypted ones. They tell the parts from their sidecar files.
 const ARCHIVE_SUFFIXES: [&str; 11] =
     [".tar", ".tgz", ".gz", ".zst", ".lz4", ".xz", ".bz2", ".gpg", ".pgp", ".asc", ".age"];
 
-/// The manifest of a backup, for one of its archives.
+/// The manifest of a PostgreSQL backup, as it applies to one of the archives of that backup.
 pub struct BackupManifest {
-    /// The file's name in reports, and its content. `None` if only the other parts of the backup are known.
+    /// The name of the manifest in reports, and its content. It is `None` if the backup has no manifest.
     file: Option<(String, Vec<u8>)>,
     part: BackupPart,
-    /// The parts of the backup that are beside the manifest.
-    beside: Vec<BackupPart>,
+    /// The parts of the backup that exist in the directory.
+    present_parts: Vec<BackupPart>,
 }
 
 impl BackupManifest {
-    /// The manifest in the file `name`, with the content `json`. `beside` has the names of all files in the folder of `archive`.
+    /// Creates the manifest from the file `name` with the content `json`. `beside` lists all files in the directory of
+    /// `archive`. Returns `None` if `archive` is not named like a part of a backup.
     #[must_use]
     pub fn new(name: String, archive: &str, json: Vec<u8>, beside: &[String]) -> Option<Self> {
-        let beside = parts(beside, "");
+        let present_parts = parts(beside, "");
         let part = match BackupPart::from_file_name(archive)? {
-            BackupPart::Base { .. } => BackupPart::Base { has_wal: !beside.contains(&BackupPart::Wal) },
+            BackupPart::Base { .. } => BackupPart::Base { has_wal: !present_parts.contains(&BackupPart::Wal) },
             part => part,
         };
-        Some(Self { file: Some((name, json)), part, beside })
+        Some(Self { file: Some((name, json)), part, present_parts })
     }
 
-    /// Stands for the manifest of a backup without one, if `archive` is a part of it. `beside` lists the files in its folder.
+    /// Describes a backup that has no manifest. `beside` lists the files in the directory of `archive`. Returns `None`
+    /// if `archive` is not named like a part of a backup.
     #[must_use]
     pub fn absent(archive: &str, beside: impl FnOnce() -> Option<Vec<String>>) -> Option<Self> {
-        // All archives of a backup may have more in their names, such as `shop-base.tar.gz.gpg`.
-        let named = ["base.t", "pg_wal.t"].iter().find_map(|name| archive.rfind(name));
-        let start = archive.get(..named.or(BackupPart::from_file_name(archive).map(|_| 0))?)?;
-        let part = BackupPart::from_file_name(archive.get(start.len()..)?)?;
-        Some(Self { file: None, part, beside: parts(&beside()?, start) })
+        // The names of all parts may share a prefix, as in `shop-base.tar.gz.gpg`. Without a prefix, it is empty.
+        let prefix_bytes = ["base.t", "pg_wal.t"].iter().find_map(|name| archive.rfind(name)).unwrap_or(0);
+        let (prefix, usual_name) = archive.split_at_checked(prefix_bytes)?;
+        let part = BackupPart::from_file_name(usual_name)?;
+        Some(Self { file: None, part, present_parts: parts(&beside()?, prefix) })
     }
 
-    /// The parts of the backup that are beside the archive.
-    pub(crate) fn beside(&self) -> &[BackupPart] {
-        &self.beside
+    /// Returns the parts of the backup that exist in the directory of the archive.
+    pub(crate) fn present_parts(&self) -> &[BackupPart] {
+        &self.present_parts
     }
 
-    /// Whether a part of the backup is there.
+    /// Whether a part of the backup exists.
     fn has(&self, part: &BackupPart) -> bool {
-        self.beside.iter().chain([&self.part]).any(|known| known.stem() == part.stem())
+        self.present_parts.iter().chain([&self.part]).any(|known| known.stem() == part.stem())
     }
 
     pub(crate) fn into_name(self) -> Option<String> {
         self.file.map(|(name, _)| name)
     }
 
-    /// Its path as a member, and what the probe `checksums` finds in it.
+    /// Runs the probe `checksums` on the manifest, as if it were a member. Returns the path of that member and the
+    /// result, which is reduced to the files of this part and reports any parts that are missing.
     pub(crate) fn read(&self, limits: &Limits) -> Option<(&'static [u8], ProbeResult)> {
         let (_, json) = self.file.as_ref()?;
         let settings = ProbeSettings::new();
@@ -69,6 +75,7 @@ impl BackupManifest {
             probe.update(json);
             result = probe.finish();
         }
+
         let mut missing = Vec::new();
         for evidence in &mut result.evidence {
             if let Evidence::Checksums(list) = evidence {
@@ -88,13 +95,14 @@ impl BackupManifest {
     }
 }
 
-/// The parts of a backup among these files, whose names have `start` before the usual ones.
-fn parts(names: &[String], start: &str) -> Vec<BackupPart> {
+/// Returns the parts of a backup among the file `names` that begin with `prefix`.
+fn parts(names: &[String], prefix: &str) -> Vec<BackupPart> {
     let archives = names.iter().filter(|name| ARCHIVE_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)));
-    archives.filter_map(|name| BackupPart::from_file_name(name.strip_prefix(start)?)).collect()
+    archives.filter_map(|name| BackupPart::from_file_name(name.strip_prefix(prefix)?)).collect()
 }
 
-/// The result of comparing the members with the manifest `name`, if a rule set did that.
+/// Summarises the comparison of the members with the manifest `name`. `is_compared` says whether any rule set
+/// made that comparison.
 pub(crate) fn comparison(name: String, is_compared: bool, findings: &[Finding]) -> Comparison {
     let is_about_members = |finding: &Finding| ["checksum", "postgres", "limit"].contains(&finding.code.area());
     let about_members = || findings.iter().filter(|finding| is_about_members(finding));

@@ -1,4 +1,7 @@
-//! Derives the outcome from everything that was read.
+//! Turns everything that was read from an archive into its [`Outcome`].
+//!
+//! This is the last step of a verification. It finishes the rules, collects and grades the findings of all stages, and
+//! decides the verdict.
 
 use std::sync::Arc;
 
@@ -23,7 +26,7 @@ use crate::verifier::Verified;
 #[derive(Default)]
 pub(crate) struct ReadArchive {
     pub(crate) outcome: ReadOutcome,
-    /// `None` if there was no tar, or its content cannot be trusted.
+    /// The results for the members. It is `None` if there was no tar, or if its content cannot be trusted.
     pub(crate) verified: Option<Verified>,
     pub(crate) file_name: Option<String>,
     /// When the archive file was last modified, in seconds since 1970.
@@ -33,16 +36,16 @@ pub(crate) struct ReadArchive {
     /// Whether there is a write-ahead log of SQLite next to the file that could not be applied.
     pub(crate) has_write_ahead_log: bool,
     /// The findings about sidecar files.
-    pub(crate) beside: Vec<Finding>,
+    pub(crate) sidecar_findings: Vec<Finding>,
     /// The reason why the directory that was read may be inconsistent.
     pub(crate) in_use: Option<String>,
     /// The patterns that excluded files from the directory that was read.
     pub(crate) excluded: Vec<String>,
     /// The location of the archive file, unless it is a stream.
-    pub(crate) place: Option<ArchivePath>,
+    pub(crate) location: Option<ArchivePath>,
     /// The recorded digests and signatures of the archive file.
     pub(crate) records: Vec<Record>,
-    /// What is known about the directories of the archives in this run.
+    /// The cache of directory listings, which all archives of this run share.
     pub(crate) directories: Arc<FolderChecksums>,
 }
 
@@ -50,7 +53,7 @@ impl ReadArchive {
     /// Applies the rules, collects all findings and decides the verdict.
     pub(crate) fn conclude(mut self, options: &VerifyOptions) -> Outcome {
         let mut verified = self.verified.take().unwrap_or_default();
-        let format = self.outcome.summary.map(|summary| match self.outcome.is_folder {
+        let format = self.outcome.summary.map(|summary| match self.outcome.is_directory {
             true => Format::Folder,
             false => summary.format,
         });
@@ -70,18 +73,22 @@ impl ReadArchive {
         };
         let mut settings = RelaxedChecks::new(options);
         let mut findings = CappedFindings::new(options.read.limits.findings_per_code);
-        let all = self.take_findings(&verified, &mut evaluation, options);
-        findings.extend(all.into_iter().map(|finding| grading.grade(finding, &mut settings)));
+        let ungraded = self.take_findings(&verified, &mut evaluation, options);
+        findings.extend(ungraded.into_iter().map(|finding| grading.grade(finding, &mut settings)));
         let mut findings = findings.finish(&Location::whole());
         sort_by_location(&mut findings);
-        findings.iter_mut().for_each(|finding| simplify_location(&mut finding.location, format));
+        for finding in &mut findings {
+            simplify_location(&mut finding.location, format);
+        }
 
         let read = self.outcome;
         let is_compared = applied.iter().any(|set| set.compares_checksums());
         let mut compared = read.records.comparisons;
         compared.extend(self.manifest.map(|name| comparison(name, is_compared, &findings)));
         let mut layers = layers(read.layers, format);
-        if let Some(innermost) = layers.last_mut().filter(|_| format.is_some()) {
+        if format.is_some()
+            && let Some(innermost) = layers.last_mut()
+        {
             verified.counts.checked = verified.counts.checked.saturating_add(evaluation.probed_members);
             verified.counts.store_in(innermost);
         }
@@ -98,7 +105,7 @@ impl ReadArchive {
             digests: read.digests,
             compared,
             content: verified.content,
-            totals: read.summary.filter(|_| !read.is_folder).map(|summary| summary.counts),
+            totals: read.summary.filter(|_| !read.is_directory).map(|summary| summary.counts),
             layers,
             inventory: verified.inventory,
             secrets: verified.secrets,
@@ -109,11 +116,11 @@ impl ReadArchive {
             findings,
         };
         #[cfg(feature = "parity")]
-        if let Some(place) = self.place {
-            crate::recovery::add_finding(&mut outcome, &place, &self.records, &self.directories, options);
+        if let Some(location) = self.location {
+            crate::recovery::add_finding(&mut outcome, &location, &self.records, &self.directories, options);
         }
         #[cfg(not(feature = "parity"))]
-        drop((self.place, self.records, self.directories));
+        drop((self.location, self.records, self.directories));
         outcome
     }
 
@@ -121,8 +128,8 @@ impl ReadArchive {
     fn settle_sizes_and_secrets(&mut self, verified: &mut Verified) {
         let read = &mut self.outcome;
         verified.secrets.encrypted = read.summary.is_some() && read.is_encrypted();
-        if read.is_folder {
-            // The program that owns the directory needs its secrets there.
+        if read.is_directory {
+            // Secrets are not reported for a directory, because the program that owns it needs them there.
             verified.secrets = Secrets::default();
             read.bytes = verified.inventory.content_bytes;
         }
@@ -135,7 +142,7 @@ impl ReadArchive {
     fn take_findings(&mut self, verified: &Verified, rules: &mut Evaluation, options: &VerifyOptions) -> Vec<Finding> {
         let is_intact =
             self.outcome.is_complete() && self.outcome.all_findings().all(|finding| finding.severity < Severity::Error);
-        let about_whole = [
+        let about_archive = [
             self.unused_secret(verified, rules),
             self.file_name.as_ref().and_then(|name| wrong_suffix(name, &self.outcome.layers)),
             self.nothing_to_restore(verified, rules, options),
@@ -144,18 +151,20 @@ impl ReadArchive {
 
         let in_use = self.in_use.take().map(|message| Finding::new(&code::SOURCE_CHANGED, Location::whole(), message));
         let mut findings = Vec::from_iter(in_use);
-        self.outcome.layers.iter_mut().for_each(|layer| findings.append(&mut layer.findings));
+        for layer in &mut self.outcome.layers {
+            findings.append(&mut layer.findings);
+        }
         findings.append(&mut self.outcome.findings);
         findings.append(&mut rules.findings);
         let has_members = self.outcome.summary.is_some_and(|summary| summary.format != Format::File);
         for mut finding in rules.content_findings.drain(..) {
             if is_intact && has_members {
-                offer_to_skip(&mut finding, self.outcome.is_folder);
+                offer_to_skip(&mut finding, self.outcome.is_directory);
             }
             findings.push(finding);
         }
-        findings.extend(about_whole.into_iter().flatten());
-        findings.append(&mut self.beside);
+        findings.extend(about_archive.into_iter().flatten());
+        findings.append(&mut self.sidecar_findings);
         findings
     }
 
@@ -163,7 +172,7 @@ impl ReadArchive {
     fn unused_secret(&self, verified: &Verified, rules: &Evaluation) -> Option<Finding> {
         let is_reported = rules.findings.iter().any(|finding| finding.code == &code::RULE_NOT_ENCRYPTED);
         let is_relevant = !rules.rule_sets.is_empty() && !is_reported && !verified.has_encrypted_members;
-        self.outcome.unused_secret().filter(|_| is_relevant)
+        if is_relevant { self.outcome.unused_secret() } else { None }
     }
 
     /// Reports an archive from which no data could be restored.
@@ -173,15 +182,19 @@ impl ReadArchive {
         if entries == 0 || is_incremental || verified.has_data || others > 0 {
             return None;
         }
-        // The rules of a product know better which of its members need content.
+        // If the rules of a product apply, they decide which members must have content.
         let has_product = rules.rule_sets.iter().any(|set| set.id != ARCHIVE_ONLY);
         let is_unknown = self.outcome.is_complete() && !options.rules.is_empty() && !has_product;
-        let message = match (files, links) {
-            _ if directories == entries => "it has directories, and nothing in them",
-            _ if !is_unknown => return None,
-            (0, _) => "it has only links, and not the files that they point to",
-            _ if content_bytes == 0 => "all files in it are empty",
-            _ => "no file in it has usable content: each is empty, has only zeros, or is not what its name says",
+        let message = if directories == entries {
+            "it has directories, and nothing in them"
+        } else if !is_unknown {
+            return None;
+        } else if files == 0 {
+            "it has only links, and not the files that they point to"
+        } else if content_bytes == 0 {
+            "all files in it are empty"
+        } else {
+            "no file in it has usable content: each is empty, has only zeros, or is not what its name says"
         };
 
         // `--rules none` asks only about damage. `--allow-unknown` waives the missing rule set, and nothing else.
@@ -190,12 +203,14 @@ impl ReadArchive {
             RuleSelection::AutoOrLast => options.severities.get(&code::TAR_NO_FILES).is_none(),
             RuleSelection::Named => false,
         };
-        // One link is what tar stores if it is pointed at a link to the data. Several may be a directory of links.
+        // A single link usually means that tar was given a link to the data instead of the data. Several links may be
+        // a legitimate backup of a directory of links.
         let is_failure = is_unknown && must_be_backup && links <= 1;
         let finding = Finding::new(&code::TAR_NO_FILES, Location::whole(), message);
         Some(if is_failure { finding.with_severity(Severity::Error) } else { finding })
     }
 
+    /// Warns that an SQLite database has a write-ahead log whose changes were not checked.
     fn unapplied_log(&self, rules: &Evaluation) -> Option<Finding> {
         let is_database = rules.rule_sets.iter().any(|set| set.id == "sqlite");
         let message = "a file with the ending -wal is beside the database: it has changes that are not checked";
@@ -205,7 +220,11 @@ impl ReadArchive {
 
 /// Explains that a problem lies in one member only, and how to accept that member.
 fn offer_to_skip(finding: &mut Finding, is_directory: bool) {
-    let Some(path) = finding.location.entry.as_ref().filter(|_| finding.severity > Severity::Info) else { return };
+    let Some(path) = &finding.location.entry else { return };
+    if finding.severity <= Severity::Info {
+        return;
+    }
+
     // With `./`, the pattern matches no other member of this name, and cannot be taken for an option.
     let literal = globset::escape(&String::from_utf8_lossy(&veritar_core::normalized(path))).replace('\\', "\\\\");
     let pattern = shell_quoted(&format!("./{literal}"));
@@ -224,7 +243,10 @@ fn offer_to_skip(finding: &mut Finding, is_directory: bool) {
 fn simplify_location(location: &mut Location, format: Option<Format>) {
     match format {
         Some(Format::Folder) => location.offset = None,
-        Some(Format::File) if location.entry.take().is_some() => location.offset = None,
+        Some(Format::File) if location.entry.is_some() => {
+            location.entry = None;
+            location.offset = None;
+        }
         _ => {}
     }
 }

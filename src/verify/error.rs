@@ -1,4 +1,6 @@
-//! Why an archive could not be read at all. A damaged archive is no error but an [`Outcome`](crate::Outcome).
+//! Defines the errors that prevent an archive from being read.
+//!
+//! A verification does not report damage as an error. It returns an [`Outcome`](crate::Outcome) with findings instead.
 
 use std::{fmt, io};
 
@@ -7,7 +9,7 @@ use veritar_core::{Finding, escaped, escaped_message};
 
 use crate::digest::HashingPanicked;
 
-/// Why an archive could not be read at all.
+/// The reason why an archive could not be read.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -16,24 +18,24 @@ pub enum Error {
     Input {
         /// The archive's name.
         archive: String,
-        /// The error of the system.
+        /// The error that the operating system or the object store reported.
         #[source]
         error: io::Error,
     },
     /// A passphrase or key could not be fetched.
     #[error("failed to fetch a secret: {0}")]
     Secret(#[source] io::Error),
-    /// The reader did not account for every byte, a defect of veritar: its findings cannot be trusted.
+    /// The reader did not account for every byte. This is a bug in veritar, and the findings cannot be trusted.
     #[error("internal error: {read} bytes of {archive} read, {counted} accounted for; please report this")]
     Unaccounted {
         /// The archive's name.
         archive: String,
-        /// Bytes read.
+        /// The number of bytes that were read.
         read: u64,
-        /// Bytes accounted for.
+        /// The number of bytes that were accounted for.
         counted: u64,
     },
-    /// A worker thread panicked, a defect of veritar.
+    /// A worker thread panicked. This is a bug in veritar.
     #[error("internal error: {0}")]
     Panicked(#[from] HashingPanicked),
     /// The caller of [`read_members`](crate::read_members) failed to process a member.
@@ -44,19 +46,20 @@ pub enum Error {
     Damaged(#[from] Damaged),
 }
 
-/// The same text as `Display`: it is what a program prints that returns this error from `main`.
+/// Writes the same text as `Display`, because Rust prints the `Debug` form of an error that `main` returns.
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
 }
 
-/// The archive is damaged or incomplete, or could not be read for want of a secret, so that nothing read from it is to be relied on.
+/// The error for an archive that is damaged or incomplete, or that could not be read because a secret is missing.
+/// Nothing that was read from the archive can be relied on.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Damaged {
     /// The archive's name.
     pub archive: String,
-    /// All findings about the archive; empty if its end was never reached.
+    /// All findings about the archive. The list is empty if reading stopped before the end.
     pub findings: Vec<Finding>,
 }
 
@@ -76,7 +79,7 @@ impl fmt::Display for Damaged {
 }
 
 impl Damaged {
-    /// Whether nothing says that the archive is damaged: a passphrase, a key or a limit kept it from being read.
+    /// Whether the archive may be intact, and only a missing passphrase, a missing key or a limit prevented reading it.
     #[must_use]
     pub fn is_undecided(&self) -> bool {
         let mut errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();

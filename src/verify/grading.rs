@@ -1,7 +1,7 @@
 //! Decides the final severity of every finding.
 //!
-//! A finding starts with the severity of its code or rule. The user's settings replace that, and the circumstances of the
-//! verification may then turn it into a note. No finding is ever removed.
+//! A finding starts with the severity of its code or rule. The user's settings replace that, and the circumstances of
+//! the verification may then turn it into a note. No finding is ever removed.
 
 use veritar_core::Finding;
 use veritar_core::code::{self, Code, Severity};
@@ -27,16 +27,20 @@ impl Grading {
         if self.is_irrelevant(finding.code) { finding.with_severity(Severity::Info) } else { finding }
     }
 
-    fn is_irrelevant(&self, finding: &'static Code) -> bool {
-        let circumstances: [(bool, &[&Code]); 3] = [
-            // A directory is not extracted, so its links cannot lead anywhere unexpected.
-            (self.format == Some(Format::Folder), &[&code::ENTRY_LINK_OUTSIDE]),
-            // A layer that ended early explains why the dump inside it did.
-            (self.format == Some(Format::File) && !self.is_complete, &[&code::SQL_TRUNCATED, &code::SQLITE_TRUNCATED]),
-            (self.allows_zeros_at_end, &[&code::TAR_ZEROS_AT_END]),
-        ];
+    fn is_irrelevant(&self, code: &'static Code) -> bool {
         // Any problem may come from a file that was being written.
-        let may_be_transient = self.is_in_use && finding != &code::SOURCE_CHANGED;
-        may_be_transient || circumstances.iter().any(|(applies, codes)| *applies && codes.contains(&finding))
+        if self.is_in_use && code != &code::SOURCE_CHANGED {
+            return true;
+        }
+
+        if code == &code::ENTRY_LINK_OUTSIDE {
+            // A directory is not extracted, so its links cannot lead anywhere unexpected.
+            self.format == Some(Format::Folder)
+        } else if code == &code::SQL_TRUNCATED || code == &code::SQLITE_TRUNCATED {
+            // A truncated layer already explains why the dump inside it is truncated.
+            self.format == Some(Format::File) && !self.is_complete
+        } else {
+            code == &code::TAR_ZEROS_AT_END && self.allows_zeros_at_end
+        }
     }
 }

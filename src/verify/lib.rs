@@ -2,18 +2,19 @@
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
-//! [`verify()`] reads an [`Archive`] once through all its layers, feeds the members to the hashers, probes and rules, and returns
-//! an [`Outcome`] with a [`Verdict`]. A damaged archive is a result, not an [`Error`]. [`walk()`], [`read_members`] and
-//! [`member_digests`] read an archive without applying rules. Their result is [`Unsettled`] until every layer has been checked.
+//! [`verify()`] reads an [`Archive`] once through all its layers, feeds the members to the hashers, probes and rules,
+//! and returns an [`Outcome`] with a [`Verdict`]. A damaged archive is a result, not an [`Error`]. [`walk()`],
+//! [`read_members`] and [`member_digests`] read an archive without applying rules. Their result is [`Unsettled`] until
+//! every layer has been checked.
 //!
 //! | part | main items | job |
 //! |---|---|---|
 //! | `search` | [`FoundArchives`] | Finds the backups in directories and object stores. |
 //! | `records` | [`sidecar_records`] | Reads the receipts, checksum files and signatures next to an archive. |
 //! | `digest` | [`Digests`], [`MemberHasher`] | Hashes the archive and its members. |
-//! | `compare` | [`Record`], [`MemberComparison`] | Compares an archive with recorded digests, and members with members. |
+//! | `compare` | [`Record`], [`MemberComparison`] | Compares archives with recorded digests and with each other. |
 //! | [`document`] | [`document::Receipt`] | Defines the JSON documents that veritar writes and reads again. |
-//! | `parity`, `repair` | `write_parity`, `repair` | Write PAR2 files and repair archives. They need the feature `parity`. |
+//! | `parity`, `repair` | `write_parity`, `repair` | Write PAR2 files and repair archives (feature `parity`). |
 //!
 //! # Example
 //!
@@ -35,27 +36,27 @@
 //!
 //! # Design
 //!
-//! - The same data gets the same verdict wherever it is stored. A directory that a rule set recognises is packed while it is read
-//!   (`folder.rs`). Sidecar files that belong to the backup are read like further members (`beside.rs`). Every member is classified
-//!   and checked like a file of its own (`content`), whether or not a rule describes it.
+//! - The same data gets the same verdict wherever it is stored. A directory that a rule set recognises is packed while
+//!   it is read (`directory.rs`). Sidecar files that belong to the backup are read like further members
+//!   (`sidecars.rs`). Every member is classified and checked like a separate file (`content`), whether or not a rule
+//!   describes it.
 //! - `grading.rs` is the one place that decides the final severity of a finding. No finding is removed.
-//! - The content digest covers the type, path, size, link target and content of every member. It does not depend on the layers
-//!   around them. MD5 and SHA-1 are only computed for listings, and are kept out of [`Digests`].
+//! - The content digest covers the type, path, size, link target and content of every member. It does not depend on the
+//!   layers around them. MD5 and SHA-1 are only computed for listings, and are kept out of [`Digests`].
 //! - Hashing takes nine tenths of the time for a plain tar. `--archive-hash none` halves it.
 //! - A salvaged archive has new, valid checksums, so it would pass. It is therefore marked in a global header.
-//! - A repaired archive is encrypted with the session key of the damaged one, because the certificates of its recipients are
-//!   rarely at hand during a restore.
+//! - A repaired archive is encrypted with the session key of the damaged one, because the certificates of its
+//!   recipients are rarely at hand during a restore.
 
 mod archive;
 mod backup_manifest;
-mod beside;
 mod compare;
 mod conclusion;
 mod content;
 mod digest;
+mod directory;
 pub mod document;
 mod error;
-mod folder;
 mod grading;
 mod member_content;
 mod members;
@@ -78,6 +79,7 @@ mod search;
 mod secret_members;
 mod settle;
 mod severity_overrides;
+mod sidecars;
 mod verification;
 mod verifier;
 

@@ -1,4 +1,6 @@
-//! Members with a reader of their content, for callers that need no [`Sink`] of their own.
+//! Provides each member of an archive as a [`Read`], for callers that do not want to implement a [`Sink`].
+//!
+//! A second thread walks the archive, and sends the members and their content to the caller's thread through a queue.
 
 use std::io::{self, Read};
 use std::ops::ControlFlow;
@@ -16,24 +18,24 @@ use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::reader::ArchiveReader;
 
-/// Events that wait for the caller: enough that neither side waits for each one.
+/// The capacity of the queue. It is large enough that neither thread has to wait for every single event.
 const QUEUED_EVENTS: usize = 64;
 
-/// A member, and a reader of its content. What the caller does not read is skipped.
+/// A member of an archive, which also reads its content. Content that the caller does not read is skipped.
 pub struct Member<'a> {
-    /// Its path as stored in the archive; [`normalized`](veritar_core::normalized) gives one spelling for all.
+    /// The path as stored in the archive. Use [`normalized`](veritar_core::normalized) before comparing paths.
     pub path: Vec<u8>,
-    /// Its type.
+    /// The type of the member, such as file or directory.
     pub kind: EntryKind,
-    /// Size of its content; for a sparse file, with its holes.
+    /// The size of the content. For a sparse file, this includes the holes.
     pub size: u64,
-    /// Permission bits with setuid, setgid and sticky.
+    /// The permission bits, including setuid, setgid and sticky.
     pub mode: u32,
-    /// When it was last modified.
+    /// The modification time.
     pub modified: Timestamp,
-    /// Target of a link, otherwise empty.
+    /// The target of a link. It is empty for other members.
     pub link: Vec<u8>,
-    /// `None` while it waits for the caller.
+    /// The source of the content. It is `None` until the member is passed to the caller.
     content: Option<&'a mut Events>,
 }
 
@@ -45,8 +47,8 @@ impl Read for Member<'_> {
 
 /// Passes every member of an archive to `receive`, in the order of the archive, with a reader of its content.
 ///
-/// Damage may be found only at the end, and an encrypted archive proves only there that nobody changed it. So what `receive` has done
-/// counts only once this returns `Ok`.
+/// Damage may only be detected at the end of the archive, and an encrypted archive is only authenticated there. Do not
+/// rely on anything that `receive` has seen until this function returns `Ok`.
 ///
 /// ```
 /// use std::io::Read;
@@ -64,7 +66,8 @@ impl Read for Member<'_> {
 /// ```
 ///
 /// # Errors
-/// The archive could not be read, it is [damaged or incomplete](Error::Damaged), or `receive` [failed](Error::Receiver).
+/// Fails if the archive cannot be read, if it is [damaged or incomplete](Error::Damaged), or if `receive`
+/// [fails](Error::Receiver).
 pub fn read_members(
     archive: impl Into<Archive>,
     options: &ReadOptions,
@@ -76,7 +79,7 @@ pub fn read_members(
     thread::scope(|scope| {
         // Dropping the sink tells the receiver that there are no more members.
         let walk = scope.spawn(|| Ok::<_, Error>(reader.walk(EventSender(sender))?.map(drop)));
-        let received = Events { queue: events, next: None, chunk: Bytes::new(), is_cut: false }.pass_to(receive);
+        let received = Events { queue: events, next: None, chunk: Bytes::new(), is_truncated: false }.pass_to(receive);
         let read = walk.join().unwrap_or_else(|panic| resume_unwind(panic))?;
         received.map_err(Error::Receiver)?;
         read.settle().intact()?;
@@ -87,16 +90,19 @@ pub fn read_members(
 enum Event {
     Member(Member<'static>),
     Content(Bytes),
-    /// The rest of the content is missing.
-    Cut,
+    /// The rest of the content of the current member is missing.
+    Truncated,
 }
 
-/// The sink, in the thread that reads the archive. It ends the walk once nobody receives.
+/// The sink in the thread that reads the archive. It stops the walk when the receiver is dropped.
 struct EventSender(SyncSender<Event>);
 
 impl EventSender {
     fn send(&self, event: Event) -> ControlFlow<()> {
-        self.0.send(event).map_or(ControlFlow::Break(()), ControlFlow::Continue)
+        match self.0.send(event) {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(_) => ControlFlow::Break(()),
+        }
     }
 }
 
@@ -123,32 +129,32 @@ impl Sink for EventSender {
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
-        if is_complete { ControlFlow::Continue(()) } else { self.send(Event::Cut) }
+        if is_complete { ControlFlow::Continue(()) } else { self.send(Event::Truncated) }
     }
 }
 
-/// The other end, in the thread of the caller.
+/// The receiving end of the queue, in the caller's thread.
 struct Events {
     queue: Receiver<Event>,
-    /// The member after the current one, once its content is read.
+    /// The next member. It arrives once all content of the current member has been received.
     next: Option<Member<'static>>,
     /// Content that was received, but not read yet.
     chunk: Bytes,
-    is_cut: bool,
+    is_truncated: bool,
 }
 
 impl Events {
     fn pass_to(mut self, mut receive: impl FnMut(&mut Member<'_>) -> io::Result<()>) -> io::Result<()> {
         loop {
-            // What the last one left over.
+            // Skip the content that the caller left unread.
             while self.fill() {
                 self.chunk.clear();
             }
             let Some(member) = self.next.take() else { return Ok(()) };
-            self.is_cut = false;
+            self.is_truncated = false;
             let received = receive(&mut Member { content: Some(&mut self), ..member });
-            // If content is missing, the archive is to blame: its end tells why.
-            if !self.is_cut {
+            // An error about a truncated member is ignored here, because the walk reports the real cause.
+            if !self.is_truncated {
                 received?;
             }
         }
@@ -160,7 +166,7 @@ impl Events {
             match self.queue.recv() {
                 Ok(Event::Member(member)) => self.next = Some(member),
                 Ok(Event::Content(bytes)) => self.chunk = bytes,
-                Ok(Event::Cut) => self.is_cut = true,
+                Ok(Event::Truncated) => self.is_truncated = true,
                 Err(_) => break,
             }
         }
@@ -168,7 +174,7 @@ impl Events {
     }
 
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if !buffer.is_empty() && !self.fill() && self.is_cut {
+        if !buffer.is_empty() && !self.fill() && self.is_truncated {
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the archive ends within this member"));
         }
         let bytes = self.chunk.len().min(buffer.len());

@@ -1,4 +1,4 @@
-//! The digests of members, in the order of the archive.
+//! Computes the digests of members on several threads, and returns them in the order of the archive.
 
 use std::fmt;
 use std::ops::ControlFlow;
@@ -16,16 +16,16 @@ use crate::reader::walk;
 /// A member and the digests of its content.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberDigest {
-    /// Its path as stored in the archive.
+    /// The path as stored in the archive.
     pub path: Vec<u8>,
-    /// Size of its content; for a sparse file, with its holes.
+    /// The size of the content. For a sparse file, this includes the holes.
     pub size: u64,
-    /// Its digests, as [`ReadOptions::hashes`] asks for; `None` for members without content, such as directories.
+    /// The digests that [`ReadOptions::hashes`] requests, or `None` for a member without content, such as a directory.
     pub digests: Option<Digests>,
 }
 
 impl fmt::Display for MemberDigest {
-    /// Writes the digests in hexadecimal, or a dash, then the path with special characters escaped, like `sha256sum`.
+    /// Writes a line like those of `sha256sum`: the digests in hexadecimal, or a dash, followed by the escaped path.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut digests = self.digests.iter().flat_map(Digests::named).peekable();
         if digests.peek().is_none() {
@@ -50,7 +50,7 @@ impl fmt::Display for MemberDigest {
 /// ```
 ///
 /// # Errors
-/// The archive could not be read, or it is [damaged or incomplete](Error::Damaged).
+/// Fails if the archive cannot be read, or if it is [damaged or incomplete](Error::Damaged).
 pub fn member_digests(
     archive: impl Into<Archive>,
     options: &ReadOptions,
@@ -66,8 +66,10 @@ pub fn member_digests(
     Ok(members)
 }
 
-/// Hashes members, and passes them on in the order of the archive. `select` returns what to keep of a member until its digests are known,
-/// or `None` to skip it. `receive` gets that and the digests, and ends the walk with `Break`.
+/// A sink that hashes members, and reports their digests in the order of the archive.
+///
+/// `select` is called when a member begins. It returns a value that identifies the member, or `None` to skip it.
+/// `receive` later gets that value together with the digests, and can return `Break` to stop the walk.
 pub struct MemberDigester<T, S, R> {
     hasher: MemberHasher<T>,
     is_hashed: bool,
@@ -84,7 +86,7 @@ where
     S: FnMut(&Entry<'_>) -> Option<T>,
     R: FnMut(T, Option<Digests>) -> ControlFlow<()>,
 {
-    /// Computes the [`hashes`](ReadOptions::hashes) of the options.
+    /// Creates a sink that computes the digests in [`ReadOptions::hashes`].
     pub fn new(options: &ReadOptions, select: S, receive: R) -> Self {
         let hasher = MemberHasher::new(options.hashes, WorkerPool::new(options.threads));
         Self { hasher, is_hashed: options.hashes.any(), select, receive, is_stopped: false, is_selected: false }
@@ -93,7 +95,7 @@ where
     /// Waits for the last digests.
     ///
     /// # Errors
-    /// A hashing thread panicked.
+    /// Fails if a hashing thread panicked.
     pub fn finish(mut self) -> Result<(), HashingPanicked> {
         while let Some((value, digests)) = self.hasher.wait()? {
             if !self.is_stopped {
@@ -119,10 +121,11 @@ where
         if self.is_stopped {
             return MemberAction::Stop;
         }
+
         let selected = (self.select)(entry);
         self.is_selected = selected.is_some();
         let Some(value) = selected else { return MemberAction::Skip };
-        let content = entry.content_bytes().filter(|_| self.is_hashed).map(HashedContent::new);
+        let content = if self.is_hashed { entry.content_bytes().map(HashedContent::new) } else { None };
         self.hasher.begin(value, entry.path.len().saturating_add(entry.link.len()), content);
         if content.is_some() { MemberAction::Read } else { MemberAction::Skip }
     }

@@ -1,11 +1,11 @@
-//! Archives inside archives: the content of a member streams into the reader of the inner archive.
+//! Reads an archive that is a member of another archive, by streaming that member into a second reader.
 //!
 //! ```text
 //! outer ArchiveReader ──► MemberExtractor ──► queue of eight chunks ──► Archive "outer!member" ──► inner ArchiveReader
 //!    (own thread)          keeps one member
 //! ```
-//! The outer archive is read to its end whatever happens to the inner one, and its layers close: its own damage is reported
-//! too, and if it is forged, nothing from inside is reported at all.
+//! The outer archive is always read to its end, whatever happens to the inner one. Damage to the outer archive is
+//! therefore also reported. If the outer archive fails its authentication, nothing from inside it is reported.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -28,13 +28,14 @@ use crate::outcome::MemberCounts;
 use crate::reader::ArchiveReader;
 use crate::settle::{ReadOutcome, Settled, Unsettled};
 
-/// Chunks queued between an archive and the one inside it.
+/// The capacity of the queue between an archive and the one inside it.
 pub(crate) const QUEUED_CHUNKS: usize = 8;
 
-/// The archives around the innermost one, outermost first, each being read by a thread of its own.
+/// The archives around the innermost one, outermost first. Each is read by its own thread.
 #[must_use = "call `finish` to learn what is wrong with them"]
 pub struct OuterArchives(Vec<Reading>);
 
+/// An outer archive that is being read, and the member to extract from it.
 struct Reading {
     file_name: Option<String>,
     member: Vec<u8>,
@@ -50,32 +51,32 @@ enum ReadingState {
     Refused(Box<ReadOutcome>),
 }
 
-/// An archive that was read for the archive inside it.
+/// An archive that was read to reach the archive inside it.
 pub struct OuterArchive {
-    /// The last part of its path, if it has one.
+    /// The last component of the path, if the archive has a path.
     pub file_name: Option<String>,
-    /// Its findings and content.
+    /// The findings about the archive, and a summary of its content.
     pub result: Settled<OuterContent>,
 }
 
-/// What an outer archive contains.
+/// A summary of the content of an outer archive.
 #[derive(Debug, Default)]
 pub struct OuterContent {
-    /// Counts of its members.
+    /// The number of members of each type.
     pub inventory: MemberCounts,
-    /// Whether the member to read was there and is a regular file.
+    /// Whether the requested member exists and is a regular file.
     pub is_member_read: bool,
-    /// Whether a log of SQLite is beside the member.
+    /// Whether the archive also contains an SQLite write-ahead log for the requested member.
     pub(crate) has_write_ahead_log: bool,
 }
 
 impl OuterArchives {
-    /// Opens the first of `members` in `archive`, the second in that, and so on. Returns the innermost archive, which must be
-    /// read and dropped before [`finish`](Self::finish) is called, or `None` if it could not be reached. With `read_all`, the
-    /// content of all other members is read as well.
+    /// Opens the first of `members` in `archive`, the second in that, and so on. Returns the innermost archive, which
+    /// must be read and dropped before [`finish`](Self::finish) is called, or `None` if it could not be reached. With
+    /// `read_all`, the content of all other members is read as well.
     ///
     /// # Errors
-    /// An archive could not be read, or a secret could not be fetched.
+    /// Fails if an archive cannot be read, or if a secret cannot be fetched.
     pub fn open(
         archive: Archive,
         members: &[Vec<u8>],
@@ -93,7 +94,8 @@ impl OuterArchives {
                 readings.push(Reading { file_name, member: member.clone(), state });
                 return Ok((None, Self(readings)));
             }
-            // The progress shown is that of the innermost archive.
+
+            // Only the innermost archive reports its progress.
             let options = ReadOptions { progress: Arc::<Progress>::default(), ..options.clone() };
             let reader = ArchiveReader::open(archive, &options, secrets)?;
             let (sender, receiver) = sync_channel(QUEUED_CHUNKS);
@@ -101,7 +103,7 @@ impl OuterArchives {
             let is_readable = reader.is_open();
             let walk = move || {
                 let mut result = reader.walk(extractor)?;
-                // Ends the inner archive if the member never came.
+                // If the member was never found, dropping the sender ends the input of the inner archive.
                 result.value_mut().sender = None;
                 Ok(result)
             };
@@ -117,10 +119,11 @@ impl OuterArchives {
         Ok((Some(archive), Self(readings)))
     }
 
-    /// Waits until every outer archive is read to its end. Outermost first, up to the first that could not be opened.
+    /// Waits until every outer archive is read to its end. Returns them outermost first, up to the first one that could
+    /// not be opened.
     ///
     /// # Errors
-    /// One of them could not be read; the archive inside ended early for that reason.
+    /// Fails if an outer archive cannot be read. The archive inside it has then ended early for the same reason.
     pub fn finish(self) -> Result<Vec<OuterArchive>, Error> {
         self.0.into_iter().map(Reading::finish).collect()
     }
@@ -129,21 +132,25 @@ impl OuterArchives {
 impl Reading {
     fn finish(self) -> Result<OuterArchive, Error> {
         let Self { file_name, member, state } = self;
-        let result = match state {
-            ReadingState::Refused(outcome) => Unsettled::new(*outcome, OuterContent::default()),
-            ReadingState::Running { archive, thread } => {
-                let panicked = |_| io::Error::other("the thread that reads it panicked; please report this");
-                let mut result = thread.join().map_err(panicked).map_err(|error| Error::Input { archive, error })??;
-                result.add_finding(|extractor, outcome| {
-                    outcome.summary.and_then(|_| extractor.finding(&member, outcome))
-                });
-                result.map(|extractor| OuterContent {
-                    is_member_read: extractor.matches > 0 && extractor.is_file,
-                    inventory: extractor.inventory,
-                    has_write_ahead_log: extractor.has_write_ahead_log,
-                })
-            }
-        };
+        let result =
+            match state {
+                ReadingState::Refused(outcome) => Unsettled::new(*outcome, OuterContent::default()),
+                ReadingState::Running { archive, thread } => {
+                    let Ok(walked) = thread.join() else {
+                        let error = io::Error::other("the thread that reads it panicked; please report this");
+                        return Err(Error::Input { archive, error });
+                    };
+                    let mut result = walked?;
+                    result.add_finding(|extractor, outcome| {
+                        if outcome.summary.is_some() { extractor.finding(&member, outcome) } else { None }
+                    });
+                    result.map(|extractor| OuterContent {
+                        is_member_read: extractor.is_found && extractor.is_file,
+                        inventory: extractor.inventory,
+                        has_write_ahead_log: extractor.has_write_ahead_log,
+                    })
+                }
+            };
         let mut result = result.settle();
         let message = format!("read for its member {}", escaped(&member));
         result.outcome.findings.push(Finding::new(&code::NESTED_CONTAINER, Location::whole(), message));
@@ -158,8 +165,10 @@ fn too_deep(archive: String, wanted: usize, limit: u64) -> ReadOutcome {
     ReadOutcome { archive, findings, ..ReadOutcome::default() }
 }
 
-/// Shares signatures and encryption between nested archives after all were read. Those of an outer archive cover everything
-/// inside. Those of the innermost one are enough, because only its content is judged.
+/// Waives the requirement for a signature or for encryption where another of the nested archives meets it.
+///
+/// The protection of an outer archive covers everything inside it. The protection of the innermost archive is also
+/// enough for all outer ones, because only its content is verified. Call this after all archives have been read.
 pub fn share_protection(outer: &mut [OuterArchive], innermost: &mut ReadOutcome) {
     share(outer, innermost, ReadOutcome::is_signed, ReadOutcome::waive_signature);
     share(outer, innermost, ReadOutcome::is_encrypted, ReadOutcome::waive_encryption);
@@ -189,13 +198,13 @@ struct MemberExtractor {
     member: Vec<u8>,
     read_all: bool,
     inventory: MemberCounts,
-    matches: u64,
+    is_found: bool,
     is_file: bool,
     watch: PathWatch,
-    /// A later member that a restore leaves in place of the one that was read.
+    /// The path of a later member that would overwrite the extracted one during a restore.
     replacement: Option<String>,
     has_write_ahead_log: bool,
-    /// Dropped after the member, so that the inner archive sees its end.
+    /// The sender is dropped after the member, so that the inner archive reaches the end of its input.
     sender: Option<SyncSender<Bytes>>,
     is_sending: bool,
 }
@@ -210,21 +219,21 @@ impl MemberExtractor {
             member,
             read_all,
             inventory: MemberCounts::default(),
-            matches: 0,
+            is_found: false,
             is_file: false,
             sender: Some(sender),
             is_sending: false,
         }
     }
 
-    /// The finding about the member itself, if it is missing or replaced by another one.
+    /// Returns a finding if the requested member is missing, is not a file, or is replaced by a later member.
     fn finding(&self, member: &[u8], outcome: &ReadOutcome) -> Option<Finding> {
         let path = escaped(member);
-        let (code, message) = match (self.matches, self.is_file) {
-            (0, _) if outcome.is_complete() => (&code::NESTED_MISSING, format!("no member {path}")),
-            (0, _) => (&code::NESTED_MISSING, format!("no member {path} in the part that could be read")),
-            (_, false) => (&code::NESTED_MISSING, format!("{path} is not a regular file and has no content")),
-            (_, true) => {
+        let (code, message) = match (self.is_found, self.is_file) {
+            (false, _) if outcome.is_complete() => (&code::NESTED_MISSING, format!("no member {path}")),
+            (false, _) => (&code::NESTED_MISSING, format!("no member {path} in the part that could be read")),
+            (true, false) => (&code::NESTED_MISSING, format!("{path} is not a regular file and has no content")),
+            (true, true) => {
                 let replacement = self.replacement.as_ref()?;
                 let message = format!(
                     "the first {path} was read, but it is replaced by a later member, {replacement}, in a restore"
@@ -235,7 +244,7 @@ impl MemberExtractor {
         Some(Finding::new(code, Location { depth: outcome.depth, offset: None, entry: None }, message))
     }
 
-    /// Sends a chunk. If the inner reader wants no more, the rest of the member is still read.
+    /// Sends a chunk. Returns false if the inner reader has stopped. The outer archive is still read on in that case.
     fn send(&mut self, bytes: Bytes) -> bool {
         let is_sent = self.sender.as_ref().is_some_and(|sender| sender.send(bytes).is_ok());
         if !is_sent {
@@ -248,21 +257,23 @@ impl MemberExtractor {
 impl Sink for MemberExtractor {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         self.inventory.count(entry);
-        let other = if self.read_all { MemberAction::Read } else { MemberAction::Skip };
+        let default_action = if self.read_all { MemberAction::Read } else { MemberAction::Skip };
         let is_changed = self.watch.entry(entry);
-        if self.matches > 0 && is_changed && self.replacement.is_none() {
+        if self.is_found && is_changed && self.replacement.is_none() {
             self.replacement = Some(escaped_short(entry.path));
         }
+
         let path = normalized(entry.path);
         let path = composed(&path);
         self.has_write_ahead_log |= entry.size > 0 && path.strip_suffix(b"-wal") == Some(&self.member);
-        if self.matches > 0 || *path != *self.member {
-            return other;
+        if self.is_found || *path != *self.member {
+            return default_action;
         }
-        self.matches += 1;
+
+        self.is_found = true;
         self.is_file = entry.kind.is_file();
         self.is_sending = self.is_file;
-        if self.is_sending { MemberAction::Read } else { other }
+        if self.is_sending { MemberAction::Read } else { default_action }
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
@@ -276,7 +287,11 @@ impl Sink for MemberExtractor {
 
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
         if self.is_sending {
-            let _ = zeros(bytes).all(|piece| self.send(piece));
+            for piece in zeros(bytes) {
+                if !self.send(piece) {
+                    break;
+                }
+            }
         }
         ControlFlow::Continue(())
     }

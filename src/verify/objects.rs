@@ -1,77 +1,95 @@
-//! Packs a folder of an object store as a tar, with the directories that the names of its objects imply.
+//! Packs a directory of an object store as a tar.
+//!
+//! A store has no real directories, so the directory members are derived from the names of the objects.
 
 use std::io::{self, BufWriter, Read as _, Write};
 
-use crate::folder::ExcludedPaths;
 use veritar_archive::tar::write::write_header;
 use veritar_archive::{PackError, PackSummary, TarWriter};
 use veritar_core::{Entry, EntryKind, Timestamp};
 use veritar_io::{ArchivePath, SourceReader, StoredObject, map_in_parallel};
 
-/// Objects up to this size are read several at a time: most of the time, they wait for an answer.
+use crate::directory::ExcludedPaths;
+
+/// Objects up to this size are fetched in parallel, because most of their time is spent waiting for the response.
 const SMALL_BYTES: u64 = 1 << 20;
 const SMALL_AT_A_TIME: usize = 32;
 
-/// Writes everything in `folder` but `others` to `out`, below the path `prefix`.
+const WRITE_BUFFER_BYTES: usize = 256 << 10;
+
+/// Writes the objects below `directory` to `out` as a tar, with `prefix` before each path. The objects in `others` and
+/// those that are `excluded` are left out.
 pub(crate) fn pack_objects(
-    folder: &StoredObject,
+    directory: &StoredObject,
     prefix: &[u8],
     others: &[ArchivePath],
     excluded: &ExcludedPaths<'_>,
     out: &mut dyn Write,
 ) -> Result<PackSummary, PackError> {
     let read_error = |path: &str, error| PackError::Read { path: path.into(), operation: "read", error };
-    let mut objects = folder.below().map_err(|error| read_error("", error))?;
-    objects
-        .retain(|(_, object)| !others.iter().any(|other| matches!(other, ArchivePath::Object(one) if one == object)));
+    let mut objects = directory.below().map_err(|error| read_error("", error))?;
+    objects.retain(|(_, object)| {
+        !others.iter().any(|other| matches!(other, ArchivePath::Object(other) if other == object))
+    });
     objects.retain(|(path, _)| !excluded.contains(path.as_bytes()));
-    let mut tar = Tar { out: TarWriter::new(BufWriter::with_capacity(256 << 10, out)), folder: Vec::new() };
+
+    let mut tar =
+        ObjectTar { out: TarWriter::new(BufWriter::with_capacity(WRITE_BUFFER_BYTES, out)), directory: Vec::new() };
     let size = |object: &StoredObject| object.info.as_ref().map_or(0, |info| info.bytes);
-    let mut left = objects.as_slice();
-    while let Some((first, after)) = left.split_first() {
-        let small = left.iter().take(SMALL_AT_A_TIME).take_while(|(_, object)| size(object) <= SMALL_BYTES).count();
+    let mut remaining = objects.as_slice();
+    while let Some((first, after)) = remaining.split_first() {
+        let small =
+            remaining.iter().take(SMALL_AT_A_TIME).take_while(|(_, object)| size(object) <= SMALL_BYTES).count();
         if small == 0 {
+            // A large object is streamed.
             let (path, object) = first;
             tar.begin(prefix, path, object)?;
-            let source = object.open().0.map_err(|error| read_error(path, error))?.open().source;
-            tar.content(&mut SourceReader(source), size(object)).map_err(|error| read_error(path, error))?;
-            left = after;
+            let mut content = open_object(object).map_err(|error| read_error(path, error))?;
+            tar.content(&mut content, size(object)).map_err(|error| read_error(path, error))?;
+            remaining = after;
             continue;
         }
-        let (now, later) = left.split_at_checked(small).unwrap_or((left, &[]));
+
+        // A run of small objects is read into memory in parallel, and then written in order.
+        let (batch, later) = remaining.split_at_checked(small).unwrap_or((remaining, &[]));
         let read = |object: &StoredObject| {
             let mut content = Vec::new();
-            SourceReader(object.open().0?.open().source).read_to_end(&mut content).map(|_| content)
+            open_object(object)?.read_to_end(&mut content).map(|_| content)
         };
-        let contents = map_in_parallel(now, SMALL_AT_A_TIME, |(_, object)| read(object));
-        for ((path, object), content) in now.iter().zip(contents) {
+        let contents = map_in_parallel(batch, SMALL_AT_A_TIME, |(_, object)| read(object));
+        for ((path, object), content) in batch.iter().zip(contents) {
             let content = content.map_err(|error| read_error(path, error))?;
             tar.begin(prefix, path, object)?;
             tar.content(&mut content.as_slice(), size(object)).map_err(|error| read_error(path, error))?;
         }
-        left = later;
+        remaining = later;
     }
     tar.out.end_archive().and_then(|()| tar.out.flush()).map_err(PackError::Write)?;
     Ok(PackSummary::default())
 }
 
-/// A tar that is being written.
-struct Tar<'o> {
-    out: TarWriter<BufWriter<&'o mut dyn Write>>,
-    /// The last directory, with a slash at its end.
-    folder: Vec<u8>,
+fn open_object(object: &StoredObject) -> io::Result<impl io::Read> {
+    let (opened, _) = object.open();
+    Ok(SourceReader(opened?.open().source))
 }
 
-impl Tar<'_> {
+/// A tar that is being written.
+struct ObjectTar<'o> {
+    out: TarWriter<BufWriter<&'o mut dyn Write>>,
+    /// The last directory whose header was written, with a trailing slash.
+    directory: Vec<u8>,
+}
+
+impl ObjectTar<'_> {
     /// Writes the header of an object, and those of new directories above it.
     fn begin(&mut self, prefix: &[u8], path: &str, object: &StoredObject) -> Result<(), PackError> {
         let slash: &[u8] = if prefix.is_empty() { b"" } else { b"/" };
         let path = [prefix, slash, path.as_bytes()].concat();
         for (index, _) in path.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
-            let folder = path.get(..=index).unwrap_or_default();
-            if !self.folder.starts_with(folder) {
-                self.header(Entry { mode: 0o700, ..Entry::new(folder, EntryKind::Directory) })?;
-                self.folder = folder.to_vec();
+            let directory = path.get(..=index).unwrap_or_default();
+            if !self.directory.starts_with(directory) {
+                self.header(Entry { mode: 0o700, ..Entry::new(directory, EntryKind::Directory) })?;
+                self.directory = directory.to_vec();
             }
         }
         // Some programs write an empty object for a directory.
@@ -90,7 +108,7 @@ impl Tar<'_> {
         self.out.write_all(&header).map_err(PackError::Write)
     }
 
-    /// Copies exactly `size` bytes, because the header says so.
+    /// Copies exactly `size` bytes, which is the size that the header has already stated.
     fn content(&mut self, content: &mut dyn io::Read, size: u64) -> io::Result<()> {
         let copied = self.out.write_with(|out| io::copy(&mut content.take(size), out))?;
         if copied < size {

@@ -1,4 +1,4 @@
-//! How to read an archive, and how far the reading is.
+//! Defines the options for reading an archive, and the counters that report the progress.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -9,18 +9,19 @@ use veritar_envelope::TrustPolicy;
 
 use crate::digest::{ArchiveDigests, HashAlgorithms};
 
-/// How to read an archive. The default computes SHA-256 digests, uses all processors and the system's clock.
+/// The options for reading an archive. By default, SHA-256 digests are computed, all processors are used, and the
+/// time comes from the system clock.
 #[derive(Debug, Clone)]
 pub struct ReadOptions {
-    /// What the archive may demand.
+    /// The limits on the resources that an archive may use.
     pub limits: Limits,
-    /// What is accepted without authentication, and whose signatures are checked.
+    /// Says whether unauthenticated content is accepted, and whose signatures are checked.
     pub trust: TrustPolicy,
-    /// Threads to use; with 1 everything happens in the caller's.
+    /// The number of threads. With 1, all work is done in the caller's thread.
     pub threads: usize,
-    /// Digests of every member that `verify()` and `member_digests()` compute. `walk()` computes none.
+    /// The digests that `verify()` and `member_digests()` compute for every member. `walk()` computes none.
     pub hashes: HashAlgorithms,
-    /// Digests of the archive file.
+    /// The digests to compute for the archive file itself.
     pub archive_hashes: HashAlgorithms,
     /// Whether `verify()` lists the blobs of a registry, with their SHA-256, to compare its images with its metadata.
     pub blobs: bool,
@@ -28,7 +29,8 @@ pub struct ReadOptions {
     pub salvage: bool,
     /// The current time in seconds since 1970. Without it, times of members are not checked.
     pub now: Option<i64>,
-    /// The time of the restore in seconds since 1970, for certificates and ages; the default is `now`.
+    /// The time of the restore in seconds since 1970. Certificates and ages are checked against it. It defaults to
+    /// `now`.
     pub restore_time: Option<i64>,
     /// Progress counters, which another thread can display.
     pub progress: Arc<Progress>,
@@ -72,13 +74,13 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// The progress of an archive whose size is known before it is opened.
+    /// Creates the counters for an archive whose size may be known before it is opened.
     #[must_use]
     pub fn of_bytes(total: Option<u64>) -> Self {
         Self { total_bytes: total.map(OnceLock::from).unwrap_or_default(), ..Self::default() }
     }
 
-    /// Bytes of the archive file read so far.
+    /// Returns the number of bytes that have been read from the archive file.
     #[must_use]
     pub fn read_bytes(&self) -> u64 {
         self.archive.get().map_or(0, ArchiveDigests::bytes)
@@ -90,19 +92,20 @@ impl Progress {
         self.total_bytes.get().copied()
     }
 
-    /// Whether members are being read. Before that, a passphrase may still be asked for.
+    /// Whether members are being read. Until then, the reader may still prompt for a passphrase.
     #[must_use]
     pub fn is_walking(&self) -> bool {
         self.is_walking.load(Ordering::Relaxed)
     }
 
-    /// Members read so far.
+    /// Returns the number of members that have been read.
     #[must_use]
     pub fn members(&self) -> u64 {
         self.members.load(Ordering::Relaxed)
     }
 
-    /// Path of the current member; empty at the first call, which starts the recording of paths.
+    /// Returns the path of the current member. The first call returns an empty path, because paths are only recorded
+    /// once somebody has asked for one.
     #[must_use]
     pub fn member(&self) -> Vec<u8> {
         self.is_watched.store(true, Ordering::Relaxed);

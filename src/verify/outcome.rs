@@ -1,4 +1,4 @@
-//! The outcome of a verification: the verdict, the findings, and what the archive consists of.
+//! Defines the outcome of a verification: the verdict, the findings, and a summary of the archive.
 
 use std::fmt;
 
@@ -16,9 +16,9 @@ use crate::document::{Overall, RegistryBlobs};
 pub enum Verdict {
     /// Every byte was read and every check passed.
     Pass,
-    /// It is damaged, tampered with, truncated, or breaks a rule.
+    /// The archive is damaged, has been tampered with, is truncated, or breaks a rule.
     Fail,
-    /// It could not be decided: a key, a format or a rule set is missing.
+    /// The archive could not be checked completely, because a key or a rule set is missing or a format is unsupported.
     Inconclusive,
 }
 
@@ -47,38 +47,42 @@ impl From<Verdict> for Overall {
 pub struct Outcome {
     /// The archive's name.
     pub source: String,
-    /// The verdict.
+    /// The verdict, which follows from the findings.
     pub verdict: Verdict,
-    /// Size of the archive file. For a folder, and for the member that `--inside` names, that of its content; while a backup is written to a
-    /// certificate, that before compression and encryption.
+    /// The size of the archive file. For a directory, and for the member that `--inside` names, this is the size of the
+    /// content. For a backup that is being encrypted to a certificate, it is the size before compression and
+    /// encryption.
     pub bytes: u64,
-    /// When the archive file was last modified, in seconds since 1970; `None` if it is no file.
+    /// The modification time of the archive file in seconds since 1970, or `None` if the archive is not a file.
     pub modified: Option<i64>,
-    /// Modification time of the newest member, in seconds since 1970.
+    /// The modification time of the newest member, in seconds since 1970.
     pub newest_member: Option<i64>,
-    /// Digests of the archive file.
+    /// The digests of the archive file.
     pub digests: Digests,
-    /// Results of comparing the archive file with recorded digests and signatures.
+    /// The results of comparing the archive file with recorded digests and signatures.
     pub compared: Vec<Comparison>,
-    /// SHA-256 over the members, whatever the layers around them: two archives with the same value contain the same files. It
-    /// covers, for each member in order, kind, path, size and link target, each followed by NUL, then `name=hex` of each of its
-    /// digests, then a newline. Mode, owner and time are not covered. `None` if a member has no digest because of its holes.
+    /// The content digest, which is a SHA-256 over the members and does not depend on the layers around them. Two
+    /// archives with the same value contain the same files.
+    ///
+    /// For each member in order, it covers the kind, path, size and link target, each followed by NUL, then `name=hex`
+    /// for each digest of the member, then a newline. It does not cover mode, owner or time. It is `None` if a sparse
+    /// member could not be hashed because of the size of its holes.
     pub content: Option<[u8; 32]>,
-    /// Its layers, outermost first, the tar last.
+    /// The layers of the archive, from the outermost one to the tar.
     pub layers: Vec<Layer>,
-    /// Counts of its members.
+    /// The number of members of each type.
     pub inventory: MemberCounts,
     /// Members that contain private keys or tokens.
     pub secrets: Secrets,
     /// The blobs of a registry, if [`ReadOptions::blobs`](super::ReadOptions::blobs) asks for them.
     pub blobs: Option<RegistryBlobs>,
-    /// How many bytes of the tar are headers, payload and so on; `None` if there was no tar to read.
+    /// The number of bytes in the headers, payload and other parts of the tar, or `None` if there was no tar to read.
     pub totals: Option<ByteCounts>,
-    /// Settings that make checks weaker than the defaults, as lower-case fragments.
+    /// The settings that make checks weaker than the defaults, each described by a lower-case phrase.
     pub relaxed: Vec<String>,
     /// The rule sets that were applied.
     pub rules: Vec<AppliedRuleSet>,
-    /// Which of the product's data it covers.
+    /// Says which of the product's data the archive contains.
     pub coverage: Vec<Coverage>,
     /// All findings, outermost layer first.
     pub findings: Vec<Finding>,
@@ -90,11 +94,14 @@ impl Outcome {
     pub fn made(&self) -> Option<i64> {
         let captures = || self.rules.iter().flat_map(|set| &set.captures);
         let number = |name: &str| captures().find(|(known, _)| known == name)?.1.parse::<i64>().ok();
-        number("epoch").or_else(|| Some(number("epoch_ms")? / 1000))
+        if let Some(seconds) = number("epoch") {
+            return Some(seconds);
+        }
+        number("epoch_ms").map(|milliseconds| milliseconds / 1000)
     }
 
-    /// When the backup was taken, in seconds since 1970. This is the time that the archive itself states ([`made`](Self::made)), or
-    /// else the time in a receipt whose digest matches the archive.
+    /// When the backup was taken, in seconds since 1970. This is the time that the archive itself states
+    /// ([`made`](Self::made)), or else the time in a receipt whose digest matches the archive.
     #[must_use]
     pub fn backup_time(&self) -> Option<i64> {
         self.made().or_else(|| self.compared.iter().find_map(|comparison| comparison.backup_time))
@@ -110,15 +117,15 @@ impl Outcome {
 /// A layer of an archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Layer {
-    /// Its format.
+    /// The name of the format, such as `gzip`.
     pub format: &'static str,
-    /// The result of its integrity check.
+    /// The result of the integrity check, or `None` for a format that has no overall checksum, such as tar.
     pub integrity: Option<Integrity>,
-    /// Its parameters, by name.
+    /// The parameters of the layer, as pairs of name and value.
     pub details: Vec<(&'static str, String)>,
 }
 
-/// The layers around the members, and the format that holds these, if there was one.
+/// Lists the compression and encryption layers, followed by `innermost`, the format that holds the members.
 pub(crate) fn layers(reports: Vec<LayerReport>, innermost: Option<Format>) -> Vec<Layer> {
     let wrappers = reports.into_iter().map(|report| Layer {
         format: report.format.as_str(),
@@ -162,22 +169,22 @@ impl MemberCounts {
     }
 }
 
-/// Private keys and tokens in the members: everyone who can read the archive has them.
+/// The private keys and tokens in the members. Anyone who can read the archive can use them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Secrets {
-    /// Number of members that contain any.
+    /// The number of members that contain a secret.
     pub members: u64,
     /// Whether the archive is encrypted.
     pub encrypted: bool,
-    /// These members, up to `--limit findings-per-code`.
+    /// The members that contain a secret. `--limit findings-per-code` limits the length of the list.
     pub list: Vec<SecretMember>,
 }
 
 /// A member that contains private keys or tokens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretMember {
-    /// Its path as stored in the archive, clipped like that of a location.
+    /// The path as stored in the archive. A very long path is shortened, as in the location of a finding.
     pub path: Vec<u8>,
-    /// The kinds of secrets in it, never the secrets themselves.
+    /// The kinds of secrets in the member. The secrets themselves are never recorded.
     pub what: Vec<&'static str>,
 }

@@ -1,4 +1,4 @@
-//! Opens an archive, unwraps its layers and walks its members: the way that every command shares.
+//! Opens an archive, unwraps its layers and walks its members. Every command reads archives through this module.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use veritar_archive::tar::RawHeader;
 use veritar_archive::{
-    MemberAction, Segment, Sink, VolumeLog, WalkOptions, detect_non_tar, is_cpio, no_members_finding, walk_cpio,
-    walk_file, walk_salvaged_tar, walk_tar,
+    ContentKind, FileName, HEAD_BYTES, MemberAction, Position, Segment, Sink, Treatment, VolumeLog, WalkOptions,
+    classify, detect_non_tar, is_cpio, no_members_finding, treatment, walk_cpio, walk_file, walk_open_ended_tar,
+    walk_salvaged_tar, walk_tar,
 };
-use veritar_core::code::Severity;
+use veritar_core::code::{self, Severity};
 use veritar_core::{
     Budget, CappedFindings, Depth, Entry, Finding, Limits, Location, Secret, SecretProvider, sort_by_location,
 };
@@ -26,12 +27,8 @@ use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
 use crate::salvaging::{read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
-use veritar_archive::{
-    ContentKind, FileName, HEAD_BYTES, Position, Treatment, classify, treatment, walk_open_ended_tar,
-};
-use veritar_core::code;
 
-/// Reads `archive` and passes its members to `sink`, which comes back once the result is [settled](Unsettled::settle).
+/// Reads `archive` and passes its members to `sink`. [Settle](Unsettled::settle) the result to get the sink back.
 ///
 /// ```
 /// use std::collections::BTreeMap;
@@ -59,7 +56,7 @@ use veritar_core::code;
 /// ```
 ///
 /// # Errors
-/// The archive could not be read, or a secret could not be fetched. Damage is no error here but part of the result.
+/// Fails if the archive cannot be read, or if a secret cannot be fetched. Damage is reported in the result instead.
 pub fn walk<S: Sink>(
     archive: impl Into<Archive>,
     sink: S,
@@ -69,12 +66,20 @@ pub fn walk<S: Sink>(
     ArchiveReader::open(archive.into(), options, secrets)?.walk(sink)
 }
 
+/// Says whether a gzip layer may be decoded on all threads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum GzipDecoding {
+    Sequential,
+    /// Decoding is parallel if the file is memory-mapped. Only verifications use this.
+    Parallel,
+}
+
 /// An archive whose layers are open, ready to be walked.
 pub struct ArchiveReader {
-    /// `None` if there is no tar to walk, for the reasons in `outcome`.
+    /// The open layers. It is `None` if there is no tar to walk, and `outcome` then gives the reason.
     stack: Option<LayerStack>,
     salvaged: Option<Box<SalvagedArchive>>,
-    /// What is known so far.
+    /// The findings and facts that have been collected so far.
     outcome: ReadOutcome,
     digests: ArchiveDigests,
     records: Vec<Record>,
@@ -88,23 +93,24 @@ pub struct ArchiveReader {
 }
 
 impl ArchiveReader {
-    /// Opens `archive`, unwraps its layers and checks that there is a tar inside, or a single file such as a snapshot of etcd.
+    /// Opens `archive`, unwraps its layers and checks that there is a tar inside, or a single file such as a snapshot
+    /// of etcd.
     ///
     /// # Errors
-    /// The archive could not be read, or a secret could not be fetched.
+    /// Fails if the archive cannot be read, or if a secret cannot be fetched.
     pub fn open(archive: Archive, options: &ReadOptions, secrets: &mut dyn SecretProvider) -> Result<Self, Error> {
-        Self::open_for(archive, options, secrets, false)
+        Self::open_for(archive, options, secrets, GzipDecoding::Sequential)
     }
 
-    /// The same as [`open`](Self::open). For a verdict on a mapped file, gzip may use all threads.
+    /// Like [`open`](Self::open), but lets the caller choose how gzip is decoded.
     pub(crate) fn open_for(
         archive: Archive,
         options: &ReadOptions,
         secrets: &mut dyn SecretProvider,
-        is_verdict: bool,
+        gzip: GzipDecoding,
     ) -> Result<Self, Error> {
         let file_name = archive.file_name().unwrap_or_default().to_owned();
-        let mut reader = Self::open_layers(archive, options, secrets, is_verdict)?;
+        let mut reader = Self::open_layers(archive, options, secrets, gzip)?;
         reader.identify(FileName::new(file_name.as_bytes())).map_err(|error| reader.input_error(error))?;
         Ok(reader)
     }
@@ -114,13 +120,13 @@ impl ArchiveReader {
         mut archive: Archive,
         options: &ReadOptions,
         secrets: &mut dyn SecretProvider,
-        is_verdict: bool,
+        gzip: GzipDecoding,
     ) -> Result<Self, Error> {
         let name = archive.name().to_owned();
-        let is_folder = archive.is_folder();
+        let is_directory = archive.is_directory();
         let mut outcome = ReadOutcome {
             archive: name.clone(),
-            is_folder,
+            is_directory,
             encryption: match archive.is_protected_elsewhere() {
                 true => RequiredEncryption::Elsewhere,
                 false => RequiredEncryption::new(secrets.expected_encryption(), archive.file_name()),
@@ -131,31 +137,34 @@ impl ArchiveReader {
         let records = std::mem::take(&mut archive.records);
         let volumes = archive.volumes().cloned();
         let (source, total_bytes) = archive.open()?;
+
         // Recorded digests are compared even if the options request no digests.
-        let requested = if is_folder { HashAlgorithms::default() } else { options.archive_hashes };
+        let requested = if is_directory { HashAlgorithms::default() } else { options.archive_hashes };
         let hashes = records.iter().fold(requested, |hashes, record| hashes | record.hashes());
         let signatures = records.iter().filter_map(Record::signatures).cloned().collect();
         let (source, digests) = hash_source(source, ArchiveHasher::new(hashes, signatures), options.threads);
         options.progress.open(&digests, total_bytes);
+
         let mut secrets = CheckedSecrets { secrets, archive: &name, error: None };
-        // An inner archive comes with its share in the budget of the outer one.
+        // An inner archive already has a budget, which is its share of the budget of the outer archive.
         let limits = match options.limits.budget().is_set() {
             true => options.limits.clone(),
             false => options.limits.with_budget(Budget::new(&options.limits)),
         };
-        let unwrapped = match options.salvage {
-            true => read_to_salvage(source, volumes.as_ref(), &limits).and_then(|file| {
+        let unwrapped = if options.salvage {
+            read_to_salvage(source, volumes.as_ref(), &limits).and_then(|file| {
                 let mut context = salvage_context(&file.bytes, options, &mut secrets);
                 open_salvaged(file, &mut context)
-            }),
-            false if is_verdict && source.is_in_memory() => {
-                open_in_parallel(source, &limits, &options.trust, &mut secrets, options.threads)
-            }
-            false => open_layers(source, &limits, &options.trust, &mut secrets, options.threads),
+            })
+        } else if gzip == GzipDecoding::Parallel && source.is_in_memory() {
+            open_in_parallel(source, &limits, &options.trust, &mut secrets, options.threads)
+        } else {
+            open_layers(source, &limits, &options.trust, &mut secrets, options.threads)
         };
         if let Some(error) = secrets.error {
             return Err(Error::Secret(error));
         }
+
         let input_error = |error| Error::Input { archive: name.clone(), error };
         let mut salvaged = None;
         let stack = match unwrapped.map_err(input_error)? {
@@ -165,7 +174,8 @@ impl ArchiveReader {
                 None
             }
             Unwrapped::Readable(mut stack) => {
-                (outcome.depth, salvaged) = (stack.depth, stack.salvaged.take());
+                outcome.depth = stack.depth;
+                salvaged = stack.salvaged.take();
                 Some(stack)
             }
         };
@@ -192,13 +202,14 @@ impl ArchiveReader {
         self.is_by_duplicity = name.is_duplicity_archive();
         let layer = &mut *stack.layer;
         let kind = classify(name, layer.peek(HEAD_BYTES)?, Position::Named);
-        // Damage can move or hide the first header, so the readers of cpio and tar get a closer look.
+
+        // Damage can move or hide the first header, so unrecognised content is also tested for cpio and tar.
         self.kind = match kind {
             ContentKind::File(_) | ContentKind::Cpio => kind,
             _ if is_cpio(layer, self.salvage)? => ContentKind::Cpio,
             _ => match detect_non_tar(layer)? {
                 None => ContentKind::Tar,
-                // The walk searches for the next member.
+                // Salvaging skips ahead to the first valid header.
                 Some(_) if self.salvaged.is_some() && has_member(layer)? => ContentKind::Tar,
                 Some((code, message)) => {
                     let is_text = matches!(kind, ContentKind::ErrorMessage | ContentKind::ShortText);
@@ -216,7 +227,7 @@ impl ArchiveReader {
         Ok(())
     }
 
-    /// States the name and the kind of the content, which the caller has classified.
+    /// Sets the name and the kind of the content, for a caller that has already classified it.
     pub(crate) fn expect(&mut self, name: FileName<'_>, kind: ContentKind) {
         self.kind = kind;
         self.is_by_duplicity = name.is_duplicity_archive();
@@ -227,7 +238,7 @@ impl ArchiveReader {
         self.is_by_duplicity
     }
 
-    /// The next bytes of the content. There are none if the layers could not be opened.
+    /// Returns the next bytes of the content without consuming them. It returns none if the layers could not be opened.
     pub(crate) fn peek(&mut self, wanted: usize) -> Result<&[u8], Error> {
         let Some(stack) = &mut self.stack else { return Ok(&[]) };
         stack.layer.peek(wanted).map_err(|error| Error::Input { archive: self.outcome.archive.clone(), error })
@@ -251,7 +262,7 @@ impl ArchiveReader {
         Error::Input { archive: self.outcome.archive.clone(), error }
     }
 
-    /// The limits of this archive, with its share in the budget.
+    /// Returns the limits for this archive, including its share of the budget.
     pub(crate) fn limits(&self) -> &Limits {
         &self.limits
     }
@@ -268,13 +279,13 @@ impl ArchiveReader {
         self.stack.as_ref().map_or(&[], |stack| &stack.formats)
     }
 
-    /// The content of the layers, as far as it came back. Only with [`ReadOptions::salvage`].
+    /// Returns the content that could be recovered from the layers. It is only set with [`ReadOptions::salvage`].
     #[must_use]
     pub fn salvaged(&self) -> Option<&SalvagedArchive> {
         self.salvaged.as_deref()
     }
 
-    /// Whether it is a file such as a database or a dump, which is read like an archive with one member.
+    /// Whether the content is a single file, such as a database or a dump. It is read like an archive with one member.
     pub(crate) fn is_single_file(&self) -> bool {
         matches!(self.kind, ContentKind::File(_))
     }
@@ -285,10 +296,11 @@ impl ArchiveReader {
         self.stack.is_some()
     }
 
-    /// Writes the tar itself to `out`, without its layers. Only their own checks apply, and only after everything was written.
+    /// Writes the decoded tar to `out`. The tar is not parsed, and the layers are only verified after everything has
+    /// been written.
     ///
     /// # Errors
-    /// The archive could not be read. The value is the result of writing.
+    /// Fails if the archive cannot be read. A write error is returned inside the [`Unsettled`] value instead.
     pub fn copy_to(mut self, out: &mut dyn io::Write) -> Result<Unsettled<io::Result<()>>, Error> {
         let mut written = Ok(());
         if let Some(LayerStack { mut layer, .. }) = self.stack.take() {
@@ -309,11 +321,12 @@ impl ArchiveReader {
     /// Passes all members to `sink` and closes every layer. If the sink stops, the rest of the archive is not read.
     ///
     /// # Errors
-    /// The archive could not be read.
+    /// Fails if the archive cannot be read.
     pub fn walk<S: Sink>(mut self, mut sink: S) -> Result<Unsettled<S>, Error> {
         let Some(mut stack) = self.stack.take() else { return Ok(Unsettled::new(self.finish(), sink)) };
         let name = self.outcome.archive.clone();
         let input_error = |error| Error::Input { archive: name.clone(), error };
+
         let findings = CappedFindings::new(self.limits.findings_per_code);
         let mut collector = FindingCollector { progress: &self.progress, sink: &mut sink, findings };
         let options = WalkOptions { limits: &self.limits, depth: stack.depth, salvage: self.salvage };
@@ -328,6 +341,7 @@ impl ArchiveReader {
             _ => walk_tar(&mut *stack.layer, options, &mut collector),
         };
         let summary = summary.map_err(input_error)?;
+
         if let Some(finding) = no_members_finding(&summary, stack.depth, collector.findings.is_empty()) {
             collector.finding(&finding);
         }
@@ -339,6 +353,7 @@ impl ArchiveReader {
             drop(stack.layer);
             return Ok(Unsettled::new(self.finish(), sink));
         }
+
         let read = stack.layer.position();
         self.outcome.layers = stack.layer.close().map_err(input_error)?;
         // If a byte is missing from the counts, nothing that was found can be trusted.
@@ -349,7 +364,7 @@ impl ArchiveReader {
         Ok(Unsettled::new(self.finish(), sink))
     }
 
-    /// The outcome, with what is known about the file itself once nothing more is read.
+    /// Completes the outcome after reading has ended, with the findings about salvaging and volumes and the digests.
     fn finish(mut self) -> ReadOutcome {
         if let Some(archive) = &self.salvaged {
             let undone = archive.undone.iter().map(Undone::finding);
@@ -375,7 +390,7 @@ fn has_member(layer: &mut dyn Layer) -> io::Result<bool> {
     Ok(find_headers(layer.peek(1)?, &RawHeader::is_header).next().is_some())
 }
 
-/// Passes everything on to a sink, and keeps the findings and the progress.
+/// Forwards all events to a sink, while it collects the findings and updates the progress.
 struct FindingCollector<'a> {
     progress: &'a Progress,
     sink: &'a mut dyn Sink,
@@ -414,7 +429,7 @@ impl Sink for FindingCollector<'_> {
     }
 }
 
-/// Keeps the errors of a secret provider apart from those of the input.
+/// Wraps a secret provider and stores its errors, so that they are not mistaken for errors in reading the archive.
 struct CheckedSecrets<'a> {
     secrets: &'a mut dyn SecretProvider,
     /// The name of the archive.

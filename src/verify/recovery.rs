@@ -15,13 +15,14 @@ use crate::records::{FolderChecksums, POSTGRES_MANIFEST};
 use crate::repair::{ParityRepair, ParityResult};
 use crate::verification::VerifyOptions;
 
-/// Up to this size, the repair is tried in memory. For larger archives, the recommendation names its condition.
+/// Up to this size, the repair is tried in memory. A larger archive gets a recommendation with a caveat instead.
 const MAX_TRIAL_BYTES: u64 = 32 << 20;
 
-/// Areas of findings that healthy files have, too: they are about what was backed up.
+/// The findings in these areas are about what was backed up, so they also occur in undamaged archives.
 const CONTENT_AREAS: [&str; 4] = ["certificate", "entry", "rule", "rules"];
 
-/// Adds a finding if `archive` may be damaged and has PAR2 files. Otherwise, they are not read.
+/// Adds a finding that says whether a repair is possible, if `archive` may be damaged and has PAR2 files. The PAR2
+/// files of an intact archive are not read.
 pub(crate) fn add_finding(
     outcome: &mut Outcome,
     archive: &ArchivePath,
@@ -31,18 +32,20 @@ pub(crate) fn add_finding(
 ) {
     let is_damage = |finding: &Finding| {
         let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
-        // Without its first bytes, an archive has no known format.
-        is_failure && !CONTENT_AREAS.contains(&finding.code.area()) || finding.code == &code::SOURCE_UNRECOGNISED
+        // An unrecognised format counts as damage, because the first bytes of the archive may be lost.
+        (is_failure && !CONTENT_AREAS.contains(&finding.code.area())) || finding.code == &code::SOURCE_UNRECOGNISED
     };
-    // Then the archive was written as it is. A manifest of PostgreSQL covers only the members.
+    // If the archive matches all its recorded digests, it has not changed since it was written, and PAR2 cannot help.
+    // A PostgreSQL manifest is ignored here, because it covers only the members.
     let of_file = outcome.compared.iter().filter(|comparison| !comparison.with.ends_with(POSTGRES_MANIFEST));
-    let agrees = of_file.filter_map(|comparison| comparison.agrees).min() == Some(true);
+    let mut results = of_file.filter_map(|comparison| comparison.agrees).peekable();
+    let agrees = results.peek().is_some() && results.all(|agrees| agrees);
     if !outcome.findings.iter().any(is_damage) || agrees || archive.is_folder() || !archive.can_be_read_again() {
         return;
     }
 
     let advice = Advice { archive, records, directories, options, passes_own_checks: passes_own_checks(outcome) };
-    let (code, message) = match advice.of_parity_files() {
+    let (code, message) = match advice.check_parity_files() {
         Ok(Some(advice)) => advice,
         Ok(None) => return,
         Err(error) => (&code::SOURCE_NOT_REPAIRABLE, error.to_string()),
@@ -58,6 +61,7 @@ fn passes_own_checks(outcome: &Outcome) -> bool {
     is_verified && !is_truncated && !outcome.findings.iter().any(is_about_file)
 }
 
+/// The inputs for deciding whether to recommend a repair.
 struct Advice<'a> {
     archive: &'a ArchivePath,
     records: &'a [Record],
@@ -67,8 +71,8 @@ struct Advice<'a> {
 }
 
 impl Advice<'_> {
-    /// The code and the message of the finding. `None` if there are no PAR2 files.
-    fn of_parity_files(&self) -> Result<Option<(&'static Code, String)>, ParityError> {
+    /// Returns the code and the message of the finding, or `None` if there are no PAR2 files.
+    fn check_parity_files(&self) -> Result<Option<(&'static Code, String)>, ParityError> {
         let Some(parity) = Parity::search(self.archive, self.directories)? else { return Ok(None) };
         let parity = parity.with_threads(self.options.read.threads).with_limits(&self.options.read.limits);
         let content = self.archive.read_at().map_err(|error| self.read_error(error))?;
@@ -81,7 +85,7 @@ impl Advice<'_> {
         } else if let Some(reason) = self.stale_reason(&parity, &*content, &assessment)? {
             format!("are probably stale (from an earlier backup): {reason}")
         } else {
-            let was_tried = is_tried(&*content, &assessment);
+            let was_tried = is_trial_affordable(&*content, &assessment);
             let condition = if was_tried { "" } else { " if they were written for this version of it" };
             let command = format!("veritar repair {} --to FILE", shell_quoted(&self.archive.name()));
             let message =
@@ -91,7 +95,7 @@ impl Advice<'_> {
         Ok(Some((&code::SOURCE_NOT_REPAIRABLE, format!("the PAR2 files beside the archive {refusal}"))))
     }
 
-    /// Why `repair` would refuse the PAR2 files, as far as that can be found out without writing a file.
+    /// Returns the reason why `repair` would refuse the PAR2 files, as far as it can be known without writing a file.
     fn stale_reason(
         &self,
         parity: &Parity,
@@ -106,7 +110,7 @@ impl Advice<'_> {
         if recorded_sizes().next().is_some() && recorded_sizes().all(is_other_size) {
             return Ok(Some("they are for a file with another size than the recorded one".to_owned()));
         }
-        if !is_tried(content, assessment) {
+        if !is_trial_affordable(content, assessment) {
             return Ok(None);
         }
 
@@ -125,7 +129,8 @@ impl Advice<'_> {
     }
 }
 
-/// A trial would also repair the other damaged files of the set, and do so again for each of them.
-fn is_tried(content: &dyn ReadAt, assessment: &ParityAssessment) -> bool {
+/// Whether the repair is cheap enough to try in memory. It is not if other files of the set are damaged, because the
+/// trial for each of those files would process all the others again.
+fn is_trial_affordable(content: &dyn ReadAt, assessment: &ParityAssessment) -> bool {
     assessment.damaged_elsewhere == 0 && content.size().max(assessment.original_bytes) <= MAX_TRIAL_BYTES
 }

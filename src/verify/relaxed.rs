@@ -28,12 +28,12 @@ impl<'a> RelaxedChecks<'a> {
         finding
     }
 
-    /// The severities that were lowered, as lower-case fragments.
+    /// Describes each lowered severity in a lower-case phrase.
     pub(crate) fn lowered(&self) -> impl Iterator<Item = String> {
-        self.lowered.iter().copied().map(lowering)
+        self.lowered.iter().copied().map(describe_lowering)
     }
 
-    /// Each setting as a lower-case fragment. `applied` are the rule sets that the archive was judged by.
+    /// Describes each relaxed setting in a lower-case phrase. `applied` lists the rule sets that checked the archive.
     pub(crate) fn finish(self, applied: &[AppliedRuleSet]) -> Vec<String> {
         let mut relaxed: Vec<String> = self.lowered().collect();
         let options = self.options;
@@ -44,13 +44,15 @@ impl<'a> RelaxedChecks<'a> {
                 continue;
             }
             let file = escaped(set.file_name().as_bytes());
-            // Rules for a product of your own replace nothing. Named ones were not compared with the built-in ones.
+            // Rules for the user's own product replace nothing. Rules that were selected by name were never matched
+            // against the built-in ones, so only their product shows whether they replace any.
             let is_of_known_product = || options.selection != RuleSelection::Named || is_known_product(set.product());
-            if built_in.is_some() || !applied.is_only_match && is_of_known_product() {
+            if built_in.is_some() || (!applied.is_only_match && is_of_known_product()) {
                 relaxed.push(format!("rules of {file} replace the built-in ones"));
             }
-            relaxed.extend(set.lowered_severities().map(|lowered| format!("{} by {file}", lowering(lowered))));
+            relaxed.extend(set.lowered_severities().map(|lowered| format!("{} by {file}", describe_lowering(lowered))));
         }
+
         let skipped = options.judged_content.excluded().iter();
         relaxed.extend(skipped.map(|pattern| format!("content of {} not judged", escaped(pattern.as_bytes()))));
         let limits = options.read.limits.changed();
@@ -65,6 +67,6 @@ impl<'a> RelaxedChecks<'a> {
     }
 }
 
-fn lowering((code, severity): (&'static Code, Severity)) -> String {
+fn describe_lowering((code, severity): (&'static Code, Severity)) -> String {
     format!("{} lowered to {}", code.id, severity.as_str())
 }

@@ -1,9 +1,12 @@
-//! Gives the salvaging of layers its input, and the knowledge about archives that it lacks.
+//! Connects the salvaging code in `veritar_envelope` with the archive formats.
+//!
+//! That crate recovers damaged layers, but knows nothing about tar or cpio. This module gives it callbacks that
+//! recognise headers and check whether recovered bytes form a valid archive.
 
 use std::io;
 
 use bytes::Bytes;
-use veritar_archive::tar::{EndMarker, RawHeader};
+use veritar_archive::tar::{BLOCK_BYTES, EndMarker, RawHeader};
 use veritar_archive::{
     CpioVariant, MemberAction, SQL_HEAD_BYTES, SingleFile, Sink, VolumeLog, WalkOptions, walk_cpio, walk_tar,
 };
@@ -14,10 +17,10 @@ use veritar_io::{MemorySource, Source, whole_content};
 
 use crate::options::ReadOptions;
 
-/// The findings which show that the end of an archive is not where its last member says.
+/// These findings show that an archive does not end where the size of its last member says it should.
 const MISPLACED_END: [&Code; 3] = [&code::TAR_PARTIAL_BLOCK, &code::TAR_END_SHORT, &code::CPIO_TRAILING];
 
-/// Reads all of an archive file. If it is joined from `volumes`, the result shows where one is missing.
+/// Reads an entire archive file. If the file is joined from `volumes`, the result marks where volumes are missing.
 pub(crate) fn read_to_salvage(
     mut source: Box<dyn Source>,
     volumes: Option<&VolumeLog>,
@@ -28,7 +31,7 @@ pub(crate) fn read_to_salvage(
     Ok(Salvaged::of_file(bytes, volumes.map(VolumeLog::losses).unwrap_or_default(), limits))
 }
 
-/// The settings with which the damaged layers of `file` are read.
+/// Returns the settings for salvaging the damaged layers of `file`.
 pub(crate) fn salvage_context<'a>(
     file: &[u8],
     options: &'a ReadOptions,
@@ -49,10 +52,12 @@ fn is_header(bytes: &[u8]) -> bool {
     RawHeader::is_header(bytes) || CpioVariant::detect(bytes).is_some()
 }
 
+/// Whether `bytes` begin like an archive, or like a supported single file such as a dump.
 fn is_content(bytes: &[u8]) -> bool {
     is_header(bytes) || SingleFile::of_head(bytes.get(..SQL_HEAD_BYTES).unwrap_or(bytes)).is_some()
 }
 
+/// Walks `bytes` as a tar or cpio archive, and reports whether it is intact and how many members it has.
 fn read_archive(bytes: &Bytes, limits: &Limits) -> ArchiveFit {
     let source: Box<dyn Source> = Box::new(MemorySource::new(bytes.clone()));
     let mut layer: Box<dyn Layer> = Box::new(source);
@@ -67,6 +72,7 @@ fn read_archive(bytes: &Bytes, limits: &Limits) -> ArchiveFit {
     ArchiveFit { is_intact, members: summary.counts.members }
 }
 
+/// A sink that notices whether the end of the archive is at an unexpected offset.
 struct EndCheck {
     is_misplaced: bool,
 }
@@ -77,9 +83,9 @@ impl Sink for EndCheck {
     }
 
     fn finding(&mut self, finding: &Finding) {
-        // Old programs leave data in the last record, but not in the middle of a block.
-        let is_off_block =
-            finding.code == &code::TAR_TRAILING && finding.location.offset.is_some_and(|at| at % 512 != 0);
+        // Old programs leave stale data in the last record, but such data always begins at a block boundary.
+        let is_off_block = finding.code == &code::TAR_TRAILING
+            && finding.location.offset.is_some_and(|at| at % BLOCK_BYTES as u64 != 0);
         self.is_misplaced |= is_off_block || MISPLACED_END.contains(&finding.code);
     }
 }

@@ -1,4 +1,4 @@
-//! Collects which members contain private keys or tokens, from their first bytes.
+//! Finds the members that contain private keys or tokens, by scanning their first bytes.
 
 use veritar_core::clipped_path;
 use veritar_io::zeros;
@@ -16,7 +16,7 @@ pub(crate) struct SecretMembers {
 }
 
 impl SecretMembers {
-    /// Lists at most `max_listed` members, and always the first; the others are counted.
+    /// Creates a scanner that lists up to `max_listed` members, but at least one. Further members are only counted.
     pub(crate) fn new(max_listed: u64) -> Self {
         Self { max_listed: max_listed.max(1), ..Self::default() }
     }
@@ -40,7 +40,7 @@ impl SecretMembers {
         }
     }
 
-    /// Ends a member, complete or not: a part of a secret counts as well.
+    /// Ends the current member. A truncated member is reported like any other, because a partial secret also matters.
     pub(crate) fn end(&mut self) {
         let what = self.scanner.finish();
         if what.is_empty() {

@@ -1,7 +1,7 @@
-//! What was read from an archive, before and after it is known what of it can be trusted.
+//! Holds back the results of reading an archive until it is known which of them can be trusted.
 //!
-//! Layers prove their content only when they are closed, and an attacker chooses what a forged message says. So a reading gives
-//! an [`Unsettled`] value, and only [`settle`](Unsettled::settle) makes findings and facts of it that may be reported.
+//! A layer only proves its content when it is closed, and an attacker controls everything in a forged message. Reading
+//! therefore returns an [`Unsettled`] value. Only [`settle`](Unsettled::settle) releases the findings and facts.
 
 use veritar_archive::{WalkSummary, tar};
 use veritar_core::code::{self, Severity};
@@ -13,10 +13,10 @@ use crate::compare::{Comparison, Record};
 use crate::digest::{ArchiveDigests, Digests};
 use crate::error::Damaged;
 
-/// How far the time in a receipt may lie in the future. A day covers a clock that was set to the wrong time zone.
+/// The time in a receipt may be this far in the future. A day covers a clock that was set to the wrong time zone.
 const CLOCK_TOLERANCE_SECONDS: i64 = 24 * 60 * 60;
 
-/// The result of reading an archive, not checked against the verdicts of its layers yet.
+/// The result of reading an archive, before the integrity checks of its layers have been taken into account.
 #[must_use = "nothing is known about the archive until this is settled"]
 pub struct Unsettled<T> {
     outcome: ReadOutcome,
@@ -39,7 +39,7 @@ impl<T> Unsettled<T> {
         if outcome.is_forged {
             outcome.summary = None;
         }
-        // These are about the file itself, so they remain valid if a layer fails.
+        // These findings are about the archive file itself, so they remain valid if a layer fails.
         outcome.findings.append(&mut outcome.records.findings);
         outcome.require_signature();
         outcome.require_encryption();
@@ -50,7 +50,7 @@ impl<T> Unsettled<T> {
     /// Converts the value, for a sink that must be finished first.
     ///
     /// # Errors
-    /// The error of `convert`.
+    /// Returns the error of `convert`.
     pub fn try_map<U, E>(self, convert: impl FnOnce(T) -> Result<U, E>) -> Result<Unsettled<U>, E> {
         Ok(Unsettled { value: convert(self.value)?, outcome: self.outcome })
     }
@@ -68,7 +68,7 @@ impl<T> Unsettled<T> {
         &mut self.value
     }
 
-    /// Adds a finding that depends on what was read; it is discarded together with that.
+    /// Adds a finding that is derived from the value. If the value turns out to be forged, the finding is discarded.
     pub(crate) fn add_finding(&mut self, finding: impl FnOnce(&T, &ReadOutcome) -> Option<Finding>) {
         let finding = finding(&self.value, &self.outcome);
         self.outcome.findings.extend(finding);
@@ -78,35 +78,38 @@ impl<T> Unsettled<T> {
 /// The result of reading an archive, without anything that cannot be trusted.
 #[derive(Debug)]
 pub struct Settled<T> {
-    /// Findings, layers and digests.
+    /// The findings, layers and digests of the archive.
     pub outcome: ReadOutcome,
     value: Option<T>,
 }
 
 impl<T> Settled<T> {
-    /// The value, if the archive is intact: every layer's check passed, the end-of-archive marker is there, and no finding is
-    /// an error.
+    /// Returns the value if the archive is intact. That requires that every layer passed its check, that the
+    /// end-of-archive marker is present, and that no finding is an error.
     ///
     /// # Errors
-    /// [`Damaged`] otherwise, also where the sink stopped before the end.
+    /// Returns [`Damaged`] if the archive is not intact, or if the sink stopped before the end.
     pub fn intact(self) -> Result<T, Damaged> {
         let Self { outcome, value } = self;
         let has_end = outcome.summary.is_some_and(|summary| summary.end_marker != tar::EndMarker::Missing);
         let has_errors = outcome.all_findings().any(|finding| finding.severity == Severity::Error);
         let is_intact = outcome.is_complete() && has_end && !has_errors;
-        value
-            .filter(|_| is_intact)
-            .ok_or_else(|| Damaged { findings: outcome.all_findings().cloned().collect(), archive: outcome.archive })
+        match value {
+            Some(value) if is_intact => Ok(value),
+            _ => Err(Damaged { findings: outcome.all_findings().cloned().collect(), archive: outcome.archive }),
+        }
     }
 
-    /// The outcome and the value, also of a damaged archive. There is no value if there was no tar to read, if a layer failed
-    /// its authentication, so that its content may be forged, or if the sink stopped before the end.
+    /// Returns the outcome and the value, even for a damaged archive.
+    ///
+    /// The value is `None` if there was no tar to read, if a layer failed its authentication, or if the sink stopped
+    /// before the end.
     pub fn into_parts(self) -> (ReadOutcome, Option<T>) {
         (self.outcome, self.value)
     }
 }
 
-/// What is known about an archive once all its layers are closed.
+/// The facts about an archive that are known once all its layers are closed.
 #[derive(Debug, Default)]
 pub struct ReadOutcome {
     /// The archive's name.
@@ -115,33 +118,33 @@ pub struct ReadOutcome {
     pub layers: Vec<LayerReport>,
     /// The depth of the tar inside the layers.
     pub depth: Depth,
-    /// Findings about the tar.
+    /// The findings about the tar. Those about the layers are in `layers`.
     pub findings: Vec<Finding>,
-    /// The result of the walk; `None` if there was no tar to walk.
+    /// The result of the walk, or `None` if there was no tar to walk.
     pub summary: Option<WalkSummary>,
-    /// Size of the archive file.
+    /// The size of the archive file.
     pub bytes: u64,
-    /// Digests of the archive file.
+    /// The digests of the archive file.
     pub digests: Digests,
     pub(crate) is_forged: bool,
-    /// Whether these are the files of a folder, and not of an archive.
-    pub(crate) is_folder: bool,
+    /// Whether the input was a directory that was packed for reading.
+    pub(crate) is_directory: bool,
     /// Whether a signature by a given certificate is required.
     pub(crate) needs_signature: bool,
     pub(crate) encryption: RequiredEncryption,
     pub(crate) records: ComparedRecords,
 }
 
-/// Whether an archive that is not encrypted is suspicious.
+/// Says how to report an archive that is not encrypted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum RequiredEncryption {
     #[default]
     No,
-    /// Its protection is not a matter of the archive: it is a folder in use, or encrypted after it is read.
+    /// Encryption does not apply, because the input is a directory or is encrypted after it has been read.
     Elsewhere,
-    /// A warning, because a passphrase or secret key was given for this archive.
+    /// Missing encryption is a warning, because a passphrase or secret key was given for this archive.
     Recommended,
-    /// An error, because its name says that it is encrypted, too.
+    /// Missing encryption is an error, because a secret was given and the file name says that it is encrypted.
     Yes,
 }
 
@@ -165,18 +168,20 @@ pub(crate) struct ComparedRecords {
 }
 
 impl ComparedRecords {
-    /// Nothing is compared if the file was not read to its end.
+    /// Compares the archive file with its records. Nothing is compared if the file was not read to its end.
     pub(crate) fn new(records: &[Record], file: &ArchiveDigests) -> Self {
         let Some(digests) = file.digests() else { return Self::default() };
+
+        // `file` has one list of results for each record that contains signatures, in the order of the records.
         let mut signatures = file.signatures().iter();
         Self::of(records, |record| {
-            let results = record.signatures().and_then(|_| signatures.next());
+            let results = if record.signatures().is_some() { signatures.next() } else { None };
             record.compare(&digests, file.bytes(), results.map_or(&[], Vec::as_slice))
         })
     }
 
-    /// Discards backup times that lie in the future. They come from a wrong clock, and would make the backup look new for as long
-    /// as the clock was ahead.
+    /// Discards backup times that lie in the future. They come from a wrong clock, and would make the backup look new
+    /// for as long as the clock was ahead.
     pub(crate) fn discard_future_times(&mut self, now: i64) {
         let latest = now.saturating_add(CLOCK_TOLERANCE_SECONDS);
         for comparison in &mut self.comparisons {
@@ -184,18 +189,20 @@ impl ComparedRecords {
         }
     }
 
-    /// The time in a receipt that matches the archive, in seconds since 1970.
+    /// Returns the time in a receipt that matches the archive, in seconds since 1970.
     pub(crate) fn backup_time(&self) -> Option<i64> {
         self.comparisons.iter().find_map(|comparison| comparison.backup_time)
     }
 
-    /// The results of `compare` for each record. A match excuses the mismatch of an outdated list.
+    /// Calls `compare` for each record. If any digest matches, a mismatch in a directory-wide list is not reported as
+    /// a finding, because that list is probably outdated.
     pub(crate) fn of(records: &[Record], compare: impl FnMut(&Record) -> (Comparison, Vec<Finding>)) -> Self {
         let mut compared = Self::default();
         let results: Vec<(Comparison, Vec<Finding>)> = records.iter().map(compare).collect();
         let matches =
             |record: &Record, comparison: &Comparison| record.hashes().any() && comparison.agrees == Some(true);
         let has_match = records.iter().zip(&results).any(|(record, (comparison, _))| matches(record, comparison));
+
         for (record, (mut comparison, findings)) in records.iter().zip(results) {
             if has_match && record.may_be_outdated() && comparison.agrees == Some(false) {
                 comparison.meaning = "outdated: another record has the digest of this file";
@@ -221,15 +228,15 @@ impl ReadOutcome {
         self.is_forged
     }
 
-    /// Whether there is a valid signature by a given certificate, of the file or of the content of a layer. Any layer is enough,
-    /// because all members are inside each layer.
+    /// Whether there is a valid signature by a given certificate, of the file or of the content of a layer. Any layer
+    /// is enough, because all members are inside each layer.
     #[must_use]
     pub fn is_signed(&self) -> bool {
         self.all_findings().any(|finding| finding.code == &code::OPENPGP_SIGNATURE_GOOD)
     }
 
-    /// Adds an error if a required signature is missing. An archive that could not be read to its end already has an error, and
-    /// its signature may be in the unread part.
+    /// Adds an error if a required signature is missing. An archive that could not be read to its end already has an
+    /// error, and its signature may be in the unread part.
     fn require_signature(&mut self) {
         let has_error = self.all_findings().any(|finding| finding.severity == Severity::Error);
         let is_unknown = self.all_findings().any(|finding| finding.code == &code::OPENPGP_SIGNATURE_UNSUPPORTED);
@@ -245,13 +252,14 @@ impl ReadOutcome {
         }
     }
 
-    /// Whether any layer is encrypted, or the archive needs none.
+    /// Whether any layer is encrypted, or encryption does not apply to this input.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.encryption == RequiredEncryption::Elsewhere || self.layers.iter().any(|layer| layer.encrypted)
     }
 
-    /// Adds an error if the archive can be read without the secret that it should need. A signature is proof enough.
+    /// Adds an error if the archive should be encrypted but is not. A valid signature is accepted instead, because it
+    /// also proves where the archive comes from.
     fn require_encryption(&mut self) {
         let is_protected = self.is_encrypted() || self.is_signed();
         if self.encryption == RequiredEncryption::Yes && self.summary.is_some() && !is_protected {
@@ -267,7 +275,7 @@ impl ReadOutcome {
         self.findings.retain(|finding| finding.code != &code::OPENPGP_NOT_ENCRYPTED);
     }
 
-    /// The warning that secrets were given for an archive that is not encrypted.
+    /// Returns a warning if secrets were given for an archive that is not encrypted.
     pub(crate) fn unused_secret(&self) -> Option<Finding> {
         let message = "the archive is not encrypted, although a passphrase or secret key was given";
         let is_unused = self.encryption == RequiredEncryption::Recommended && !self.is_encrypted();
@@ -285,12 +293,12 @@ impl ReadOutcome {
         self.summary.is_some_and(|summary| summary.is_stopped)
     }
 
-    /// All findings, those of the layers first.
+    /// Returns the findings of the layers, followed by those about the tar.
     pub fn all_findings(&self) -> impl Iterator<Item = &Finding> {
         self.layers.iter().flat_map(|layer| &layer.findings).chain(&self.findings)
     }
 
-    /// Size of the data after the end-of-archive marker, zeros not counted.
+    /// Returns the size of the data after the end-of-archive marker, or 0 if only zeros follow it.
     #[must_use]
     pub fn trailing_bytes(&self) -> u64 {
         let codes = [&code::TAR_TRAILING, &code::TAR_SECOND_ARCHIVE, &code::TAR_LONE_ZERO_BLOCK, &code::CPIO_TRAILING];
@@ -303,7 +311,8 @@ impl ReadOutcome {
         }
     }
 
-    /// What rules may check about the archive as a whole; `previous_bytes` is the size of the previous backup.
+    /// Returns the facts about the entire archive that rules can check. `previous_bytes` is the size of the previous
+    /// backup.
     #[must_use]
     pub fn facts(&self, entries: u64, file_name: Option<String>, previous_bytes: Option<u64>) -> ArchiveFacts {
         ArchiveFacts {

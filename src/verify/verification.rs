@@ -1,6 +1,7 @@
 //! Verifies one archive, from its bytes to the verdict.
 //!
-//! The verdict waits until every layer is closed, and ignores what was read inside a layer that failed its authentication.
+//! The verdict waits until every layer is closed, and ignores what was read inside a layer that failed its
+//! authentication.
 
 use std::io;
 use std::sync::Arc;
@@ -11,27 +12,27 @@ use veritar_rule::{ARCHIVE_ONLY, RuleEvaluator, RuleSelection, RuleSet, built_in
 
 use crate::archive::Archive;
 use crate::backup_manifest::BackupManifest;
-use crate::beside::add_members;
 use crate::compare::members::PathFilter;
 use crate::conclusion::ReadArchive;
 use crate::content::ContentCheck;
+use crate::directory::PackedDirectory;
 use crate::error::Error;
-use crate::folder::PackedFolder;
 use crate::members::MemberDigest;
 use crate::nested::{OuterArchive, OuterArchives, share_protection};
 use crate::options::ReadOptions;
 use crate::outcome::{Outcome, Verdict};
-use crate::reader::ArchiveReader;
+use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::relaxed::RelaxedChecks;
 use crate::severity_overrides::SeverityOverrides;
+use crate::sidecars::add_members;
 use crate::verifier::{Verified, Verifier};
 
-/// How to verify an archive. The default recognises the product by its built-in rule sets.
+/// The options for verifying an archive. By default, the built-in rule sets are used to recognise the product.
 #[derive(Debug, Clone)]
 pub struct VerifyOptions {
-    /// How to read the archive.
+    /// The options for reading the archive.
     pub read: ReadOptions,
-    /// The rule sets to judge by.
+    /// The rule sets that the archive can be checked against.
     pub rules: Vec<Arc<RuleSet>>,
     /// Whether all rule sets apply, or the one that recognises the archive.
     pub selection: RuleSelection,
@@ -39,9 +40,10 @@ pub struct VerifyOptions {
     pub fail_on_warning: bool,
     /// Severities that replace those of codes and rules.
     pub severities: SeverityOverrides,
-    /// Size of the previous backup, for rules that compare with it.
+    /// The size of the previous backup, for rules that compare with it.
     pub previous_bytes: Option<u64>,
-    /// Databases, dumps and archives among the members are judged even if no rule set describes them: those that this selects.
+    /// Selects the members whose content is checked. Databases, dumps and archives among them are checked even if no
+    /// rule set describes them.
     pub judged_content: PathFilter,
 }
 
@@ -59,7 +61,7 @@ impl Default for VerifyOptions {
     }
 }
 
-/// Verifies `archive`: reads every byte, checks every layer, and judges the content by rules.
+/// Verifies `archive`. This reads every byte, checks every layer, and checks the members against the rules.
 ///
 /// ```
 /// use veritar::{KnownSecrets, Secret, Verdict, VerifyOptions};
@@ -76,28 +78,35 @@ impl Default for VerifyOptions {
 /// ```
 ///
 /// # Errors
-/// The archive could not be read at all. A damaged one is an [`Outcome`].
+/// Fails if the archive cannot be read at all. Damage is reported in the [`Outcome`] instead.
 pub fn verify(
     archive: impl Into<Archive>,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Outcome, Error> {
-    Ok(read(archive.into(), options, secrets, false)?.conclude(options))
+    Ok(read(archive.into(), options, secrets, MemberDigests::Discard)?.conclude(options))
 }
 
-/// The same as [`verify()`], with the [`hashes`](ReadOptions::hashes) of all members from the same reading. There are none if the content
-/// may be forged.
+/// Like [`verify()`], but also returns the [`hashes`](ReadOptions::hashes) of all members, without reading the archive
+/// twice. The list is empty if the content may be forged.
 ///
 /// # Errors
-/// The archive could not be read at all.
+/// Fails if the archive cannot be read at all.
 pub fn verify_with_digests(
     archive: impl Into<Archive>,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<(Outcome, Vec<MemberDigest>), Error> {
-    let mut read = read(archive.into(), options, secrets, true)?;
+    let mut read = read(archive.into(), options, secrets, MemberDigests::Keep)?;
     let members = read.verified.as_mut().map(|verified| std::mem::take(&mut verified.members));
     Ok((read.conclude(options), members.unwrap_or_default()))
+}
+
+/// Says whether a verification keeps a list of all members and their digests.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MemberDigests {
+    Keep,
+    Discard,
 }
 
 /// Reads an archive and its sidecar files, or a directory that is one backup.
@@ -105,48 +114,68 @@ fn read(
     archive: Archive,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
-    lists_members: bool,
+    member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
-    let Some(path) = archive.place.clone() else { return read_alone(archive, options, secrets, lists_members) };
+    let Some(path) = archive.location.clone() else {
+        return read_without_sidecars(archive, options, secrets, member_digests);
+    };
     let input_error = |error| Error::Input { archive: path.name(), error };
-    if let Some(folder) = PackedFolder::at(&path, &options.rules).map_err(input_error)? {
-        let read = |packed, needs_digests| read_alone(packed, options, secrets, lists_members || needs_digests);
-        let mut read = folder.read(&archive.lists, &archive.exclusions, read)?;
-        if !archive.records.is_empty() {
-            let message =
-                "not compared with the given digests: a folder has none; put their list into it, as SHA256SUMS";
-            let finding = Finding::new(&code::SOURCE_NOT_COMPARED, Location::whole(), message);
-            read.beside.push(finding.with_severity(Severity::Error));
-        }
-        return Ok(read);
+    if let Some(directory) = PackedDirectory::at(&path, &options.rules).map_err(input_error)? {
+        return read_directory(directory, &archive, options, secrets, member_digests);
     }
     if path.is_folder() {
         let message = "it is a folder, and no backup that a rule set recognises; name a backup in it";
         return Err(input_error(io::Error::other(message)));
     }
-    let archive = archive.with_neighbours(&options.read)?;
+
+    let archive = archive.with_sidecars(&options.read)?;
     let (records, directories) = (archive.records.clone(), Arc::clone(&archive.lists));
-    let mut archive = read_alone(archive, options, secrets, lists_members)?;
+    let mut archive = read_without_sidecars(archive, options, secrets, member_digests)?;
     if let Some(evaluator) = archive.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
         let mut content = ContentCheck::new(options, options.read.limits.clone(), secrets);
-        let (beside, has_unread_log) = add_members(evaluator, &mut content, &path, options).map_err(input_error)?;
-        (archive.beside, archive.has_write_ahead_log) = (beside, archive.has_write_ahead_log || has_unread_log);
+        let (findings, has_unread_log) = add_members(evaluator, &mut content, &path, options).map_err(input_error)?;
+        archive.sidecar_findings = findings;
+        archive.has_write_ahead_log |= has_unread_log;
     }
-    Ok(ReadArchive { place: Some(path), records, directories, ..archive })
+    Ok(ReadArchive { location: Some(path), records, directories, ..archive })
+}
+
+/// Reads the directory that `archive` refers to, by packing it.
+fn read_directory(
+    directory: PackedDirectory,
+    archive: &Archive,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+    member_digests: MemberDigests,
+) -> Result<ReadArchive, Error> {
+    let mut read = directory.read(&archive.lists, &archive.exclusions, |packed, needs_digests| {
+        let member_digests = if needs_digests { MemberDigests::Keep } else { member_digests };
+        read_without_sidecars(packed, options, secrets, member_digests)
+    })?;
+
+    if !archive.records.is_empty() {
+        let message = "not compared with the given digests: a folder has none; put their list into it, as SHA256SUMS";
+        let finding = Finding::new(&code::SOURCE_NOT_COMPARED, Location::whole(), message);
+        read.sidecar_findings.push(finding.with_severity(Severity::Error));
+    }
+    Ok(read)
 }
 
 /// Reads an archive without looking for sidecar files.
-fn read_alone(
+fn read_without_sidecars(
     mut archive: Archive,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
-    lists_members: bool,
+    member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
-    let (file_name, modified) = (archive.file_name().map(str::to_owned), archive.modified());
-    let (manifest, has_write_ahead_log) = (archive.manifest.take(), archive.has_write_ahead_log);
+    let file_name = archive.file_name().map(str::to_owned);
+    let modified = archive.modified();
+    let manifest = archive.manifest.take();
+    let has_write_ahead_log = archive.has_write_ahead_log;
     let backup_time = archive.backup_time;
-    let reader = ArchiveReader::open_for(archive, &options.read, secrets, true)?;
-    let mut read = read_opened(reader, options, secrets, manifest.as_ref(), lists_members)?;
+
+    let reader = ArchiveReader::open_for(archive, &options.read, secrets, GzipDecoding::Parallel)?;
+    let mut read = read_opened(reader, options, secrets, manifest.as_ref(), member_digests)?;
 
     if let Some(now) = options.read.now {
         read.outcome.records.discard_future_times(now);
@@ -163,8 +192,8 @@ fn read_alone(
     Ok(ReadArchive { file_name, modified, manifest, has_write_ahead_log, ..read })
 }
 
-/// duplicity stores complete files in this directory. Its other directories hold pieces, deltas and signatures under the
-/// names of the files.
+/// duplicity stores complete files in this directory. Its other directories hold pieces, deltas and signatures under
+/// the names of the files.
 const DUPLICITY_COMPLETE_FILES: &[u8] = b"snapshot/";
 
 /// Reads the members of an archive whose layers are open. `secrets` are for encrypted members.
@@ -173,11 +202,12 @@ pub(crate) fn read_opened(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
     manifest: Option<&BackupManifest>,
-    lists_members: bool,
+    member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
     let read = &options.read;
     let mut limits = read.limits.with_budget(reader.limits().budget().clone());
     limits.sqlite_log_bytes = reader.limits().sqlite_log_bytes;
+
     let (rules, selection) = rules_for(&reader, options);
     let mut evaluator = RuleEvaluator::new(rules, selection, reader.depth(), &limits);
     if let Some(now) = read.now {
@@ -186,21 +216,26 @@ pub(crate) fn read_opened(
     if let Some(time) = read.effective_restore_time() {
         evaluator.set_restore_time(time);
     }
+
     let mut verifier = Verifier::new(evaluator, options, limits, secrets, reader.is_single_file());
     if reader.is_by_duplicity() {
         verifier.check_content_only_below(DUPLICITY_COMPLETE_FILES);
     }
-    if lists_members {
+    if member_digests == MemberDigests::Keep {
         verifier.list_members();
     }
     if let Some(manifest) = manifest {
         verifier.add_manifest(manifest);
     }
+
     let (outcome, verified) = reader.walk(verifier)?.try_map(Verifier::finish)?.settle().into_parts();
     Ok(ReadArchive { outcome, verified, ..ReadArchive::default() })
 }
 
-/// The rule sets to judge by. With `none`, only damage counts; that of a database or a dump, which is no archive, is found by its own rules.
+/// Chooses the rule sets for an archive.
+///
+/// `--rules none` asks only about damage. For a single file, such as a database or a dump, it is the rules that detect
+/// damage, so the rule sets for single files are added in that case.
 fn rules_for(reader: &ArchiveReader, options: &VerifyOptions) -> (Vec<Arc<RuleSet>>, RuleSelection) {
     match options.rules.as_slice() {
         [only] if only.id() == ARCHIVE_ONLY && reader.is_single_file() => {
@@ -211,26 +246,29 @@ fn rules_for(reader: &ArchiveReader, options: &VerifyOptions) -> (Vec<Arc<RuleSe
     }
 }
 
-/// Verifies the archive that is the member `inside` of `archive`, or a member of a member. Only the innermost is judged by rules.
-/// Returns the outcomes, outermost first, up to the first archive that could not be read or trusted.
+/// Verifies an archive that is nested in `archive`. `inside` lists the member to open at each level of nesting.
+///
+/// Only the innermost archive is checked against the rules. Returns the outcomes, outermost first, up to the first
+/// archive that could not be read or trusted.
 ///
 /// # Errors
-/// One of the archives could not be read at all.
+/// Fails if one of the archives cannot be read at all.
 pub fn verify_inside(
     archive: Archive,
     inside: &[Vec<u8>],
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Vec<Outcome>, Error> {
-    let archive = if inside.is_empty() { archive } else { archive.with_neighbours(&options.read)? };
-    let mut place = archive.place.clone();
+    let archive = if inside.is_empty() { archive } else { archive.with_sidecars(&options.read)? };
+    let mut location = archive.location.clone();
     let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
-    let mut innermost = innermost.map(|archive| read(archive, options, secrets, false));
-    // If an outer archive could not be read, that is why the inner one ended early: its error comes first.
+    let mut innermost = innermost.map(|archive| read(archive, options, secrets, MemberDigests::Discard));
+    // An error in an outer archive is returned first, because it also explains why the inner one ended early.
     let mut outer = outer.finish()?;
     if let Some(Ok(innermost)) = &mut innermost {
         share_protection(&mut outer, &mut innermost.outcome);
     }
+
     let mut outcomes = Vec::with_capacity(outer.len() + 1);
     for OuterArchive { file_name, result } in outer {
         let (outcome, content) = result.into_parts();
@@ -240,7 +278,7 @@ pub fn verify_inside(
         }
         let verified =
             content.map(|content| Verified { inventory: content.inventory, has_data: true, ..Verified::default() });
-        let archive = ReadArchive { outcome, verified, file_name, place: place.take(), ..ReadArchive::default() };
+        let archive = ReadArchive { outcome, verified, file_name, location: location.take(), ..ReadArchive::default() };
         outcomes.push(archive.conclude(options));
         if !is_member_read {
             return Ok(outcomes);
@@ -251,7 +289,7 @@ pub fn verify_inside(
 }
 
 impl Outcome {
-    /// Adds what was found out after the archive was read, with the severity that the user set for it, and judges again.
+    /// Adds a finding after the archive has been read. Applies the user's severity to it, and updates the verdict.
     pub fn add_finding(&mut self, finding: Finding, options: &VerifyOptions) {
         let mut relaxed = RelaxedChecks::new(options);
         self.findings.push(relaxed.apply_severity(finding));
@@ -259,14 +297,14 @@ impl Outcome {
         self.judge(options);
     }
 
-    /// Decides the verdict by the findings, after these have changed.
+    /// Derives the verdict again. Call this after changing the findings.
     pub fn judge(&mut self, options: &VerifyOptions) {
         self.verdict = Verdict::of(&self.findings, options.fail_on_warning);
     }
 }
 
 impl Verdict {
-    /// The verdict of these findings. A warning does not fail an archive that cannot be decided.
+    /// Derives the verdict from `findings`. An inconclusive error takes precedence over `fail_on_warning`.
     #[doc(hidden)]
     pub fn of(findings: &[Finding], fail_on_warning: bool) -> Self {
         let errors = || findings.iter().filter(|finding| finding.severity == Severity::Error);

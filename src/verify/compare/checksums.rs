@@ -1,4 +1,7 @@
-//! Lists of checksums beside archives.
+//! Finds the checksums of an archive in a checksum file such as `SHA256SUMS`.
+//!
+//! The names in such a file rarely equal the current path of the archive. They may be relative, come from Windows, or
+//! predate a rename. [`ChecksumScope`] decides how closely a name must match.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ffi::{OsStr, OsString};
@@ -7,33 +10,35 @@ use std::path::{Component, Path, PathBuf};
 
 use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, composed, decode_text, unix_name};
 
-use super::{Content, RecordedDigest};
+use super::{RecordContent, RecordedDigest};
 
-/// Where a checksum file comes from, which decides how its file names are compared with the archive's.
+/// The origin of a checksum file, which decides how its file names are compared with the path of the archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ChecksumScope {
-    /// `SHA256SUMS`, which lists all files of a folder. Only lines with the archive's path count.
+    /// A list such as `SHA256SUMS`, which covers a directory. Only lines with the path of the archive apply.
     Folder,
-    /// The same, written in the folder above before this folder was renamed. The [folder](ChecksumList::common_folder) that all names begin
-    /// with is left out.
+    /// A list that covers a directory, but was written from the parent directory before this one was renamed. The
+    /// [directory](ChecksumList::common_folder) that all its names begin with is ignored.
     RenamedFolder,
-    /// `NAME.sha256`. A single digest counts even with another file name, because the archive may have been renamed.
+    /// A file such as `NAME.sha256`. If it has a single digest, that applies whatever file name it states, because the
+    /// archive may have been renamed.
     Archive,
-    /// `--checksums`. The file name without its folder is enough, because the file may come from another folder.
+    /// A file given with `--checksums`. A matching file name is enough, because the list may come from anywhere.
     Given,
 }
 
-/// Why a list is not compared that has the archive, but not its SHA-256.
+/// The reason for not using a list that has a checksum of the archive, but not its SHA-256.
 pub(super) const OTHER_ALGORITHM: &str =
     "it has no SHA-256 checksum of the archive, and others are not compared; write one with `sha256sum`";
 
 /// A line with a digest.
 struct Line {
-    /// `None` if it is not a SHA-256.
+    /// The digest, or `None` if it is not a SHA-256.
     sha256: Option<[u8; 32]>,
-    /// `None` if the line has only a digest.
+    /// The file name, or `None` if the line has only a digest.
     name: Option<PathBuf>,
-    /// Whether it is the same line with the name as written: file names on Unix can contain backslashes.
+    /// Whether this repeats the previous line with the name exactly as written. Backslashes are normally converted to
+    /// slashes, but on Unix they can also be part of a file name.
     is_repeated: bool,
 }
 
@@ -41,11 +46,11 @@ struct Line {
 #[derive(Default)]
 pub struct ChecksumList {
     lines: Vec<Line>,
-    /// The indexes of the lines about files with a name in lower case, whatever their folders are.
+    /// Maps each lower-case file name, without its directories, to the indices of its lines.
     by_file_name: HashMap<OsString, Vec<usize>>,
-    /// File names that were cut off or lost characters.
+    /// The file names that were truncated or have lost characters.
     garbled: Vec<Vec<u8>>,
-    /// Number of lines with a digest that have another format.
+    /// The number of lines that contain a digest, but have an unknown format.
     unknown_lines: usize,
 }
 
@@ -54,7 +59,8 @@ impl ChecksumList {
     pub fn parse(file: &[u8]) -> Self {
         let text = decode_text(file);
         let line_end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
-        let (mut list, mut lines) = (Self::default(), ChecksumLines::default());
+        let mut list = Self::default();
+        let mut lines = ChecksumLines::default();
         for line in text.split(|byte| *byte == line_end) {
             match lines.line(line) {
                 ChecksumLine::Blank => {}
@@ -71,19 +77,25 @@ impl ChecksumList {
     fn add(&mut self, file: ListedFile) {
         let sha256 = file.digest.filter(|(algorithm, _)| *algorithm == ChecksumAlgorithm::Sha256);
         let sha256 = sha256.and_then(|(_, digest)| digest.try_into().ok());
-        let (written, unix) = (composed(&file.name), unix_name(&file.name));
+        let written = composed(&file.name);
+        let unix = unix_name(&file.name);
         if is_garbled(&unix) {
             self.garbled.push(unix.to_vec());
         }
-        let names = [Some((&unix, false)), Some((&written, true)).filter(|(written, _)| **written != unix)];
-        for (name, is_repeated) in names.into_iter().flatten() {
-            let name = (!name.is_empty()).then(|| PathBuf::from(OsStr::from_bytes(name)));
-            let line = Line { sha256, name, is_repeated };
-            if let Some(name) = line.path().0.file_name() {
-                self.by_file_name.entry(name.to_ascii_lowercase()).or_default().push(self.lines.len());
-            }
-            self.lines.push(line);
+
+        let path = |name: &[u8]| (!name.is_empty()).then(|| PathBuf::from(OsStr::from_bytes(name)));
+        self.add_line(Line { sha256, name: path(&unix), is_repeated: false });
+        if written != unix {
+            self.add_line(Line { sha256, name: path(&written), is_repeated: true });
         }
+    }
+
+    fn add_line(&mut self, line: Line) {
+        let (path, _) = line.path();
+        if let Some(name) = path.file_name() {
+            self.by_file_name.entry(name.to_ascii_lowercase()).or_default().push(self.lines.len());
+        }
+        self.lines.push(line);
     }
 
     /// Whether no line has a digest.
@@ -91,15 +103,16 @@ impl ChecksumList {
         self.lines.is_empty()
     }
 
-    /// The first folder of all names, if it is the same. The list may have been written in the folder above.
+    /// Returns the directory that all names begin with, if there is one. Such a list may have been written from the
+    /// parent directory.
     pub fn common_folder(&self) -> Option<&OsStr> {
-        let mut folders = self.lines.iter().filter(|line| !line.is_repeated).map(Line::first_folder);
-        let folder = folders.next()??;
-        folders.all(|other| other == Some(folder)).then_some(folder)
+        let mut directories = self.lines.iter().filter(|line| !line.is_repeated).map(Line::first_directory);
+        let directory = directories.next()??;
+        directories.all(|other| other == Some(directory)).then_some(directory)
     }
 
-    /// The checksums of the archive with these absolute paths.
-    pub(super) fn find(&self, paths: &[PathBuf], scope: ChecksumScope) -> Content {
+    /// Looks up the checksums of the archive that has these absolute paths.
+    pub(super) fn find(&self, paths: &[PathBuf], scope: ChecksumScope) -> RecordContent {
         let paths: Vec<PathBuf> = paths
             .iter()
             .map(|path| PathBuf::from(OsString::from_vec(composed(path.as_os_str().as_bytes()).into_owned())))
@@ -107,16 +120,19 @@ impl ChecksumList {
         let lines = self.lines_about(&paths, scope);
         let digests: Vec<RecordedDigest> = lines.iter().filter_map(|line| line.digest()).collect();
         if !digests.is_empty() {
-            return Content::Digests(digests);
+            return RecordContent::Digests(digests);
         }
         if !lines.is_empty() {
-            return Content::Unreadable(OTHER_ALGORITHM.to_owned());
+            return RecordContent::Unreadable(OTHER_ALGORITHM.to_owned());
         }
-        self.doubt(&paths).map_or(Content::None("it lists only other files"), Content::Unreadable)
+        match self.reason_for_doubt(&paths) {
+            Some(reason) => RecordContent::Unreadable(reason),
+            None => RecordContent::None("it lists only other files"),
+        }
     }
 
-    /// Why the list may have the archive, although no line has its name.
-    fn doubt(&self, paths: &[PathBuf]) -> Option<String> {
+    /// Returns a reason to believe that the list covers the archive although no line matches it.
+    fn reason_for_doubt(&self, paths: &[PathBuf]) -> Option<String> {
         if self.lines.is_empty() {
             return Some("it has no SHA-256 checksums".to_owned());
         }
@@ -126,18 +142,18 @@ impl ChecksumList {
         if self.unknown_lines > 0 {
             return Some(format!("{} of its lines have an unknown format", self.unknown_lines));
         }
-        // On Unix, these are two files.
+        // Names that differ in case are the same file on Windows, but not on Unix.
         if self.lines_with_name(paths).iter().any(|line| !line.has_file_name(paths)) {
             return Some("its file name differs in upper and lower case; write it again with `sha256sum`".to_owned());
         }
-        let is_possible = |listed: &&Vec<u8>| is_cut(listed) || paths.iter().any(|path| may_be(listed, path));
+        let is_possible = |listed: &&Vec<u8>| is_truncated(listed) || paths.iter().any(|path| could_name(listed, path));
         let name = String::from_utf8_lossy(self.garbled.iter().find(is_possible)?);
         Some(format!(
             "its file name `{name}` is cut off or garbled; write it again with `sha256sum`, or with `Export-Csv -Encoding UTF8`"
         ))
     }
 
-    /// The lines with the file name of one of these paths. Upper and lower case make no difference.
+    /// Returns the lines that have the file name of one of these paths, ignoring case.
     fn lines_with_name(&self, paths: &[PathBuf]) -> Vec<&Line> {
         let names: BTreeSet<OsString> =
             paths.iter().filter_map(|path| path.file_name()).map(OsStr::to_ascii_lowercase).collect();
@@ -147,51 +163,58 @@ impl ChecksumList {
         indexes.into_iter().filter_map(|index| self.lines.get(index)).collect()
     }
 
+    /// Returns the lines that apply to the archive. Looser matches are only tried if the stricter ones find nothing.
     fn lines_about(&self, paths: &[PathBuf], scope: ChecksumScope) -> Vec<&Line> {
         let with_name = self.lines_with_name(paths);
         let select = |is_selected: &dyn Fn(&Line) -> bool| -> Vec<&Line> {
             with_name.iter().filter(|line| is_selected(line)).copied().collect()
         };
+
         let mut lines = select(&|line| line.is_about(paths));
         if lines.is_empty() {
-            // An absolute name may be that of the folder where the archive was made.
+            // An absolute name may refer to the directory in which the archive was originally created.
             lines = select(&|line| line.is_absolute() && line.has_file_name(paths));
         }
         if lines.is_empty() && scope == ChecksumScope::RenamedFolder {
-            lines = select(&|line| line.is_below_folder_of(paths));
+            lines = select(&|line| line.matches_without_first_directory(paths));
         }
-        let is_own = matches!(scope, ChecksumScope::Archive | ChecksumScope::Given);
-        if lines.is_empty() && is_own {
+        let is_for_this_archive = matches!(scope, ChecksumScope::Archive | ChecksumScope::Given);
+        if lines.is_empty() && is_for_this_archive {
             lines = select(&|line| line.has_file_name(paths));
         }
-        if lines.is_empty() && (is_own || paths.is_empty()) {
-            let is_only = self.lines.iter().all(|line| Some(line.sha256) == self.lines.first().map(|line| line.sha256));
-            let is_selected =
-                |line: &&Line| paths.is_empty() || is_only && (scope == ChecksumScope::Archive || line.name.is_none());
+        if lines.is_empty() && (is_for_this_archive || paths.is_empty()) {
+            let has_single_digest =
+                self.lines.iter().all(|line| Some(line.sha256) == self.lines.first().map(|line| line.sha256));
+            let is_selected = |line: &&Line| {
+                let ignores_name = scope == ChecksumScope::Archive || line.name.is_none();
+                // Standard input has no path, so every line applies to it.
+                paths.is_empty() || (has_single_digest && ignores_name)
+            };
             lines = self.lines.iter().filter(is_selected).collect();
         }
         lines
     }
 }
 
-/// Whether a line has as many hexadecimal digits in a row as a SHA-256.
+/// Whether a line contains a run of at least 64 hexadecimal digits, which is the length of a SHA-256.
 fn has_digest(line: &[u8]) -> bool {
     line.split(|byte| !byte.is_ascii_hexdigit()).any(|digits| digits.len() >= 64)
 }
 
 /// Whether PowerShell has left out the end of a name, because its window was too narrow.
-fn is_cut(name: &[u8]) -> bool {
+fn is_truncated(name: &[u8]) -> bool {
     name.ends_with(b"...") || name.ends_with("…".as_bytes())
 }
 
-/// Whether a name may have lost characters: question marks replace those that an encoding lacks.
+/// Whether a name may have lost characters. Characters that an encoding lacks are replaced with question marks.
 fn is_garbled(name: &[u8]) -> bool {
-    let is_whole = |name: &str| !name.contains(['?', char::REPLACEMENT_CHARACTER]);
-    is_cut(name) || !std::str::from_utf8(name).is_ok_and(is_whole)
+    let is_intact = |name: &str| !name.contains(['?', char::REPLACEMENT_CHARACTER]);
+    is_truncated(name) || !std::str::from_utf8(name).is_ok_and(is_intact)
 }
 
-/// Whether a garbled name can be that of the archive at `path`: the characters that all encodings have are the same.
-fn may_be(listed: &[u8], path: &Path) -> bool {
+/// Whether a garbled name could be that of the archive at `path`. Only the ASCII characters are compared, because
+/// those survive in every encoding.
+fn could_name(listed: &[u8], path: &Path) -> bool {
     let plain = |name: &OsStr| -> Vec<u8> {
         name.as_bytes().iter().copied().filter(|byte| byte.is_ascii() && *byte != b'?').collect()
     };
@@ -203,45 +226,45 @@ impl Line {
         self.sha256.map(|sha256| RecordedDigest { sha256: Some(sha256), ..RecordedDigest::default() })
     }
 
-    /// The folder that the name begins with.
-    fn first_folder(&self) -> Option<&OsStr> {
+    /// Returns the directory that the name begins with, if it is a relative path with a directory.
+    fn first_directory(&self) -> Option<&OsStr> {
         let mut parts = self.name.as_deref()?.components().filter(|part| *part != Component::CurDir);
         match (parts.next(), parts.next()) {
-            (Some(Component::Normal(folder)), Some(_)) => Some(folder),
+            (Some(Component::Normal(directory)), Some(_)) => Some(directory),
             _ => None,
         }
     }
 
-    /// The name without `.` and `..`, and whether it led to a folder above that of the list.
+    /// Returns the name with `.` and `..` resolved, and whether it leads out of the directory of the list.
     fn path(&self) -> (PathBuf, bool) {
-        let mut end = PathBuf::new();
-        let mut is_elsewhere = false;
+        let mut resolved = PathBuf::new();
+        let mut leaves_directory = false;
         for part in self.name.iter().flat_map(|name| name.components()) {
             match part {
                 Component::CurDir => {}
-                Component::ParentDir => is_elsewhere |= !end.pop(),
-                part => end.push(part),
+                Component::ParentDir => leaves_directory |= !resolved.pop(),
+                part => resolved.push(part),
             }
         }
-        (end, is_elsewhere)
+        (resolved, leaves_directory)
     }
 
-    /// Whether the name, with the folders that it has, matches one of the archive's paths.
+    /// Whether one of the archive's paths ends with the name, including its directories.
     fn is_about(&self, paths: &[PathBuf]) -> bool {
-        let (end, is_elsewhere) = self.path();
-        // `../NAME` is in the folder above the checksum file. `../FOLDER/NAME` may be beside it.
-        let is_above = is_elsewhere && end.components().count() == 1;
-        !end.as_os_str().is_empty() && !is_above && paths.iter().any(|path| path.ends_with(&end))
+        let (resolved, leaves_directory) = self.path();
+        // `../NAME` is certainly in another directory. `../DIRECTORY/NAME` may lead back to that of the list.
+        let is_above = leaves_directory && resolved.components().count() == 1;
+        !resolved.as_os_str().is_empty() && !is_above && paths.iter().any(|path| path.ends_with(&resolved))
     }
 
-    /// The same without the first folder of the name.
-    fn is_below_folder_of(&self, paths: &[PathBuf]) -> bool {
-        let (end, is_elsewhere) = self.path();
-        let below: PathBuf = end.components().skip(1).collect();
-        !below.as_os_str().is_empty() && !is_elsewhere && paths.iter().any(|path| path.ends_with(&below))
+    /// Like `is_about`, but ignores the first directory of the name.
+    fn matches_without_first_directory(&self, paths: &[PathBuf]) -> bool {
+        let (resolved, leaves_directory) = self.path();
+        let below: PathBuf = resolved.components().skip(1).collect();
+        !below.as_os_str().is_empty() && !leaves_directory && paths.iter().any(|path| path.ends_with(&below))
     }
 
-    /// Whether the name is a whole path, also one of Windows, such as `C:/backups/NAME`.
+    /// Whether the name is an absolute path of Unix or of Windows, such as `C:/backups/NAME`.
     fn is_absolute(&self) -> bool {
         let bytes = self.name.as_deref().map(|name| name.as_os_str().as_bytes());
         matches!(bytes, Some([b'/', ..] | [b'A'..=b'Z' | b'a'..=b'z', b':', b'/', ..]))
@@ -260,14 +283,14 @@ mod tests {
     const A: &str = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
     const B: &str = "BBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBB";
 
-    /// The first bytes of the digests for `/srv/backups/a b.tar`; `None` if the file is not about it.
-    fn parse(text: &[u8], paths: &[PathBuf], scope: ChecksumScope) -> Content {
+    fn parse(text: &[u8], paths: &[PathBuf], scope: ChecksumScope) -> RecordContent {
         ChecksumList::parse(text).find(paths, scope)
     }
 
+    /// Returns the first byte of each digest that `text` has for `/srv/backups/a b.tar`, or `None` if it has none.
     fn found(text: &str, scope: ChecksumScope) -> Option<Vec<u8>> {
         match parse(text.as_bytes(), &[PathBuf::from("/srv/backups/a b.tar")], scope) {
-            Content::Digests(digests) => Some(digests.iter().map(|digest| digest.sha256.unwrap()[0]).collect()),
+            RecordContent::Digests(digests) => Some(digests.iter().map(|digest| digest.sha256.unwrap()[0]).collect()),
             _ => None,
         }
     }
@@ -300,22 +323,22 @@ mod tests {
         }
         let escaped = format!("\\{A}  x\\\\y\\nz\\r");
         let paths = [PathBuf::from("/d/x\\y\nz\r")];
-        assert!(matches!(parse(escaped.as_bytes(), &paths, ChecksumScope::Folder), Content::Digests(_)));
+        assert!(matches!(parse(escaped.as_bytes(), &paths, ChecksumScope::Folder), RecordContent::Digests(_)));
         let tagged = format!("\\SHA256 (x\\\\y\\nz\\r) = {A}");
-        assert!(matches!(parse(tagged.as_bytes(), &paths, ChecksumScope::Folder), Content::Digests(_)));
+        assert!(matches!(parse(tagged.as_bytes(), &paths, ChecksumScope::Folder), RecordContent::Digests(_)));
     }
 
     #[test]
     fn lines_about_other_files_do_not_count() {
         let others = format!("{A}  other.tar\n{B}  monday/a b.tar\n{B}  b.tar\n{B}  xa b.tar\n{A}\n");
         assert_eq!(found(&others, ChecksumScope::Folder), None);
-        // Given by the user, the file may come from another folder.
+        // A list that the user gives may come from another directory.
         assert_eq!(found(&others, ChecksumScope::Given), Some(vec![0xbb]));
         assert_eq!(found(&format!("{A}  other.tar"), ChecksumScope::Given), None);
-        // The folder above has a file of the same name.
+        // This line names a different file in the parent directory.
         assert_eq!(found(&format!("{A}  ../a b.tar"), ChecksumScope::Folder), None);
         assert_eq!(found(&format!("{A}  ../a b.tar\n{B}  monday/../a b.tar"), ChecksumScope::Folder), Some(vec![0xbb]));
-        // An absolute name of another folder counts only if no line has the archive's own path.
+        // An absolute name in another directory only applies if no line has the archive's own path.
         let absolute = format!("{A}  /srv/monday/a b.tar\n{B}  /srv/backups/a b.tar");
         assert_eq!(found(&absolute, ChecksumScope::Folder), Some(vec![0xbb]));
         assert_eq!(found(A, ChecksumScope::Given), Some(vec![0xaa]));
@@ -323,7 +346,7 @@ mod tests {
             assert_eq!(found(&renamed, ChecksumScope::Archive), Some(vec![0xaa]));
         }
         assert_eq!(found(&format!("{A}  other.tar\n{B}  b.tar"), ChecksumScope::Archive), None);
-        // An old line and a new one.
+        // If a file has an old line and a new one, both digests are candidates.
         assert_eq!(found(&format!("{A}  a b.tar\n{B}  a b.tar"), ChecksumScope::Archive), Some(vec![0xaa, 0xbb]));
     }
 
@@ -332,7 +355,7 @@ mod tests {
         for text in ["", "\n", &A[1..], "d41d8cd98f00b204e9800998ecf8427e  a b.tar", &format!("{A}0  a b.tar"), "\u{0}"]
         {
             for scope in [ChecksumScope::Folder, ChecksumScope::Archive, ChecksumScope::Given] {
-                assert!(matches!(parse(text.as_bytes(), &[], scope), Content::Unreadable(_)), "{text}");
+                assert!(matches!(parse(text.as_bytes(), &[], scope), RecordContent::Unreadable(_)), "{text}");
             }
         }
     }
@@ -344,10 +367,10 @@ mod tests {
         for text in [decomposed.as_bytes(), &[b"\xff\xfe", &utf16[..]].concat()] {
             for path in ["/b/Müller.tar", "/b/Mu\u{308}ller.tar"] {
                 let content = parse(text, &[PathBuf::from(path)], ChecksumScope::Folder);
-                assert!(matches!(content, Content::Digests(_)), "{path}");
+                assert!(matches!(content, RecordContent::Digests(_)), "{path}");
             }
         }
-        // The folder was renamed after the list was made in the folder above it.
+        // The list was written from the parent directory, and the directory was renamed afterwards.
         let renamed = format!("{A}  old/a b.tar\n{B}  old/monday/a b.tar\n");
         assert_eq!(ChecksumList::parse(renamed.as_bytes()).common_folder(), Some(OsStr::new("old")));
         assert_eq!(found(&renamed, ChecksumScope::Folder), None);
@@ -374,8 +397,8 @@ mod tests {
         ] {
             let content = parse(&text, &path, ChecksumScope::Folder);
             let text = String::from_utf8_lossy(&text);
-            assert_eq!(matches!(content, Content::Unreadable(_)), is_doubtful, "{text}");
-            assert_eq!(matches!(content, Content::None(_)), !is_doubtful, "{text}");
+            assert_eq!(matches!(content, RecordContent::Unreadable(_)), is_doubtful, "{text}");
+            assert_eq!(matches!(content, RecordContent::None(_)), !is_doubtful, "{text}");
         }
     }
 }

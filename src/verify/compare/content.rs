@@ -1,4 +1,4 @@
-//! What receipts and reports say about the content of an archive as a whole.
+//! Reads the content digest of an archive from a receipt or report.
 
 use veritar_core::from_hex;
 
@@ -10,9 +10,9 @@ use crate::document::reported_archives;
 pub struct ContentSummary {
     /// The content digest.
     pub sha256: [u8; 32],
-    /// The digests of members that it is computed from.
+    /// The algorithms of the member digests from which the content digest was computed.
     pub hashes: HashAlgorithms,
-    /// Number of members.
+    /// The number of members.
     pub members: u64,
 }
 
@@ -20,7 +20,7 @@ impl ContentSummary {
     /// Reads a receipt of `veritar backup`, or a JSON report on one archive.
     ///
     /// # Errors
-    /// Why it has no summary.
+    /// Returns a message if the document is of another kind or has no content digest.
     pub fn from_json(json: &[u8]) -> Result<Self, String> {
         let archives = reported_archives(json)?;
         let [archive] = archives.as_slice() else {

@@ -1,4 +1,4 @@
-//! Reads listings by `--format jsonl` again.
+//! Reads the listings that `veritar list --format jsonl` writes.
 
 use std::io::{self, BufRead, Read as _};
 use std::ops::ControlFlow;
@@ -10,7 +10,7 @@ use veritar_core::{Attribute, Entry, EntryKind, Timestamp, from_hex};
 use crate::digest::Digests;
 use crate::document::{MemberLine, TextOrBytes};
 
-/// A longer line is no member: pax headers, which hold the longest fields, have up to 1 MiB.
+/// The maximum length of a line. This is ample, because the longest fields come from pax headers of up to 1 MiB.
 const MAX_LINE_BYTES: u64 = 16 << 20;
 
 /// Why a listing could not be read.
@@ -19,22 +19,22 @@ pub enum ListingError {
     /// Reading failed.
     #[error(transparent)]
     Input(#[from] io::Error),
-    /// A line is no member.
+    /// A line does not describe a member.
     #[error("line {line} is not a member of a listing: {reason}")]
     Line {
-        /// Its number, from 1.
+        /// The line number, starting at 1.
         line: u64,
         /// Why the line was rejected.
         reason: String,
     },
 }
 
-/// Whether a file that starts like this is a listing by `--format jsonl`.
+/// Whether a file that begins with `start` is a listing in the format `jsonl`.
 pub fn is_jsonl(start: &[u8]) -> bool {
     start.starts_with(b"{\"path\":") || start.starts_with(b"{\"finding\":")
 }
 
-/// Whether a file that starts like this is a listing in a format that cannot be read again.
+/// Whether a file that begins with `start` is a listing in a format that veritar writes but cannot read.
 pub fn is_other_listing(start: &[u8]) -> bool {
     start.starts_with(b"#mtree\n") || start.starts_with(b"path,kind,size,")
 }
@@ -42,7 +42,7 @@ pub fn is_other_listing(start: &[u8]) -> bool {
 /// Reads a listing, and passes each member with its digests to `receive`, until that returns `Break`.
 ///
 /// # Errors
-/// [`ListingError`].
+/// Fails if `input` cannot be read, or if a line does not describe a member.
 pub fn read_jsonl(
     mut input: impl BufRead,
     mut receive: impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
@@ -56,17 +56,16 @@ pub fn read_jsonl(
         if text.trim_ascii().is_empty() {
             continue;
         }
-        if read_member(&text, &mut receive).map_err(|reason| ListingError::Line { line, reason })?.is_break() {
+        let flow = read_member(&text, &mut receive).map_err(|reason| ListingError::Line { line, reason })?;
+        if flow.is_break() {
             break;
         }
     }
     Ok(())
 }
 
-fn read_member(
-    line: &[u8],
-    receive: &mut impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
-) -> Result<ControlFlow<()>, String> {
+/// Parses one line. Returns `None` for the line that describes the archive file instead of a member.
+fn parse_line(line: &[u8]) -> Result<Option<MemberLine<'static>>, String> {
     #[derive(Deserialize)]
     struct FindingLine {
         #[serde(rename = "finding")]
@@ -77,32 +76,44 @@ fn read_member(
         #[serde(rename = "archive_file")]
         _file: IgnoredAny,
     }
-    let member = serde_json::from_slice(line);
-    if member.is_err() && serde_json::from_slice::<FileLine>(line).is_ok() {
-        return Ok(ControlFlow::Continue(()));
+
+    let error = match serde_json::from_slice(line) {
+        Ok(member) => return Ok(Some(member)),
+        Err(error) => error,
+    };
+    if serde_json::from_slice::<FileLine>(line).is_ok() {
+        return Ok(None);
     }
-    let member: MemberLine<'_> = member.map_err(|error| {
-        if serde_json::from_slice::<FindingLine>(line).is_ok() {
-            return "it is a finding; listings with --anomalies do not have all members".to_owned();
-        }
-        let is_cut = error.is_eof() || !line.ends_with(b"\n");
-        format!("{error}{}", if is_cut { "; the listing is truncated" } else { "" })
-    })?;
+    if serde_json::from_slice::<FindingLine>(line).is_ok() {
+        return Err("it is a finding; listings with --anomalies do not have all members".to_owned());
+    }
+    let is_truncated = error.is_eof() || !line.ends_with(b"\n");
+    Err(format!("{error}{}", if is_truncated { "; the listing is truncated" } else { "" }))
+}
+
+/// Passes the member that `line` describes to `receive`.
+fn read_member(
+    line: &[u8],
+    receive: &mut impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
+) -> Result<ControlFlow<()>, String> {
+    let Some(member) = parse_line(line)? else { return Ok(ControlFlow::Continue(())) };
+
     let kind = EntryKind::from_word(&member.kind).ok_or_else(|| format!("unknown kind {:?}", member.kind))?;
     let mode = u32::from_str_radix(&member.mode, 8).map_err(|_| format!("invalid mode {:?}", member.mode))?;
-    let mtime = time(&member.mtime).ok_or_else(|| format!("invalid mtime {:?}", member.mtime))?;
+    let mtime = parse_time(&member.mtime).ok_or_else(|| format!("invalid mtime {:?}", member.mtime))?;
     let (path, uname, gname) = (member.path.into_bytes()?, member.uname.into_bytes()?, member.gname.into_bytes()?);
     let link = member.link.map(TextOrBytes::into_bytes).transpose()?.unwrap_or_default();
-    let attributes = member
-        .attributes
-        .into_iter()
-        .map(|[name, value]| Ok(Attribute { name: name.into_bytes()?, value: value.into_bytes()? }));
-    let attributes: Vec<Attribute> = attributes.collect::<Result<_, String>>()?;
-    let digest = |name: &str| {
-        let digits = member.digests.get(name);
-        digits.map(|digits| from_hex(digits.as_bytes()).ok_or_else(|| format!("invalid {name} digest"))).transpose()
+    let mut attributes = Vec::new();
+    for [name, value] in member.attributes {
+        attributes.push(Attribute { name: name.into_bytes()?, value: value.into_bytes()? });
+    }
+
+    let digest = |name: &str| match member.digests.get(name) {
+        Some(digits) => from_hex(digits.as_bytes()).map(Some).ok_or_else(|| format!("invalid {name} digest")),
+        None => Ok(None),
     };
     let digests = Digests { sha256: digest("sha256")?, blake3: digest("blake3")?, ..Digests::default() };
+
     let entry = Entry {
         size: member.size,
         stored_size: member.stored_size,
@@ -122,13 +133,13 @@ fn read_member(
     Ok(receive(&entry, digests))
 }
 
-/// Parses a time as listings write it.
-fn time(text: &str) -> Option<Timestamp> {
+/// Parses a time from a listing. It is either in RFC 3339, or `@` followed by seconds since 1970.
+fn parse_time(text: &str) -> Option<Timestamp> {
     if let Some(seconds) = text.strip_prefix('@') {
         return Some(Timestamp { seconds: seconds.parse().ok()?, nanoseconds: 0 });
     }
-    let time: jiff::Timestamp = text.parse().ok()?;
-    let nanoseconds = time.as_nanosecond().rem_euclid(1_000_000_000);
-    let seconds = time.as_nanosecond().div_euclid(1_000_000_000);
+    let timestamp: jiff::Timestamp = text.parse().ok()?;
+    let nanoseconds = timestamp.as_nanosecond().rem_euclid(1_000_000_000);
+    let seconds = timestamp.as_nanosecond().div_euclid(1_000_000_000);
     Some(Timestamp { seconds: i64::try_from(seconds).ok()?, nanoseconds: u32::try_from(nanoseconds).ok()? })
 }

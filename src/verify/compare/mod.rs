@@ -1,7 +1,8 @@
-//! Compares an archive file with recorded digests, in receipts and checksum files, and with detached signatures; and the members of
-//! archives with each other.
+//! Compares an archive file with its recorded digests and detached signatures. The submodule `members` compares the
+//! members of two archives.
 //!
-//! An equal digest excludes bit rot. Only a signature also excludes that an attacker replaced the file and its digest.
+//! A matching digest rules out bit rot. Only a signature also rules out that an attacker replaced both the file and its
+//! digest.
 
 mod checksums;
 mod content;
@@ -24,21 +25,21 @@ pub use listing::{ListingError, is_jsonl, is_other_listing, read_jsonl};
 /// Recorded digests or detached signatures of an archive file.
 #[derive(Clone)]
 pub struct Record {
-    /// The file or option with the record.
+    /// The name of the file or option that the record comes from.
     origin: String,
-    content: Content,
+    content: RecordContent,
     /// Whether an option requests the comparison, so that the archive cannot pass without it.
     is_required: bool,
     /// Whether the record is older than the archive.
     is_older: bool,
-    /// Whether it is a list of a folder, which may be left over from earlier archives.
-    is_of_folder: bool,
+    /// Whether the record comes from a directory-wide list, which may be left over from earlier archives.
+    is_directory_wide: bool,
     /// When the backup started according to a receipt, in seconds since 1970.
     backup_time: Option<i64>,
 }
 
 #[derive(Clone)]
-enum Content {
+enum RecordContent {
     /// The archive file has one of these digests.
     Digests(Vec<RecordedDigest>),
     Signatures(DetachedSignatures),
@@ -48,14 +49,14 @@ enum Content {
     Unreadable(String),
 }
 
-/// A size and digests. At least one is known.
+/// The recorded size and digests of an archive file. At least one of them is set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RecordedDigest {
     /// The SHA-256 of the archive file.
     pub sha256: Option<[u8; 32]>,
-    /// Its BLAKE3 digest.
+    /// The BLAKE3 digest of the archive file.
     pub blake3: Option<[u8; 32]>,
-    /// Its size.
+    /// The size of the archive file.
     pub bytes: Option<u64>,
 }
 
@@ -65,16 +66,17 @@ pub struct RecordedDigest {
 pub struct Comparison {
     /// The file or option that the archive was compared with.
     pub with: String,
-    /// Whether the archive matches; `None` if nothing could be compared.
+    /// Whether the archive matches, or `None` if nothing could be compared.
     pub agrees: Option<bool>,
-    /// What the comparison proves, or why there was none.
+    /// An explanation of what the comparison proves, or of why nothing could be compared.
     pub meaning: &'static str,
-    /// When the backup started, in seconds since 1970. Only a receipt whose digest matches the archive provides this time.
+    /// When the backup started, in seconds since 1970. Only a receipt whose digest matches the archive provides this
+    /// time.
     pub backup_time: Option<i64>,
 }
 
 impl Record {
-    /// A digest that the user gives as `sha256:HEX` or `blake3:HEX`; `None` if it is neither.
+    /// Parses a digest in the form `sha256:HEX` or `blake3:HEX`. Returns `None` for any other text.
     pub fn from_digest(origin: &str, typed: &str) -> Option<Self> {
         let (algorithm, digits) = typed.split_once(':')?;
         let digest = from_hex(digits.as_bytes())?;
@@ -83,46 +85,51 @@ impl Record {
             "blake3" => RecordedDigest { blake3: Some(digest), ..RecordedDigest::default() },
             _ => return None,
         };
-        Some(Self { is_required: true, ..Self::new(origin, Content::Digests(vec![digest])) })
+        Some(Self { is_required: true, ..Self::new(origin, RecordContent::Digests(vec![digest])) })
     }
 
-    /// The checksums of the archive in a checksum file. `paths` are the absolute paths of the archive; without one, as for
-    /// standard input, all lines count.
+    /// Looks up an archive in a checksum file. `paths` are the absolute paths of the archive. If there are none, as for
+    /// standard input, all lines apply.
     #[doc(hidden)]
     pub fn from_checksums(origin: &str, list: &ChecksumList, paths: &[PathBuf], scope: ChecksumScope) -> Self {
-        let is_of_folder = matches!(scope, ChecksumScope::Folder | ChecksumScope::RenamedFolder);
-        Self { is_required: scope == ChecksumScope::Given, is_of_folder, ..Self::new(origin, list.find(paths, scope)) }
+        let is_directory_wide = matches!(scope, ChecksumScope::Folder | ChecksumScope::RenamedFolder);
+        Self {
+            is_required: scope == ChecksumScope::Given,
+            is_directory_wide,
+            ..Self::new(origin, list.find(paths, scope))
+        }
     }
 
-    /// The size, the digests and the time in a receipt.
+    /// Reads the size, the digests and the time from a receipt.
     pub fn from_receipt(origin: &str, json: &[u8]) -> Self {
         receipt::parse(origin, json)
     }
 
-    /// The detached signatures in a file, to be verified with `certificates`. `None` if the file contains something else.
+    /// Reads the detached signatures in `file`, which will be verified with `certificates`. Returns `None` if the file
+    /// contains something else.
     pub fn from_signatures(origin: &str, file: &[u8], certificates: &[Vec<u8>]) -> Option<Self> {
         let signatures = DetachedSignatures::parse(&decode_text(file), certificates)?;
         let content = if certificates.is_empty() {
-            Content::None("no --certificate is given")
+            RecordContent::None("no --certificate is given")
         } else {
-            Content::Signatures(signatures)
+            RecordContent::Signatures(signatures)
         };
         Some(Self::new(origin, content))
     }
 
-    /// A file that cannot be read.
+    /// Creates the record for a file that cannot be read.
     #[doc(hidden)]
     pub fn unreadable(origin: &str, reason: String) -> Self {
-        Self::new(origin, Content::Unreadable(reason))
+        Self::new(origin, RecordContent::Unreadable(reason))
     }
 
-    fn new(origin: &str, content: Content) -> Self {
+    fn new(origin: &str, content: RecordContent) -> Self {
         Self {
             origin: origin.to_owned(),
             content,
             is_required: false,
             is_older: false,
-            is_of_folder: false,
+            is_directory_wide: false,
             backup_time: None,
         }
     }
@@ -133,66 +140,67 @@ impl Record {
         Self { is_older, ..self }
     }
 
-    /// Why the record cannot be read, if so.
+    /// Returns the reason why the record cannot be read, or `None` if it can be read.
     #[doc(hidden)]
     pub fn unreadable_reason(&self) -> Option<&str> {
-        if let Content::Unreadable(reason) = &self.content { Some(reason) } else { None }
+        if let RecordContent::Unreadable(reason) = &self.content { Some(reason) } else { None }
     }
 
-    /// Whether only digests of other algorithms than SHA-256 are recorded.
+    /// Whether the archive is only listed with algorithms other than SHA-256.
     #[doc(hidden)]
     pub fn has_other_algorithm(&self) -> bool {
         self.unreadable_reason() == Some(checksums::OTHER_ALGORITHM)
     }
 
-    /// Whether the name of the file is that of a list with SHA-256.
+    /// Whether the file name promises SHA-256 checksums.
     fn should_have_sha256(&self) -> bool {
         let name = Path::new(&self.origin).file_name().unwrap_or_default();
         name.to_string_lossy().to_ascii_lowercase().contains("sha256")
     }
 
-    /// Whether there is a record of this archive.
+    /// Whether the file mentions this archive, or is unreadable and so might mention it.
     #[doc(hidden)]
     pub fn has_record(&self) -> bool {
-        !matches!(self.content, Content::None(_))
+        !matches!(self.content, RecordContent::None(_))
     }
 
-    /// The digests that the archive may have.
+    /// Returns the recorded digests. The archive must match one of them.
     #[doc(hidden)]
     pub fn digests(&self) -> &[RecordedDigest] {
-        if let Content::Digests(digests) = &self.content { digests } else { &[] }
+        if let RecordContent::Digests(digests) = &self.content { digests } else { &[] }
     }
 
-    /// The digests to compute for the comparison.
+    /// Returns the algorithms that are needed for the comparison.
     #[doc(hidden)]
     pub fn hashes(&self) -> HashAlgorithms {
         let digests = self.digests();
         HashAlgorithms {
             sha256: digests.iter().any(|digest| digest.sha256.is_some()),
-            // One digest is enough.
+            // BLAKE3 is only computed if there is no SHA-256, because one digest is enough.
             blake3: digests.iter().any(|digest| digest.sha256.is_none() && digest.blake3.is_some()),
         }
     }
 
-    /// The detached signatures to verify while the file is read.
+    /// Returns the detached signatures to verify while the file is read.
     #[doc(hidden)]
     pub fn signatures(&self) -> Option<&DetachedSignatures> {
-        if let Content::Signatures(signatures) = &self.content { Some(signatures) } else { None }
+        if let RecordContent::Signatures(signatures) = &self.content { Some(signatures) } else { None }
     }
 
-    /// Whether it gives way to another record that matches.
+    /// Whether a mismatch with this record is ignored if another record matches.
     #[doc(hidden)]
     pub fn may_be_outdated(&self) -> bool {
-        self.is_of_folder
+        self.is_directory_wide
     }
 
-    /// Compares it with the archive file. `signatures` are the results for [`Self::signatures`].
+    /// Compares the record with the archive file. `signatures` are the results for [`Self::signatures`].
     #[doc(hidden)]
     pub fn compare(&self, digests: &Digests, bytes: u64, signatures: &[SignatureResult]) -> (Comparison, Vec<Finding>) {
         let finding = |code: &'static Code, message: String| Finding::new(code, Location::whole(), message);
         let with = &self.origin;
         let (agrees, meaning, findings) = match &self.content {
-            Content::Digests(recorded) => match recorded.iter().find(|recorded| recorded.matches(digests, bytes)) {
+            RecordContent::Digests(recorded) => match recorded.iter().find(|recorded| recorded.matches(digests, bytes))
+            {
                 Some(RecordedDigest { sha256: None, blake3: None, .. }) => {
                     (Some(true), "same size; no digest recorded", vec![])
                 }
@@ -202,7 +210,7 @@ impl Record {
                     (Some(false), "the file has changed", vec![finding(&code::SOURCE_DIGEST, message)])
                 }
             },
-            Content::Signatures(_) => {
+            RecordContent::Signatures(_) => {
                 let is_good = signatures.iter().any(|(code, _)| *code == &code::OPENPGP_SIGNATURE_GOOD);
                 let is_bad = signatures.iter().any(|(code, _)| code.severity == Severity::Error);
                 let found =
@@ -213,16 +221,16 @@ impl Record {
                     (false, false) => (None, "no signature by a given certificate", found),
                 }
             }
-            Content::None(reason) => {
+            RecordContent::None(reason) => {
                 let found = finding(&code::SOURCE_NOT_RECORDED, format!("not compared with {with}: {reason}"));
                 let severity = if self.is_required { Severity::Error } else { found.severity };
                 (None, *reason, vec![found.with_severity(severity)])
             }
-            Content::Unreadable(reason) => {
+            RecordContent::Unreadable(reason) => {
                 let found = finding(&code::SOURCE_NOT_COMPARED, format!("failed to compare with {with}: {reason}"));
                 let severity = match self.is_required {
                     true => Severity::Error,
-                    // `backup.tar.md5` may well be right.
+                    // A file such as `backup.tar.md5` is not faulty just because veritar does not compare it.
                     false if self.has_other_algorithm() && !self.should_have_sha256() => Severity::Info,
                     false => found.severity,
                 };
@@ -230,12 +238,14 @@ impl Record {
             }
         };
 
-        // An equal size does not show that a receipt belongs to this archive, because tar pads archives to whole blocks.
+        // An equal size does not show that a receipt belongs to this archive, because tar pads archives to whole
+        // blocks.
         let has_same_digest = agrees == Some(true) && self.hashes().any();
-        let backup_time = self.backup_time.filter(|_| has_same_digest);
+        let backup_time = if has_same_digest { self.backup_time } else { None };
         (Comparison { with: with.clone(), agrees, meaning, backup_time }, findings)
     }
 
+    /// Describes how the archive differs from the first recorded digest.
     fn mismatch(&self, recorded: &[RecordedDigest], digests: &Digests, bytes: u64) -> String {
         let with = &self.origin;
         let recorded = recorded.first().copied().unwrap_or_default();
@@ -253,7 +263,8 @@ impl Record {
 }
 
 impl RecordedDigest {
-    /// Whether all recorded values match. Digests that were not computed are skipped: [`Record::hashes`] requests one of them.
+    /// Whether all recorded values match. A digest that was not computed is skipped. That is safe because
+    /// [`Record::hashes`] requests at least one of the recorded digests.
     fn matches(&self, digests: &Digests, bytes: u64) -> bool {
         let is_equal = |recorded: Option<[u8; 32]>, actual: Option<[u8; 32]>| match (recorded, actual) {
             (Some(recorded), Some(actual)) => recorded == actual,

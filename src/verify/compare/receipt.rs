@@ -1,9 +1,9 @@
-//! The digests and the time in a receipt, `NAME.manifest.json`, as `veritar backup` writes it.
+//! Turns a receipt, the file `NAME.manifest.json` that `veritar backup` writes, into a [`Record`].
 
 use serde_json::error::Category;
 use veritar_core::from_hex;
 
-use super::{Content, Record, RecordedDigest};
+use super::{Record, RecordContent, RecordedDigest};
 use crate::document::Receipt;
 
 pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
@@ -14,23 +14,25 @@ pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
             Record { backup_time, ..Record::new(origin, digests(&receipt)) }
         }
         Err(error) if error.classify() == Category::Data => {
-            Record::new(origin, Content::None("it is not a receipt by veritar"))
+            Record::new(origin, RecordContent::None("it is not a receipt by veritar"))
         }
         Err(error) => Record::unreadable(origin, format!("damaged receipt: {error}")),
     }
 }
 
-fn digests(receipt: &Receipt) -> Content {
+fn digests(receipt: &Receipt) -> RecordContent {
     if receipt.archive.is_empty() {
-        return Content::None("it is the receipt of a backup without an archive");
+        return RecordContent::None("it is the receipt of a backup without an archive");
     }
-    let digest = |name: &'static str| {
-        receipt.digests.get(name).map(|digits| from_hex(digits.as_bytes()).ok_or(name)).transpose()
+    // The error is the name of the algorithm whose digest is invalid.
+    let digest = |name: &'static str| match receipt.digests.get(name) {
+        Some(digits) => from_hex(digits.as_bytes()).map(Some).ok_or(name),
+        None => Ok(None),
     };
     match (digest("sha256"), digest("blake3")) {
         (Ok(sha256), Ok(blake3)) => {
-            Content::Digests(vec![RecordedDigest { sha256, blake3, bytes: Some(receipt.bytes) }])
+            RecordContent::Digests(vec![RecordedDigest { sha256, blake3, bytes: Some(receipt.bytes) }])
         }
-        (Err(name), _) | (_, Err(name)) => Content::Unreadable(format!("damaged receipt: invalid {name} digest")),
+        (Err(name), _) | (_, Err(name)) => RecordContent::Unreadable(format!("damaged receipt: invalid {name} digest")),
     }
 }

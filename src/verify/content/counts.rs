@@ -9,14 +9,15 @@ use crate::outcome::{Layer, Outcome};
 const CHECKED: &str = "members checked";
 const NOT_CHECKED: &str = "members not checked";
 
-/// How many members had their content checked. The other members are ordinary files, for which no check exists.
+/// The number of members whose content was checked. Members in neither count are ordinary files, for which no check
+/// exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct ContentCounts {
     /// Members whose content was checked, by a rule or as a database, dump, archive or compressed file.
     pub checked: u64,
-    /// Members that may be backups but could not be checked, such as zip files, or encrypted files without a secret that
-    /// fits. Those in inner archives are included.
+    /// Members that may be backups but could not be checked, such as zip files, or encrypted files without a matching
+    /// secret. Members of inner archives are included.
     pub not_checked: u64,
 }
 
@@ -38,11 +39,14 @@ impl AddAssign for ContentCounts {
 }
 
 impl Outcome {
-    /// How many members had their content checked. Returns `None` if no member could be read.
+    /// Returns how many members had their content checked, or `None` if no member could be read.
     #[must_use]
     pub fn content_counts(&self) -> Option<ContentCounts> {
         let details = &self.layers.last()?.details;
-        let count = |name: &str| details.iter().find(|(known, _)| *known == name)?.1.parse().ok();
+        let count = |name: &str| {
+            let (_, value) = details.iter().find(|(known, _)| *known == name)?;
+            value.parse().ok()
+        };
         Some(ContentCounts { checked: count(CHECKED)?, not_checked: count(NOT_CHECKED)? })
     }
 }

@@ -1,7 +1,7 @@
 //! Passes the content of a member to the code that verifies it as an inner archive.
 //!
-//! The outer archive pushes its content, but an archive is read by pulling. A small member is therefore collected first,
-//! and a large one is read on another thread.
+//! The outer archive pushes its content, but an archive is read by pulling. A small member is therefore collected
+//! first, and a large one is read on another thread.
 
 use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -15,24 +15,29 @@ use super::MemberResult;
 use super::inner_archive::{InnerArchive, not_read};
 use super::secrets::MemberSecrets;
 
-/// Members up to this size are collected. Starting a thread would take longer than checking them.
+/// Members up to this size are collected in memory, because starting a thread would take longer than checking them.
 const MAX_COLLECTED_BYTES: usize = 256 << 10;
 
 /// The number of chunks that may wait for the thread.
 const MAX_QUEUED_CHUNKS: usize = 8;
 
+/// Receives the content of a member that is verified as an inner archive.
 pub(super) enum Feed {
     Collecting(InnerArchive, Vec<u8>),
-    Streaming(Stream),
+    Streaming(InnerThread),
     /// The thread could not be started.
     Failed(io::Error),
 }
 
 impl Feed {
     pub(super) fn start(archive: InnerArchive, size: u64) -> Self {
-        match to_usize(size) {
-            size if size <= MAX_COLLECTED_BYTES => Self::Collecting(archive, Vec::with_capacity(size)),
-            _ => Stream::start(archive).map_or_else(Self::Failed, Self::Streaming),
+        let size = to_usize(size);
+        if size <= MAX_COLLECTED_BYTES {
+            return Self::Collecting(archive, Vec::with_capacity(size));
+        }
+        match InnerThread::start(archive) {
+            Ok(stream) => Self::Streaming(stream),
+            Err(error) => Self::Failed(error),
         }
     }
 
@@ -53,15 +58,16 @@ impl Feed {
     }
 }
 
-/// A message from the thread.
+/// A message from the inner thread to the outer one.
 enum Event {
-    /// It has taken a chunk from the queue.
+    /// The inner thread has taken a chunk from the queue.
     TookChunk,
-    /// It has come to an encrypted layer. Only the outer thread may ask the user's provider.
+    /// The inner thread has reached an encrypted layer. Only the outer thread may call the user's secret provider.
     NeedsSecrets(Sender<KnownSecrets>),
 }
 
-pub(super) struct Stream {
+/// The outer thread's handle to the thread that verifies the inner archive.
+pub(super) struct InnerThread {
     chunks: Sender<Bytes>,
     queued: usize,
     /// The channel is closed when the thread ends.
@@ -69,7 +75,7 @@ pub(super) struct Stream {
     thread: JoinHandle<MemberResult>,
 }
 
-impl Stream {
+impl InnerThread {
     fn start(archive: InnerArchive) -> io::Result<Self> {
         let (chunks, queue) = channel();
         let (event_sender, events) = channel();
@@ -89,7 +95,7 @@ impl Stream {
                 Err(_) => return,
             }
         }
-        // If the thread has ended, the next calls return above.
+        // An error means that the thread has ended. The loop above then returns once the queue counts as full.
         let _ = self.chunks.send(Bytes::copy_from_slice(chunk));
         self.queued += 1;
     }
@@ -105,7 +111,7 @@ impl Stream {
     }
 }
 
-/// The content of the member, as the thread sees it.
+/// The inner thread's source of the content of the member.
 struct Queue {
     chunks: Receiver<Bytes>,
     events: Sender<Event>,
@@ -114,13 +120,13 @@ struct Queue {
 impl ChunkStream for Queue {
     fn next(&mut self) -> io::Result<Option<Bytes>> {
         let chunk = self.chunks.recv().ok();
-        // The outer thread may have given up on a truncated member.
+        // Sending fails if the outer thread has abandoned a truncated member, which is harmless.
         let _ = self.events.send(Event::TookChunk);
         Ok(chunk)
     }
 }
 
-/// The secrets of the outer archive, as the thread sees them.
+/// The inner thread's secret provider, which asks the outer thread.
 struct OuterSecrets(Sender<Event>);
 
 impl OuterSecrets {

@@ -1,4 +1,4 @@
-//! Verifies a member that is compressed, encrypted or an archive, in the same way as a file of its own.
+//! Verifies a member that is compressed, encrypted or an archive, in the same way as a separate file.
 
 use std::sync::{Arc, OnceLock};
 
@@ -16,17 +16,17 @@ use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
 use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
-use crate::reader::ArchiveReader;
+use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::settle::ReadOutcome;
 use crate::severity_overrides::SeverityOverrides;
-use crate::verification::{VerifyOptions, read_opened};
+use crate::verification::{MemberDigests, VerifyOptions, read_opened};
 
-/// A compressed member may expand to this size before its compression ratio counts. It is less than for an archive on
-/// its own, because an archive can have many such members.
+/// A compressed member may expand to this size before its compression ratio is limited. The value is lower than for a
+/// separate archive, because one archive can have many such members.
 const MAX_RATIO_AFTER_BYTES: u64 = 64 << 20;
 
-/// The areas of finding codes that mean damage even if a rule reports them. Other findings of rules say that something
-/// is missing, and the archive around the member may have it.
+/// Findings in these areas mean damage, even if a rule reports them. Other findings of rules say that something is
+/// missing from the inner archive, and the outer archive may still contain it.
 const DAMAGE_AREAS: &[&str] = &["bbolt", "compressed", "content", "cpio", "gzip", "sql", "sqlite", "tar"];
 
 /// Warnings that data may have been lost. Other warnings about an inner archive are advice, and are not passed on.
@@ -34,12 +34,12 @@ const LOSS_WARNINGS: &[&code::Code] = &[&code::COMPRESSED_ZEROS, &code::CPIO_ZER
 
 /// The options for the archives inside an archive.
 pub(super) struct InnerOptions {
-    /// They have no rule sets yet.
+    /// The options without any rule sets.
     base: VerifyOptions,
     /// Whether the limit allows another level of archives.
     may_open: bool,
     /// Whether the user asked for no rules at all.
-    is_unruled: bool,
+    has_no_rules: bool,
     /// The options for a tar or cpio archive. Most archives have none inside, so they are built on demand.
     with_rules: OnceLock<VerifyOptions>,
 }
@@ -72,14 +72,15 @@ impl InnerOptions {
             previous_bytes: None,
             judged_content: outer.judged_content.clone(),
         };
-        let is_unruled = matches!(outer.rules.as_slice(), [only] if only.id() == ARCHIVE_ONLY);
-        Self { base, may_open, is_unruled, with_rules: OnceLock::new() }
+        let has_no_rules = matches!(outer.rules.as_slice(), [only] if only.id() == ARCHIVE_ONLY);
+        Self { base, may_open, has_no_rules, with_rules: OnceLock::new() }
     }
 
-    /// Rule sets that the user named describe the outer archive. An inner one gets the built-in rule set that recognises it.
+    /// Returns the options for an inner tar or cpio archive. They use the built-in rule sets, because any rule sets
+    /// that the user named describe the outer archive.
     fn for_container(&self) -> &VerifyOptions {
         self.with_rules.get_or_init(|| {
-            let products = if self.is_unruled { &[] } else { built_in_rules() };
+            let products = if self.has_no_rules { &[] } else { built_in_rules() };
             let rules = products.iter().chain(find_built_in(ARCHIVE_ONLY)).cloned().collect();
             VerifyOptions { rules, selection: RuleSelection::AutoOrLast, ..self.base.clone() }
         })
@@ -89,14 +90,14 @@ impl InnerOptions {
 /// A member to verify.
 pub(super) struct InnerArchive {
     pub(super) path: Vec<u8>,
-    /// The kind of its outermost bytes.
+    /// The kind of the member according to its first bytes, before any layer is removed.
     pub(super) kind: ContentKind,
     pub(super) options: Arc<InnerOptions>,
-    /// Its share in the budget of the file.
+    /// The member's share in the budget of the outermost file.
     pub(super) budget: Budget,
-    /// The number of decoded bytes to return, if the content is no archive, database or dump.
+    /// The number of decoded bytes to return, if the content is not an archive, database or dump.
     pub(super) wanted_decoded_bytes: usize,
-    /// The memory that is left for its databases and logs.
+    /// The memory that is left for the databases and logs in the member.
     pub(super) sqlite_log_bytes: u64,
 }
 
@@ -104,7 +105,7 @@ impl InnerArchive {
     /// Verifies the member, whose bytes come from `source`.
     pub(super) fn verify(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> MemberResult {
         let result = match self.kind {
-            // Random data must not cause a request for a secret.
+            // The member may be random data that only resembles a layer, which must not cause a request for a secret.
             ContentKind::PossibleLayer => self.try_verify(source, &mut KnownSecrets::default()),
             _ => self.try_verify(source, secrets),
         };
@@ -119,7 +120,9 @@ impl InnerArchive {
         if !name.inside_layers().promise().is_backup() {
             options.limits.ratio_after_bytes = options.limits.ratio_after_bytes.min(MAX_RATIO_AFTER_BYTES);
         }
-        let mut reader = ArchiveReader::open_layers(Archive::of_member(source), &options, secrets, false)?;
+
+        let mut reader =
+            ArchiveReader::open_layers(Archive::of_member(source), &options, secrets, GzipDecoding::Sequential)?;
         let name = if reader.formats().is_empty() { name } else { name.inside_layers() };
         let head = reader.peek(HEAD_BYTES)?;
         let kind = classify(name, head, Position::Member);
@@ -128,8 +131,8 @@ impl InnerArchive {
             return self.verify_container(reader, kind, secrets);
         }
 
-        // Many formats begin with a compressed stream and go on with something else. Only the suffix says that the member
-        // is nothing but a compressed file.
+        // Many formats begin with a compressed stream and continue with something else. Only a suffix such as `.gz`
+        // shows that the member is just a compressed file.
         let may_be_other_format = !name.has_layer_suffix() && kind != ContentKind::Empty;
         if self.kind == ContentKind::PossibleLayer || may_be_other_format {
             return Ok(MemberResult::with_data());
@@ -163,6 +166,7 @@ impl InnerArchive {
         Ok(Some(start))
     }
 
+    /// Verifies content that is an archive, a database or a dump, and converts its findings to faults of the member.
     fn verify_container(
         &self,
         reader: ArchiveReader,
@@ -174,7 +178,7 @@ impl InnerArchive {
             return Ok(not_read("raise --limit nested-archives=N"));
         }
         let options = if is_single_file { &self.options.base } else { self.options.for_container() };
-        let read = read_opened(reader, options, secrets, None, false)?;
+        let read = read_opened(reader, options, secrets, None, MemberDigests::Discard)?;
         let is_encrypted = read.outcome.layers.iter().any(|layer| layer.encrypted)
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
         let outcome = read.conclude(options);
@@ -185,25 +189,32 @@ impl InnerArchive {
         let mut result = MemberResult { has_data, is_encrypted, ..MemberResult::default() };
         result.counts = ContentCounts { checked: 1, not_checked };
 
-        let (mut damage, mut incomplete) = (Vec::new(), Vec::new());
+        let mut damage = Vec::new();
+        let mut incomplete = Vec::new();
         for finding in outcome.findings {
-            let is_error = finding.severity == Severity::Error;
+            // A member need not be a backup, so it may be empty or come from an unknown product.
+            if is_about_no_data(&finding) || finding.code == &code::RULES_NONE {
+                continue;
+            }
+            if finding.code.area() == "content" || LOSS_WARNINGS.contains(&finding.code) {
+                damage.push(to_fault(finding));
+                continue;
+            }
+            if finding.severity != Severity::Error {
+                continue;
+            }
+
             let is_certain = finding.code.on_error == OnError::Fail || finding.code == &code::LIMIT_REACHED;
             let is_damage = finding.rule.is_none() || DAMAGE_AREAS.contains(&finding.code.area());
-            match finding.code.area() {
-                // A member need not be a backup, so it may be empty or of an unknown product.
-                _ if is_about_no_data(&finding) || finding.code == &code::RULES_NONE => {}
-                "content" => damage.push(to_fault(finding)),
-                _ if LOSS_WARNINGS.contains(&finding.code) => damage.push(to_fault(finding)),
-                _ if !is_error => {}
-                _ if !is_certain && !is_single_file => {
-                    result.counts = ContentCounts { checked: 0, not_checked: not_checked.saturating_add(1) };
-                }
-                _ if is_damage => damage.push(to_fault(finding)),
-                _ if has_data => incomplete.push(to_fault(finding)),
-                _ => {}
+            if !is_certain && !is_single_file {
+                result.counts = ContentCounts { checked: 0, not_checked: not_checked.saturating_add(1) };
+            } else if is_damage {
+                damage.push(to_fault(finding));
+            } else if has_data {
+                incomplete.push(to_fault(finding));
             }
         }
+
         result.add_faults(damage);
         let content = result.content.get_or_insert_default();
         content.incomplete = incomplete;
@@ -212,8 +223,8 @@ impl InnerArchive {
     }
 }
 
-/// Combines the result for decoded content with the findings of the layers around it. The content says nothing if a
-/// layer is damaged or could not be opened.
+/// Combines the result for decoded content with the findings of the layers around it. If a layer is damaged or could
+/// not be opened, the result for the content is discarded.
 fn with_layers(content: MemberResult, layers: ReadOutcome) -> MemberResult {
     let is_encrypted = layers.layers.iter().any(|layer| layer.encrypted);
     let errors = || layers.all_findings().filter(|finding| finding.severity == Severity::Error);
@@ -238,7 +249,7 @@ fn with_layers(content: MemberResult, layers: ReadOutcome) -> MemberResult {
     result
 }
 
-/// The result for an inner archive that was not read. It makes the verdict inconclusive.
+/// Returns the result for an inner archive that was not read. It makes the verdict inconclusive.
 pub(super) fn not_read(reason: &str) -> MemberResult {
     let mut result = MemberResult { counts: ContentCounts::NOT_CHECKED, ..MemberResult::with_data() };
     let message = format!("inner archive not read; {reason}");

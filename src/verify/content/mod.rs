@@ -1,11 +1,11 @@
-//! Checks each member by its content, as it would be checked as a file of its own.
+//! Checks each member by its content, in the same way as it would be checked as a separate file.
 //!
 //! ```text
 //!   name, first bytes ──► classify ──► treatment ──┬─► database or dump ──► its probe
 //!                                                  ├─► layer or archive ──► inner_archive
 //!                                                  └─► anything else ─────► no_backup
 //! ```
-//! These checks do not depend on the rules. A rule adds checks to a member, but never removes these.
+//! These checks do not depend on the rules. A rule can add checks to a member, but never removes these.
 
 mod counts;
 mod feed;
@@ -33,15 +33,15 @@ pub use counts::ContentCounts;
 /// The result for one member.
 #[derive(Default)]
 pub(crate) struct MemberResult {
-    /// The faults to report, if there is anything to pass on.
+    /// The faults and evidence to pass to the rules, if there are any.
     pub(crate) content: Option<CheckedContent>,
-    /// The member itself, and any members of it that could not be checked.
+    /// Counts the member itself, and any nested members that could not be checked.
     pub(crate) counts: ContentCounts,
-    /// Whether it has anything worth restoring.
+    /// Whether the member contains anything worth restoring.
     pub(crate) has_data: bool,
-    /// Whether it is encrypted.
+    /// Whether the member is encrypted.
     pub(crate) is_encrypted: bool,
-    /// The start of its content inside intact layers, if a probe asked for that.
+    /// The first decoded bytes of the member, if a probe asked for them and its layers are intact.
     pub(crate) decoded_start: Option<Vec<u8>>,
 }
 
@@ -59,7 +59,7 @@ impl MemberResult {
     }
 }
 
-/// Checks one member after another. An ordinary member costs a look at its first bytes, and no memory.
+/// Checks one member after another. For an ordinary file, it only looks at the first bytes and allocates nothing.
 pub(crate) struct ContentCheck<'s> {
     limits: Limits,
     /// The memory that the databases and logs of earlier members take.
@@ -72,21 +72,21 @@ pub(crate) struct ContentCheck<'s> {
     wanted_decoded_bytes: usize,
     /// The first bytes of the member, if they come in several pieces.
     head: Vec<u8>,
-    state: State,
+    state: CheckState,
 }
 
-enum State {
+enum CheckState {
     /// No member is being checked.
     Idle,
     /// The member is classified once this many bytes have arrived.
     AwaitingHead(usize),
-    /// It is a database, a dump, or the log of a database.
+    /// The member is a database, a dump, or the log of a database.
     Probing(Box<dyn Probe>, Option<SingleFile>),
-    /// It is compressed, encrypted or an archive.
+    /// The member is compressed, encrypted or an archive.
     Opening(Box<Feed>),
-    /// It has had only zeros so far.
+    /// The member begins with zeros, which are being counted.
     CountingZeros(ZeroRun),
-    /// The rest of it does not matter.
+    /// The result is known, and the remaining content is ignored.
     Decided(MemberResult),
 }
 
@@ -102,7 +102,7 @@ impl<'s> ContentCheck<'s> {
             size: 0,
             wanted_decoded_bytes: 0,
             head: Vec::new(),
-            state: State::Idle,
+            state: CheckState::Idle,
         }
     }
 
@@ -118,7 +118,7 @@ impl<'s> ContentCheck<'s> {
         self.size = size;
         self.wanted_decoded_bytes = 0;
         self.head.clear();
-        self.state = State::AwaitingHead(to_usize(size).min(HEAD_BYTES));
+        self.state = CheckState::AwaitingHead(to_usize(size).min(HEAD_BYTES));
     }
 
     /// Keeps up to this many decoded bytes of the member that has just begun, if it is compressed or encrypted.
@@ -126,64 +126,64 @@ impl<'s> ContentCheck<'s> {
         self.wanted_decoded_bytes = bytes;
     }
 
-    /// Takes the next piece of the content.
+    /// Processes the next piece of the content.
     pub(crate) fn data(&mut self, bytes: &[u8]) {
         match &mut self.state {
-            State::AwaitingHead(needed) if self.head.is_empty() && bytes.len() >= *needed => {
+            CheckState::AwaitingHead(needed) if self.head.is_empty() && bytes.len() >= *needed => {
                 self.state = self.decide(bytes);
                 self.data(bytes);
             }
-            State::AwaitingHead(needed) => {
+            CheckState::AwaitingHead(needed) => {
                 self.head.extend_from_slice(bytes);
                 if self.head.len() >= *needed {
                     self.decide_by_collected_head();
                 }
             }
-            State::Probing(probe, _) => probe.update(bytes),
-            State::Opening(feed) => feed.update(bytes, &mut self.secrets),
-            State::CountingZeros(run) => run.update(bytes),
-            State::Idle | State::Decided(_) => {}
+            CheckState::Probing(probe, _) => probe.update(bytes),
+            CheckState::Opening(feed) => feed.update(bytes, &mut self.secrets),
+            CheckState::CountingZeros(run) => run.update(bytes),
+            CheckState::Idle | CheckState::Decided(_) => {}
         }
     }
 
-    /// Takes a hole of a sparse member.
+    /// Processes a hole of a sparse member.
     pub(crate) fn hole(&mut self, bytes: u64) {
         let mut left = bytes;
         for piece in zeros(bytes) {
             match &mut self.state {
-                State::Idle | State::Decided(_) => return,
-                State::CountingZeros(run) => return run.add_zeros(left),
+                CheckState::Idle | CheckState::Decided(_) => return,
+                CheckState::CountingZeros(run) => return run.add_zeros(left),
                 _ => self.data(&piece),
             }
             left = left.saturating_sub(to_u64(piece.len()));
         }
     }
 
-    /// Whether a hole that is too large to read, and follows now, is needed nevertheless.
+    /// Whether the check needs the bytes of the next hole, which is too large to read and would otherwise be skipped.
     pub(crate) fn needs_hole(&mut self) -> bool {
-        if let State::AwaitingHead(needed) = self.state {
+        if let CheckState::AwaitingHead(needed) = self.state {
             self.head.resize(needed, 0);
             self.decide_by_collected_head();
         }
-        matches!(self.state, State::Probing(..) | State::Opening(_))
+        matches!(self.state, CheckState::Probing(..) | CheckState::Opening(_))
     }
 
     /// Ends the member. Returns `None` if none was begun, or if it is truncated.
     pub(crate) fn end(&mut self, is_complete: bool) -> Option<MemberResult> {
-        // A truncated database states more bytes than there are.
-        if is_complete && matches!(self.state, State::AwaitingHead(_)) {
+        // A complete member can be shorter than its stated size, because a truncated database overstates its size.
+        if is_complete && matches!(self.state, CheckState::AwaitingHead(_)) {
             self.decide_by_collected_head();
         }
-        let state = std::mem::replace(&mut self.state, State::Idle);
+        let state = std::mem::replace(&mut self.state, CheckState::Idle);
         if !is_complete {
             return None;
         }
         match state {
-            State::Idle | State::AwaitingHead(_) => None,
-            State::Decided(result) => Some(result),
-            State::Opening(feed) => Some(feed.finish(&mut self.secrets)),
-            State::CountingZeros(run) => Some(run.finish(FileName::new(&self.path))),
-            State::Probing(probe, file) => {
+            CheckState::Idle | CheckState::AwaitingHead(_) => None,
+            CheckState::Decided(result) => Some(result),
+            CheckState::Opening(feed) => Some(feed.finish(&mut self.secrets)),
+            CheckState::CountingZeros(run) => Some(run.finish(FileName::new(&self.path))),
+            CheckState::Probing(probe, file) => {
                 let content = CheckedContent { file, result: Arc::new(probe.finish()), incomplete: Vec::new() };
                 Some(MemberResult {
                     content: Some(content),
@@ -194,7 +194,7 @@ impl<'s> ContentCheck<'s> {
         }
     }
 
-    /// The error, if a secret that a member needed could not be fetched.
+    /// Returns the error that occurred if a secret for a member could not be fetched.
     pub(crate) fn take_secret_error(&mut self) -> Option<io::Error> {
         self.secrets.error.take()
     }
@@ -207,29 +207,29 @@ impl<'s> ContentCheck<'s> {
     }
 
     /// Classifies the member by the bytes at its start, which are not consumed.
-    fn decide(&mut self, start: &[u8]) -> State {
+    fn decide(&mut self, start: &[u8]) -> CheckState {
         let head = start.get(..HEAD_BYTES).unwrap_or(start);
         let name = FileName::new(&self.path);
         let settings = &ProbeSettings::new();
         let input =
             ProbeInput { path: &self.path, size: self.size, settings, limits: &self.limits, restore_time: None };
         if let Some(probe) = database_log_probe(head, &input) {
-            return State::Probing(probe, None);
+            return CheckState::Probing(probe, None);
         }
 
         let kind = classify(name, head, Position::Member);
         match (kind, treatment(kind, name.promise(), Position::Member)) {
-            (ContentKind::Zeros, _) => State::CountingZeros(ZeroRun::default()),
-            (ContentKind::File(file), Treatment::Check) => State::Probing(damage_probe(file, &input), Some(file)),
+            (ContentKind::Zeros, _) => CheckState::CountingZeros(ZeroRun::default()),
+            (ContentKind::File(file), Treatment::Check) => CheckState::Probing(damage_probe(file, &input), Some(file)),
             (_, Treatment::Check) => self.open_inner(kind),
-            _ => State::Decided(no_backup::result(kind, name, head)),
+            _ => CheckState::Decided(no_backup::result(kind, name, head)),
         }
     }
 
-    fn open_inner(&self, kind: ContentKind) -> State {
+    fn open_inner(&self, kind: ContentKind) -> CheckState {
         let budget = match self.limits.budget().open_inner() {
             Ok(budget) => budget,
-            Err(reason) => return State::Decided(not_read(&reason)),
+            Err(reason) => return CheckState::Decided(not_read(&reason)),
         };
         let archive = InnerArchive {
             path: self.path.clone(),
@@ -239,6 +239,6 @@ impl<'s> ContentCheck<'s> {
             wanted_decoded_bytes: self.wanted_decoded_bytes,
             sqlite_log_bytes: self.limits.sqlite_log_bytes.saturating_sub(self.held_bytes),
         };
-        State::Opening(Box::new(Feed::start(archive, self.size)))
+        CheckState::Opening(Box::new(Feed::start(archive, self.size)))
     }
 }

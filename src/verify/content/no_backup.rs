@@ -1,4 +1,6 @@
-//! The results for members that have nothing to check: they are empty, have only zeros, or are ordinary files.
+//! Decides the result for members that are not opened or probed: empty files, files of zeros, and ordinary files.
+//!
+//! Such a member is only a problem if its name promises a backup, as with an empty `dump.sql.gz`.
 
 use veritar_archive::tar::{BLOCK_BYTES, RawHeader};
 use veritar_archive::{ContentKind, FileName, Position, Promise, Treatment, treatment};
@@ -10,7 +12,7 @@ use veritar_probe::ContentFault;
 
 use super::{ContentCounts, MemberResult};
 
-/// The result for a member of `kind` that begins with `head`, and that is not opened or probed.
+/// Returns the result for a member of this `kind` that begins with `head`.
 pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> MemberResult {
     let diagnosis = || diagnose(head, &RawHeader::is_header).map(|cause| cause.message);
     let description = || match kind {
@@ -26,7 +28,7 @@ pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> Memb
     result
 }
 
-/// The result for a member that is recognised, but cannot be checked for this reason.
+/// Returns the result for a member that is recognised, but cannot be checked for this `reason`.
 pub(super) fn not_checked(reason: String) -> MemberResult {
     by_treatment(Treatment::CannotCheck, || reason)
 }
@@ -51,7 +53,7 @@ fn by_treatment(treatment: Treatment, description: impl FnOnce() -> String) -> M
 #[derive(Default)]
 pub(super) struct ZeroRun {
     zeros: u64,
-    /// Whether another byte has followed them.
+    /// Whether a non-zero byte has been seen.
     has_ended: bool,
 }
 
@@ -72,7 +74,8 @@ impl ZeroRun {
 
     pub(super) fn finish(self, name: FileName<'_>) -> MemberResult {
         let Self { zeros, has_ended } = self;
-        // An empty tar consists of zeros. It is intact, and it is a legitimate member, for example as a layer of an image.
+        // An empty tar consists of zeros. It is intact, and it is a legitimate member, for example as a layer of an
+        // image.
         let has_size_of_empty_tar = zeros <= MAX_EMPTY_ARCHIVE_BYTES && zeros.is_multiple_of(to_u64(BLOCK_BYTES));
         if name.promise() == Promise::Archive && has_size_of_empty_tar && !has_ended {
             return MemberResult::default();

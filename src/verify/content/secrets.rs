@@ -10,7 +10,7 @@ use veritar_core::{KnownSecrets, Secret, SecretProvider};
 pub(super) struct MemberSecrets<'s> {
     provider: &'s mut dyn SecretProvider,
     fetched: Option<KnownSecrets>,
-    /// The reason why they could not be fetched.
+    /// The error that occurred if the secrets could not be fetched.
     pub(super) error: Option<io::Error>,
 }
 

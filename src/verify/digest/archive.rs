@@ -1,7 +1,7 @@
-//! Size, digests and detached signatures of the archive file itself, computed while something else reads it.
+//! Computes the size and digests of the archive file, and checks its detached signatures, while the file is read.
 //!
-//! Every byte is hashed once and in order, whatever the reader takes, skips or leaves. A mapped file is hashed by a thread of
-//! its own that does not wait for the reader.
+//! Every byte is hashed once and in order, even if the reader skips it. A memory-mapped file is hashed by a separate
+//! thread that does not wait for the reader.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -14,7 +14,8 @@ use veritar_io::{BackgroundFold, CHUNK_BYTES, Chunk, Source};
 
 use super::{DigestHasher, Digests, HashAlgorithms, LegacyAlgorithms, LegacyDigests, LegacyHasher};
 
-/// Size and digests of an archive file; complete once the source was read to its end and closed.
+/// A shared handle to the size and digests of an archive file. The digests become available once the source has been
+/// read to its end and closed.
 #[derive(Debug, Clone, Default)]
 pub struct ArchiveDigests {
     results: Arc<OnceLock<Results>>,
@@ -38,14 +39,14 @@ pub struct ArchiveHasher {
 }
 
 impl ArchiveHasher {
-    /// A hasher for these digests and signatures.
+    /// Creates a hasher for these digests and signatures.
     #[must_use]
     pub fn new(hashes: HashAlgorithms, signatures: Vec<DetachedSignatures>) -> Self {
         let is_needed = hashes.any() || !signatures.is_empty();
         Self { is_needed, digests: DigestHasher::new(hashes), legacy: LegacyHasher::default(), signatures }
     }
 
-    /// The same, which computes these digests, too.
+    /// Makes the hasher also compute MD5 or SHA-1.
     #[must_use]
     pub fn with_legacy(self, hashes: LegacyAlgorithms) -> Self {
         Self { is_needed: self.is_needed || hashes.any(), legacy: LegacyHasher::new(hashes), ..self }
@@ -54,7 +55,9 @@ impl ArchiveHasher {
     fn update(&mut self, bytes: &[u8]) {
         self.digests.update(bytes);
         self.legacy.update(bytes);
-        self.signatures.iter_mut().for_each(|signatures| signatures.update(bytes));
+        for signatures in &mut self.signatures {
+            signatures.update(bytes);
+        }
     }
 
     fn finish(self) -> Results {
@@ -64,25 +67,25 @@ impl ArchiveHasher {
 }
 
 impl ArchiveDigests {
-    /// The digests, once the source is closed.
+    /// Returns the digests, or `None` until the source is closed.
     #[must_use]
     pub fn digests(&self) -> Option<Digests> {
         self.results.get().map(|results| results.digests)
     }
 
-    /// MD5 and SHA-1, once the source is closed.
+    /// Returns the MD5 and SHA-1 digests. The list is empty until the source is closed.
     #[must_use]
     pub fn legacy_digests(&self) -> &[(&'static str, String)] {
         self.results.get().map_or(&[], |results| &results.legacy)
     }
 
-    /// The results for each signature file, once the source is closed.
+    /// Returns the results for each signature file. The list is empty until the source is closed.
     #[must_use]
     pub fn signatures(&self) -> &[Vec<SignatureResult>] {
         self.results.get().map_or(&[], |results| &results.signatures)
     }
 
-    /// Bytes read so far.
+    /// Returns the number of bytes that have been read.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.position.load(Ordering::Relaxed)
@@ -100,7 +103,7 @@ pub fn hash_source(
     (hash_source_into(source, hasher, threads, archive.clone()), archive)
 }
 
-/// Like [`hash_source`], but delivers the result to a handle that the caller has made before.
+/// Like [`hash_source`], but delivers the result to an existing handle.
 #[must_use]
 pub(crate) fn hash_source_into(
     source: Box<dyn Source>,
@@ -108,21 +111,13 @@ pub(crate) fn hash_source_into(
     threads: usize,
     archive: ArchiveDigests,
 ) -> Box<dyn Source> {
-    // Asking for all bytes keeps their pages in memory: only where they are hashed.
-    let hashing = match hasher.is_needed.then(|| source.shared_bytes()).flatten() {
-        _ if !hasher.is_needed => Hashing::None,
-        Some(bytes) if threads > 1 => match FileHasher::start(bytes.clone(), hasher.clone()) {
-            Ok(thread) => Hashing::Thread(thread),
-            Err(_) => Hashing::AtEnd(bytes, hasher),
-        },
-        Some(bytes) => Hashing::AtEnd(bytes, hasher),
-        None => Hashing::Passing(BackgroundFold::new(hasher, ArchiveHasher::update, THREAD_NAME, threads)),
-    };
+    let hashing = Hashing::start(&*source, hasher, threads);
     Box::new(HashedSource { source, hashing: Some(hashing), archive, threads })
 }
 
 const THREAD_NAME: &str = "archive-hash";
 
+/// The way in which a source is hashed.
 enum Hashing {
     None,
     /// A thread hashes the mapped file.
@@ -130,10 +125,27 @@ enum Hashing {
     /// The mapped file is hashed in this thread, when the source is closed.
     AtEnd(Bytes, ArchiveHasher),
     /// Chunks are hashed as the reader takes them.
-    Passing(BackgroundFold<ArchiveHasher>),
+    Streaming(BackgroundFold<ArchiveHasher>),
 }
 
-/// Hashes a mapped file on a thread of its own, which ends early if this is dropped.
+impl Hashing {
+    fn start(source: &dyn Source, hasher: ArchiveHasher, threads: usize) -> Self {
+        // This test comes first, because `shared_bytes` keeps the pages of the file in memory.
+        if !hasher.is_needed {
+            return Self::None;
+        }
+        match source.shared_bytes() {
+            Some(bytes) if threads > 1 => match FileHasher::start(bytes.clone(), hasher.clone()) {
+                Ok(thread) => Self::Thread(thread),
+                Err(_) => Self::AtEnd(bytes, hasher),
+            },
+            Some(bytes) => Self::AtEnd(bytes, hasher),
+            None => Self::Streaming(BackgroundFold::new(hasher, ArchiveHasher::update, THREAD_NAME, threads)),
+        }
+    }
+}
+
+/// Hashes a memory-mapped file on a separate thread. Dropping the value cancels the thread.
 struct FileHasher {
     thread: Option<JoinHandle<ArchiveHasher>>,
     is_cancelled: Arc<AtomicBool>,
@@ -169,7 +181,7 @@ impl Drop for FileHasher {
 
 struct HashedSource {
     source: Box<dyn Source>,
-    /// Taken when the source is closed.
+    /// It is `None` after the source has been closed.
     hashing: Option<Hashing>,
     archive: ArchiveDigests,
     threads: usize,
@@ -187,7 +199,7 @@ impl Source for HashedSource {
     fn take(&mut self, at_most: usize) -> io::Result<Option<Chunk>> {
         let chunk = self.source.take(at_most)?;
         if let Some(chunk) = &chunk {
-            if let Some(Hashing::Passing(hasher)) = &mut self.hashing {
+            if let Some(Hashing::Streaming(hasher)) = &mut self.hashing {
                 hasher.push(chunk.bytes.clone());
             }
             self.archive.position.store(self.source.position(), Ordering::Relaxed);
@@ -196,11 +208,13 @@ impl Source for HashedSource {
     }
 
     fn skip(&mut self, count: u64) -> io::Result<u64> {
-        if !matches!(self.hashing, Some(Hashing::Passing(_))) {
+        if !matches!(self.hashing, Some(Hashing::Streaming(_))) {
             let skipped = self.source.skip(count)?;
             self.archive.position.store(self.source.position(), Ordering::Relaxed);
             return Ok(skipped);
         }
+
+        // Skipped bytes must still pass through the hasher.
         let mut skipped = 0;
         while skipped < count {
             let at_most = usize::try_from(count - skipped).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES);
@@ -221,7 +235,7 @@ impl Source for HashedSource {
     }
 
     fn prefetch_pages(&mut self) {
-        // While the file is hashed, its pages are read anyway.
+        // Prefetching is unnecessary if the file is hashed, because hashing reads all pages anyway.
         if self.threads > 1 && matches!(self.hashing, Some(Hashing::None)) {
             self.source.prefetch_pages();
         }
@@ -236,13 +250,13 @@ impl Source for HashedSource {
                 hasher.update(&bytes);
                 Some(hasher.finish())
             }
-            Some(Hashing::Passing(hasher)) => Some(hasher.finish()?.finish()),
+            Some(Hashing::Streaming(hasher)) => Some(hasher.finish()?.finish()),
         };
         if let Some(results) = results {
-            // Set once only: `hashing` was taken above.
+            // This cannot fail, because `hashing` was taken above and so this code runs only once.
             let _ = self.archive.results.set(results);
         }
-        // Last, because the hashing read the source as well.
+        // This check comes last, because the hashing above may still have read the source.
         self.source.check_unchanged()
     }
 }

@@ -1,5 +1,7 @@
-//! The content digest of an archive: one SHA-256 over the kinds, paths, sizes, link targets and digests of its members, in their order.
-//! It does not depend on compression, encryption, owners, modes and times.
+//! Computes the content digest of an archive.
+//!
+//! The content digest is one SHA-256 over the kind, path, size, link target and digests of each member, in order. It
+//! does not depend on compression, encryption, owners, modes or times.
 
 use std::io::Write as _;
 
@@ -8,12 +10,12 @@ use veritar_core::{Entry, EntryKind};
 
 use super::Digests;
 
-/// Computes the content digest. Members without a digest of their own, such as directories, count as well.
+/// Computes the content digest. Members without content, such as directories, are included.
 #[derive(Debug, Clone, Default)]
 pub struct ContentHasher(Sha256);
 
 impl ContentHasher {
-    /// What is hashed of a member besides its digests: kind, path, size and link target, each followed by NUL.
+    /// Encodes the metadata of a member for hashing: its kind, path, size and link target, each followed by NUL.
     #[must_use]
     pub fn record(entry: &Entry<'_>) -> Vec<u8> {
         let mut record = Vec::with_capacity(entry.path.len() + entry.link.len() + 32);
@@ -40,7 +42,7 @@ impl ContentHasher {
         self.0.update(b"\n");
     }
 
-    /// The digest of all members.
+    /// Returns the content digest of all members that were added.
     #[must_use]
     pub fn finish(self) -> [u8; 32] {
         self.0.finalize().into()

@@ -1,6 +1,7 @@
-//! MD5 and SHA-1, which evidence records and hash sets still use. They are broken, so only listings have them, and no verdict.
+//! Computes MD5 and SHA-1, which forensic records and hash sets still use.
 //!
-//! They are kept apart from [`Digests`](super::Digests), whose size counts for every member of every verification.
+//! Both algorithms are broken, so they appear only in listings and never affect a verdict. They are not part of
+//! [`Digests`](super::Digests), because that struct is stored for every member and must stay small.
 
 use std::collections::VecDeque;
 
@@ -11,9 +12,9 @@ use veritar_core::hex;
 /// The legacy digests to compute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LegacyAlgorithms {
-    /// MD5.
+    /// Whether to compute MD5.
     pub md5: bool,
-    /// SHA-1.
+    /// Whether to compute SHA-1.
     pub sha1: bool,
 }
 
@@ -28,7 +29,7 @@ impl LegacyAlgorithms {
 /// The name and hexadecimal value of each digest that was asked for.
 pub type LegacyDigests = Vec<(&'static str, String)>;
 
-/// Computes the legacy digests of the same bytes.
+/// Computes MD5 and SHA-1 in one pass.
 #[derive(Clone, Default)]
 pub(crate) struct LegacyHasher {
     md5: Option<Md5>,
@@ -36,19 +37,20 @@ pub(crate) struct LegacyHasher {
 }
 
 impl LegacyHasher {
-    /// A hasher for these digests.
     #[must_use]
     pub(crate) fn new(hashes: LegacyAlgorithms) -> Self {
         Self { md5: hashes.md5.then(Default::default), sha1: hashes.sha1.then(Default::default) }
     }
 
-    /// Adds bytes.
     pub(crate) fn update(&mut self, bytes: &[u8]) {
-        self.md5.iter_mut().for_each(|hasher| hasher.update(bytes));
-        self.sha1.iter_mut().for_each(|hasher| hasher.update(bytes));
+        if let Some(md5) = &mut self.md5 {
+            md5.update(bytes);
+        }
+        if let Some(sha1) = &mut self.sha1 {
+            sha1.update(bytes);
+        }
     }
 
-    /// The digests of all bytes added.
     #[must_use]
     pub(crate) fn finish(self) -> LegacyDigests {
         let md5 = self.md5.map(|hasher| ("md5", hex(&hasher.finalize())));
@@ -57,7 +59,8 @@ impl LegacyHasher {
     }
 }
 
-/// Computes the legacy digests of members in the reader's thread, and keeps them until the workers have the others.
+/// Computes the legacy digests of members in the reader's thread. It keeps them until the caller asks for them, which
+/// is when the worker threads have finished the other digests of the member.
 pub struct LegacyMemberHasher {
     hashes: LegacyAlgorithms,
     current: Option<(u64, LegacyHasher)>,
@@ -65,29 +68,34 @@ pub struct LegacyMemberHasher {
 }
 
 impl LegacyMemberHasher {
-    /// A hasher for these digests.
+    /// Creates a hasher for these algorithms.
     #[must_use]
     pub fn new(hashes: LegacyAlgorithms) -> Self {
         Self { hashes, current: None, finished: VecDeque::new() }
     }
 
-    /// Starts the member with this number, which has content.
+    /// Starts hashing the member with this number. Call it only for members that have content.
     pub fn begin(&mut self, member: u64) {
         self.current = Some((member, LegacyHasher::new(self.hashes)));
     }
 
     /// Adds content to the current member.
     pub fn data(&mut self, bytes: &[u8]) {
-        self.current.iter_mut().for_each(|(_, hasher)| hasher.update(bytes));
+        if let Some((_, hasher)) = &mut self.current {
+            hasher.update(bytes);
+        }
     }
 
-    /// Ends the current member. One that is not complete has no digests.
+    /// Ends the current member. An incomplete member gets no digests.
     pub fn end(&mut self, is_complete: bool) {
-        let complete = self.current.take().filter(|_| is_complete);
-        self.finished.extend(complete.map(|(member, hasher)| (member, hasher.finish())));
+        if let Some((member, hasher)) = self.current.take()
+            && is_complete
+        {
+            self.finished.push_back((member, hasher.finish()));
+        }
     }
 
-    /// The digests of a member. Ask for each in their order.
+    /// Removes and returns the digests of a member. Members must be requested in the order of the archive.
     pub fn take(&mut self, member: u64) -> LegacyDigests {
         self.finished.pop_front_if(|(number, _)| *number == member).map(|(_, digests)| digests).unwrap_or_default()
     }

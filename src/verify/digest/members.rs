@@ -1,7 +1,8 @@
-//! Digests of the members, computed by a pool of workers while the archive is read.
+//! Computes the digests of members on a pool of workers while the archive is read.
 //!
-//! Most members are hashed in batches, two at a time. The pieces of a larger one form a queue of their own, which one worker at a
-//! time hashes in order while the others hash other members. Results come back in the order of the archive.
+//! Small members are collected into batches, and a worker hashes two members of a batch at a time. A large member gets
+//! its own queue of pieces, which one worker at a time hashes in order. Each member has a *slot* for its result, so
+//! that results are returned in the order of the archive.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -15,29 +16,29 @@ use super::{DigestHasher, Digests, HashAlgorithms, sha256_of_each};
 
 /// Members up to this size are hashed in batches. Larger ones would hold too much memory until they are complete.
 const BATCHED_MEMBER_BYTES: u64 = 1 << 20;
-/// Bytes of a full batch: several members, so that most of the time two of them are hashed together.
+/// A batch is full at this size. It then usually has several members, so that two can be hashed together.
 const BATCH_BYTES: usize = 1 << 20;
-/// Members of a full batch.
+/// A batch is also full when it has this many members.
 const BATCH_MEMBERS: usize = 512;
-/// Memory that a member in a batch takes besides its content. The content is a piece of a buffer from a pipe, and keeps all of it:
-/// headers and padding, too.
+/// The memory that a batched member uses in addition to its content. If the input is a pipe, the content is a slice of
+/// a larger buffer, and keeps the headers and padding in that buffer alive.
 const BUFFERED_HEADER_BYTES: usize = 1 << 10;
-/// Results that may wait for an earlier one, at about 250 bytes each.
+/// The maximum number of results that wait for an earlier one. Each takes about 250 bytes.
 const MAX_PENDING: usize = 1 << 14;
-/// Bytes of the values that may wait with them.
+/// The maximum total size of the caller's values that wait with those results.
 const MAX_PENDING_BYTES: usize = 4 << 20;
 
 /// The content of a member that will be hashed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HashedContent {
-    /// Its size in bytes.
+    /// The size of the content.
     pub bytes: u64,
-    /// If set, [`Digests::sha256_before_trailer`] is computed too: without this many bytes at the end.
+    /// If this is set, [`Digests::sha256_before_trailer`] is also computed. It omits this many bytes at the end.
     pub trailer_bytes: Option<u64>,
 }
 
 impl HashedContent {
-    /// Content of `bytes` bytes that is hashed as a whole only.
+    /// Describes content of `bytes` bytes that has no trailer.
     #[must_use]
     pub fn new(bytes: u64) -> Self {
         Self { bytes, trailer_bytes: None }
@@ -64,53 +65,55 @@ pub struct MemberHasher<T> {
     results: Arc<Results<T>>,
     batch: Vec<BatchedMember>,
     batch_bytes: usize,
-    current: Current,
-    next: u64,
+    current: CurrentMember,
+    /// The number that the next member gets. Members are numbered from 0.
+    next_number: u64,
 }
 
-/// A member that is hashed with others.
+/// A small member that is hashed as part of a batch.
 struct BatchedMember {
     number: u64,
     content: HashedContent,
     pieces: Vec<Bytes>,
 }
 
-/// The member whose content is being passed in.
-enum Current {
-    /// None, or one without content to hash.
+/// The state of the member whose content is being passed in. The `u64` values are the number of that member.
+enum CurrentMember {
+    /// There is no current member, or it has no content to hash.
     None,
-    /// No data yet.
+    /// No data has arrived yet.
     Empty(u64, HashedContent),
-    /// Hashed in the caller's thread.
+    /// The member is hashed in the caller's thread.
     Local(u64, Box<DigestHasher>),
-    /// Kept until it is complete.
+    /// The member is collected until it is complete, and then joins a batch.
     Batched(BatchedMember),
-    /// Hashed by the workers.
+    /// The member is large, and its pieces are queued for the workers.
     Queued(Arc<MemberQueue>),
 }
 
+/// The slots that the reader and the workers share.
 struct Results<T> {
     pending: Mutex<Pending<T>>,
     arrived: Condvar,
 }
 
 struct Pending<T> {
-    /// Number of the member in the first slot.
+    /// The number of the member in the first slot.
     first: u64,
     slots: VecDeque<Slot<T>>,
-    /// Bytes of all values in `slots`.
+    /// The total size of the values in `slots`.
     bytes: usize,
     /// Whether a worker panicked, so that some result will never arrive.
     is_failed: bool,
 }
 
-/// A worker panicked while it hashed a member: a defect of this program.
+/// The error for a worker that panicked while it hashed a member. This is a bug in veritar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a hashing thread panicked; please report this")]
 #[non_exhaustive]
 pub struct HashingPanicked;
 
-/// Wakes up the reader if the worker that holds this panics.
+/// A guard that wakes up the reader if the worker that holds it panics.
 struct FailOnPanic<'r, T>(&'r Results<T>);
 
 impl<T> Drop for FailOnPanic<'_, T> {
@@ -125,8 +128,13 @@ impl<T> Drop for FailOnPanic<'_, T> {
 struct Slot<T> {
     value: T,
     bytes: usize,
-    /// `None` until the result arrives; `Some(None)` where there are no digests.
-    result: Option<Option<Digests>>,
+    result: SlotResult,
+}
+
+enum SlotResult {
+    Waiting,
+    /// The member has been processed. It has no digests if it has no content or is incomplete.
+    Ready(Option<Digests>),
 }
 
 impl<T> Pending<T> {
@@ -136,17 +144,15 @@ impl<T> Pending<T> {
 
     /// Whether the next result has yet to arrive.
     fn is_next_missing(&self) -> bool {
-        self.slots.front().is_some_and(|slot| slot.result.is_none())
+        self.slots.front().is_some_and(|slot| matches!(slot.result, SlotResult::Waiting))
     }
 
     fn pop(&mut self) -> Option<(T, Option<Digests>)> {
-        if self.is_next_missing() {
-            return None;
-        }
+        let SlotResult::Ready(digests) = self.slots.front()?.result else { return None };
         let slot = self.slots.pop_front()?;
         self.first += 1;
         self.bytes = self.bytes.saturating_sub(slot.bytes);
-        Some((slot.value, slot.result.flatten()))
+        Some((slot.value, digests))
     }
 }
 
@@ -160,7 +166,7 @@ impl<T> Results<T> {
         for (number, digests) in results {
             let index = to_usize(number - pending.first);
             if let Some(slot) = pending.slots.get_mut(index) {
-                slot.result = Some(digests);
+                slot.result = SlotResult::Ready(digests);
             }
         }
         drop(pending);
@@ -169,7 +175,7 @@ impl<T> Results<T> {
 }
 
 impl<T: Send + 'static> MemberHasher<T> {
-    /// Computes `hashes` of each member, on `workers` if there are any.
+    /// Creates a hasher that computes `hashes` for each member. Without `workers`, it uses the caller's thread.
     #[must_use]
     pub fn new(hashes: HashAlgorithms, workers: Option<WorkerPool>) -> Self {
         let pending = Pending { first: 0, slots: VecDeque::new(), bytes: 0, is_failed: false };
@@ -179,24 +185,26 @@ impl<T: Send + 'static> MemberHasher<T> {
             results: Arc::new(Results { pending: Mutex::new(pending), arrived: Condvar::new() }),
             batch: Vec::new(),
             batch_bytes: 0,
-            current: Current::None,
-            next: 0,
+            current: CurrentMember::None,
+            next_number: 0,
         }
     }
 
-    /// Starts a member. `value` comes back with its digests and takes `value_bytes` of memory; without `content` there is
-    /// nothing to hash, and the digests are `None`. Call [`MemberHasher::ready`] until it returns `None` before the next.
+    /// Starts a member.
+    ///
+    /// `value` is returned later together with the digests, and `value_bytes` is the memory that it uses. If `content`
+    /// is `None`, nothing is hashed. Before the next member, call [`MemberHasher::ready`] until it returns `None`.
     pub fn begin(&mut self, value: T, value_bytes: usize, content: Option<HashedContent>) {
         // A member that never ended must not block the results after it.
         self.end(false);
-        let number = self.next;
-        self.next += 1;
+        let number = self.next_number;
+        self.next_number += 1;
         let result = match content {
             Some(content) => {
-                self.current = Current::Empty(number, content);
-                None
+                self.current = CurrentMember::Empty(number, content);
+                SlotResult::Waiting
             }
-            None => Some(None),
+            None => SlotResult::Ready(None),
         };
         let mut pending = self.results.lock();
         pending.slots.push_back(Slot { value, bytes: value_bytes, result });
@@ -209,48 +217,49 @@ impl<T: Send + 'static> MemberHasher<T> {
 
     /// Adds content to the current member.
     pub fn data(&mut self, bytes: &Bytes) {
-        if let Current::Empty(number, content) = self.current {
+        if let CurrentMember::Empty(number, content) = self.current {
             match &self.workers {
-                None => self.current = Current::Local(number, Box::new(content.hasher(self.hashes))),
+                None => self.current = CurrentMember::Local(number, Box::new(content.hasher(self.hashes))),
                 Some(_) if content.bytes <= BATCHED_MEMBER_BYTES => {
-                    self.current = Current::Batched(BatchedMember { number, content, pieces: Vec::new() });
+                    self.current = CurrentMember::Batched(BatchedMember { number, content, pieces: Vec::new() });
                 }
                 Some(workers) => {
                     let queue = MemberQueue::new(number, content.hasher(self.hashes), workers.clone());
-                    self.current = Current::Queued(queue);
+                    self.current = CurrentMember::Queued(queue);
                 }
             }
         }
         match &mut self.current {
-            Current::Local(_, hasher) => hasher.update(bytes),
-            Current::Batched(member) => member.pieces.push(bytes.clone()),
-            Current::Queued(queue) => MemberQueue::push(queue, &self.results, bytes.clone()),
-            Current::Empty(..) | Current::None => {}
+            CurrentMember::Local(_, hasher) => hasher.update(bytes),
+            CurrentMember::Batched(member) => member.pieces.push(bytes.clone()),
+            CurrentMember::Queued(queue) => MemberQueue::push(queue, &self.results, bytes.clone()),
+            CurrentMember::Empty(..) | CurrentMember::None => {}
         }
     }
 
-    /// Adds a hole to the current member: zeros that the archive does not store.
+    /// Adds a hole to the current member. A hole is a run of zeros that the archive does not store.
     pub fn hole(&mut self, bytes: u64) {
         zeros(bytes).for_each(|piece| self.data(&piece));
     }
 
-    /// Ends the current member. One that is not complete has no digests.
+    /// Ends the current member. An incomplete member gets no digests.
     pub fn end(&mut self, is_complete: bool) {
-        match std::mem::replace(&mut self.current, Current::None) {
-            Current::Local(number, hasher) => self.results.put([(number, is_complete.then(|| hasher.finish()))]),
-            Current::Batched(member) if is_complete => self.add_to_batch(member),
-            Current::Batched(member) => self.results.put([(member.number, None)]),
-            Current::Queued(queue) => MemberQueue::close(&queue, &self.results, is_complete),
-            // No data: complete for an empty file, and for no other.
-            Current::Empty(number, content) => {
+        match std::mem::replace(&mut self.current, CurrentMember::None) {
+            CurrentMember::Local(number, hasher) => self.results.put([(number, is_complete.then(|| hasher.finish()))]),
+            CurrentMember::Batched(member) if is_complete => self.add_to_batch(member),
+            CurrentMember::Batched(member) => self.results.put([(member.number, None)]),
+            CurrentMember::Queued(queue) => MemberQueue::close(&queue, &self.results, is_complete),
+            // A member without any data is only complete if it is an empty file.
+            CurrentMember::Empty(number, content) => {
                 let digests = (is_complete && content.bytes == 0).then(|| content.hash(self.hashes, &[]));
                 self.results.put([(number, digests)]);
             }
-            Current::None => {}
+            CurrentMember::None => {}
         }
     }
 
-    /// The next result, if it has arrived. Blocks only where too many results are pending, and never for the current member.
+    /// Returns the next result if it has arrived. This only blocks if too many results are pending, and it never waits
+    /// for the current member.
     pub fn ready(&mut self) -> Option<(T, Option<Digests>)> {
         let mut pending = self.results.lock();
         let is_current_only = pending.slots.len() <= 1;
@@ -260,13 +269,14 @@ impl<T: Send + 'static> MemberHasher<T> {
         pending.pop()
     }
 
-    /// Waits for the next result; `None` after the last. The current member ends here, as incomplete.
+    /// Waits for the next result, and returns `None` after the last one. A member that is still open is ended as
+    /// incomplete.
     ///
     /// # Errors
-    /// A hashing thread panicked.
+    /// Fails if a hashing thread panicked.
     pub fn wait(&mut self) -> Result<Option<(T, Option<Digests>)>, HashingPanicked> {
         self.end(false);
-        // The last batch is not worth waking up a worker: most archives have only one.
+        // The last batch is hashed here. Most archives have only one batch, which is not worth waking a worker for.
         if let Some((batch, _)) = self.take_batch() {
             self.results.put(hash_batch(&batch, self.hashes));
         }
@@ -305,7 +315,7 @@ impl<T: Send + 'static> MemberHasher<T> {
         });
     }
 
-    /// The batch, if there is any, and the bytes that it takes from the budget.
+    /// Removes the current batch unless it is empty. Also returns how many bytes of the budget the batch holds.
     fn take_batch(&mut self) -> Option<(Vec<BatchedMember>, usize)> {
         let batch = std::mem::take(&mut self.batch);
         let held = std::mem::take(&mut self.batch_bytes) + batch.len() * BUFFERED_HEADER_BYTES;
@@ -313,7 +323,7 @@ impl<T: Send + 'static> MemberHasher<T> {
     }
 }
 
-/// The digests of all members of a batch.
+/// Hashes all members of a batch. The faster method for pairs is used if only plain SHA-256 digests are needed.
 fn hash_batch(batch: &[BatchedMember], hashes: HashAlgorithms) -> Vec<(u64, Option<Digests>)> {
     if hashes != HashAlgorithms::SHA256 || batch.iter().any(|member| member.content.trailer_bytes.is_some()) {
         let hash = |member: &BatchedMember| (member.number, Some(member.content.hash(hashes, &member.pieces)));
@@ -337,7 +347,7 @@ struct MemberQueueState {
     hasher: Option<DigestHasher>,
     /// Whether a worker runs this queue or is about to.
     is_running: bool,
-    /// Set after the last piece: whether the member is complete.
+    /// It is `None` until the last piece has been queued, and then says whether the member is complete.
     closed: Option<bool>,
 }
 
@@ -360,6 +370,7 @@ impl MemberQueue {
         Self::change(this, results, |state| state.closed = Some(is_complete));
     }
 
+    /// Changes the state, and starts a worker for the queue unless one is already running.
     fn change<T: Send + 'static>(
         this: &Arc<Self>,
         results: &Arc<Results<T>>,
@@ -368,7 +379,7 @@ impl MemberQueue {
         let mut state = this.lock();
         change(&mut state);
         let was_running = std::mem::replace(&mut state.is_running, true);
-        // The pool runs the job in this thread if there is no other.
+        // The lock must be released first, because the pool may run the job in this thread.
         drop(state);
         if !was_running {
             let (queue, results) = (Arc::clone(this), Arc::clone(results));
@@ -376,6 +387,7 @@ impl MemberQueue {
         }
     }
 
+    /// Hashes pieces until the queue is empty. If the member has ended by then, delivers its result.
     fn run<T>(&self, results: &Results<T>) {
         let _guard = FailOnPanic(results);
         let mut hasher = self.lock().hasher.take();
@@ -386,7 +398,7 @@ impl MemberQueue {
                 match state.closed {
                     Some(is_complete) => {
                         drop(state);
-                        let digests = hasher.filter(|_| is_complete).map(DigestHasher::finish);
+                        let digests = if is_complete { hasher.map(DigestHasher::finish) } else { None };
                         results.put([(self.number, digests)]);
                     }
                     None => {
@@ -440,7 +452,7 @@ mod tests {
     fn pending_values_are_bounded_in_bytes() {
         const VALUE_BYTES: usize = 1 << 20;
         let mut members = MemberHasher::new(HashAlgorithms::SHA256, WorkerPool::new(2));
-        // One small file fills no batch; all behind it waits for its digest.
+        // One small file does not fill a batch, so all later members wait for its digest.
         members.begin(0, 1, Some(HashedContent::new(1)));
         members.data(&Bytes::from_static(b"x"));
         members.end(true);
@@ -472,8 +484,8 @@ mod tests {
         while !members.results.lock().is_failed {
             std::thread::yield_now();
         }
-        // The member is still in the first slot: its result would never arrive.
-        members.current = Current::None;
+        // Forget the member without ending it, so that the result for the first slot never arrives.
+        members.current = CurrentMember::None;
         assert_eq!(members.wait(), Err(HashingPanicked));
     }
 }

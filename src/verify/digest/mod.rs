@@ -1,4 +1,4 @@
-//! Digests of the archive file and of its members, computed while the bytes are read.
+//! Computes the digests of the archive file and of its members while the bytes are read.
 
 mod archive;
 mod content;
@@ -22,25 +22,25 @@ use veritar_io::for_each_warm_piece;
 /// The digests to compute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct HashAlgorithms {
-    /// SHA-256.
+    /// Whether to compute SHA-256.
     pub sha256: bool,
-    /// BLAKE3 with 32 bytes of output.
+    /// Whether to compute BLAKE3, with 32 bytes of output.
     pub blake3: bool,
 }
 
 impl std::ops::BitOr for HashAlgorithms {
     type Output = Self;
 
-    /// The digests of both.
+    /// Returns the union of both sets of algorithms.
     fn bitor(self, other: Self) -> Self {
         Self { sha256: self.sha256 || other.sha256, blake3: self.blake3 || other.blake3 }
     }
 }
 
 impl HashAlgorithms {
-    /// No digest.
+    /// Requests no digest.
     pub const NONE: Self = Self { sha256: false, blake3: false };
-    /// SHA-256 only.
+    /// Requests only SHA-256.
     pub const SHA256: Self = Self { sha256: true, blake3: false };
 
     /// Whether there is a digest to compute.
@@ -50,19 +50,19 @@ impl HashAlgorithms {
     }
 }
 
-/// The digests of some content, each only if it was asked for.
+/// The digests of some content. Each is `None` unless it was requested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Digests {
-    /// SHA-256.
+    /// The SHA-256 of the content.
     pub sha256: Option<[u8; 32]>,
-    /// BLAKE3.
+    /// The BLAKE3 digest of the content.
     pub blake3: Option<[u8; 32]>,
-    /// SHA-256 without the last bytes, for content that ends with a digest of itself.
+    /// The SHA-256 of the content without its trailer, for formats that end with a digest of the preceding bytes.
     pub sha256_before_trailer: Option<[u8; 32]>,
 }
 
 impl Digests {
-    /// The name and hexadecimal value of each digest.
+    /// Returns the name and the hexadecimal value of each digest.
     pub fn named(&self) -> impl Iterator<Item = (&'static str, String)> {
         [("sha256", self.sha256), ("blake3", self.blake3)]
             .into_iter()
@@ -78,17 +78,17 @@ pub struct DigestHasher {
     prefix: Prefix,
 }
 
-/// The start of the content, if it has a digest of its own.
+/// The state of the separate digest for a prefix of the content.
 #[derive(Clone, Copy)]
 enum Prefix {
     None,
-    /// Ends after this many more bytes.
+    /// The prefix ends after this many more bytes.
     Remaining(u64),
     Digest([u8; 32]),
 }
 
 impl DigestHasher {
-    /// A hasher for these digests.
+    /// Creates a hasher for these algorithms.
     #[must_use]
     pub fn new(hashes: HashAlgorithms) -> Self {
         Self {
@@ -98,13 +98,13 @@ impl DigestHasher {
         }
     }
 
-    /// The same, which also computes the SHA-256 of the first `bytes` bytes.
+    /// Like [`Self::new`], but also computes the SHA-256 of the first `bytes` bytes.
     #[must_use]
     pub fn with_prefix(hashes: HashAlgorithms, bytes: u64) -> Self {
         Self { prefix: Prefix::Remaining(bytes), ..Self::new(HashAlgorithms { sha256: true, ..hashes }) }
     }
 
-    /// Adds bytes.
+    /// Hashes the next bytes of the content.
     pub fn update(&mut self, bytes: &[u8]) {
         if let Some(sha256) = &mut self.sha256 {
             let mut rest = bytes;
@@ -125,10 +125,10 @@ impl DigestHasher {
         }
     }
 
-    /// The digests of all bytes added.
+    /// Returns the digests of all bytes that were added.
     #[must_use]
     pub fn finish(mut self) -> Digests {
-        // An empty prefix is complete only now.
+        // This completes the digest of an empty prefix if `update` was never called.
         self.update(&[]);
         Digests {
             sha256_before_trailer: if let Prefix::Digest(digest) = self.prefix { Some(digest) } else { None },
@@ -137,7 +137,7 @@ impl DigestHasher {
         }
     }
 
-    /// The digests of `bytes`.
+    /// Computes the digests of `bytes` in one call.
     #[must_use]
     pub fn of(hashes: HashAlgorithms, bytes: &[u8]) -> Digests {
         let mut hasher = Self::new(hashes);

@@ -1,7 +1,7 @@
-//! SHA-256 of several messages, two at a time.
+//! Computes the SHA-256 of several messages, two at a time.
 //!
-//! Each step of SHA-256 needs the result of the one before, so a processor with instructions for it waits much of the time. It fills
-//! these gaps if the blocks of two messages take turns (`cargo bench --bench whole -- sha256`).
+//! Each step of SHA-256 needs the result of the previous one, so a processor with SHA instructions is idle much of the
+//! time. Interleaving the blocks of two messages fills those gaps. `cargo bench --bench whole -- sha256` measures it.
 
 use std::slice::from_ref;
 
@@ -12,31 +12,35 @@ use veritar_io::{WARM_PIECE_BYTES, prefetch_next_piece};
 const BLOCK_BYTES: usize = 64;
 const PIECE_BLOCKS: usize = WARM_PIECE_BYTES / BLOCK_BYTES;
 
-/// FIPS 180-4, section 5.3.3.
+/// The initial hash value from FIPS 180-4, section 5.3.3.
 const INITIAL_STATE: [u32; 8] =
     [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
 
-/// The digest of each message. A message may consist of several pieces.
+/// Returns the digest of each message. A message may consist of several pieces.
 #[must_use]
 pub(crate) fn sha256_of_each(messages: &[&[Bytes]]) -> Vec<[u8; 32]> {
     let mut digests = vec![[0; 32]; messages.len()];
     let mut waiting = messages.iter().zip(&mut digests).map(|(pieces, digest)| Message::new(pieces, digest));
-    let (mut one, mut other) = (waiting.next(), waiting.next());
-    while let (Some(first), Some(second)) = (&mut one, &mut other) {
+
+    // Each of the two lanes holds one message, and takes the next waiting one when that is finished.
+    let (mut first_lane, mut second_lane) = (waiting.next(), waiting.next());
+    while let (Some(first), Some(second)) = (&mut first_lane, &mut second_lane) {
         let count = first.blocks.len().min(second.blocks.len()).min(PIECE_BLOCKS);
         for (block, other_block) in first.take(count).iter().zip(second.take(count)) {
             compress256(&mut first.state, from_ref(block));
             compress256(&mut second.state, from_ref(other_block));
         }
-        if first.is_at_end() {
-            one = waiting.next();
+        if first.advance_or_finish() {
+            first_lane = waiting.next();
         }
-        if second.is_at_end() {
-            other = waiting.next();
+        if second.advance_or_finish() {
+            second_lane = waiting.next();
         }
     }
-    for mut message in one.into_iter().chain(other) {
-        while !message.is_at_end() {
+
+    // The last message has no partner.
+    for mut message in first_lane.into_iter().chain(second_lane) {
+        while !message.advance_or_finish() {
             let blocks = message.take(message.blocks.len().min(PIECE_BLOCKS));
             compress256(&mut message.state, blocks);
         }
@@ -44,10 +48,10 @@ pub(crate) fn sha256_of_each(messages: &[&[Bytes]]) -> Vec<[u8; 32]> {
     digests
 }
 
-/// A message of which some blocks were processed.
+/// A message that is being hashed.
 struct Message<'m> {
     state: [u32; 8],
-    /// Whole blocks of the current piece.
+    /// The remaining complete blocks of the current piece.
     blocks: &'m [[u8; BLOCK_BYTES]],
     pieces: std::slice::Iter<'m, Bytes>,
     /// The start of a block that continues in the next piece.
@@ -71,7 +75,7 @@ impl<'m> Message<'m> {
         }
     }
 
-    /// Takes the next blocks, and asks for those after them.
+    /// Takes the next `count` blocks, and prefetches the following ones into the processor's cache.
     fn take(&mut self, count: usize) -> &'m [[u8; BLOCK_BYTES]] {
         let (taken, rest) = self.blocks.split_at(count);
         prefetch_next_piece(rest.as_flattened());
@@ -79,8 +83,9 @@ impl<'m> Message<'m> {
         taken
     }
 
-    /// Continues with the next piece if there are no blocks left. After the last one, it stores the digest and returns true.
-    fn is_at_end(&mut self) -> bool {
+    /// Moves on to the next piece if the current one has no blocks left. After the last piece, stores the digest and
+    /// returns true.
+    fn advance_or_finish(&mut self) -> bool {
         while self.blocks.is_empty() {
             let Some(piece) = self.pieces.next() else {
                 self.finish();
@@ -97,7 +102,7 @@ impl<'m> Message<'m> {
         false
     }
 
-    /// Adds bytes to the partial block, which they do not exceed.
+    /// Adds bytes to the partial block, and hashes that block once it is full. The bytes must fit into it.
     fn add_partial(&mut self, bytes: &[u8]) {
         let free = self.partial.iter_mut().skip(self.partial_bytes);
         free.zip(bytes).for_each(|(free, byte)| *free = *byte);
@@ -113,12 +118,15 @@ impl<'m> Message<'m> {
         const LENGTH_BYTES: usize = 8;
         let length = (self.bytes * 8).to_be_bytes();
         self.add_partial(&[0x80]);
+
+        // If the length no longer fits into this block, the block is filled with zeros and another one is added.
         let used = self.partial_bytes;
         let zeros = if used + LENGTH_BYTES <= BLOCK_BYTES { 0 } else { BLOCK_BYTES - used };
         self.add_partial(&[0; BLOCK_BYTES][..zeros]);
         let zeros = BLOCK_BYTES - LENGTH_BYTES - self.partial_bytes;
         self.add_partial(&[0; BLOCK_BYTES][..zeros]);
         self.add_partial(&length);
+
         for (bytes, word) in self.digest.as_chunks_mut().0.iter_mut().zip(self.state) {
             *bytes = word.to_be_bytes();
         }
@@ -134,7 +142,7 @@ mod tests {
     #[test]
     fn digests_are_those_of_single_messages() {
         let bytes = Bytes::from((0..40_000_u32).map(|number| (number * 7 % 251) as u8).collect::<Vec<_>>());
-        // Lengths around those of a block, its padding, and a piece.
+        // These lengths are close to the boundaries of a block, of its padding, and of a piece.
         let lengths = [0, 1, 55, 56, 63, 64, 65, 119, 120, 128, 4095, 4096, 4097, 12_345, 40_000, 3, 0];
         for piece_bytes in [1, 37, 64, 100, 4096, 40_000] {
             let messages: Vec<Vec<Bytes>> = lengths

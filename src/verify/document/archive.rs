@@ -1,4 +1,6 @@
-//! What a report says about one archive.
+//! Defines the part of a JSON report that describes one archive.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -96,12 +98,12 @@ pub struct ArchiveRecord {
     pub is_deleted: bool,
 }
 
-/// Options of veritar that name files with secrets in the folder of a restore.
+/// The command-line options that name the secret files in the directory of a restore.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SecretOptions {
-    /// For `veritar cat`.
+    /// The options for `veritar cat`.
     pub decrypt: String,
-    /// For `veritar unlock-swarm`.
+    /// The options for `veritar unlock-swarm`.
     pub unlock: String,
 }
 
@@ -259,8 +261,11 @@ pub struct Finding {
 
 impl From<&veritar_core::Finding> for Finding {
     fn from(finding: &veritar_core::Finding) -> Self {
-        // Most explanations are those of the code.
-        let text = |own: &Option<String>, of_code: &'static str| own.clone().map_or(Cow::Borrowed(of_code), Cow::Owned);
+        // A finding uses the explanations of its code unless it has more specific ones.
+        let text = |specific: &Option<String>, default: &'static str| match specific {
+            Some(specific) => Cow::Owned(specific.clone()),
+            None => Cow::Borrowed(default),
+        };
         let path = |path: &Option<Vec<u8>>| path.as_deref().map(|path| TextOrBytes::of(path).into_owned());
         Self {
             code: Cow::Borrowed(finding.code.id),
@@ -328,17 +333,19 @@ pub struct ReceiptSummary {
 }
 
 impl ReceiptSummary {
-    /// Whether people may call the origin of the backup so: by its series, its host, or the identifier of its cluster or node, or the start of one.
+    /// Whether `name` identifies the origin of the backup. It can be the series, the host, or a prefix of the
+    /// identifier of the cluster, node, replica or machine.
     pub fn is_of(&self, name: &str) -> bool {
         is_origin(&self.series, &self.facts, name)
     }
 }
 
-/// As [`ReceiptSummary::is_of`].
+/// Like [`ReceiptSummary::is_of`], for a backup with this series and these facts.
 pub fn is_origin(series: &str, facts: &BTreeMap<String, String>, name: &str) -> bool {
-    let has = |fact: &str, is_named: fn(&str, &str) -> bool| facts.get(fact).is_some_and(|value| is_named(value, name));
-    !name.is_empty()
-        && (series == name
-            || has("host", |host, name| host == name)
-            || ["cluster", "node", "replica", "machine"].iter().any(|fact| has(fact, |id, name| id.starts_with(name))))
+    if name.is_empty() {
+        return false;
+    }
+    let is_host = facts.get("host").is_some_and(|host| host == name);
+    let mut identifiers = ["cluster", "node", "replica", "machine"].into_iter().filter_map(|fact| facts.get(fact));
+    series == name || is_host || identifiers.any(|identifier| identifier.starts_with(name))
 }

@@ -1,43 +1,45 @@
-//! Accessors for the name of an archive in a report, and for the cluster and host that it comes from.
+//! Provides the name of an archive in a report, and the cluster and host that the archive comes from.
 
 use veritar_core::{last_name_str, parent_path_str};
 
 use super::ArchiveRecord;
 
 impl ArchiveRecord {
-    /// The identifier of the cluster that it comes from. For an archive that cannot be read, the receipt may have it.
+    /// Returns the identifier of the cluster that the archive comes from. If the archive does not state it or cannot be
+    /// read, it is taken from the receipt.
     pub fn cluster(&self) -> Option<&str> {
         self.captured("cluster").or_else(|| self.recorded("cluster"))
     }
 
-    /// Whether people may call its origin so: by its host or series, or by the identifier of its cluster or node, or the start of one.
+    /// Whether `name` identifies the origin of the archive. It can be the series, the host, or a prefix of the
+    /// identifier of the cluster or node.
     pub fn is_of(&self, name: &str) -> bool {
         let captured = ["cluster", "node"].into_iter().filter_map(|fact| self.captured(fact));
         captured.chain(self.cluster()).any(|id| id.starts_with(name))
             || self.receipt.as_ref().is_some_and(|receipt| receipt.is_of(name))
     }
 
-    /// A fact from its receipt, such as `host`.
+    /// Returns a fact from the receipt of the archive, such as `host`.
     pub fn recorded(&self, name: &str) -> Option<&str> {
         self.receipt.as_ref()?.facts.get(name).map(String::as_str).filter(|fact| !fact.is_empty())
     }
 
-    /// The version that wrote it: of the product, or of the engine for a Swarm backup.
+    /// Returns the version of the product that wrote the archive. For a Swarm backup, this is the engine version.
     pub fn version(&self) -> Option<&str> {
         self.captured("version").or_else(|| self.captured("engine"))
     }
 
-    /// A value that its rules captured, such as `node` or `cluster`.
+    /// Returns a value that the rules captured from the archive, such as `node` or `cluster`.
     pub fn captured(&self, name: &str) -> Option<&str> {
         self.rules.iter().find_map(|rules| rules.captures.get(name)).map(String::as_str)
     }
 
-    /// The last part of its name.
+    /// Returns the last component of the name of the archive.
     pub fn file_name(&self) -> &str {
         last_name_str(&self.source)
     }
 
-    /// The folder it is in; empty if its name has none.
+    /// Returns the directory part of the name of the archive, which may be empty.
     pub fn folder(&self) -> &str {
         parent_path_str(&self.source)
     }

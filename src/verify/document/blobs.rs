@@ -1,4 +1,7 @@
-//! The blobs of a registry in a report: as text, 43 characters for each.
+//! Defines how a report lists the blobs of a container registry.
+//!
+//! A *blob* is a layer, configuration or manifest of an image. A registry can have a million blobs, so the lists are
+//! packed into base64, with about 43 characters for each blob.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
@@ -34,49 +37,50 @@ pub struct RegistryBlobs {
 /// An image with a tag.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct TaggedImage {
-    /// Repository and tag.
+    /// The repository and the tag.
     pub name: String,
     /// When the tag was last pushed, in seconds since 1970, if the metadata states it.
     pub pushed: Option<i64>,
-    /// The blobs that it needs, without those that an earlier image in the list needs, too.
+    /// The blobs that the image needs, except those that are already listed for an earlier image.
     #[serde(with = "packed")]
     pub blobs: Vec<Blob>,
 }
 
-/// As a list without names, because a registry has many images.
+/// Writes an array instead of an object, to save the field names for each of the many images.
 impl Serialize for TaggedImage {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         (&self.name, self.pushed, Blob::pack(&self.blobs)).serialize(serializer)
     }
 }
 
-/// A blob, in 32 bytes of memory: a registry may have a million. If the metadata has several IDs for the same content, there is one `Blob`
-/// for each, one after the other.
+/// A blob of a registry. The struct has only 32 bytes, because a registry may have a million blobs.
+///
+/// If the metadata has several IDs for the same content, a list has consecutive `Blob` values, one for each ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Blob {
-    /// The first half of the SHA-256 of its content, or [`Self::UNKNOWN`].
+    /// The first half of the SHA-256 of the content, or [`Self::UNKNOWN`].
     pub sha256: [u8; 16],
-    /// Where the registry stores it: [`Self::place_of_id`] or [`Self::place_of_digest`].
+    /// A short hash of the storage location of the blob. See [`Self::place_of_id`] and [`Self::place_of_digest`].
     pub place: u64,
-    /// Its size; 0 if unknown.
+    /// The size of the blob, or 0 if it is unknown.
     pub bytes: u64,
 }
 
 impl Blob {
-    /// Stands for a digest that was not computed, such as that of a hard link.
+    /// The placeholder for a digest that was not computed, such as that of a hard link.
     pub const UNKNOWN: [u8; 16] = [0; 16];
 
-    /// Size of a packed blob.
+    /// The size of a packed blob.
     const BYTES: usize = 32;
 
-    /// The place of a blob in `blobs/id`.
+    /// Returns the `place` of a blob that is stored under `blobs/id`.
     pub fn place_of_id(id: &[u8]) -> u64 {
-        u64::from_le_bytes(first(blake3::hash(id).as_bytes()))
+        u64::from_le_bytes(digest_prefix(blake3::hash(id).as_bytes()))
     }
 
-    /// The place of a blob in `blobs/sha256`.
+    /// Returns the `place` of a blob that is stored under `blobs/sha256`.
     pub fn place_of_digest(sha256: &[u8; 16]) -> u64 {
-        u64::from_le_bytes(first(sha256))
+        u64::from_le_bytes(digest_prefix(sha256))
     }
 
     fn pack(blobs: &[Self]) -> String {
@@ -102,6 +106,7 @@ impl Blob {
     }
 }
 
+/// Serializes a list of blobs as one base64 string.
 mod packed {
     use super::*;
 
@@ -115,8 +120,8 @@ mod packed {
     }
 }
 
-/// The first bytes of a digest.
-pub(crate) fn first<const N: usize>(digest: &[u8]) -> [u8; N] {
+/// Returns the first `N` bytes of a digest.
+pub(crate) fn digest_prefix<const N: usize>(digest: &[u8]) -> [u8; N] {
     digest.first_chunk().copied().unwrap_or([0; N])
 }
 

@@ -1,8 +1,8 @@
 //! Tells a renamed host from a clone, when several host names write one series with one machine identifier.
 //!
-//! A *lineage* is one host under all the names that it has had. A new name is taken for a rename at first, and joins
-//! the lineage of the name that wrote last. If an earlier name writes again, it must be another host, and it starts a
-//! lineage of its own. Each receipt records its lineage, so the result does not change when receipts are pruned.
+//! A *lineage* is one host under all the names that it has had. A new name is at first assumed to be a rename, and
+//! joins the lineage of the name that wrote last. If an earlier name writes again, it must be another host, and it
+//! starts a new lineage. Each receipt records its lineage, so the result does not change when receipts are pruned.
 
 use std::collections::BTreeMap;
 
@@ -29,11 +29,11 @@ pub struct LastBackup<'r> {
     pub machine: &'r Machine,
     /// The lineage that the host name belongs to.
     pub lineage: u64,
-    /// A later backup has a higher position.
+    /// The position of the backup in the order of writing.
     position: usize,
 }
 
-/// How the host that writes the next backup relates to the earlier hosts.
+/// The relation of the host that writes the next backup to the earlier hosts.
 #[derive(Debug, Clone, Copy)]
 pub enum Succession<'r> {
     /// No host has written the series yet.
@@ -42,12 +42,12 @@ pub enum Succession<'r> {
     Continues(LastBackup<'r>),
     /// The name is new, and there is only one lineage that it can continue.
     Renamed(LastBackup<'r>),
-    /// The name was thought to be replaced, or it is new and there are several lineages.
+    /// The name was thought to have been replaced by a rename, or it is new and there are several lineages.
     OtherHost,
 }
 
 impl Succession<'_> {
-    /// The lineage of the backup with this sequence number.
+    /// Returns the lineage for the next backup, which has this sequence number.
     pub fn lineage(&self, sequence: u64) -> u64 {
         match self {
             Self::First => FIRST_LINEAGE,
@@ -66,11 +66,11 @@ impl<'r> Lineages<'r> {
         self.hosts.insert(&machine.host, LastBackup { receipt, machine, lineage, position: self.count });
     }
 
-    /// How a backup that `host` writes now relates to the backups that were added.
+    /// Decides how a backup that `host` writes now relates to the backups that were added.
     pub fn succession(&self, host: &str) -> Succession<'r> {
-        if let Some(own) = self.hosts.get(host) {
-            let is_current_name = self.names_of(own.lineage).last() == Some(&host);
-            return if is_current_name { Succession::Continues(*own) } else { Succession::OtherHost };
+        if let Some(previous) = self.hosts.get(host) {
+            let is_current_name = self.names_of(previous.lineage).last() == Some(&host);
+            return if is_current_name { Succession::Continues(*previous) } else { Succession::OtherHost };
         }
 
         let Some(newest) = self.hosts.values().max_by_key(|last| last.position) else {
@@ -80,7 +80,7 @@ impl<'r> Lineages<'r> {
         if is_former_name || self.has_several() { Succession::OtherHost } else { Succession::Renamed(*newest) }
     }
 
-    /// The newest backup that was written under the name `host`.
+    /// Returns the newest backup that was written under the name `host`.
     pub fn last_backup_of(&self, host: &str) -> Option<LastBackup<'r>> {
         self.hosts.get(host).copied()
     }
@@ -92,14 +92,14 @@ impl<'r> Lineages<'r> {
         lineages.any(|lineage| Some(lineage) != first)
     }
 
-    /// The names of a lineage that still have a receipt, from the oldest to the current one.
+    /// Returns the names of a lineage that still have a receipt, from the oldest to the current one.
     pub fn names_of(&self, lineage: u64) -> Vec<&'r str> {
-        let mut members: Vec<&LastBackup<'r>> = self.hosts.values().filter(|last| last.lineage == lineage).collect();
-        members.sort_by_key(|last| last.position);
-        members.into_iter().map(|last| last.machine.host.as_str()).collect()
+        let mut backups: Vec<&LastBackup<'r>> = self.hosts.values().filter(|last| last.lineage == lineage).collect();
+        backups.sort_by_key(|last| last.position);
+        backups.into_iter().map(|last| last.machine.host.as_str()).collect()
     }
 
-    /// The current name of each host name that has a receipt.
+    /// Maps each host name that has a receipt to the current name of its lineage.
     pub(super) fn current_names(&self) -> BTreeMap<&'r str, &'r str> {
         let mut newest = BTreeMap::<u64, &LastBackup<'r>>::new();
         for last in self.hosts.values() {
@@ -111,7 +111,9 @@ impl<'r> Lineages<'r> {
 
         let mut names = BTreeMap::new();
         for (host, last) in &self.hosts {
-            names.extend(newest.get(&last.lineage).map(|newest| (*host, newest.machine.host.as_str())));
+            if let Some(newest) = newest.get(&last.lineage) {
+                names.insert(*host, newest.machine.host.as_str());
+            }
         }
         names
     }

@@ -1,4 +1,4 @@
-//! The line of a member in a listing by `--format jsonl`.
+//! Defines the line that `veritar list --format jsonl` writes for each member.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -8,12 +8,12 @@ use veritar_core::{Entry, UNKNOWN_SIZE, known_size};
 
 use super::TextOrBytes;
 
-/// A member in a listing by `--format jsonl`.
+/// One member in a listing with the format `jsonl`.
 #[derive(Serialize, Deserialize)]
 pub struct MemberLine<'a> {
     pub(crate) path: TextOrBytes<'a>,
     pub(crate) kind: Cow<'a, str>,
-    /// Without a size, only the end of the content shows it.
+    /// The size is omitted if it is not known until the content has been read.
     #[serde(default = "unknown_size", skip_serializing_if = "is_unknown_size")]
     pub(crate) size: u64,
     #[serde(default = "unknown_size", skip_serializing_if = "is_unknown_size")]
@@ -31,6 +31,7 @@ pub struct MemberLine<'a> {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) attributes: Vec<[TextOrBytes<'a>; 2]>,
     pub(crate) offset: u64,
+    /// The number of the archive, counted from 1, if several are concatenated. It is omitted for the first one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) archive: Option<u64>,
     /// The writer appends the digests itself, because they are known only after the content has been read.
@@ -39,7 +40,7 @@ pub struct MemberLine<'a> {
 }
 
 impl<'a> MemberLine<'a> {
-    /// The fields that are known from the header. `mtime` is the time of the member as listings write it.
+    /// Fills in the fields that are known from the header. `mtime` is the formatted modification time.
     pub fn new(entry: &Entry<'a>, mtime: String) -> Self {
         Self {
             path: TextOrBytes::of(entry.path),

@@ -1,7 +1,8 @@
-//! The JSON documents that veritar writes and reads again. Each has one type, from which its schema comes, too.
+//! Defines the JSON documents that veritar writes and reads again. Each document has one type, from which its schema is
+//! generated.
 //!
-//! Documents are stored for years: within a version, fields are added, never changed or removed. A field that came later has a default and
-//! is optional in the schema, even if it is always written.
+//! Documents are stored for years, so within a schema version, fields are only added, and never changed or removed. An
+//! added field has a default and is optional in the schema, even if veritar always writes it.
 
 mod archive;
 mod archive_origin;
@@ -29,7 +30,7 @@ pub use archive::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, LastRehearsal, Layer,
     ReceiptSummary, Rule, SecretMember, SecretOptions, Secrets, Unverified, is_origin,
 };
-pub(crate) use blobs::first;
+pub(crate) use blobs::digest_prefix;
 pub use blobs::{Blob, RegistryBlobs, TaggedImage};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use listing::MemberLine;
@@ -42,13 +43,13 @@ pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};
 /// The name by which reports identify veritar. It must not change, because stored reports are recognised by it.
 pub const TOOL_NAME: &str = "veritar";
 
-/// What is added to the name of an archive to name its receipt.
+/// The name of a receipt is the name of its archive followed by this suffix.
 pub const RECEIPT_SUFFIX: &str = ".manifest.json";
 
 /// Parses a stored document. An editor may have saved it with a byte order mark or in UTF-16.
 ///
 /// # Errors
-/// It is damaged, or another kind of document.
+/// Fails if the document is damaged or is of another kind.
 pub fn parse_json<T: DeserializeOwned>(json: &[u8]) -> Result<T, serde_json::Error> {
     serde_json::from_slice(&decode_text(json))
 }
@@ -76,7 +77,7 @@ pub struct Report<A> {
 }
 
 impl<A> Report<A> {
-    /// The report on `archives`, whose verdict is `verdict`.
+    /// Creates a report on `archives` with the overall `verdict`.
     pub fn new(verdict: Overall, archives: A) -> Self {
         Self {
             schema: 1,
@@ -90,7 +91,7 @@ impl<A> Report<A> {
     }
 }
 
-/// The archives in a document by veritar, whatever it says about them together: a report, an audit or a receipt.
+/// The fields that are needed to find the archives in a report, an audit or a receipt.
 #[derive(Debug, Deserialize)]
 struct AnyDocument {
     tool: Tool,
@@ -100,17 +101,20 @@ struct AnyDocument {
     report: Option<Box<AnyDocument>>,
 }
 
-/// The archives in a report, an audit or a receipt.
+/// Returns the archives that a report, an audit or a receipt describes.
 ///
 /// # Errors
-/// Why it is none of them.
+/// Returns a message if `json` is none of these documents.
 pub fn reported_archives(json: &[u8]) -> Result<Vec<ArchiveRecord>, String> {
     let document: AnyDocument = parse_json(json).map_err(|error| match error.classify() {
         serde_json::error::Category::Data => format!("not a receipt or report by veritar: {error}"),
         _ => format!("invalid JSON: {error}"),
     })?;
     let archives = document.report.and_then(|report| report.archives).or(document.archives);
-    archives.filter(|_| document.tool.is_this()).ok_or_else(|| "not a receipt or report by veritar".to_owned())
+    match archives {
+        Some(archives) if document.tool.is_this() => Ok(archives),
+        _ => Err("not a receipt or report by veritar".to_owned()),
+    }
 }
 
 /// The program that wrote a document.
@@ -121,7 +125,7 @@ pub struct Tool {
     version: Cow<'static, str>,
 }
 
-/// This program.
+/// The default is this version of veritar.
 impl Default for Tool {
     fn default() -> Self {
         Self { name: Cow::Borrowed(TOOL_NAME), version: Cow::Borrowed(env!("CARGO_PKG_VERSION")) }
@@ -129,7 +133,7 @@ impl Default for Tool {
 }
 
 impl Tool {
-    /// Whether it is this program, in any version.
+    /// Whether the tool is veritar, in any version.
     pub fn is_this(&self) -> bool {
         self.name == TOOL_NAME
     }
@@ -151,10 +155,10 @@ pub enum Overall {
 }
 
 impl Overall {
-    /// All verdicts, in the order of counts.
+    /// All verdicts, in the order in which summaries count them.
     pub const ALL: [Self; 4] = [Self::Pass, Self::Fail, Self::Inconclusive, Self::Error];
 
-    /// The name used in every output.
+    /// Returns the name of the verdict in all output formats.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Pass => "pass",
@@ -179,7 +183,7 @@ pub enum TextOrBytes<'a> {
 }
 
 impl<'a> TextOrBytes<'a> {
-    /// The text or the bytes.
+    /// Borrows `bytes` as text if they are valid UTF-8, and encodes them in base64 otherwise.
     pub fn of(bytes: &'a [u8]) -> Self {
         match std::str::from_utf8(bytes) {
             Ok(text) => Self::Text(Cow::Borrowed(text)),
@@ -187,7 +191,7 @@ impl<'a> TextOrBytes<'a> {
         }
     }
 
-    /// The same without a reference.
+    /// Copies any borrowed text.
     pub fn into_owned(self) -> TextOrBytes<'static> {
         match self {
             Self::Text(text) => TextOrBytes::Text(Cow::Owned(text.into_owned())),
@@ -195,10 +199,10 @@ impl<'a> TextOrBytes<'a> {
         }
     }
 
-    /// The bytes.
+    /// Returns the original bytes.
     ///
     /// # Errors
-    /// They are not in base64.
+    /// Fails if the base64 encoding is invalid.
     pub fn into_bytes(self) -> Result<Vec<u8>, String> {
         match self {
             Self::Text(text) => Ok(text.into_owned().into_bytes()),

@@ -1,4 +1,7 @@
-//! The receipt of a backup, `NAME.manifest.json`, and the report beside a failed one.
+//! Defines the receipt, `NAME.manifest.json`, that `veritar backup` writes next to each archive. A failed backup
+//! leaves a report in the same format.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -229,7 +232,7 @@ pub struct CommandInfo {
 }
 
 impl Receipt {
-    /// The receipt of a run that has just started.
+    /// Creates the receipt for a run that has just started.
     pub fn new(product: &str, created: Timestamp) -> Self {
         Self { schema: 1, product: product.to_owned(), created, ..Self::default() }
     }
@@ -237,31 +240,34 @@ impl Receipt {
     /// Parses a receipt of any release.
     ///
     /// # Errors
-    /// It is damaged, or no receipt.
+    /// Fails if `json` is damaged or is not a receipt.
     pub fn parse(json: &[u8]) -> Result<Self, serde_json::Error> {
         parse_json(json)
     }
 
-    /// The same without what grows with the archive and the number of commands: there can be thousands of receipts.
+    /// Drops the commands and most of the report. This saves memory when thousands of receipts are loaded.
     pub fn without_details(mut self) -> Self {
         self.ran = Vec::new();
-        for archive in self.report.iter_mut().flat_map(|report| &mut report.archives) {
-            *archive = ArchiveRecord { bytes: archive.bytes, accounts: archive.accounts, ..ArchiveRecord::default() };
+        if let Some(report) = &mut self.report {
+            for archive in &mut report.archives {
+                *archive =
+                    ArchiveRecord { bytes: archive.bytes, accounts: archive.accounts, ..ArchiveRecord::default() };
+            }
         }
         self
     }
 
-    /// A fact by its name; empty if it is unknown.
+    /// Returns the fact with this name, or an empty string if it is unknown.
     pub fn fact(&self, name: &str) -> &str {
         self.facts.get(name).map_or("", String::as_str)
     }
 
-    /// The [identifier](SecretId::id) of its secrets as it is stored. It is empty in some receipts of earlier releases.
+    /// Returns the stored [identifier](SecretId::id) of the secrets. It is empty in some receipts of earlier releases.
     pub fn stored_secret_id(&self) -> &str {
         self.secret.as_ref().map_or("", |secret| &secret.id)
     }
 
-    /// The [identifier](SecretId::id) of its secrets. Receipts without one share an identifier within their family.
+    /// Returns the [identifier](SecretId::id) of the secrets. Receipts that store none share one within their series.
     pub fn secret_id(&self) -> Cow<'_, str> {
         match self.stored_secret_id() {
             "" => Cow::Owned(format!("first:{}", self.family)),
@@ -275,13 +281,15 @@ impl Receipt {
         let mut further_ids = self.secret.iter().flat_map(|secret| &secret.also_opens);
         let has_same_id = self.secret_id() == other_id || further_ids.any(|id| *id == other_id);
 
-        // An identifier is inherited while secrets are added and removed, so two archives can share it and no secret.
+        // The identifier is inherited when secrets are added or removed, so two archives can have the same identifier
+        // and still have no secret in common.
         let has_common_recipient = self.recipients().iter().any(|recipient| other.recipients().contains(recipient));
         let needs_no_known_secret = other.is_unencrypted() || other.secret.is_none();
-        has_same_id && (has_common_recipient || needs_no_known_secret || !(self.needs_a_key() || other.needs_a_key()))
+        let neither_needs_a_key = !self.needs_a_key() && !other.needs_a_key();
+        has_same_id && (has_common_recipient || needs_no_known_secret || neither_needs_a_key)
     }
 
-    /// Digests of the keys that the archive is encrypted to. Receipts of the first releases have none.
+    /// Returns the digests of the keys that the archive is encrypted to. Receipts of the first releases have none.
     pub fn recipients(&self) -> &[String] {
         self.secret.as_ref().map_or(&[], |secret| &secret.recipients)
     }
@@ -291,22 +299,23 @@ impl Receipt {
         self.sealed.as_ref().is_some_and(|sealed| sealed.encryption == "none")
     }
 
-    /// Whether only the keys of its recipients open the archive, and no passphrase.
+    /// Whether the archive is encrypted only to keys, so that no passphrase opens it.
     fn needs_a_key(&self) -> bool {
         !self.recipients().is_empty() && self.sealed.as_ref().is_none_or(|sealed| sealed.passphrases == 0)
     }
 
-    /// Sorts the receipts of a series. The sequence number comes first, because clocks can be set back.
+    /// Returns the key for sorting the receipts of a series. The sequence number comes first, because clocks can be
+    /// set back.
     pub fn order_in_series(&self) -> (u64, Timestamp, &str) {
         (self.sequence, self.created, &self.archive)
     }
 
-    /// The name of the host that wrote the archive, if the receipt names a machine.
+    /// Returns the name of the host that wrote the archive, if the receipt names a machine.
     pub fn host(&self) -> Option<&str> {
         self.machine.as_ref().map(|machine| machine.host.as_str())
     }
 
-    /// What is known about its origin: the facts, and the name and identifier of the machine as `host` and `machine`.
+    /// Returns the facts, with the name of the machine added as `host` and its identifier as `machine`.
     pub fn origin(&self) -> BTreeMap<String, String> {
         let mut facts = self.facts.clone();
         if let Some(machine) = &self.machine {
@@ -321,25 +330,25 @@ impl Receipt {
         self.verdict == Overall::Pass
     }
 
-    /// Whether a lock was requested, and the archive has none.
+    /// Whether an object lock was requested but has not been applied.
     pub fn is_unlocked(&self) -> bool {
         self.object_lock.as_ref().is_some_and(|lock| lock.until.is_none())
     }
 
-    /// The first error of the run, or else the first finding that fails its archive.
+    /// Returns the first error of the run, or else the first error among the findings about the archive.
     pub fn first_error(&self) -> Option<&str> {
         let mut findings = self.archive_report().into_iter().flat_map(|archive| &archive.findings);
         let finding = findings.find(|finding| finding.severity == Severity::Error);
         self.troubles.first().or(finding.map(|finding| &finding.message)).map(String::as_str)
     }
 
-    /// The verifier's report on the archive.
+    /// Returns the verification report for the archive.
     pub fn archive_report(&self) -> Option<&ArchiveRecord> {
         self.report.as_ref()?.archives.first()
     }
 
-    /// The size of the archive's content before compression, if it is known. Receipts of earlier releases have it only
-    /// in their report.
+    /// Returns the size of the archive's content before compression, if it is known. Receipts of earlier releases have
+    /// it only in their report.
     pub fn content_size(&self) -> Option<u64> {
         self.content_bytes.or_else(|| Some(self.archive_report()?.accounts?.payload_bytes))
     }
@@ -353,7 +362,7 @@ impl From<Receipt> for ReceiptSummary {
     }
 }
 
-/// Later releases may verify something else.
+/// Reads the field `verified`. An unknown value becomes `None`, because a later release may have written it.
 fn if_known<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<VerifiedBytes>, D::Error> {
     let value = serde_json::Value::deserialize(deserializer)?;
     Ok(VerifiedBytes::deserialize(value).ok())

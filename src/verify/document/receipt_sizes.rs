@@ -12,7 +12,7 @@ impl Receipt {
     pub fn inherit_sizes(&mut self, series: &[Receipt]) {
         let mut sizes = Vec::new();
         for earlier in series.iter().filter(|earlier| earlier.has_passed()) {
-            // A receipt that carries a history also knows the backups whose receipts are gone.
+            // The history in a receipt also covers backups whose receipts have been deleted.
             if !earlier.earlier_content_bytes.is_empty() {
                 sizes.clone_from(&earlier.earlier_content_bytes);
             }
@@ -22,18 +22,20 @@ impl Receipt {
         self.earlier_content_bytes = sizes;
     }
 
-    /// Whether the size of this product's backups says how much data they hold. The log of a swarm shrinks regularly,
-    /// because the engine replaces it with a snapshot.
+    /// Whether the size of this product's backups reflects how much data they hold. That is not true for a swarm, whose
+    /// log shrinks whenever the engine replaces it with a snapshot.
     pub fn has_steady_size(&self) -> bool {
         self.product != "swarm"
     }
 
-    /// The median size of the earlier backups, if this backup holds less than half as much.
+    /// Returns the median size of the earlier backups, if this backup is less than half that size.
     pub fn usual_size_if_shrunk(&self) -> Option<u64> {
         let mut sizes = self.earlier_content_bytes.clone();
         sizes.sort_unstable();
-        let usual = *sizes.get(sizes.len().checked_sub(1)? / 2)?;
-        (self.has_steady_size() && self.content_size()? < usual / 2).then_some(usual)
+        let middle = sizes.len().checked_sub(1)? / 2;
+        let usual = *sizes.get(middle)?;
+        let has_shrunk = self.has_steady_size() && self.content_size()? < usual / 2;
+        has_shrunk.then_some(usual)
     }
 
     /// Records the size of a good archive's content, and warns if it is much less than usual.
@@ -48,18 +50,21 @@ impl Receipt {
         }
     }
 
-    /// The verified size of an earlier archive, for the rule `min-size-ratio`. `None` if the sizes are not comparable: it did
-    /// not pass, or its compression, encryption or verification differ.
+    /// Returns the verified size of the `previous` archive, for the rule `min-size-ratio`. Returns `None` if that
+    /// archive did not pass, or if it was compressed, encrypted or verified differently.
     pub fn comparable_bytes(&self, previous: &Self) -> Option<u64> {
         let (before, now) = (previous.sealed.as_ref()?, self.sealed.as_ref()?);
         let is_comparable = previous.has_passed()
             && before.compression == now.compression
             && before.encryption == now.encryption
             && previous.verified == self.verified;
+        if !is_comparable {
+            return None;
+        }
+
         match previous.verified? {
-            _ if !is_comparable => None,
             VerifiedBytes::AsWritten => Some(previous.bytes),
-            // `bytes` is the compressed size; only the report has the size before.
+            // `previous.bytes` is the size after compression. Only the report has the size before it.
             VerifiedBytes::BeforeEncryption => Some(previous.archive_report()?.bytes),
         }
     }

@@ -7,7 +7,7 @@ use veritar_io::ObjectLock;
 
 use super::{LockInfo, Receipt, VerifiedBytes};
 
-/// Limit for a receipt: far more than a report with many findings needs.
+/// The maximum size of a receipt. It is far more than a report with many findings needs.
 pub const MAX_RECEIPT_BYTES: u64 = 16 << 20;
 
 impl Receipt {
@@ -17,9 +17,9 @@ impl Receipt {
         self.machine = None;
     }
 
-    /// The JSON document.
+    /// Serializes the receipt. The verification report is omitted if it would make the receipt too large.
     pub fn to_json(&self) -> Vec<u8> {
-        // Cannot fail: all map keys are strings.
+        // Serializing cannot fail, because all map keys are strings.
         let serialize = |receipt: &Self| {
             let mut json = serde_json::to_vec_pretty(receipt).unwrap_or_default();
             json.push(b'\n');
@@ -48,7 +48,7 @@ impl Receipt {
         }
     }
 
-    /// Records which bytes were verified, and warns if these were not the stored ones.
+    /// Records which bytes were verified, and warns if they were not the bytes that are stored.
     pub fn set_verified(&mut self, verified: VerifiedBytes) {
         self.verified = Some(verified);
         if verified == VerifiedBytes::BeforeEncryption {
@@ -58,7 +58,7 @@ impl Receipt {
         }
     }
 
-    /// Notes that the archive is to be locked. Until it is, `veritar status` does not count it.
+    /// Records that the archive must be locked. `veritar status` ignores the backup until the lock is applied.
     pub fn set_object_lock(&mut self, lock: Option<ObjectLock>) {
         self.object_lock = lock.map(|lock| LockInfo { mode: Cow::Borrowed(lock.mode.as_str()), until: None });
     }
@@ -73,7 +73,7 @@ impl Receipt {
     }
 }
 
-/// The family of the backups of `product` in a series that the user has named.
+/// Returns the value of [`Receipt::family`] for the backups of `product` in a series that the user has named.
 pub fn named_family(product: &str, series: &str) -> String {
     format!("{product}/{series}")
 }

@@ -1,4 +1,4 @@
-//! The report on a rehearsal.
+//! Defines the report of `veritar rehearse`, which tests backups by restoring them into a temporary engine.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Finding, Overall, Tool};
 
-/// A run of `veritar rehearse`, in its report and as a line of its history.
+/// The result of one run of `veritar rehearse`. It is also stored as a line in the history of rehearsals.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RehearsalReport {
     #[serde(default)]
@@ -17,9 +17,9 @@ pub struct RehearsalReport {
     tool: Tool,
     /// The verdict on all archives.
     pub verdict: Overall,
-    /// When it started.
+    /// The start time of the rehearsal.
     pub started: Timestamp,
-    /// How long the restore of all archives took.
+    /// The time that restoring all archives took.
     pub recovery_seconds: f64,
     /// The archives, in the order of the restore.
     pub archives: Vec<RehearsedArchive>,
@@ -29,52 +29,52 @@ pub struct RehearsalReport {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RehearsedArchive {
-    /// Its name.
+    /// The name of the archive.
     pub source: String,
-    /// What it backs up.
+    /// The product that the archive is a backup of.
     pub product: String,
-    /// The verdict on its restore.
+    /// The verdict on the restore.
     pub verdict: Overall,
-    /// Digests of the archive file.
+    /// The digests of the archive file.
     pub digests: BTreeMap<String, String>,
-    /// How long the restore took.
+    /// The time that the restore took.
     pub recovery_seconds: f64,
-    /// Program and version that it was restored with.
+    /// The name and version of the program that restored the archive.
     pub engine: Option<String>,
-    /// Why it could not be read.
+    /// The reason why the archive could not be read, if it could not.
     pub error: Option<String>,
-    /// The steps, in order.
+    /// The steps of the restore, in order.
     pub steps: Vec<Step>,
-    /// What came back.
+    /// The number of restored items of each kind.
     pub restored: Vec<Restored>,
-    /// Findings about the archive and its restore.
+    /// The findings about the archive and its restore.
     pub findings: Vec<Finding>,
-    /// What could not be tried.
+    /// A description of the parts of a real restore that the rehearsal could not try.
     pub not_tried: Option<Cow<'static, str>>,
 }
 
 /// A step of a rehearsal.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Step {
-    /// What was done.
+    /// A description of the step.
     pub name: Cow<'static, str>,
-    /// How long it took.
+    /// The time that the step took.
     pub seconds: f64,
 }
 
-/// How much of one kind of data came back.
+/// The number of restored items of one kind.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restored {
-    /// What it is, in the singular.
+    /// The name of the kind of item, in the singular.
     pub what: Cow<'static, str>,
-    /// How many the archive has.
+    /// The number of such items in the archive.
     pub expected: u64,
-    /// How many of these the engine has, unchanged.
+    /// The number of those items that the engine has after the restore, unchanged.
     pub restored: u64,
 }
 
 impl RehearsalReport {
-    /// The report on a run.
+    /// Creates the report for one run.
     pub fn new(verdict: Overall, started: Timestamp, recovery_seconds: f64, archives: Vec<RehearsedArchive>) -> Self {
         Self { schema: 1, tool: Tool::default(), verdict, started, recovery_seconds, archives }
     }

@@ -1,4 +1,6 @@
-//! The report of `veritar repair --format json`.
+//! Defines the report of `veritar repair --format json`.
+//!
+//! The doc comments of these types become the descriptions in the published schema.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

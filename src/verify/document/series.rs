@@ -10,12 +10,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{Lineages, Receipt, Tool};
 
-/// A series of backups.
+/// The identity of a series of backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SeriesId {
-    /// Its name, the `family` of the receipts.
+    /// The name of the series, which receipts store as `family`.
     pub name: String,
-    /// Digest of the identifier of the machine that writes it; `None` if several machines may do so.
+    /// A digest of the identifier of the machine that writes the series, or `None` if any machine may write it.
     pub machine: Option<String>,
     /// The current name of the host, if several hosts write the series with one machine identifier.
     pub host: Option<String>,
@@ -23,43 +23,45 @@ pub struct SeriesId {
     pub plan_entry: Option<String>,
 }
 
-/// A series that belongs to all machines.
+/// Creates the identity of a series that belongs to all machines.
 impl From<&str> for SeriesId {
     fn from(name: &str) -> Self {
         Self { name: name.to_owned(), ..Self::default() }
     }
 }
 
-/// What people have decided about the series in a folder. It lies beside the receipts. A field with a typing error must not be overlooked: it may
-/// hold an archive.
+/// The user's decisions about the series in a directory. They are stored in a file next to the receipts.
+///
+/// Unknown fields are rejected, because a misspelled field might have been meant to protect an archive from deletion.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SeriesDecisions {
     #[serde(default)]
     tool: Tool,
-    /// By the name of the series.
+    /// The decisions, by the name of their series.
     #[serde(default)]
     pub series: BTreeMap<String, Decision>,
-    /// Held archives, each with the reason. Each also has a hold file; earlier releases read only this list.
+    /// The archives that are protected from deletion, each with the reason. Each also has a hold file, but earlier
+    /// releases read only this list.
     #[serde(default)]
     pub held: BTreeMap<String, String>,
 }
 
-/// What holds for one series.
+/// The user's decisions about one series.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Decision {
-    /// Machines that continue each other's backups.
+    /// The identifiers of machines that continue each other's backups.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub machines: BTreeSet<String>,
-    /// The name under which the series goes on.
+    /// The new name of the series, if it was renamed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub continued_as: Option<String>,
-    /// When it was ended: nobody expects new backups.
+    /// The time at which the series was ended. No new backups are expected after that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended: Option<Timestamp>,
-    /// Identifiers of secrets that are no longer needed. Earlier releases know only this form of an acceptance, which
-    /// does not say when it was given. It is ignored if there is an [`Acceptance`].
+    /// The identifiers of secrets that are no longer needed. This is how earlier releases record an acceptance, without
+    /// the time at which it was given. It is ignored if there is an [`Acceptance`].
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub released_secrets: BTreeSet<String>,
     /// The last change of host or secret that the user has accepted. It is stored in
@@ -76,8 +78,8 @@ pub struct Acceptance {
     pub host: Option<String>,
     /// The identifier of the secrets of that archive.
     pub secret: String,
-    /// The archives of other hosts or secrets that existed then. The time tells an archive from a later one that reuses
-    /// its name.
+    /// The archives of other hosts or secrets that existed at that time, each with its creation time. The time
+    /// distinguishes an archive from a later one with the same name.
     pub archives: BTreeMap<String, Timestamp>,
 }
 
@@ -92,14 +94,14 @@ impl Acceptance {
 type LineagesByMachine<'r> = BTreeMap<(&'r str, &'r str), Lineages<'r>>;
 
 impl SeriesDecisions {
-    /// Name of the file.
+    /// The name of the file that stores the decisions.
     pub const FILE: &str = ".veritar-series.json";
 
-    /// Name of the file with the acceptances, by series. They have a file of their own because earlier releases, which
-    /// may share the directory, reject unknown fields in [`Self::FILE`].
+    /// The name of the file that stores the acceptances. It is a separate file because earlier releases, which may
+    /// share the directory, reject unknown fields in [`Self::FILE`].
     pub const ACCEPTANCES_FILE: &str = ".veritar-accepted.json";
 
-    /// The content of [`Self::ACCEPTANCES_FILE`].
+    /// Returns the content for [`Self::ACCEPTANCES_FILE`].
     pub fn acceptances(&self) -> BTreeMap<&str, &Acceptance> {
         self.series.iter().filter_map(|(name, decision)| Some((name.as_str(), decision.accepted.as_ref()?))).collect()
     }
@@ -111,15 +113,15 @@ impl SeriesDecisions {
         }
     }
 
-    /// The decision on a series; the default if there is none.
+    /// Returns the decisions about a series, or the default if there are none.
     pub fn on(&self, name: &str) -> Decision {
         self.series.get(name).cloned().unwrap_or_default()
     }
 
-    /// The name under which a series goes on, which is its own if nobody has decided otherwise.
+    /// Follows all renames of a series, and returns its current name.
     pub fn current_name<'a>(&'a self, name: &'a str) -> &'a str {
         let mut current = name;
-        // The file can be edited by hand, and lead from a name back to itself.
+        // The loop is bounded, because a file that was edited by hand can contain a cycle.
         for _ in 0..=self.series.len() {
             match self.series.get(current).and_then(|decision| decision.continued_as.as_deref()) {
                 Some(next) => current = next,
@@ -151,30 +153,31 @@ impl SeriesDecisions {
         decision.accepted = Some(acceptance);
     }
 
-    /// The acceptance that covers the archive of `receipt`, if there is one.
+    /// Returns the acceptance that covers the archive of `receipt`, if there is one.
     pub fn acceptance_of(&self, receipt: &Receipt) -> Option<&Acceptance> {
         let acceptance = self.series.get(self.current_name(&receipt.family))?.accepted.as_ref()?;
         acceptance.covers(receipt).then_some(acceptance)
     }
 
-    /// The host whose backup `receipt` counts as: the host that wrote it, or the one that the user accepted instead.
+    /// Returns the host that a backup is attributed to. This is the host that wrote it, unless the user has accepted
+    /// another host as its replacement.
     pub fn host_of<'a>(&'a self, receipt: &'a Receipt) -> Option<&'a str> {
-        let own = receipt.host()?;
+        let writer = receipt.host()?;
         let accepted = self.acceptance_of(receipt).and_then(|acceptance| acceptance.host.as_deref());
-        Some(accepted.unwrap_or(own))
+        Some(accepted.unwrap_or(writer))
     }
 
-    /// Sorts the backups of a series as they were written. Times are not used first, because clocks can be set back.
-    /// Each family has its own sequence numbers, so a family that was continued under another name comes first.
+    /// Returns the key that sorts the backups of a series in the order of writing. The time comes last, because clocks
+    /// can be set back. Sequence numbers restart when a series is renamed, so backups under an old name sort first.
     fn writing_order(&self, receipt: &Receipt) -> (bool, u64, Timestamp) {
         let has_current_name = self.current_name(&receipt.family) == receipt.family;
         (has_current_name, receipt.sequence, receipt.created)
     }
 
-    /// The lineages of the hosts that wrote `receipts`, by series name and machine identifier.
+    /// Returns the lineages of the hosts that wrote `receipts`, by series name and machine identifier.
     pub fn lineages<'r>(&'r self, receipts: impl Iterator<Item = &'r Receipt>) -> LineagesByMachine<'r> {
-        // A run that was refused has no sequence number. An archive whose host was replaced says nothing about the
-        // hosts that are left.
+        // Two kinds of receipts are skipped: those of refused runs, which have no sequence number, and those of a host
+        // that has been replaced, which say nothing about the remaining hosts.
         let is_evidence = |receipt: &&Receipt| receipt.sequence > 0 && self.host_of(receipt) == receipt.host();
         let mut receipts: Vec<&Receipt> = receipts.filter(is_evidence).collect();
         receipts.sort_by_key(|receipt| self.writing_order(receipt));
@@ -187,7 +190,7 @@ impl SeriesDecisions {
         lineages
     }
 
-    /// The identifier that stands for `machine` and for all machines that were joined with it.
+    /// Returns one common identifier for `machine` and all machines that the user has joined with it.
     fn joined_machine<'a>(&'a self, name: &str, machine: &'a str) -> &'a str {
         match self.series.get(name) {
             Some(decision) if decision.machines.contains(machine) => {
@@ -197,7 +200,7 @@ impl SeriesDecisions {
         }
     }
 
-    /// The series of each receipt.
+    /// Returns the series of each receipt, in the order of `receipts`.
     pub fn ids<'r>(&self, receipts: impl Iterator<Item = &'r Receipt>) -> Vec<SeriesId> {
         let receipts: Vec<&Receipt> = receipts.collect();
         let mut clones = BTreeMap::new();
@@ -225,24 +228,28 @@ impl SeriesDecisions {
     }
 }
 
-/// Gives the receipts without a machine to the host that continued them first, or else to the only host that writes a
-/// series of their name. If there are several candidates, the receipts remain a series of their own.
+/// Assigns the receipts that name no machine to the host that continued their series first, or else to the only host
+/// that writes a series of that name. If there are several candidates, those receipts remain a separate series.
 fn assign_unnamed(receipts: &[&Receipt], ids: &mut [SeriesId]) {
     let unnamed: BTreeSet<SeriesId> = ids.iter().filter(|id| id.machine.is_none()).cloned().collect();
     for orphan in unnamed {
-        let (mut writers, mut claimants) = (BTreeSet::new(), BTreeSet::new());
+        let mut writers = BTreeSet::new();
+        let mut claimants = BTreeSet::new();
         for (receipt, id) in receipts.iter().zip(ids.iter()) {
             let Some(machine) = &receipt.machine else { continue };
             if id.name == orphan.name && id.plan_entry == orphan.plan_entry {
                 writers.insert(id);
-                claimants.extend(machine.owns_unnamed.then_some(id));
+                if machine.owns_unnamed {
+                    claimants.insert(id);
+                }
             }
         }
 
         let candidates = if claimants.is_empty() { writers } else { claimants };
-        let Some(owner) = candidates.first().filter(|_| candidates.len() == 1).map(|id| (*id).clone()) else {
+        if candidates.len() != 1 {
             continue;
-        };
+        }
+        let Some(owner) = candidates.first().copied().cloned() else { continue };
         for id in ids.iter_mut().filter(|id| **id == orphan) {
             id.clone_from(&owner);
         }
@@ -264,9 +271,9 @@ mod tests {
     use super::*;
     use crate::document::Machine;
 
-    fn receipt(family: &str, machine: Option<(&str, bool)>) -> Receipt {
+    fn receipt(series: &str, machine: Option<(&str, bool)>) -> Receipt {
         let mut receipt = Receipt::new("swarm", Timestamp::UNIX_EPOCH);
-        receipt.family = family.to_owned();
+        receipt.family = series.to_owned();
         receipt.machine = machine.map(|(id, owns_unnamed)| Machine {
             id: id.to_owned(),
             host: "web".to_owned(),
@@ -305,7 +312,7 @@ mod tests {
             receipt("old", Some(("three", false))),
         ];
         assert_eq!(decisions.ids(receipts.iter()), [id("new", "one"), id("new", "one"), id("new", "three")]);
-        // A circle changes nothing.
+        // A cycle of renames is ignored.
         decisions.series.get_mut("new").unwrap().continued_as = Some("old".to_owned());
         assert_eq!(decisions.current_name("old"), "old");
         let json = serde_json::to_string(&decisions).unwrap();

@@ -1,7 +1,8 @@
 //! Finds the PAR2 files that cover an archive, and the other files of their set.
 //!
-//! `BASE.par2` and `BASE.vol0+1.par2` belong together. If BASE is the name of the archive, they are read. Of other PAR2
-//! files in its directory and in those above it, only as much is read as shows which files they cover.
+//! Files with the same base name, such as `BASE.par2` and `BASE.vol0+1.par2`, form a *group*. Each file of a group is
+//! a *volume*. A group that is named after the archive is always read. Other groups, in the directory of the archive
+//! or above it, are first read only far enough to learn which files they cover.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io;
@@ -12,7 +13,7 @@ use veritar_io::{ArchivePath, ReadAt};
 
 use super::ParityError;
 use super::identity::{Identity, Match, directory_count, file_in_set};
-use super::packet::scan;
+use super::packet::{RecoveryPackets, scan};
 use super::set::{CoveredFile, FileDescription, Packets, RecoverySet, SetPackets};
 use crate::document::RECEIPT_SUFFIX;
 use crate::records::{CoveredProperty, FolderChecksums, Par2Files, par2_base};
@@ -20,21 +21,21 @@ use crate::records::{CoveredProperty, FolderChecksums, Par2Files, par2_base};
 /// PAR2 files are searched for in this many directories above the archive, as in `backups/2026/12/31/ARCHIVE`.
 const MAX_PARENT_LEVELS: usize = 3;
 
-/// The number of groups of PAR2 files that are looked at for each property that they share with the archive.
+/// The maximum number of groups that are examined for each property of the archive, such as its size.
 const MAX_CANDIDATES: usize = 16;
 
-/// Limit for the sets that are tried. Each takes a pass over the archive.
+/// The maximum number of recovery sets that are tried. Each takes a pass over the archive.
 const MAX_SETS: usize = 4;
 
-/// Blocks of this size are accepted even if no file is as large.
+/// A block size up to this one is always accepted. A larger one must not exceed the largest file involved.
 const PLAUSIBLE_BLOCK_BYTES: u64 = 16 << 20;
 
 /// A set that covers the archive.
 pub(super) struct FoundSet {
     pub(super) set: RecoverySet,
-    /// Which of its files is the archive.
+    /// The index of the archive in `set.files`.
     pub(super) archive_index: usize,
-    /// Why that file is taken for the archive.
+    /// The reason why that file is believed to be the archive.
     pub(super) reason: Match,
     /// The number of directories from the archive up to the base directory of the names in the set.
     pub(super) base_level: usize,
@@ -52,10 +53,11 @@ struct Group {
     volumes: Vec<ArchivePath>,
     /// The number of directories from the archive up to these files.
     level: usize,
-    /// Whether the base name is that of the archive.
-    has_its_name: bool,
+    /// Whether the base name is the file name of the archive.
+    has_archive_name: bool,
 }
 
+/// Finds the recovery sets that cover `archive`, in the nearest directory that has any.
 pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Result<Vec<FoundSet>, ParityError> {
     let identity = Identity::new(archive);
     let levels = if archive.file().is_some() { MAX_PARENT_LEVELS } else { 0 };
@@ -64,11 +66,11 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
         let groups = groups(archive, &identity, level, directories);
         let mut covering: Vec<(Match, &Group)> =
             groups.iter().filter_map(|group| Some((best_match(group, &identity)?, group))).collect();
-        covering.sort_by_key(|(reason, group)| (!group.has_its_name, *reason));
+        covering.sort_by_key(|(reason, group)| (!group.has_archive_name, *reason));
 
         let mut sets = Vec::new();
         for (reason, group) in covering.into_iter().take(MAX_SETS) {
-            // A guess is only made if there is nothing better.
+            // Weak matches are only tried if no better match gave a set.
             if reason > Match::Content && !sets.is_empty() {
                 break;
             }
@@ -83,42 +85,54 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
             return Ok(sets);
         }
     }
-    problem.map_or(Ok(Vec::new()), Err)
+    match problem {
+        Some(error) => Err(error),
+        None => Ok(Vec::new()),
+    }
 }
 
-/// The PAR2 files that lie `level` directories above the archive, and may cover it.
+/// Returns the groups that are `level` directories above the archive and may cover it.
 fn groups(archive: &ArchivePath, identity: &Identity<'_>, level: usize, directories: &FolderChecksums) -> Vec<Group> {
     let Some(name) = archive.file_name() else { return Vec::new() };
-    let Some(place) = file_in_set(archive, level, name.as_bytes()) else { return Vec::new() };
-    let files = match directories.par2_files(&place) {
+    // `sibling` is a path in the directory to search. No file needs to exist at that path.
+    let Some(sibling) = file_in_set(archive, level, name.as_bytes()) else { return Vec::new() };
+    let files = match directories.par2_files(&sibling) {
         Ok(files) if !files.groups.is_empty() => files,
-        Err(_) if level == 0 => Arc::new(Par2Files::new(names_without_list(archive, name))),
+        Err(_) if level == 0 => Arc::new(Par2Files::new(names_from_receipt(archive, name))),
         _ => return Vec::new(),
     };
 
-    let own = (level == 0 && files.groups.contains_key(name)).then_some(name);
-    let index = files.index.get_or_init(|| index_of(&files, &place));
-    let properties = identity.properties();
-    let indexed = properties.iter().filter_map(|property| index.get(property));
-    let bases: BTreeSet<&str> =
-        indexed.flat_map(|bases| bases.iter().take(MAX_CANDIDATES)).map(String::as_str).chain(own).collect();
-    let group = |base: &str| Group { volumes: volumes(&files, base, &place), level, has_its_name: Some(base) == own };
+    let own_base = (level == 0 && files.groups.contains_key(name)).then_some(name);
+    let index = files.index.get_or_init(|| index_of(&files, &sibling));
+    let mut bases: BTreeSet<&str> = own_base.into_iter().collect();
+    for property in identity.properties() {
+        if let Some(candidates) = index.get(&property) {
+            bases.extend(candidates.iter().take(MAX_CANDIDATES).map(String::as_str));
+        }
+    }
+
+    let group = |base: &str| Group {
+        volumes: volumes(&files, base, &sibling),
+        level,
+        has_archive_name: Some(base) == own_base,
+    };
     bases.into_iter().map(group).collect()
 }
 
-/// The PAR2 files with this base name in the directory of `place`.
-fn volumes(files: &Par2Files, base: &str, place: &ArchivePath) -> Vec<ArchivePath> {
-    let names = files.groups.get(base).into_iter().flatten().filter(|name| Some(name.as_str()) != place.file_name());
-    names.filter_map(|name| place.with_file_name(name)).collect()
+/// Returns the PAR2 files with this base name in the directory of `sibling`.
+fn volumes(files: &Par2Files, base: &str, sibling: &ArchivePath) -> Vec<ArchivePath> {
+    let names = files.groups.get(base).into_iter().flatten().filter(|name| Some(name.as_str()) != sibling.file_name());
+    names.filter_map(|name| sibling.with_file_name(name)).collect()
 }
 
-/// Reads which files the PAR2 files in the directory of `place` cover.
-fn index_of(files: &Par2Files, place: &ArchivePath) -> HashMap<CoveredProperty, Vec<String>> {
+/// Reads which files the groups in the directory of `sibling` cover. Returns a map from each property of a covered
+/// file to the base names of the groups that cover such a file.
+fn index_of(files: &Par2Files, sibling: &ArchivePath) -> HashMap<CoveredProperty, Vec<String>> {
     // The PAR2 files that veritar wrote for an archive cover nothing else, and there may be thousands of them.
     let is_for_one_archive = |base: &&String| files.has(base) && files.has(&format!("{base}{RECEIPT_SUFFIX}"));
     let mut index: HashMap<CoveredProperty, Vec<String>> = HashMap::new();
     for base in files.groups.keys().filter(|base| !is_for_one_archive(base)) {
-        for file in descriptions(&volumes(files, base, place)).into_iter().flatten() {
+        for file in descriptions(&volumes(files, base, sibling)).into_iter().flatten() {
             let file_name = last_name(&file.name).to_vec();
             let is_missing = !files.has(&String::from_utf8_lossy(&file_name));
             let properties = [
@@ -137,8 +151,9 @@ fn index_of(files: &Par2Files, place: &ArchivePath) -> HashMap<CoveredProperty, 
     index
 }
 
-/// Web servers have no lists, and some credentials allow none. Then the receipt tells the names.
-fn names_without_list(archive: &ArchivePath, name: &str) -> Vec<String> {
+/// Takes the names of the PAR2 files from the receipt. This is for directories that cannot be listed, as on a web
+/// server or with restricted credentials.
+fn names_from_receipt(archive: &ArchivePath, name: &str) -> Vec<String> {
     let recorded = crate::records::sidecar_receipt(archive).and_then(|receipt| receipt.redundancy);
     let mut names: Vec<String> = recorded.into_iter().flat_map(|redundancy| redundancy.files).collect();
     let is_there = |file: &String| archive.with_file_name(file).is_some_and(|path| path.exists());
@@ -148,21 +163,24 @@ fn names_without_list(archive: &ArchivePath, name: &str) -> Vec<String> {
     names
 }
 
-/// How well a group of PAR2 files covers the archive.
+/// Returns the strongest reason to believe that a group covers the archive, if there is any.
 fn best_match(group: &Group, identity: &Identity<'_>) -> Option<Match> {
-    if group.has_its_name {
+    if group.has_archive_name {
         return Some(Match::Path);
     }
     let sets = descriptions(&group.volumes);
     sets.iter().filter_map(|files| identity.find(files, group.level)).map(|(_, reason)| reason).min()
 }
 
-/// The files that each set in `volumes` covers. The first volume is the index, which has all of them.
+/// Returns the descriptions of the files that each set in `volumes` covers. Usually only the first volume is read,
+/// because it is the index and has all descriptions.
 fn descriptions(volumes: &[ArchivePath]) -> Vec<Vec<FileDescription>> {
     let mut packets = Packets::default();
     for path in volumes {
-        // They may have nothing to do with the archive, so their errors are not reported.
-        let _ = path.read_at().and_then(|file| scan(&*file, false, |set, packet| packets.add(set, packet, 0)));
+        // These files may be unrelated to the archive, so errors are not reported.
+        let _ = path
+            .read_at()
+            .and_then(|file| scan(&*file, RecoveryPackets::Skip, |set, packet| packets.add(set, packet, 0)));
         if packets.sets.values().any(SetPackets::has_all_descriptions) {
             break;
         }
@@ -170,20 +188,24 @@ fn descriptions(volumes: &[ArchivePath]) -> Vec<Vec<FileDescription>> {
     packets.sets.values().map(|set| set.descriptions().collect()).collect()
 }
 
-/// The sets in a group of PAR2 files that cover the archive. There is at least one.
+/// Reads the sets of a group that cover the archive. Fails if there are none.
 fn read_sets(archive: &ArchivePath, group: &Group, identity: &Identity<'_>) -> Result<Vec<FoundSet>, ParityError> {
-    let (name, volumes) = (archive.file_name().unwrap_or_default().as_bytes(), &group.volumes);
-    let (mut packets, mut unreadable) = (Packets::default(), None);
+    let name = archive.file_name().unwrap_or_default().as_bytes();
+    let volumes = &group.volumes;
+    let mut packets = Packets::default();
+    let mut unreadable = None;
     let mut largest = PLAUSIBLE_BLOCK_BYTES.max(archive.bytes().unwrap_or(0));
     for (volume, path) in volumes.iter().enumerate() {
         let scanned = path.read_at().and_then(|file| {
             largest = largest.max(file.size());
-            scan(&*file, true, |set, packet| packets.add(set, packet, volume))
+            scan(&*file, RecoveryPackets::Read, |set, packet| packets.add(set, packet, volume))
         });
-        // The others may suffice.
+        // An unreadable volume is not an error yet, because the other volumes may be enough.
         unreadable = unreadable.or(scanned.map_err(ParityError::read(path)).err());
     }
-    let (mut sets, mut reason) = (Vec::new(), "no packet is intact".to_owned());
+
+    let mut sets = Vec::new();
+    let mut reason = "no packet is intact".to_owned();
     for packets in packets.sets.into_values() {
         match packets.assemble(largest) {
             Ok(set) => match found_set(set, group, identity) {
@@ -196,7 +218,8 @@ fn read_sets(archive: &ArchivePath, group: &Group, identity: &Identity<'_>) -> R
             break;
         }
     }
-    // With a file that cannot be read, too few recovery blocks would be a wrong answer.
+
+    // If a volume was unreadable, report that error instead of claiming that there are no recovery blocks.
     let has_recovery = sets.iter().any(|found| !found.set.recovery.is_empty());
     match unreadable {
         Some(error) if !has_recovery => Err(error),
@@ -207,10 +230,11 @@ fn read_sets(archive: &ArchivePath, group: &Group, identity: &Identity<'_>) -> R
     }
 }
 
+/// Identifies the archive among the files of `set`. Returns `None` if the set does not cover it.
 fn found_set(set: RecoverySet, group: &Group, identity: &Identity<'_>) -> Option<FoundSet> {
     let files: Vec<FileDescription> = set.files.iter().map(CoveredFile::description).collect();
     // The archive and its PAR2 files may have been renamed together.
-    let is_only_file = group.has_its_name && files.len() == 1;
+    let is_only_file = group.has_archive_name && files.len() == 1;
     let (archive_index, reason) = if is_only_file { (0, Match::Path) } else { identity.find(&files, group.level)? };
     let base_level = match reason {
         Match::Path | Match::FileName => directory_count(&files[archive_index].name),
@@ -222,7 +246,7 @@ fn found_set(set: RecoverySet, group: &Group, identity: &Identity<'_>) -> Option
 /// A file and its content.
 pub(super) type OpenedFile = (ArchivePath, Box<dyn ReadAt>);
 
-/// Opens another file of a set. `None` if it is missing.
+/// Opens another file of a set. Returns `None` if the file is missing.
 pub(super) fn other_file(
     archive: &ArchivePath,
     found: &FoundSet,
@@ -230,10 +254,10 @@ pub(super) fn other_file(
 ) -> Result<Option<OpenedFile>, ParityError> {
     // Files in the directory of the archive are found even if that directory was renamed.
     let own_directory = parent_path(&found.archive().name);
-    let beside = name.strip_prefix(own_directory).and_then(|rest| rest.strip_prefix(b"/"));
-    let path = match beside.filter(|_| !own_directory.is_empty()) {
-        Some(name) => file_in_set(archive, 0, name),
-        None => file_in_set(archive, found.base_level, name),
+    let relative_name = name.strip_prefix(own_directory).and_then(|rest| rest.strip_prefix(b"/"));
+    let path = match relative_name {
+        Some(relative_name) if !own_directory.is_empty() => file_in_set(archive, 0, relative_name),
+        _ => file_in_set(archive, found.base_level, name),
     };
     let Some(path) = path else { return Ok(None) };
     match path.read_at() {

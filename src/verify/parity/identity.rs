@@ -1,4 +1,7 @@
-//! Decides which file of a recovery set is the archive. It may have been renamed, and its name may have a directory.
+//! Decides which file of a recovery set is the archive.
+//!
+//! The name alone is not enough, because the archive may have been renamed or moved since the set was created. In this
+//! file, `level` is the number of directories from the archive up to the PAR2 files.
 
 use std::cell::OnceCell;
 
@@ -10,25 +13,25 @@ use super::packet::Hash;
 use super::set::{FileDescription, HEAD_BYTES};
 use crate::records::CoveredProperty;
 
-/// Why a file of a set is taken for the archive, from the strongest reason to the weakest.
+/// The reason to believe that a file of a set is the archive. The variants are ordered from strongest to weakest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Match {
-    /// Its path leads to the archive.
+    /// The path of the file leads to the archive.
     Path,
-    /// It has the name of the archive, in a directory that has since been renamed.
+    /// The file has the name of the archive, in a directory that has since been renamed.
     FileName,
-    /// It has the size and the first bytes of the archive.
+    /// The file has the size and the first bytes of the archive.
     Content,
-    /// It is missing, and has either the size or the first bytes of the archive.
+    /// The file is missing, and has either the size or the first bytes of the archive.
     MissingAndSimilar,
-    /// It is the only missing file. Only its blocks can show whether it is the archive.
+    /// The file is the only one that is missing. Only its blocks can show whether it is the archive.
     Missing,
 }
 
-/// An archive that is looked for in recovery sets.
+/// The properties by which an archive is recognised in recovery sets.
 pub(super) struct Identity<'a> {
     archive: &'a ArchivePath,
-    /// The parts of its absolute path.
+    /// The components of the absolute path of the archive.
     path: Vec<String>,
     head_md5: OnceCell<Option<Hash>>,
 }
@@ -43,12 +46,15 @@ impl<'a> Identity<'a> {
 
     /// The properties by which the archive may be recognised, whatever its name in a set.
     pub(super) fn properties(&self) -> Vec<CoveredProperty> {
-        let name = self.archive.file_name().map(|name| CoveredProperty::FileName(name.into()));
-        let content = [self.archive.bytes().map(CoveredProperty::Size), self.head_md5().map(CoveredProperty::HeadMd5)];
-        name.into_iter().chain(content.into_iter().flatten()).chain([CoveredProperty::Missing]).collect()
+        let mut properties = Vec::new();
+        properties.extend(self.archive.file_name().map(|name| CoveredProperty::FileName(name.into())));
+        properties.extend(self.archive.bytes().map(CoveredProperty::Size));
+        properties.extend(self.head_md5().map(CoveredProperty::HeadMd5));
+        properties.push(CoveredProperty::Missing);
+        properties
     }
 
-    /// The index of the archive among the `files` of a set that lies `level` directories above it.
+    /// Returns the index of the archive among the `files` of a set, and the reason for choosing that file.
     pub(super) fn find(&self, files: &[FileDescription], level: usize) -> Option<(usize, Match)> {
         let by_name = files.iter().enumerate().filter_map(|(index, file)| Some((index, self.by_name(file, level)?)));
         if let Some(found) = by_name.min_by_key(|(_, reason)| *reason) {
@@ -58,8 +64,9 @@ impl<'a> Identity<'a> {
         let by_content =
             files.iter().enumerate().filter_map(|(index, file)| Some((index, self.by_content(file, level)?)));
         let candidates: Vec<(usize, Match)> = by_content.collect();
-        let best = candidates.iter().copied().min_by_key(|(_, reason)| *reason)?;
-        (best.1 < Match::Missing || candidates.len() == 1 && level == 0).then_some(best)
+        let (index, reason) = candidates.iter().copied().min_by_key(|(_, reason)| *reason)?;
+        let is_only_candidate = candidates.len() == 1 && level == 0;
+        (reason < Match::Missing || is_only_candidate).then_some((index, reason))
     }
 
     fn by_name(&self, file: &FileDescription, level: usize) -> Option<Match> {
@@ -103,12 +110,17 @@ pub(super) fn directory_count(name: &[u8]) -> usize {
     parts(&String::from_utf8_lossy(name)).count().saturating_sub(1)
 }
 
-/// The file `name` in a set whose base directory is `level` directories above the archive. Names that lead out of the
-/// base directory have no path.
+/// Returns the path of the file `name` in a set whose base directory is `level` directories above the archive.
+///
+/// Returns `None` for a name that leads out of the base directory. Parent directories are only supported on a disk.
 pub(super) fn file_in_set(archive: &ArchivePath, level: usize, name: &[u8]) -> Option<ArchivePath> {
-    let name = str::from_utf8(name).ok().filter(|name| name.split('/').all(|part| !matches!(part, "" | "..")))?;
+    let name = str::from_utf8(name).ok()?;
+    let leaves_base = name.split('/').any(|part| matches!(part, "" | ".."));
     let is_reachable = level == 0 || archive.file().is_some();
-    archive.with_file_name(&format!("{}{name}", "../".repeat(level))).filter(|_| is_reachable)
+    if leaves_base || !is_reachable {
+        return None;
+    }
+    archive.with_file_name(&format!("{}{name}", "../".repeat(level)))
 }
 
 fn parts(path: &str) -> impl Iterator<Item = &str> {

@@ -5,13 +5,15 @@ use std::str::FromStr;
 
 use veritar_core::to_usize;
 
-/// Blocks begin where the sectors of a disk do, so that a bad sector damages only one.
+/// Blocks are aligned to disk sectors, so that a bad sector damages only one block.
 const SECTOR_BYTES: u64 = 4096;
 
-/// As many as `par2` makes. More would mend more scattered damage, and take longer in proportion.
+/// This is the default of the `par2` program. More blocks would repair more scattered damage, but the time grows in
+/// proportion to their number.
 const MAX_BLOCKS: u64 = 2000;
 
-/// Each byte of the archive is multiplied once for each recovery block. Above 10 %, blocks grow instead of their number.
+/// This limits the time, because each byte of the archive is multiplied once for each recovery block. For more than
+/// 10 % of redundancy, the blocks become larger instead of more numerous.
 const MAX_RECOVERY_BLOCKS: u64 = 200;
 
 /// The size of the recovery data, from 1 to 100 % of the archive.
@@ -19,7 +21,7 @@ const MAX_RECOVERY_BLOCKS: u64 = 200;
 pub struct Percent(u8);
 
 impl Percent {
-    /// The number.
+    /// Returns the percentage as a number from 1 to 100.
     pub fn get(self) -> u8 {
         self.0
     }
@@ -29,8 +31,11 @@ impl FromStr for Percent {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        let number = text.strip_suffix('%').unwrap_or(text).parse().ok();
-        number.filter(|number| (1..=100).contains(number)).map(Self).ok_or(())
+        let digits = text.strip_suffix('%').unwrap_or(text);
+        match digits.parse() {
+            Ok(number @ 1..=100) => Ok(Self(number)),
+            _ => Err(()),
+        }
     }
 }
 
@@ -40,40 +45,41 @@ impl fmt::Display for Percent {
     }
 }
 
-/// The PAR2 files of one archive: an index with the checksums, and a volume with the recovery blocks and copies of the index.
+/// The layout of the two PAR2 files of an archive. The *index* holds the checksums. The *volume* holds the recovery
+/// blocks and copies of the index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParityLayout {
-    /// File name of the archive.
+    /// The file name of the archive.
     pub archive: String,
-    /// Its size.
+    /// The size of the archive.
     pub bytes: u64,
-    /// Size of a block.
+    /// The size of each block.
     pub block_bytes: u64,
-    /// Blocks of the archive.
+    /// The number of blocks in the archive.
     pub blocks: usize,
-    /// How many of them can be replaced.
+    /// The number of recovery blocks, which is how many damaged blocks can be replaced.
     pub recovery_blocks: usize,
 }
 
 impl ParityLayout {
-    /// The layout for an archive with this name and size.
+    /// Chooses the layout for an archive with this name and size.
     pub fn new(archive: &str, bytes: u64, redundancy: Percent) -> Self {
         let percent = u64::from(redundancy.0);
         let max_blocks = MAX_BLOCKS.min(MAX_RECOVERY_BLOCKS * 100 / percent);
         let block_bytes = bytes.div_ceil(max_blocks).max(1).next_multiple_of(SECTOR_BYTES);
         let blocks = bytes.div_ceil(block_bytes);
-        // One damaged place can touch two blocks.
+        // There are at least two recovery blocks, because one damaged range can span two blocks.
         let recovery_blocks = (blocks * percent).div_ceil(100).max(2).min(blocks);
         let (blocks, recovery_blocks) = (to_usize(blocks), to_usize(recovery_blocks));
         Self { archive: archive.to_owned(), bytes, block_bytes, blocks, recovery_blocks }
     }
 
-    /// File name of the index.
+    /// Returns the file name of the index.
     pub fn index_name(&self) -> String {
         format!("{}.par2", self.archive)
     }
 
-    /// File name of the volume: as with `par2`, its first recovery block and their number.
+    /// Returns the file name of the volume. As with `par2`, it states the first recovery block and the number of them.
     pub fn volume_name(&self) -> String {
         format!("{}.vol000+{:03}.par2", self.archive, self.recovery_blocks)
     }

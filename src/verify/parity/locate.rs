@@ -1,4 +1,7 @@
-//! Finds the intact blocks of a damaged file: first in their places, and then, where bytes were lost or inserted, at any offset.
+//! Finds the intact blocks of a damaged file.
+//!
+//! Each block is first expected at its original offset. If bytes were lost or inserted, later blocks have moved, so the
+//! remaining parts of the file are then searched byte by byte with a rolling CRC.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -14,91 +17,109 @@ use super::packet::Hash;
 use super::rolling_crc::RollingCrc;
 use super::set::CoveredFile;
 
-/// Bytes read at a time.
+/// The maximum size of one read.
 const READ_BYTES: u64 = 4 << 20;
 
-/// The same in a search, which often ends after a few.
+/// The size of the first read of a search. It is small because a search often ends after a few bytes.
 const SEARCH_BYTES: u64 = 256 << 10;
 
-/// Bits of a CRC that are looked up in a table first. With 2000 lost blocks, one offset in 500 gets further.
+/// The number of low bits of a CRC that index a table for quick rejection. With 2000 lost blocks, only one offset in
+/// 500 passes this filter.
 const FILTER_BITS: u32 = 20;
 
-/// Where a block is. Zeros follow up to the size of a block.
+/// The range of a block in a file. If it is shorter than the block size, the block is padded with zeros.
 #[derive(Clone, Copy)]
-pub(super) struct Location {
+pub(super) struct BlockLocation {
     pub(super) offset: u64,
     pub(super) end: u64,
 }
 
-/// The location of each block of `original` in `file`.
-pub(super) fn blocks(file: &dyn ReadAt, original: &CoveredFile, block_bytes: u64) -> io::Result<Vec<Option<Location>>> {
-    let blocks = Blocks { file, original, block_bytes };
+/// Returns the location in `file` of each block of `original`, or `None` for a block that is lost.
+pub(super) fn blocks(
+    file: &dyn ReadAt,
+    original: &CoveredFile,
+    block_bytes: u64,
+) -> io::Result<Vec<Option<BlockLocation>>> {
+    let blocks = BlockMatcher { file, original, block_bytes };
     let in_place =
         (0..original.blocks.len()).into_par_iter().map(|index| blocks.at(index, to_u64(index) * block_bytes));
     let mut locations = in_place.collect::<io::Result<Vec<_>>>()?;
     if locations.iter().all(Option::is_some) {
         return Ok(locations);
     }
-    let mut search = Search::new(&blocks, &locations);
+
+    let mut search = MovedBlockSearch::new(&blocks, &locations);
     for gap in gaps(&locations, file.size()) {
-        // A block that has moved may begin in one that is in its place by chance, such as one of zeros.
+        // A moved block may begin inside the block before the gap, if that one matched by chance, as zeros do.
         search.scan(gap.start.saturating_sub(block_bytes - 1)..gap.end)?;
     }
-    // Blocks with the same content stand in for each other.
+
+    // A lost block can be replaced by any block with the same content.
     for (location, block) in locations.iter_mut().zip(&original.blocks) {
         *location = location.or_else(|| search.found.get(&block.md5).copied());
     }
     Ok(locations)
 }
 
-/// The same for another file of the set. Each block is hashed with its padding, and a set can have thousands of files
-/// that are far smaller than a block. Such a file is therefore only compared as a whole.
+/// Like [`blocks`], but for a file of the set that is not the archive.
+///
+/// A file that is smaller than a block is only compared by its overall MD5. Hashing it as a padded block would be too
+/// slow, because a set can have thousands of tiny files.
 pub(super) fn blocks_of_other_file(
     file: &dyn ReadAt,
     original: &CoveredFile,
     block_bytes: u64,
-) -> io::Result<Vec<Option<Location>>> {
+) -> io::Result<Vec<Option<BlockLocation>>> {
     if file.size() >= block_bytes {
         return blocks(file, original, block_bytes);
     }
-    let whole = Location { offset: 0, end: original.bytes };
+    let whole = BlockLocation { offset: 0, end: original.bytes };
     let mut md5 = Md5::new();
     if original.bytes <= file.size() {
-        Blocks { file, original, block_bytes: original.bytes }.read(whole, |piece| md5.update(piece))?;
+        BlockMatcher { file, original, block_bytes: original.bytes }.read(whole, |piece| md5.update(piece))?;
     }
     let is_intact = original.bytes <= file.size() && Hash::from(md5.finalize()) == original.md5;
     Ok(vec![is_intact.then_some(whole); original.blocks.len()])
 }
 
-/// The ranges of the file outside these blocks, which are in order.
-fn gaps(locations: &[Option<Location>], bytes: u64) -> Vec<Range<u64>> {
-    let (mut gaps, mut position) = (Vec::new(), 0);
-    for location in locations.iter().flatten().chain(&[Location { offset: bytes, end: bytes }]) {
-        gaps.extend((position < location.offset).then_some(position..location.offset));
+/// Returns the ranges of a file of `bytes` bytes that these blocks do not cover. The blocks must be in order.
+fn gaps(locations: &[Option<BlockLocation>], bytes: u64) -> Vec<Range<u64>> {
+    let end_of_file = BlockLocation { offset: bytes, end: bytes };
+    let mut gaps = Vec::new();
+    let mut position = 0;
+    for location in locations.iter().flatten().chain([&end_of_file]) {
+        if position < location.offset {
+            gaps.push(position..location.offset);
+        }
         position = location.end;
     }
     gaps
 }
 
-struct Blocks<'a> {
+/// Compares ranges of a damaged file with the blocks of its original.
+struct BlockMatcher<'a> {
     file: &'a dyn ReadAt,
     original: &'a CoveredFile,
     block_bytes: u64,
 }
 
-impl Blocks<'_> {
-    /// The location of block `index` if it is at `offset`.
-    fn at(&self, index: usize, offset: u64) -> io::Result<Option<Location>> {
-        let Some(block) = self.original.blocks.get(index).filter(|_| offset < self.file.size()) else {
+impl BlockMatcher<'_> {
+    /// Returns the location of block `index` if that block is at `offset`.
+    fn at(&self, index: usize, offset: u64) -> io::Result<Option<BlockLocation>> {
+        let Some(block) = self.original.blocks.get(index) else { return Ok(None) };
+        if offset >= self.file.size() {
             return Ok(None);
-        };
+        }
+
         let bytes = (self.original.bytes - to_u64(index) * self.block_bytes).min(self.block_bytes);
-        let (location, mut md5) = (Location { offset, end: offset + bytes }, Md5::new());
+        let location = BlockLocation { offset, end: offset + bytes };
+        let mut md5 = Md5::new();
         self.read(location, |piece| md5.update(piece))?;
         Ok((Hash::from(md5.finalize()) == block.md5).then_some(location))
     }
 
-    fn read(&self, location: Location, mut receive: impl FnMut(&[u8])) -> io::Result<()> {
+    /// Passes the block at `location` to `receive` in pieces, padded to the block size.
+    fn read(&self, location: BlockLocation, mut receive: impl FnMut(&[u8])) -> io::Result<()> {
         let mut buffer = Vec::new();
         for done in (0..self.block_bytes).step_by(to_usize(READ_BYTES)) {
             buffer.resize(to_usize(READ_BYTES.min(self.block_bytes - done)), 0);
@@ -110,31 +131,32 @@ impl Blocks<'_> {
 }
 
 /// Moves a window of the size of a block over the file, and compares its CRC with those of the lost blocks.
-struct Search<'a> {
-    blocks: &'a Blocks<'a>,
+struct MovedBlockSearch<'a> {
+    blocks: &'a BlockMatcher<'a>,
     rolling: RollingCrc,
-    found: BTreeMap<Hash, Location>,
-    /// CRC and index of the first block with each content that is not found yet.
+    found: BTreeMap<Hash, BlockLocation>,
+    /// The CRC, MD5 and index of each block that has not been found yet. Of equal blocks, only the first is listed.
     wanted: BTreeSet<(u32, Hash, usize)>,
-    /// How many of them have these low bits.
+    /// The number of wanted blocks for each value of [`filter_index`].
     filter: Vec<u16>,
-    /// How often a CRC may still match without the MD5. Each time takes as long as a block, and wrong PAR2 files can match at every offset.
-    false_matches: usize,
+    /// The number of times that a CRC may still match although the MD5 does not. Each such match costs hashing a
+    /// block, and with invalid PAR2 files it could happen at every offset.
+    false_matches_left: usize,
 }
 
-impl<'a> Search<'a> {
-    fn new(blocks: &'a Blocks<'a>, locations: &[Option<Location>]) -> Self {
-        let all = || blocks.original.blocks.iter().zip(locations);
+impl<'a> MovedBlockSearch<'a> {
+    fn new(blocks: &'a BlockMatcher<'a>, locations: &[Option<BlockLocation>]) -> Self {
+        let located_blocks = || blocks.original.blocks.iter().zip(locations);
         let mut search = Self {
             blocks,
             rolling: RollingCrc::new(blocks.block_bytes),
-            found: all().filter_map(|(block, location)| Some((block.md5, (*location)?))).collect(),
+            found: located_blocks().filter_map(|(block, location)| Some((block.md5, (*location)?))).collect(),
             wanted: BTreeSet::new(),
             filter: vec![0; 1 << FILTER_BITS],
-            false_matches: 64 + 4 * to_usize(blocks.file.size() / blocks.block_bytes),
+            false_matches_left: 64 + 4 * to_usize(blocks.file.size() / blocks.block_bytes),
         };
         let mut seen = BTreeSet::new();
-        for (index, (block, _)) in all().enumerate() {
+        for (index, (block, _)) in located_blocks().enumerate() {
             if !search.found.contains_key(&block.md5) && seen.insert(block.md5) {
                 search.wanted.insert((block.crc, block.md5, index));
                 search.filter[filter_index(block.crc)] += 1;
@@ -143,23 +165,26 @@ impl<'a> Search<'a> {
         search
     }
 
-    /// Tries each of these offsets.
+    /// Searches for wanted blocks that begin at any of these offsets.
     fn scan(&mut self, mut offsets: Range<u64>) -> io::Result<()> {
         while let Some((mut index, mut location)) = self.next_block(offsets.clone())? {
-            // The next blocks have probably moved with it.
+            // The blocks that follow have probably moved by the same distance.
             loop {
                 self.add(index, location);
-                // A block of zeros also matches a little before or after its place, so the next one may begin inside it.
+                // A block of zeros also matches slightly before or after its real offset, so the search must resume
+                // inside the block.
                 offsets.start = location.offset + 1;
                 let next = self.blocks.at(index + 1, location.end)?.filter(|next| next.offset < offsets.end);
                 let Some(next) = next else { break };
-                (index, location) = (index + 1, next);
+                index += 1;
+                location = next;
             }
         }
         Ok(())
     }
 
-    fn add(&mut self, index: usize, location: Location) {
+    /// Records that block `index` was found, so that its content is no longer searched for.
+    fn add(&mut self, index: usize, location: BlockLocation) {
         let block = self.blocks.original.blocks[index];
         self.found.entry(block.md5).or_insert(location);
         let same = self.wanted.range((block.crc, block.md5, 0)..=(block.crc, block.md5, usize::MAX)).next().copied();
@@ -169,15 +194,20 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// The first wanted block that begins at one of these offsets.
-    fn next_block(&mut self, offsets: Range<u64>) -> io::Result<Option<(usize, Location)>> {
-        let Blocks { file, block_bytes, .. } = *self.blocks;
-        if offsets.is_empty() || self.wanted.is_empty() || self.false_matches == 0 {
+    /// Returns the index and location of the first wanted block that begins at one of these offsets.
+    fn next_block(&mut self, offsets: Range<u64>) -> io::Result<Option<(usize, BlockLocation)>> {
+        let BlockMatcher { file, block_bytes, .. } = *self.blocks;
+        if offsets.is_empty() || self.wanted.is_empty() || self.false_matches_left == 0 {
             return Ok(None);
         }
+
         let mut first = Crc::new();
-        self.blocks.read(Location { offset: offsets.start, end: u64::MAX }, |piece| first.update(piece))?;
-        let (mut crc, mut leaving, mut entering) = (first.sum(), Vec::new(), Vec::new());
+        self.blocks.read(BlockLocation { offset: offsets.start, end: u64::MAX }, |piece| first.update(piece))?;
+        let mut crc = first.sum();
+
+        // These buffers hold the bytes that leave and enter the window as it moves.
+        let mut leaving = Vec::new();
+        let mut entering = Vec::new();
         let mut start = offsets.start;
         while start < offsets.end {
             // Reads grow with the distance, so that many short searches do not read the file many times.
@@ -192,9 +222,9 @@ impl<'a> Search<'a> {
                     for (.., index) in self.wanted.range((crc, [0; 16], 0)..=(crc, [0xff; 16], usize::MAX)) {
                         match self.blocks.at(*index, offset)? {
                             Some(location) => return Ok(Some((*index, location))),
-                            None => self.false_matches -= 1,
+                            None => self.false_matches_left -= 1,
                         }
-                        if self.false_matches == 0 {
+                        if self.false_matches_left == 0 {
                             return Ok(None);
                         }
                     }

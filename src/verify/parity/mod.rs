@@ -1,15 +1,17 @@
-//! PAR2 files (Parity Volume Set 2.0): writes them for an archive, and mends a damaged archive with them.
+//! Writes PAR2 files (Parity Volume Set 2.0) for an archive, and repairs a damaged archive with them.
 //!
-//! PAR2 cuts files into blocks of one size. Each recovery block can replace any one of them that is damaged.
+//! PAR2 splits one or more files into blocks of equal size, and computes *recovery blocks* from them. Each recovery
+//! block can replace any one damaged block. The files and their recovery blocks form a *recovery set*, which is stored
+//! as a sequence of *packets* in one or more PAR2 files.
 //!
 //! ```text
 //! create:  archive ─► layout ─► write ─► NAME.par2, NAME.vol000+100.par2
-//! mend:    find ─► packet ─► set ─► locate ─► solve ─► mend
-//!          names   checked   the    intact    matrix   the whole archive
+//! repair:  find ─► packet ─► set ─► locate ─► solve ─► repair
+//!          names   checked   the    intact    matrix   the original archive
 //!                  packets   blocks blocks
 //! ```
-//! The crate `parmesan-par2` does the arithmetic and builds packets. Its own commands work only on files on a disk, change them in place, and
-//! do not find blocks that have moved.
+//! The crate `parmesan-par2` does the arithmetic and builds the packets. Its own repair is not used, because it works
+//! only on local files, changes them in place, and does not find blocks that have moved.
 
 mod layout;
 mod write;
@@ -20,7 +22,7 @@ mod find;
 mod rolling_crc;
 mod locate;
 mod solve;
-mod mend;
+mod repair;
 
 use std::io::{self, Read, Seek, Write};
 
@@ -30,50 +32,54 @@ use veritar_io::{ArchivePath, ReadAt};
 
 use find::{FoundSet, OpenedFile};
 use identity::Match;
-use locate::Location;
-use mend::Mender;
+use locate::BlockLocation;
+use repair::Repairer;
 
 use crate::records::FolderChecksums;
 
 pub use layout::{ParityLayout, Percent};
 pub use write::write_parity;
 
-/// Limit for the recovery data in memory. Larger sets are computed in stripes: the same range of every block.
+/// The maximum size of the recovery data in memory. Larger sets are computed one stripe at a time. A *stripe* is the
+/// same byte range of every block.
 const STRIPE_MEMORY_BYTES: usize = 128 << 20;
 
-/// The widest stripe: several blocks are read at a time.
+/// The maximum width of a stripe. It limits memory, because the stripes of several blocks are read at a time.
 const MAX_STRIPE_BYTES: usize = 4 << 20;
 
-/// Why an archive was not assessed or mended.
+/// The fastest routines of `parmesan-par2` need stripes whose width is a multiple of this.
+const STRIPE_ALIGNMENT: usize = 128;
+
+/// The reason why an archive could not be assessed or repaired with its PAR2 files.
 #[derive(Debug, Error)]
 pub enum ParityError {
     /// The PAR2 files, the archive or another file of their set could not be read.
     #[error("failed to read {}: {error}", escaped_message(.file))]
     Read {
-        /// Its name.
+        /// The name of the file.
         file: String,
         /// The system's error.
         error: io::Error,
     },
-    /// The mended archive could not be written, or not be read again.
+    /// The repaired archive could not be written or read back.
     #[error("failed to write the mended archive: {0}")]
     Write(io::Error),
-    /// The PAR2 files are too damaged, invalid, or for something else.
+    /// The PAR2 files are too damaged, are invalid, or cover a different file.
     #[error("{} cannot be used: {reason}; look for another copy of the PAR2 files", escaped_message(.file))]
     Unusable {
-        /// The first of them.
+        /// The name of the first PAR2 file.
         file: String,
         /// Why the PAR2 files cannot be used.
         reason: String,
     },
-    /// The file that they describe is far larger than all the data that it would be made of.
+    /// The PAR2 files describe a file that is far larger than the archive and the recovery blocks together.
     #[error(
         "the PAR2 files describe a file of {bytes} bytes, far more than there is data for (--limit par2-growth-bytes={limit})"
     )]
     TooLarge {
         /// The size of that file.
         bytes: u64,
-        /// The limit.
+        /// The value of the limit `par2-growth-bytes`.
         limit: u64,
     },
     /// More blocks are damaged than can be replaced.
@@ -81,38 +87,39 @@ pub enum ParityError {
     NotEnough(ParityAssessment),
 }
 
-/// How a damaged archive compares with its PAR2 files.
+/// The result of comparing a damaged archive with its PAR2 files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ParityAssessment {
-    /// Size of the archive when the PAR2 files were written.
+    /// The size of the archive when the PAR2 files were written.
     pub original_bytes: u64,
-    /// Size of a block.
+    /// The size of each block.
     pub block_bytes: u64,
-    /// Blocks of the archive.
+    /// The number of blocks in the original archive.
     pub blocks: usize,
-    /// Those that are nowhere in the damaged file.
+    /// The number of those blocks that occur nowhere in the damaged file.
     pub damaged_blocks: usize,
-    /// Damaged or missing blocks of other files of the set. Each takes a recovery block, too; 0 if the archive needs none.
+    /// The number of damaged or missing blocks in other files of the set. Each of them also uses up a recovery block.
+    /// It is 0 if the archive has no damaged blocks, because the other files are then not read.
     pub damaged_elsewhere: usize,
-    /// Intact recovery blocks.
+    /// The number of intact recovery blocks.
     pub recovery_blocks: usize,
-    /// Whether the file has its original size, and each block is in its place: there is nothing to mend.
+    /// Whether the file has its original size and every block is at its original offset, so that it needs no repair.
     pub is_intact: bool,
 }
 
 impl ParityAssessment {
-    /// How many more recovery blocks are needed.
+    /// Returns how many more recovery blocks a repair would need.
     pub fn lacking_blocks(&self) -> usize {
         (self.damaged_blocks + self.damaged_elsewhere).saturating_sub(self.recovery_blocks)
     }
 
-    /// Whether the archive can be mended.
+    /// Whether there are enough recovery blocks to repair the archive.
     pub fn suffices(&self) -> bool {
         self.lacking_blocks() == 0
     }
 }
 
-/// The figures, as a fragment of a message.
+/// Writes the block counts for use in a message, such as "3 of 2000 blocks damaged, 100 recovery blocks".
 impl std::fmt::Display for ParityAssessment {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} of {} blocks damaged, ", self.damaged_blocks, self.blocks)?;
@@ -126,44 +133,49 @@ impl std::fmt::Display for ParityAssessment {
 /// The PAR2 files of an archive.
 pub struct Parity {
     archive: ArchivePath,
-    /// At least one. There are more if `par2 create` ran several times.
+    /// The sets that cover the archive. There is at least one, and there are more if `par2 create` ran several times.
     sets: Vec<FoundSet>,
     threads: usize,
     max_growth_bytes: u64,
 }
 
-/// Where the intact blocks of a set are.
-struct Survey<'a> {
+/// The locations of the intact blocks of a set.
+struct SetSurvey<'a> {
     found: &'a FoundSet,
     assessment: ParityAssessment,
-    /// For each file of the set and each of its blocks; `None` if it is lost. Empty for other files if the archive does not need them.
-    locations: Vec<Vec<Option<Location>>>,
-    /// For each file of the set; `None` for the archive, and if it is missing or not needed.
+    /// For each file of the set, the location of each block, or `None` if the block is lost. If the archive has no
+    /// damaged blocks, the lists of the other files are empty.
+    locations: Vec<Vec<Option<BlockLocation>>>,
+    /// The opened files of the set. The element is `None` for the archive, and for files that are missing or unneeded.
     others: Vec<Option<OpenedFile>>,
 }
 
 impl Parity {
-    /// Reads the PAR2 files in the directory of `archive` or above it that cover it; `None` if there are none.
+    /// Reads the PAR2 files that cover `archive`, from its directory or one above. Returns `None` if there are none.
     ///
     /// # Errors
-    /// There are PAR2 files with its name, and they cannot be read or used.
+    /// Fails if PAR2 files match the archive by name or content, but cannot be read or used.
     pub fn beside(archive: &ArchivePath) -> Result<Option<Self>, ParityError> {
         Self::search(archive, &FolderChecksums::default())
     }
 
-    /// The same for one of many archives, which share what `directories` has learned about their directories.
+    /// Like [`Self::beside`], but caches directory listings in `directories`, which many archives can share.
     pub(crate) fn search(archive: &ArchivePath, directories: &FolderChecksums) -> Result<Option<Self>, ParityError> {
         let mut sets = find::sets(archive, directories)?;
-        // A missing file of a set is only taken for the archive if they have a block in common.
+        // A weak match is only accepted if the archive contains at least one block of the file in the set.
         sets.retain(|found| {
             let blocks = || locate::blocks(&*archive.read_at()?, found.archive(), found.set.block_bytes);
             found.reason <= Match::Content || blocks().is_ok_and(|blocks| blocks.iter().any(Option::is_some))
         });
+        if sets.is_empty() {
+            return Ok(None);
+        }
+
         let max_growth_bytes = Limits::default().par2_growth_bytes;
-        Ok((!sets.is_empty()).then(|| Self { archive: archive.clone(), sets, threads: 0, max_growth_bytes }))
+        Ok(Some(Self { archive: archive.clone(), sets, threads: 0, max_growth_bytes }))
     }
 
-    /// Uses so many threads instead of one for each processor.
+    /// Sets the number of threads. The default is one for each processor.
     #[must_use]
     pub fn with_threads(self, threads: usize) -> Self {
         Self { threads, ..self }
@@ -175,7 +187,7 @@ impl Parity {
         Self { max_growth_bytes: limits.par2_growth_bytes, ..self }
     }
 
-    /// The PAR2 files.
+    /// Returns the paths of the PAR2 files.
     pub fn files(&self) -> impl Iterator<Item = &ArchivePath> {
         self.sets.iter().flat_map(|found| &found.volumes)
     }
@@ -183,32 +195,33 @@ impl Parity {
     /// Counts the damaged blocks of `damaged`, which is the content of the archive.
     ///
     /// # Errors
-    /// Another file of the set could not be read.
+    /// Fails if another file of the set cannot be read, or if the PAR2 files exceed a limit.
     pub fn assess(&self, damaged: &[u8]) -> Result<ParityAssessment, ParityError> {
         self.assess_file(&damaged)
     }
 
-    /// The same for content that is not in memory.
+    /// Like [`Self::assess`], but for content that is not in memory.
     ///
     /// # Errors
-    /// It could not be read.
+    /// Fails like [`Self::assess`], or if `damaged` cannot be read.
     pub fn assess_file(&self, damaged: &dyn ReadAt) -> Result<ParityAssessment, ParityError> {
         self.on_threads(|| Ok(self.best_survey(damaged)?.assessment))
     }
 
-    /// Writes the whole original archive to `out`, which must be empty, and reads it again to compare it with the MD5 in the PAR2 files. So
-    /// a file must be open for reading, too. After an error, `out` is of no use.
+    /// Writes the original archive to `out`, then reads it back to compare it with the MD5 in the PAR2 files.
+    ///
+    /// `out` must be empty, and open for both reading and writing. After an error, its content is of no use.
     ///
     /// # Errors
-    /// The PAR2 files do not suffice or are wrong, or something could not be read or written.
+    /// Fails if the PAR2 files are insufficient or wrong, or if a file cannot be read or written.
     pub fn mend(&self, damaged: &[u8], out: impl Read + Write + Seek + Send) -> Result<ParityAssessment, ParityError> {
         self.mend_file(&damaged, out)
     }
 
-    /// The same for content that is not in memory.
+    /// Like [`Self::mend`], but for content that is not in memory.
     ///
     /// # Errors
-    /// The same.
+    /// Fails like [`Self::mend`].
     pub fn mend_file(
         &self,
         damaged: &dyn ReadAt,
@@ -221,7 +234,7 @@ impl Parity {
             }
             let ParityAssessment { block_bytes, damaged_blocks, damaged_elsewhere, .. } = survey.assessment;
             let stripe_bytes = stripe_bytes(block_bytes, damaged_blocks + damaged_elsewhere);
-            Mender { survey: &survey, archive: &self.archive, damaged, stripe_bytes, out }.mend()?;
+            Repairer { survey: &survey, archive: &self.archive, damaged, stripe_bytes, out }.repair()?;
             Ok(survey.assessment)
         })
     }
@@ -230,16 +243,17 @@ impl Parity {
         thread_pool(self.threads).map_err(ParityError::read(&self.archive))?.install(work)
     }
 
-    /// The survey of the set that fits best. One that knows no block of the file may be left over from an earlier archive with its name.
-    fn best_survey(&self, damaged: &dyn ReadAt) -> Result<Survey<'_>, ParityError> {
+    /// Surveys every set, and returns the one that fits best. A set that shares no block with the file ranks last,
+    /// because it may be left over from an earlier archive with the same name.
+    fn best_survey(&self, damaged: &dyn ReadAt) -> Result<SetSurvey<'_>, ParityError> {
         let surveys = self.sets.iter().map(|found| self.survey(found, damaged)).collect::<Result<Vec<_>, _>>()?;
-        let best = surveys.into_iter().min_by_key(|Survey { assessment, .. }| {
+        let best = surveys.into_iter().min_by_key(|SetSurvey { assessment, .. }| {
             let is_foreign = assessment.damaged_blocks == assessment.blocks;
             (!assessment.is_intact, is_foreign, assessment.lacking_blocks())
         });
         let best = best.ok_or_else(|| ParityError::read(&self.archive)(io::ErrorKind::NotFound.into()))?;
 
-        // One block of the archive can stand in for any number of equal blocks.
+        // One intact block can replace any number of equal blocks, so small inputs could describe a huge output.
         let ParityAssessment { original_bytes, block_bytes, recovery_blocks, .. } = best.assessment;
         let available_bytes = damaged.size().saturating_add(block_bytes.saturating_mul(to_u64(recovery_blocks)));
         if best.assessment.suffices() && original_bytes.saturating_sub(available_bytes) > self.max_growth_bytes {
@@ -248,27 +262,31 @@ impl Parity {
         Ok(best)
     }
 
-    fn survey<'a>(&self, found: &'a FoundSet, damaged: &dyn ReadAt) -> Result<Survey<'a>, ParityError> {
+    /// Locates the blocks of the archive. If some are damaged, also locates those of the other files in the set.
+    fn survey<'a>(&self, found: &'a FoundSet, damaged: &dyn ReadAt) -> Result<SetSurvey<'a>, ParityError> {
         let (set, archive) = (&found.set, found.archive());
-        let own = locate::blocks(damaged, archive, set.block_bytes).map_err(ParityError::read(&self.archive))?;
-        let lost = |locations: &[Option<Location>]| locations.iter().filter(|location| location.is_none()).count();
-        let is_in_place = |(location, index): (&Option<Location>, u64)| {
+        let archive_blocks =
+            locate::blocks(damaged, archive, set.block_bytes).map_err(ParityError::read(&self.archive))?;
+        let count_lost =
+            |locations: &[Option<BlockLocation>]| locations.iter().filter(|location| location.is_none()).count();
+        let is_in_place = |(location, index): (&Option<BlockLocation>, u64)| {
             location.is_some_and(|location| location.offset == index * set.block_bytes)
         };
         let assessment = ParityAssessment {
             original_bytes: archive.bytes,
             block_bytes: set.block_bytes,
-            blocks: own.len(),
-            damaged_blocks: lost(&own),
+            blocks: archive_blocks.len(),
+            damaged_blocks: count_lost(&archive_blocks),
             damaged_elsewhere: 0,
             recovery_blocks: set.recovery.len(),
-            is_intact: damaged.size() == archive.bytes && own.iter().zip(0..).all(is_in_place),
+            is_intact: damaged.size() == archive.bytes && archive_blocks.iter().zip(0..).all(is_in_place),
         };
-        let mut survey = Survey { found, assessment, locations: Vec::new(), others: Vec::new() };
+
+        let mut survey = SetSurvey { found, assessment, locations: Vec::new(), others: Vec::new() };
         for (index, file) in set.files.iter().enumerate() {
             let (mut content, mut locations) = (None, Vec::new());
             if index == found.archive_index {
-                locations.clone_from(&own);
+                locations.clone_from(&archive_blocks);
             } else if assessment.damaged_blocks > 0 {
                 locations = vec![None; file.blocks.len()];
                 if let Some((path, other)) = find::other_file(&self.archive, found, &file.name)? {
@@ -276,7 +294,7 @@ impl Parity {
                         .map_err(ParityError::read(&path))?;
                     content = Some((path, other));
                 }
-                survey.assessment.damaged_elsewhere += lost(&locations);
+                survey.assessment.damaged_elsewhere += count_lost(&locations);
             }
             survey.locations.push(locations);
             survey.others.push(content);
@@ -286,13 +304,13 @@ impl Parity {
 }
 
 impl ParityError {
-    /// For `map_err`.
+    /// Returns a function for `map_err` that attributes a read error to `file`.
     fn read(file: &ArchivePath) -> impl FnOnce(io::Error) -> Self {
         move |error| Self::Read { file: file.name(), error }
     }
 }
 
-/// With 0, one thread for each processor.
+/// Builds a pool of `threads` threads. The value 0 means one thread for each processor.
 fn thread_pool(threads: usize) -> io::Result<rayon::ThreadPool> {
     let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).thread_name(|_| "parity".to_owned()).build();
     pool.map_err(|error| {
@@ -300,9 +318,9 @@ fn thread_pool(threads: usize) -> io::Result<rayon::ThreadPool> {
     })
 }
 
-/// The width of the stripes for `rows` recovery blocks. The fastest code of the crate needs a multiple of 128.
+/// Returns the widest stripe for which `rows` recovery blocks fit into the memory limit.
 fn stripe_bytes(block_bytes: u64, rows: usize) -> usize {
-    let widest = (STRIPE_MEMORY_BYTES / rows.max(1)).min(MAX_STRIPE_BYTES) / 128 * 128;
+    let widest = (STRIPE_MEMORY_BYTES / rows.max(1)).min(MAX_STRIPE_BYTES) / STRIPE_ALIGNMENT * STRIPE_ALIGNMENT;
     to_usize(block_bytes).min(widest)
 }
 
@@ -312,7 +330,7 @@ mod tests {
 
     use super::*;
 
-    /// Only archives of gigabytes have more than one otherwise.
+    /// The test forces narrow stripes, because otherwise only archives of several gigabytes have more than one.
     #[test]
     fn stripes_do_not_change_the_result() {
         let mut original = vec![0; 30_000];
@@ -328,13 +346,13 @@ mod tests {
         let volume = write(4096);
         assert!(write(1152) == volume);
 
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join(layout.volume_name()), volume).unwrap();
-        let archive = &ArchivePath::File(folder.path().join("a"));
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join(layout.volume_name()), volume).unwrap();
+        let archive = &ArchivePath::File(directory.path().join("a"));
         let (parity, damaged) = (Parity::beside(archive).unwrap().unwrap(), &&original[5000..29_000]);
         let (survey, mut out) = (&parity.best_survey(damaged).unwrap(), Cursor::new(Vec::new()));
         assert_eq!(survey.assessment.damaged_blocks, 3);
-        Mender { survey, archive, damaged, stripe_bytes: 1152, out: &mut out }.mend().unwrap();
+        Repairer { survey, archive, damaged, stripe_bytes: 1152, out: &mut out }.repair().unwrap();
         assert!(out.into_inner() == original);
     }
 }

@@ -1,4 +1,4 @@
-//! Finds the intact packets in a PAR2 file, whatever lies between them.
+//! Finds the intact packets in a PAR2 file, and skips any damage between them. A packet has this layout, in bytes:
 //!
 //! ```text
 //! magic (8) │ length (8) │ MD5 of the rest (16) │ set (16) │ type (16) │ body
@@ -20,55 +20,77 @@ pub(super) const MAGIC: &[u8] = b"PAR2\0PKT";
 
 const HEADER_BYTES: u64 = 64;
 
-/// The MD5 of a packet covers it from here.
+/// The offsets of the fields in a packet header.
+const LENGTH_OFFSET: usize = 8;
+const MD5_OFFSET: usize = 16;
+const SET_OFFSET: usize = 32;
+const TYPE_OFFSET: usize = 48;
+
+/// The body of a recovery packet begins with the exponent, which identifies the recovery block.
+const EXPONENT_OFFSET: usize = 64;
+
+/// The MD5 of a packet covers everything from this offset to the end of the packet.
 const HASHED_FROM: u64 = 32;
 
-/// The header and the exponent.
+/// The size of the header and the exponent, which precede the data of a recovery block.
 pub(super) const RECOVERY_HEADER_BYTES: u64 = 68;
 
-/// Limit for other packets than recovery blocks. The largest has 20 bytes for each of 32768 blocks.
+/// The maximum body size of all but recovery packets. The largest valid body has 20 bytes for each of 32768 blocks.
 const MAX_BODY_BYTES: u64 = 1 << 20;
 
-/// Bytes read at a time to find packets, and to check large ones.
+/// The size of one read while searching for packets.
 const SEARCH_BYTES: u64 = 64 << 10;
+
+/// The size of one read while hashing a large packet.
 const READ_BYTES: u64 = 4 << 20;
 
-/// Damaged packets may add up to this many times the size of their file. Each of them can claim all the rest of it.
+/// Hashing damaged packets may read at most this many times the size of the file. Without a limit, the time would be
+/// quadratic, because each damaged packet can claim to extend to the end of the file.
 const MAX_REREADS: u64 = 8;
 
 pub(super) enum Packet {
     /// The block size and the files of the set.
     Main(Vec<u8>),
-    /// Name, size and MD5 of a file.
+    /// The name, size and MD5 of a file.
     Description(Vec<u8>),
     /// The checksums of a file's blocks.
     Checksums(Vec<u8>),
-    /// Where the data of a recovery block is.
+    /// The position and size of a recovery block in the PAR2 file.
     Recovery { exponent: u32, offset: u64, bytes: u64 },
 }
 
-/// Passes the intact packets of `file` to `receive`, each with its set, as long as that returns true. Without `with_recovery`, recovery blocks
-/// are skipped unread.
+/// Says whether a scan reads the recovery packets, which make up most of a PAR2 file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum RecoveryPackets {
+    Read,
+    Skip,
+}
+
+/// Passes each intact packet of `file` to `receive`, with the identifier of its set. Stops if `receive` returns false.
 pub(super) fn scan(
     file: &dyn ReadAt,
-    with_recovery: bool,
+    recovery_packets: RecoveryPackets,
     mut receive: impl FnMut(Hash, Packet) -> bool,
 ) -> io::Result<()> {
     let mut window = Window { file, start: 0, bytes: Vec::new() };
-    let (mut position, mut budget) = (0, file.size().saturating_mul(MAX_REREADS));
+    let mut position = 0;
+    let mut budget = file.size().saturating_mul(MAX_REREADS);
     while let Some(start) = window.find_magic(position)? {
         position = start.saturating_add(to_u64(MAGIC.len()));
         let header = window.read(start, RECOVERY_HEADER_BYTES)?;
-        let (length, exponent) = (le_u64(header, 8), le_u32(header, 64));
-        let [Some(md5), Some(set), Some(kind)] = [16, 32, 48].map(|offset| bytes_at::<16>(header, offset)) else {
-            break;
-        };
-        let (end, body_bytes) = (start.saturating_add(length), length.saturating_sub(HEADER_BYTES));
+        let length = le_u64(header, LENGTH_OFFSET);
+        let exponent = le_u32(header, EXPONENT_OFFSET);
+        let fields = [MD5_OFFSET, SET_OFFSET, TYPE_OFFSET].map(|offset| bytes_at::<16>(header, offset));
+        let [Some(md5), Some(set), Some(kind)] = fields else { break };
+
+        let end = start.saturating_add(length);
+        let body_bytes = length.saturating_sub(HEADER_BYTES);
         let is_recovery = kind == TYPE_RECOVERY;
-        if body_bytes == 0 || length % 4 != 0 || end > file.size() || !is_recovery && body_bytes > MAX_BODY_BYTES {
+        let is_too_large = !is_recovery && body_bytes > MAX_BODY_BYTES;
+        if body_bytes == 0 || !length.is_multiple_of(4) || end > file.size() || is_too_large {
             continue;
         }
-        if is_recovery && !with_recovery {
+        if is_recovery && recovery_packets == RecoveryPackets::Skip {
             position = end;
             continue;
         }
@@ -79,6 +101,7 @@ pub(super) fn scan(
             budget = budget.saturating_sub(length);
             continue;
         }
+
         position = end;
         let mut body = || window.read(start.saturating_add(HEADER_BYTES), body_bytes).map(<[u8]>::to_vec);
         let packet = match kind {
@@ -98,7 +121,7 @@ pub(super) fn scan(
     Ok(())
 }
 
-/// The part of a file that was read last. In a store, each read is a request.
+/// Caches the part of a file that was read last, because each read from an object store is a request.
 struct Window<'a> {
     file: &'a dyn ReadAt,
     start: u64,
@@ -106,7 +129,7 @@ struct Window<'a> {
 }
 
 impl Window<'_> {
-    /// All that is known from `offset` on: at least `wanted` bytes, unless the file ends.
+    /// Returns the cached bytes from `offset` on. There are at least `wanted` of them, unless the file ends earlier.
     fn rest(&mut self, offset: u64, wanted: u64) -> io::Result<&[u8]> {
         let left = self.file.size().saturating_sub(offset);
         let end = self.start.saturating_add(to_u64(self.bytes.len()));

@@ -1,4 +1,13 @@
-//! Puts the packets of PAR2 files together as recovery sets, and checks that they fit each other.
+//! Assembles the packets of PAR2 files into recovery sets, and checks that the packets are consistent.
+//!
+//! A set has one main packet, a description and a checksum packet for each file, and one packet for each recovery
+//! block. The bodies have these layouts, in bytes:
+//!
+//! ```text
+//! main:         block size (8) │ number of files (4) │ file IDs (16 each)
+//! description:  file ID (16) │ MD5 (16) │ MD5 of the first 16 KiB (16) │ size (8) │ name
+//! checksums:    file ID (16) │ for each block: MD5 (16), CRC-32 (4)
+//! ```
 
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::as_conversions)]
 
@@ -9,28 +18,28 @@ use veritar_core::{bytes_at, escaped_short, le_u32, le_u64, normalized, to_u64, 
 
 use super::packet::{Hash, Packet};
 
-/// Limit for all that is kept of the packets. A set with the most files and long names needs about half of it.
+/// The maximum memory for all packets. A set with the maximum number of files and long names needs about half of it.
 const MAX_KEPT_BYTES: usize = 64 << 20;
 
-/// About what a packet takes in memory besides its body.
+/// The approximate memory that a packet needs in addition to its body.
 const ENTRY_BYTES: usize = 128;
 
-/// The bytes at the start of a file that have an MD5 of their own.
+/// A description has a separate MD5 for this many bytes at the start of the file.
 pub(super) const HEAD_BYTES: u64 = 16 << 10;
 
-/// The MD5 and the CRC-32 of a block.
+/// The size of the MD5 and the CRC-32 of one block.
 const CHECKSUM_BYTES: usize = 20;
 
-/// Files, and the recovery blocks for them.
+/// A set of files, and the recovery blocks that were computed from them.
 pub(super) struct RecoverySet {
     pub(super) block_bytes: u64,
-    /// In the order in which their blocks are numbered.
+    /// The files, in the order in which their blocks are numbered.
     pub(super) files: Vec<CoveredFile>,
-    /// By their exponents.
+    /// The recovery blocks, by their exponents.
     pub(super) recovery: BTreeMap<u32, RecoveryBlock>,
 }
 
-/// The name of a file, and what identifies it after it was renamed.
+/// The name of a file, and the properties that still identify it after a rename.
 pub(super) struct FileDescription {
     /// The path from the base directory of the set.
     pub(super) name: Vec<u8>,
@@ -48,6 +57,7 @@ impl FileDescription {
     }
 }
 
+/// A file of a recovery set, with the checksums of its blocks.
 pub(super) struct CoveredFile {
     pub(super) head_md5: Hash,
     pub(super) name: Vec<u8>,
@@ -62,7 +72,7 @@ impl CoveredFile {
     }
 }
 
-/// Of a block; the last one is padded with zeros.
+/// The checksums of a block. The last block of a file is padded with zeros before they are computed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct BlockChecksums {
     pub(super) crc: u32,
@@ -71,13 +81,13 @@ pub(super) struct BlockChecksums {
 
 #[derive(Clone, Copy)]
 pub(super) struct RecoveryBlock {
-    /// The number of its PAR2 file.
+    /// The index of the PAR2 file that contains the block.
     pub(super) volume: usize,
     pub(super) offset: u64,
     bytes: u64,
 }
 
-/// The intact packets of some PAR2 files, each once.
+/// The intact packets of some PAR2 files, without duplicates, by the identifier of their set.
 #[derive(Default)]
 pub(super) struct Packets {
     pub(super) sets: BTreeMap<Hash, SetPackets>,
@@ -87,32 +97,45 @@ pub(super) struct Packets {
 #[derive(Default)]
 pub(super) struct SetPackets {
     main: Option<Vec<u8>>,
-    /// By the identifier of their file.
+    /// The bodies of the description packets, by file ID. `checksums` has the same keys.
     descriptions: BTreeMap<Hash, Vec<u8>>,
     checksums: BTreeMap<Hash, Vec<u8>>,
     recovery: BTreeMap<u32, RecoveryBlock>,
 }
 
 impl Packets {
-    /// Returns whether there is room for more.
+    /// Stores a packet from the PAR2 file with the index `volume`. Returns false once the memory limit is exceeded.
     pub(super) fn add(&mut self, set: Hash, packet: Packet, volume: usize) -> bool {
         let set = self.sets.entry(set).or_default();
-        let keep = |bodies: &mut BTreeMap<Hash, Vec<u8>>, body: Vec<u8>| {
-            let (file, bytes) = (bytes_at(&body, 0).unwrap_or_default(), body.len());
-            bodies.insert(file, body).map_or(Some(bytes), |old| bytes.checked_sub(old.len()).filter(|more| *more > 0))
-        };
+        // `added` is the number of additional body bytes, or `None` if the packet needs no additional memory.
         let added = match packet {
-            Packet::Main(body) => set.main.is_none().then(|| set.main.insert(body).len()),
-            Packet::Description(body) => keep(&mut set.descriptions, body),
-            Packet::Checksums(body) => keep(&mut set.checksums, body),
-            // Powers repeat after `ORDER` steps.
+            Packet::Main(_) if set.main.is_some() => None,
+            Packet::Main(body) => Some(set.main.insert(body).len()),
+            Packet::Description(body) => insert_by_file_id(&mut set.descriptions, body),
+            Packet::Checksums(body) => insert_by_file_id(&mut set.checksums, body),
             Packet::Recovery { exponent, offset, bytes } => {
+                // Exponents that differ by `ORDER` give the same recovery block.
                 let exponent = exponent.checked_rem(ORDER).unwrap_or(0);
-                set.recovery.insert(exponent, RecoveryBlock { volume, offset, bytes }).is_none().then_some(0)
+                let previous = set.recovery.insert(exponent, RecoveryBlock { volume, offset, bytes });
+                if previous.is_none() { Some(0) } else { None }
             }
         };
-        self.kept_bytes = self.kept_bytes.saturating_add(added.map_or(0, |bytes| bytes.saturating_add(ENTRY_BYTES)));
+
+        if let Some(bytes) = added {
+            self.kept_bytes = self.kept_bytes.saturating_add(bytes.saturating_add(ENTRY_BYTES));
+        }
         self.kept_bytes <= MAX_KEPT_BYTES
+    }
+}
+
+/// Stores a packet body under the file ID that it begins with. Returns the number of bytes by which the stored bodies
+/// grew, or `None` if the body replaced one that was at least as large.
+fn insert_by_file_id(bodies: &mut BTreeMap<Hash, Vec<u8>>, body: Vec<u8>) -> Option<usize> {
+    let file_id = bytes_at(&body, 0).unwrap_or_default();
+    let bytes = body.len();
+    match bodies.insert(file_id, body) {
+        None => Some(bytes),
+        Some(previous) => bytes.checked_sub(previous.len()).filter(|growth| *growth > 0),
     }
 }
 
@@ -127,8 +150,8 @@ impl SetPackets {
         self.main.as_ref().is_some_and(|main| file_ids(main).all(|id| self.descriptions.contains_key(&id)))
     }
 
-    /// Joins the packets into a set, or says why they are unusable. Blocks larger than `max_block_bytes` are refused, because
-    /// padding them would take too long.
+    /// Joins the packets into a set, or says why they are unusable. Blocks larger than `max_block_bytes` are refused,
+    /// because padding them would take too long.
     pub(super) fn assemble(mut self, max_block_bytes: u64) -> Result<RecoverySet, String> {
         let main = self.main.ok_or("no main packet is intact")?;
         let block_bytes = le_u64(&main, 0);
@@ -136,10 +159,13 @@ impl SetPackets {
             return Err(format!("invalid block size {block_bytes}"));
         }
         let ids: Vec<Hash> = file_ids(&main).collect();
-        if ids.len() != to_usize(le_u32(&main, 8)) || ids.iter().collect::<BTreeSet<_>>().len() != ids.len() {
+        let has_duplicate_ids = ids.iter().collect::<BTreeSet<_>>().len() != ids.len();
+        if ids.len() != to_usize(le_u32(&main, 8)) || has_duplicate_ids {
             return Err("invalid list of files in the main packet".to_owned());
         }
-        let (mut files, mut total) = (Vec::new(), 0_u64);
+
+        let mut files = Vec::new();
+        let mut total = 0_u64;
         for id in ids {
             let description = self.descriptions.get(&id).ok_or("no description of one of the files is intact")?;
             let FileDescription { name, bytes, head_md5 } = FileDescription::parse(description);
@@ -148,6 +174,7 @@ impl SetPackets {
             if total > to_u64(MAX_INPUT_BLOCKS) {
                 return Err(format!("the files have more than {MAX_INPUT_BLOCKS} blocks"));
             }
+
             let listed = self.checksums.get(&id).and_then(|body| body.get(16..)).unwrap_or_default();
             let block = |entry: &[u8; CHECKSUM_BYTES]| BlockChecksums {
                 md5: bytes_at(entry, 0).unwrap_or_default(),
@@ -160,7 +187,8 @@ impl SetPackets {
             let md5 = bytes_at(description, 16).unwrap_or_default();
             files.push(CoveredFile { name, bytes, head_md5, md5, blocks });
         }
-        // Otherwise one large file would be read once for each of its names.
+
+        // Duplicate names are refused, because one large file would be read again for each of them.
         if files.iter().map(|file| normalized(&file.name)).collect::<BTreeSet<_>>().len() != files.len() {
             return Err("a file is listed twice".to_owned());
         }
@@ -169,7 +197,8 @@ impl SetPackets {
     }
 }
 
-/// The files that the recovery blocks cover. Others, which only have checksums, may follow.
+/// Returns the IDs of the files that the recovery blocks cover. The main packet may list further files that only have
+/// checksums, and these are ignored.
 fn file_ids(main: &[u8]) -> impl Iterator<Item = Hash> {
     main.get(12..).unwrap_or_default().as_chunks().0.iter().copied().take(to_usize(le_u32(main, 8)))
 }

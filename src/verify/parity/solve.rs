@@ -1,31 +1,40 @@
-//! Solves the equations for the lost blocks. The recovery block with exponent e is the sum of all blocks, each times its base to the power of e.
+//! Solves the linear equations that give the lost blocks.
+//!
+//! PAR2 assigns each block a constant in GF(2¹⁶), its *base*. The recovery block with the exponent `e` is the sum of
+//! `base^e * block` over all blocks. Each recovery block thus gives one equation for the lost blocks.
 
 use parmesan::gf16::Gf16;
 use parmesan::gf16_mac::mac;
 use rayon::prelude::*;
 
-/// Limit for lost blocks. The matrix of so many takes 256 MiB and some minutes.
+/// The maximum number of lost blocks. A matrix of this size takes 256 MiB, and some minutes to solve.
 const MAX_LOST_BLOCKS: usize = 8192;
 
-/// The equations of PAR2 can depend on each other if exponents are missing. By chance, that happens about once in 65536 times.
+/// The maximum number of recovery blocks that are skipped because their equation depends on the others. This can
+/// happen if exponents are missing, by chance about once in 65536 times.
 const MAX_DEPENDENT: usize = 64;
 
 pub(super) struct Solution {
-    /// The recovery blocks to use.
+    /// The exponents of the recovery blocks to use.
     pub(super) exponents: Vec<u32>,
-    /// For each lost block, a factor for each of them, after the intact blocks were subtracted from it.
+    /// The lost block `i` is the sum over `j` of `factors[i][j]` times the recovery block `exponents[j]`, from which
+    /// the intact blocks must first be subtracted.
     pub(super) factors: Vec<Vec<u16>>,
 }
 
-/// Gauss-Jordan elimination that takes one recovery block after the other, until it has enough independent ones.
+/// Solves the equations for the lost blocks with these `bases`, by Gauss-Jordan elimination. The `available`
+/// exponents are added one at a time until there are enough independent equations.
 pub(super) fn solve(field: &Gf16, bases: &[u16], available: impl Iterator<Item = u32>) -> Result<Solution, String> {
     let count = bases.len();
     if count > MAX_LOST_BLOCKS {
         return Err(format!("veritar replaces at most {MAX_LOST_BLOCKS} blocks, and `par2 repair` more"));
     }
+
     let word = |row: &[u8], column: usize| u16::from_le_bytes([row[2 * column], row[2 * column + 1]]);
-    // Each row has its pivot column, a word for each lost block, and one for each chosen recovery block.
-    let (mut rows, mut exponents): (Vec<(usize, Vec<u8>)>, _) = (Vec::new(), Vec::new());
+    // Each row is stored with its pivot column. It has one 16-bit word for each lost block, followed by one for each
+    // chosen recovery block.
+    let mut rows: Vec<(usize, Vec<u8>)> = Vec::new();
+    let mut exponents = Vec::new();
     for exponent in available.take(count + MAX_DEPENDENT) {
         if rows.len() == count {
             break;
@@ -33,11 +42,16 @@ pub(super) fn solve(field: &Gf16, bases: &[u16], available: impl Iterator<Item =
         let unit = (0..count).map(|column| u16::from(column == rows.len()));
         let words = bases.iter().map(|base| field.pow(*base, exponent)).chain(unit);
         let mut row: Vec<u8> = words.flat_map(u16::to_le_bytes).collect();
+
+        // Eliminate the known pivots from the new row. `mac` adds a multiple of one row to another. If only zeros
+        // remain, the equation depends on the earlier ones.
         for (pivot, known) in &rows {
             let factor = word(&row, *pivot);
             mac(field, &mut row, known, factor);
         }
         let Some(pivot) = (0..count).find(|column| word(&row, *column) != 0) else { continue };
+
+        // Scale the new row so that its pivot is 1, and eliminate that pivot from the known rows.
         let mut scaled = vec![0; row.len()];
         mac(field, &mut scaled, &row, field.inverse(word(&row, pivot)));
         rows.par_iter_mut().for_each(|(_, known)| {
@@ -47,6 +61,7 @@ pub(super) fn solve(field: &Gf16, bases: &[u16], available: impl Iterator<Item =
         rows.push((pivot, scaled));
         exponents.push(exponent);
     }
+
     if rows.len() < count {
         return Err(format!("only {} of the recovery blocks are independent, and {count} are needed", rows.len()));
     }

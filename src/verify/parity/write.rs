@@ -1,7 +1,8 @@
 //! Writes the PAR2 files of an archive.
 //!
-//! The first pass reads the archive in order: it computes the checksums, and the first stripe of the recovery blocks. Up to about 2.5 GB at
-//! 5 %, that is all. Of a larger archive, the further stripes are read once more.
+//! The first pass reads the archive in order. It computes the checksums and the first stripe of the recovery blocks.
+//! With 5 % of redundancy, one stripe is enough for archives of up to about 2.5 GB. For a larger archive, each further
+//! stripe is computed by reading that part of every block again.
 
 use std::io::{self, Seek, SeekFrom, Write};
 
@@ -16,25 +17,25 @@ use veritar_core::{to_u64, to_usize};
 use veritar_io::ReadAt;
 
 use super::packet::{Hash, MAGIC, RECOVERY_HEADER_BYTES};
+use super::set::HEAD_BYTES;
 use super::{ParityLayout, stripe_bytes, thread_pool};
 
-/// Bytes read at a time: in a store, each read is a request.
+/// The size of one read. It is large because each read from an object store is a request.
 const BATCH_BYTES: usize = 16 << 20;
 
-/// The start of a file, whose MD5 is part of its identifier.
-const HEAD_BYTES: u64 = 16 << 10;
-
-/// Copies of the index in the volume. Without one, the recovery blocks are of no use.
+/// The number of copies of the index in the volume. The recovery blocks are useless if no copy survives.
 const INDEX_COPIES: usize = 3;
 
-/// So many bytes of each stripe are computed a second time, by other code.
+/// This many bytes of each stripe are computed a second time by independent code, as a self-check.
 const CHECKED_BYTES: usize = 128;
 
-/// Writes the volume, and returns the content of the index. `watch` gets all of the archive in order, and nothing while further stripes are
-/// computed; its error ends the work.
+/// Writes the PAR2 volume of `archive` to `volume`, and returns the content of the index file.
+///
+/// `watch` receives the entire archive in order during the first pass. After that, it is called regularly with an empty
+/// slice. It can cancel the work by returning an error.
 ///
 /// # Errors
-/// The archive could not be read, or the volume not be written.
+/// Fails if the archive cannot be read, the volume cannot be written, or `watch` fails.
 pub fn write_parity(
     archive: &dyn ReadAt,
     layout: &ParityLayout,
@@ -53,76 +54,122 @@ pub(super) struct Writer<'a> {
     pub(super) watch: &'a mut (dyn FnMut(&[u8]) -> io::Result<()> + Send),
 }
 
+/// A recovery packet whose data is still being written. Its header is written last, because it contains the MD5.
+struct OpenPacket {
+    /// The offset of the packet in the volume.
+    position: u64,
+    md5: Md5,
+    /// The part of the header that the MD5 covers: the set, the packet type and the exponent.
+    hashed_header: Vec<u8>,
+}
+
 impl Writer<'_> {
+    /// Writes the volume, and returns the content of the index.
     pub(super) fn write(mut self, volume: &mut (impl Write + Seek)) -> io::Result<Vec<u8>> {
-        let ParityLayout { block_bytes, recovery_blocks, .. } = *self.layout;
-        let mut first = StripeEncoder::new(self.layout, self.stripe_bytes)?;
-        let (set, index) = self.first_pass(&mut first)?;
-        let (mut packets, mut position) = (Vec::new(), 0);
-        for exponent in (0_u32..).take(recovery_blocks) {
-            if packets.len() % recovery_blocks.div_ceil(INDEX_COPIES - 1) == 0 {
-                write_at(volume, position, &index)?;
-                position += to_u64(index.len());
-            }
-            let start = [&set[..], &packet::TYPE_RECOVERY, &exponent.to_le_bytes()].concat();
-            packets.push((position, Md5::new_with_prefix(&start), start));
-            position += RECOVERY_HEADER_BYTES + block_bytes;
-        }
-        write_at(volume, position, &index)?;
-        let mut first = Some(first);
+        let block_bytes = self.layout.block_bytes;
+        let mut first_encoder = StripeEncoder::new(self.layout, self.stripe_bytes)?;
+        let (set, index) = self.first_pass(&mut first_encoder)?;
+        let mut packets = self.lay_out_volume(volume, &set, &index)?;
+
+        let mut first_encoder = Some(first_encoder);
         for offset in (0..block_bytes).step_by(self.stripe_bytes) {
-            let stripe = first.take().map_or_else(|| self.stripe(offset), Ok)?.finish()?;
-            packets.par_iter_mut().zip(&stripe).for_each(|((_, md5, _), data)| md5.update(data));
-            for ((position, ..), data) in packets.iter().zip(&stripe) {
-                write_at(volume, position + RECOVERY_HEADER_BYTES + offset, data)?;
+            let encoder = match first_encoder.take() {
+                Some(encoder) => encoder,
+                None => self.stripe(offset)?,
+            };
+            let stripe = encoder.finish()?;
+            packets.par_iter_mut().zip(&stripe).for_each(|(packet, data)| packet.md5.update(data));
+            for (packet, data) in packets.iter().zip(&stripe) {
+                write_at(volume, packet.position + RECOVERY_HEADER_BYTES + offset, data)?;
             }
         }
+
         let length = (RECOVERY_HEADER_BYTES + block_bytes).to_le_bytes();
-        for (position, md5, start) in packets {
-            write_at(volume, position, &[MAGIC, &length, &md5.finalize()[..], &start].concat())?;
+        for OpenPacket { position, md5, hashed_header } in packets {
+            write_at(volume, position, &[MAGIC, &length, &md5.finalize()[..], &hashed_header].concat())?;
         }
         Ok(index)
     }
 
-    /// Returns the identifier of the set and the index.
+    /// Assigns each recovery packet its position, and writes the copies of the index before, between and after them.
+    fn lay_out_volume(
+        &self,
+        volume: &mut (impl Write + Seek),
+        set: &Hash,
+        index: &[u8],
+    ) -> io::Result<Vec<OpenPacket>> {
+        let ParityLayout { block_bytes, recovery_blocks, .. } = *self.layout;
+        let packets_between_copies = recovery_blocks.div_ceil(INDEX_COPIES - 1);
+        let mut packets = Vec::new();
+        let mut position = 0;
+        for exponent in (0_u32..).take(recovery_blocks) {
+            if packets.len() % packets_between_copies == 0 {
+                write_at(volume, position, index)?;
+                position += to_u64(index.len());
+            }
+            let hashed_header = [&set[..], &packet::TYPE_RECOVERY, &exponent.to_le_bytes()].concat();
+            packets.push(OpenPacket { position, md5: Md5::new_with_prefix(&hashed_header), hashed_header });
+            position += RECOVERY_HEADER_BYTES + block_bytes;
+        }
+        write_at(volume, position, index)?;
+        Ok(packets)
+    }
+
+    /// Hashes the archive and its blocks, and passes the first stripe of each block to `encoder`. Returns the
+    /// identifier of the set, and the content of the index.
     fn first_pass(&mut self, encoder: &mut StripeEncoder) -> io::Result<(Hash, Vec<u8>)> {
         let ParityLayout { bytes, block_bytes, blocks, .. } = *self.layout;
-        let (mut whole, mut checksums, mut block) = (Md5::new(), Vec::new(), (Md5::new(), Crc::new()));
+        let mut file_md5 = Md5::new();
+        let mut block_md5 = Md5::new();
+        let mut block_crc = Crc::new();
+        let mut checksums = Vec::new();
+
         let stripe_bytes = self.stripe_bytes;
-        // The offset in the block and the length of each piece of the archive.
+        // A piece is one stripe of one block. It is described by its offset in the block and its length.
         let mut pieces = (0..blocks).flat_map(|_| {
             let offsets = (0..block_bytes).step_by(stripe_bytes);
             offsets.map(move |offset| (offset, to_usize(block_bytes - offset).min(stripe_bytes)))
         });
-        let (mut buffer, mut position) = (Vec::new(), 0);
+
+        let mut buffer = Vec::new();
+        let mut position = 0;
         while checksums.len() < blocks {
             let batch: Vec<(u64, usize)> = pieces.by_ref().take(BATCH_BYTES / stripe_bytes).collect();
             buffer.resize(batch.iter().map(|(_, length)| length).sum(), 0);
             self.archive.read_padded(position, bytes, &mut buffer)?;
             let content = &buffer[..to_usize(bytes.saturating_sub(position)).min(buffer.len())];
+
             let add_blocks = || {
                 let mut rest = &buffer[..];
                 for (offset, length) in batch {
                     let piece = rest.split_off(..length).unwrap_or_default();
-                    block.0.update(piece);
-                    block.1.update(piece);
+                    block_md5.update(piece);
+                    block_crc.update(piece);
                     if offset == 0 {
                         encoder.add(piece);
                     }
                     if offset + to_u64(length) == block_bytes {
-                        let (md5, crc) = std::mem::take(&mut block);
+                        let md5 = std::mem::take(&mut block_md5);
+                        let crc = std::mem::take(&mut block_crc);
                         checksums.push(SliceChecksum { md5: md5.finalize().into(), crc32: crc.sum() });
                     }
                 }
             };
+
+            // The blocks, the MD5 of the file and the caller's `watch` are processed in parallel.
             let watch = &mut *self.watch;
-            let hash = || rayon::join(|| whole.update(content), || watch(content)).1;
-            rayon::join(add_blocks, hash).1?;
+            let hash_and_watch = || {
+                let ((), watched) = rayon::join(|| file_md5.update(content), || watch(content));
+                watched
+            };
+            let ((), watched) = rayon::join(add_blocks, hash_and_watch);
+            watched?;
             position += to_u64(buffer.len());
         }
-        self.index(&whole.finalize().into(), &checksums)
+        self.index(&file_md5.finalize().into(), &checksums)
     }
 
+    /// Builds the packets of the index. Returns the identifier of the set, and the serialised packets.
     fn index(&self, md5: &Hash, checksums: &[SliceChecksum]) -> io::Result<(Hash, Vec<u8>)> {
         let ParityLayout { archive: ref name, bytes, block_bytes, .. } = *self.layout;
         let mut head = vec![0; to_usize(bytes.min(HEAD_BYTES))];
@@ -140,7 +187,7 @@ impl Writer<'_> {
         Ok((set, bodies.iter().flat_map(|(kind, body)| packet::serialize_packet(&set, kind, body)).collect()))
     }
 
-    /// Reads the stripe at `offset` of every block.
+    /// Reads the stripe at `offset` of every block into a new encoder.
     fn stripe(&mut self, offset: u64) -> io::Result<StripeEncoder> {
         let ParityLayout { bytes, block_bytes, blocks, .. } = *self.layout;
         let width = to_usize(block_bytes - offset).min(self.stripe_bytes);
@@ -163,12 +210,14 @@ fn write_at(out: &mut (impl Write + Seek), offset: u64, bytes: &[u8]) -> io::Res
     out.write_all(bytes)
 }
 
-/// Computes one stripe of all recovery blocks. The crate has other code for each kind of processor, and wrong recovery data would go
-/// unnoticed until it is needed: so the start of the last block is checked.
+/// Computes one stripe of all recovery blocks.
+///
+/// `parmesan-par2` has separate code for each kind of processor, and wrong recovery data would go unnoticed until it
+/// is needed. The encoder therefore computes the start of the last recovery block a second time, and compares the two.
 struct StripeEncoder {
     encoder: RecoveryEncoder,
     field: Gf16,
-    /// The factor of each block that is still to come, in the last recovery block.
+    /// The factors with which the remaining blocks contribute to the last recovery block.
     factors: std::vec::IntoIter<u16>,
     expected: [u8; CHECKED_BYTES],
 }
@@ -176,8 +225,10 @@ struct StripeEncoder {
 impl StripeEncoder {
     fn new(layout: &ParityLayout, width: usize) -> io::Result<Self> {
         let encoder = RecoveryEncoder::try_new_smart(width, layout.blocks, 0, layout.recovery_blocks)?;
-        let (field, last) = (Gf16::new(), u32::try_from(layout.recovery_blocks.saturating_sub(1)).unwrap_or(0));
-        let factors: Vec<u16> = field.input_bases(layout.blocks).iter().map(|base| field.pow(*base, last)).collect();
+        let field = Gf16::new();
+        let last_exponent = u32::try_from(layout.recovery_blocks.saturating_sub(1)).unwrap_or(0);
+        let factors: Vec<u16> =
+            field.input_bases(layout.blocks).iter().map(|base| field.pow(*base, last_exponent)).collect();
         let encoder = encoder.with_flush_limit(2 * BATCH_BYTES);
         Ok(Self { encoder, field, factors: factors.into_iter(), expected: [0; CHECKED_BYTES] })
     }
@@ -191,7 +242,7 @@ impl StripeEncoder {
 
     fn finish(self) -> io::Result<Vec<Vec<u8>>> {
         let stripe: Vec<Vec<u8>> = self.encoder.finish().0.into_iter().map(|block| block.data).collect();
-        if !stripe.last().is_some_and(|last| last.starts_with(&self.expected)) {
+        if !stripe.last().is_some_and(|block| block.starts_with(&self.expected)) {
             return Err(io::Error::other("the recovery data is wrong on this processor; please report this"));
         }
         Ok(stripe)

@@ -1,7 +1,8 @@
-//! Reads the receipt, checksum files and detached signatures beside an archive. The archive is compared with them while it is
-//! read.
+//! Reads the sidecar files that record the digest of an archive: its receipt, checksum files and detached signatures.
+//!
+//! Each such file becomes a [`Record`]. The archive is compared with its records while it is read.
 
-mod folder_checksums;
+mod directory_cache;
 mod names;
 #[cfg(feature = "parity")]
 mod par2_files;
@@ -17,9 +18,9 @@ use veritar_probe::BackupPart;
 
 use crate::compare::{ChecksumList, ChecksumScope, Record};
 use crate::document::{RECEIPT_SUFFIX, Receipt};
-use crate::records::names::{FOLDER_CHECKSUMS, RecordKind, SUFFIXES, described};
+use crate::records::names::{DIRECTORY_CHECKSUMS, RecordKind, SUFFIXES, classify_name};
 
-pub use folder_checksums::FolderChecksums;
+pub use directory_cache::FolderChecksums;
 pub use names::{RECORD_BYTES, par2_base};
 #[cfg(feature = "parity")]
 pub(crate) use par2_files::{CoveredProperty, Par2Files};
@@ -27,78 +28,91 @@ pub(crate) use par2_files::{CoveredProperty, Par2Files};
 /// Maximum size of a signature file. A larger `NAME.asc` may be a copy of the archive in ASCII armor.
 const SIGNATURE_BYTES: u64 = 1 << 20;
 
-/// Lists the files in the archives of a PostgreSQL backup.
+/// The name of the file that lists the members of the archives of a PostgreSQL backup.
 pub(crate) const POSTGRES_MANIFEST: &str = "backup_manifest";
 
-/// The names of the files beside `archive` that describe only this one.
+/// Returns the paths of the sidecar files that `archive` may have, except the lists that cover its entire directory.
 pub fn sidecar_paths(archive: &ArchivePath, lists: &FolderChecksums) -> impl Iterator<Item = ArchivePath> + use<> {
-    let files = files(archive, Some(lists))
+    let files = possible_records(archive, Some(lists))
         .into_iter()
         .filter(|(_, kind)| *kind != RecordKind::Checksums(ChecksumScope::Folder));
     let logs: Vec<_> = ["-wal", "-journal"].into_iter().filter_map(|suffix| archive.with_suffix(suffix)).collect();
     files.map(|(path, _)| path).chain(manifest_path(archive)).chain(logs)
 }
 
-/// What the lists of checksums in the folder of `archive` say about it.
+/// Reads the digests of `archive` from the checksum lists that cover its entire directory.
 pub fn records_in_shared_lists(archive: &ArchivePath, lists: &FolderChecksums) -> Vec<Record> {
     read_files(archive, &[], Some(lists), |kind| kind == RecordKind::Checksums(ChecksumScope::Folder))
 }
 
-/// The path of the `backup_manifest` beside an archive by `pg_basebackup --format tar`.
+/// Returns the path of the `backup_manifest`, if `archive` is named like an archive of `pg_basebackup --format tar`.
 pub(crate) fn manifest_path(archive: &ArchivePath) -> Option<ArchivePath> {
     BackupPart::from_file_name(archive.file_name()?)?;
     archive.with_file_name(POSTGRES_MANIFEST)
 }
 
-/// The receipt, checksum files and signatures that `archive` may have.
-fn files(archive: &ArchivePath, lists: Option<&FolderChecksums>) -> Vec<(ArchivePath, RecordKind)> {
-    let suffixes = SUFFIXES.into_iter().map(|(suffix, kind)| (archive.with_suffix(suffix), kind));
-    let folder = (archive.with_file_name(FOLDER_CHECKSUMS), RecordKind::Checksums(ChecksumScope::Folder));
-    let unusual = lists.map(|lists| lists.unusual_names(archive)).unwrap_or_default().into_iter();
-    let unusual = unusual.map(|(name, scope)| (archive.with_file_name(&name), RecordKind::Checksums(scope)));
-    suffixes.chain([folder]).chain(unusual).filter_map(|(path, kind)| Some((path?, kind))).collect()
+/// Returns the paths at which `archive` may have a receipt, checksum files or signatures. The files need not exist.
+fn possible_records(archive: &ArchivePath, lists: Option<&FolderChecksums>) -> Vec<(ArchivePath, RecordKind)> {
+    let mut candidates = Vec::new();
+    for (suffix, kind) in SUFFIXES {
+        candidates.push((archive.with_suffix(suffix), kind));
+    }
+    candidates.push((archive.with_file_name(DIRECTORY_CHECKSUMS), RecordKind::Checksums(ChecksumScope::Folder)));
+    if let Some(lists) = lists {
+        for (name, scope) in lists.unusual_names(archive) {
+            candidates.push((archive.with_file_name(&name), RecordKind::Checksums(scope)));
+        }
+    }
+    candidates.into_iter().filter_map(|(path, kind)| Some((path?, kind))).collect()
 }
 
-/// The paths without the receipts, checksum files and PAR2 files of others among them, which `FOLDER/*` stands for, too.
+/// Removes from `paths` the sidecar files that belong to archives in `paths`. A shell pattern such as `DIRECTORY/*`
+/// matches receipts, checksum files and PAR2 files as well as the archives.
 pub(crate) fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &ArchivePath> {
-    let folder = |path: &ArchivePath| path.with_file_name("x");
+    // All files in one directory give the same path when their file name is replaced.
+    let directory = |path: &ArchivePath| path.with_file_name("x");
     let is_par2 = |path: &ArchivePath| path.file_name().and_then(par2_base).is_some();
     let archives: BTreeSet<&ArchivePath> =
         paths.iter().filter(|path| paths.len() > 1 && !is_record(path) && !is_par2(path)).collect();
-    let folders: BTreeSet<Option<ArchivePath>> = archives.iter().map(|archive| folder(archive)).collect();
-    paths.iter().filter(move |path| match path.file_name().and_then(described) {
-        Some((RecordKind::Checksums(_), _)) => !folders.contains(&folder(path)),
+    let directories: BTreeSet<Option<ArchivePath>> = archives.iter().map(|archive| directory(archive)).collect();
+
+    paths.iter().filter(move |path| match path.file_name().and_then(classify_name) {
+        Some((RecordKind::Checksums(_), _)) => !directories.contains(&directory(path)),
         Some((_, archive)) => !path.with_file_name(archive).is_some_and(|archive| archives.contains(&archive)),
-        None => !is_par2(path) || !folders.contains(&folder(path)),
+        None => !is_par2(path) || !directories.contains(&directory(path)),
     })
 }
 
-/// The archive that a file with the name of `path` would be a record of: `Some(None)` stands for all in its folder.
+/// Tells from the name of `path` which archive that sidecar file describes.
+///
+/// Returns `None` if the name is not that of a receipt, checksum file or signature, and `Some(None)` for a list that
+/// covers all archives in its directory.
 pub fn described_archive(path: &Path) -> Option<Option<PathBuf>> {
-    let (_, archive) = described(path.file_name()?.to_str()?)?;
+    let (_, archive) = classify_name(path.file_name()?.to_str()?)?;
     Some((!archive.is_empty()).then(|| path.with_file_name(archive)))
 }
 
-/// Whether `path` has the name of a record. `NAME.asc` without `NAME` is an archive in ASCII armor.
+/// Whether `path` is named like a receipt, checksum file or signature. `NAME.asc` is only a signature if `NAME`
+/// exists. Otherwise it is an archive in ASCII armor.
 pub(crate) fn is_record(path: &ArchivePath) -> bool {
-    path.file_name().and_then(described).is_some_and(|(kind, archive)| {
+    path.file_name().and_then(classify_name).is_some_and(|(kind, archive)| {
         kind != RecordKind::Signatures || path.with_file_name(archive).is_some_and(|archive| archive.exists())
     })
 }
 
-/// Reads all records beside `archive` and, if it is a symbolic link, beside its target.
+/// Reads all records of `archive`. If it is a symbolic link, the records of its target are included.
 pub fn sidecar_records(archive: &ArchivePath, certificates: &[Vec<u8>], lists: &FolderChecksums) -> Vec<Record> {
     read_files(archive, certificates, Some(lists), |_| true)
 }
 
-/// The receipt beside `archive`, if there is one that can be read.
+/// Returns the receipt of `archive`, if it has one that can be read.
 pub fn sidecar_receipt(archive: &ArchivePath) -> Option<Receipt> {
     let path = archive.with_suffix(RECEIPT_SUFFIX).filter(|path| !path.is_missing())?;
     let (_, json) = path.read_if_there(RECORD_BYTES).ok()??;
     Receipt::parse(&json).ok()
 }
 
-/// The first bytes of an encrypted archive, from the receipt beside it: see [`Receipt::encryption_header`].
+/// Returns the copy of the first bytes of an encrypted archive in its receipt. See [`Receipt::encryption_header`].
 pub fn recorded_start(archive: &ArchivePath) -> Option<Vec<u8>> {
     BASE64_STANDARD.decode(sidecar_receipt(archive)?.encryption_header?).ok()
 }
@@ -108,6 +122,7 @@ pub fn detached_signatures(archive: &ArchivePath, certificates: &[Vec<u8>]) -> V
     read_files(archive, certificates, None, |kind| kind == RecordKind::Signatures)
 }
 
+/// Reads the records of `archive` whose kind is wanted. Without `lists`, no directory-wide lists are read.
 fn read_files(
     archive: &ArchivePath,
     certificates: &[Vec<u8>],
@@ -115,27 +130,25 @@ fn read_files(
     is_wanted: impl Fn(RecordKind) -> bool,
 ) -> Vec<Record> {
     let paths = paths_in_checksum_lists(archive);
-    let mut found = files(archive, lists);
+    let mut found = possible_records(archive, lists);
     if let Some(file) = archive.file() {
         if !file.is_file() {
             return Vec::new();
         }
-        found.extend(paths.last().into_iter().flat_map(|target| files(&ArchivePath::from(target.as_path()), lists)));
+        // The last path has all symbolic links resolved.
+        if let Some(target) = paths.last() {
+            found.extend(possible_records(&ArchivePath::from(target.as_path()), lists));
+        }
         found.retain(|(_, kind)| is_wanted(*kind));
-        // Without a link, these are the same files under an absolute name.
-        let mut seen = Vec::new();
-        found.retain(|(path, _)| {
-            let file = path.file().map(|path| path.canonicalize().unwrap_or_else(|_| path.to_owned()));
-            let is_new = !seen.contains(&file);
-            seen.push(file);
-            is_new
-        });
+        // If the archive is not a link, the same files were just added again under their absolute paths.
+        remove_duplicate_files(&mut found);
     }
     found.retain(|(path, kind)| is_wanted(*kind) && !path.is_missing());
+
     let read = |(path, kind): &(ArchivePath, RecordKind)| {
         let record = match kind {
             RecordKind::Checksums(ChecksumScope::Folder) => read_list(path, &paths, lists?),
-            kind => read(path, *kind, &paths, certificates),
+            kind => read_record(path, *kind, &paths, certificates),
         };
         let (modified, record) = record?;
         let is_older = matches!((modified, archive.modified()), (Some(file), Some(archive)) if file < archive);
@@ -144,28 +157,40 @@ fn read_files(
     let mut records: Vec<Record> = if archive.file().is_some() || found.len() < 2 {
         found.iter().filter_map(read).collect()
     } else {
-        // A store takes its time for each, also for those that are not there.
+        // Each request to an object store takes time, even for an object that does not exist.
         map_in_parallel(&found, found.len(), read).into_iter().flatten().collect()
     };
-    // One digest is enough.
+
+    // A file with an unsupported algorithm is only worth reporting if no other file provides a digest.
     if records.iter().any(|record| !record.digests().is_empty()) {
         records.retain(|record| !record.has_other_algorithm());
     }
     records
 }
 
-/// The path of a file that may not exist, with the links to its folder followed.
-pub fn resolved_path(path: &Path) -> Option<PathBuf> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    Some(folder.canonicalize().ok()?.join(path.file_name()?))
+/// Keeps only the first of several paths that lead to the same file.
+fn remove_duplicate_files(files: &mut Vec<(ArchivePath, RecordKind)>) {
+    let mut seen = Vec::new();
+    files.retain(|(path, _)| {
+        let file = path.file().map(|path| path.canonicalize().unwrap_or_else(|_| path.to_owned()));
+        let is_new = !seen.contains(&file);
+        seen.push(file);
+        is_new
+    });
 }
 
-/// The absolute path of a file as typed, and with all links followed.
+/// Resolves the symbolic links in the directory part of `path`. The file itself need not exist.
+pub fn resolved_path(path: &Path) -> Option<PathBuf> {
+    let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    Some(directory.canonicalize().ok()?.join(path.file_name()?))
+}
+
+/// Returns the absolute paths of a file: as typed, with its directory resolved, and with all links resolved.
 pub fn absolute_paths(file: &Path) -> Vec<PathBuf> {
     [std::path::absolute(file).ok(), resolved_path(file), file.canonicalize().ok()].into_iter().flatten().collect()
 }
 
-/// The paths that lists of checksums can name an archive by.
+/// Returns the paths under which a checksum list may name the archive.
 pub fn paths_in_checksum_lists(archive: &ArchivePath) -> Vec<PathBuf> {
     match archive {
         ArchivePath::StandardInput => Vec::new(),
@@ -174,34 +199,39 @@ pub fn paths_in_checksum_lists(archive: &ArchivePath) -> Vec<PathBuf> {
     }
 }
 
-/// A record, and when it was written.
+/// The modification time of a sidecar file, and the record that was read from it.
 type DatedRecord = (Option<SystemTime>, Record);
 
+/// Looks up the archive, which is known by `paths`, in the directory-wide checksum list at `path`.
 fn read_list(path: &ArchivePath, paths: &[PathBuf], lists: &FolderChecksums) -> Option<DatedRecord> {
     let origin = path.name();
-    Some(match lists.read(path) {
-        Ok(found) => {
-            let (modified, list) = found?;
-            // The folder that all names begin with is this one if there is no such folder in it.
-            let is_renamed = |folder| path.file().is_some_and(|path| !path.with_file_name(folder).exists());
-            let scope = if list.common_folder().is_some_and(is_renamed) {
-                ChecksumScope::RenamedFolder
-            } else {
-                ChecksumScope::Folder
-            };
-            let record = Record::from_checksums(&origin, &list, paths, scope);
-            let is_usual = path.file_name() == Some(FOLDER_CHECKSUMS);
-            // A text with another name may be about anything.
-            if !is_usual && (list.is_empty() || !record.has_record()) {
-                return None;
-            }
-            (modified, record)
-        }
-        Err(error) => (None, Record::unreadable(&origin, error.to_string())),
-    })
+    let (modified, list) = match lists.read(path) {
+        Ok(found) => found?,
+        Err(error) => return Some((None, Record::unreadable(&origin, error.to_string()))),
+    };
+
+    // If all names in the list begin with a subdirectory that does not exist, that prefix is assumed to be an earlier
+    // name of the list's own directory.
+    let is_renamed = |directory| path.file().is_some_and(|path| !path.with_file_name(directory).exists());
+    let scope =
+        if list.common_folder().is_some_and(is_renamed) { ChecksumScope::RenamedFolder } else { ChecksumScope::Folder };
+    let record = Record::from_checksums(&origin, &list, paths, scope);
+
+    // A file with an unusual name may be unrelated, so it is ignored unless it lists the archive.
+    let is_usual = path.file_name() == Some(DIRECTORY_CHECKSUMS);
+    if !is_usual && (list.is_empty() || !record.has_record()) {
+        return None;
+    }
+    Some((modified, record))
 }
 
-fn read(path: &ArchivePath, kind: RecordKind, paths: &[PathBuf], certificates: &[Vec<u8>]) -> Option<DatedRecord> {
+/// Reads a sidecar file that describes only one archive, which is known by `paths`.
+fn read_record(
+    path: &ArchivePath,
+    kind: RecordKind,
+    paths: &[PathBuf],
+    certificates: &[Vec<u8>],
+) -> Option<DatedRecord> {
     let origin = path.name();
     let limit = if kind == RecordKind::Signatures { SIGNATURE_BYTES } else { RECORD_BYTES };
     let (modified, bytes) = match path.read_if_there(limit + 1) {

@@ -1,4 +1,7 @@
-//! Which files describe archives, by their names: `NAME.sha256` and `SHA256SUMS`, also as Windows and people call them.
+//! Recognises sidecar files by their names.
+//!
+//! The usual names of checksum files are `NAME.sha256` and `SHA256SUMS`. People and Windows tools use many others, such
+//! as `NAME.sha256.txt` or `hashes.csv`. This module calls those *unusual names*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,30 +26,38 @@ pub(super) const SUFFIXES: [(&str, RecordKind); 4] = [
     (".asc", RecordKind::Signatures),
 ];
 
-/// Lists the checksums of all files in a folder.
-pub(super) const FOLDER_CHECKSUMS: &str = "SHA256SUMS";
+/// The usual name of the list that has the checksums of all files in a directory.
+pub(super) const DIRECTORY_CHECKSUMS: &str = "SHA256SUMS";
 
-/// Algorithms that suffixes of checksum files name. Only SHA-256 is compared, but a list of others is not ignored silently.
+/// The algorithms that occur in the names of checksum files. Only SHA-256 is compared, but the others are recognised
+/// so that veritar can report that it did not use them.
 const ALGORITHMS: [&str; 7] = ["sha256", "sha512", "sha384", "sha1", "sha", "md5", "hash"];
 
-/// Names of lists that do not name an algorithm.
+/// The names of checksum lists that do not mention an algorithm.
 const LISTS: [&str; 8] = ["checksum", "checksums", "hashes", "filehash", "filehashes", "sums", "shasums", "shasums256"];
 
-/// Lists with names of their own, such as `monday.sha256`, that are read in one folder. More are left over from deleted archives.
-const MAX_OWN_LISTS: usize = 8;
+/// The maximum number of freely named lists, such as `monday.sha256`, in one directory. If there are more, they are
+/// assumed to be left over from deleted archives, and none is read.
+const MAX_FREELY_NAMED_LISTS: usize = 8;
 
-/// The kind of a record with this name, and the archive that it describes; an empty name stands for all archives in its folder.
-pub(super) fn described(name: &str) -> Option<(RecordKind, &str)> {
-    if let Some(found) = SUFFIXES.iter().find_map(|(suffix, kind)| Some((*kind, name.strip_suffix(suffix)?))) {
-        // `gpg --clearsign` keeps the list in its signature.
-        let list = if found.0 == RecordKind::Signatures { checksums(found.1) } else { None };
-        return list.filter(|(_, archive)| archive.is_empty()).or(Some(found));
+/// Returns the kind of the sidecar file with this name, and the name of the archive that it describes. The archive name
+/// is empty for a list that covers its entire directory.
+pub(super) fn classify_name(name: &str) -> Option<(RecordKind, &str)> {
+    for (suffix, kind) in SUFFIXES {
+        let Some(stem) = name.strip_suffix(suffix) else { continue };
+        // A file such as `SHA256SUMS.asc` from `gpg --clearsign` contains the list as well as its signature.
+        if kind == RecordKind::Signatures
+            && let Some((list_kind, "")) = classify_unusual_name(stem)
+        {
+            return Some((list_kind, ""));
+        }
+        return Some((kind, stem));
     }
-    checksums(name)
+    classify_unusual_name(name)
 }
 
-/// The same for checksum files with unusual names.
-fn checksums(name: &str) -> Option<(RecordKind, &str)> {
+/// Like [`classify_name`], but for checksum files with unusual names.
+fn classify_unusual_name(name: &str) -> Option<(RecordKind, &str)> {
     let lower = name.to_ascii_lowercase();
     let plain = [".txt", ".csv"].iter().find_map(|suffix| lower.strip_suffix(suffix)).unwrap_or(&lower);
     let (archive, word) = plain.rsplit_once('.').unwrap_or(("", plain));
@@ -55,67 +66,85 @@ fn checksums(name: &str) -> Option<(RecordKind, &str)> {
     if !archive.is_empty() {
         return has_algorithm.then_some((RecordKind::Checksums(ChecksumScope::Archive), name.get(..archive.len())?));
     }
-    // `sha256` or `hash` alone may be anything.
+
+    // A bare name such as `sha256` or `hashes` is too vague. It needs a suffix such as `sums` or `.txt`.
     let is_text = plain.len() < lower.len();
-    let is_list = has_algorithm && (is_text || algorithm != word)
-        || LISTS.contains(&word) && (is_text || word.starts_with("checksum"));
+    let has_sum_suffix = algorithm != word;
+    let is_named_after_algorithm = has_algorithm && (is_text || has_sum_suffix);
+    let has_generic_name = LISTS.contains(&word) && (is_text || word.starts_with("checksum"));
+    let is_list = is_named_after_algorithm || has_generic_name;
     is_list.then_some((RecordKind::Checksums(ChecksumScope::Folder), ""))
 }
 
-/// BASE of the PAR2 files `BASE.par2` and `BASE.vol0+1.par2`. Older programs write `vol0-1`.
+/// Returns `BASE` for the name of a PAR2 file, which is `BASE.par2` or has the form `BASE.vol0+1.par2`.
 pub fn par2_base(name: &str) -> Option<&str> {
-    let (base, _) = name.rsplit_once('.').filter(|(_, suffix)| suffix.eq_ignore_ascii_case("par2"))?;
-    let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
-    let is_volume = |part: &str| {
-        let numbers = part.split_at_checked(3).filter(|(word, _)| word.eq_ignore_ascii_case("vol"));
-        numbers
-            .and_then(|(_, numbers)| numbers.split_once(['+', '-']))
-            .is_some_and(|(first, count)| is_number(first) && is_number(count))
-    };
-    Some(base.rsplit_once('.').filter(|(_, part)| is_volume(part)).map_or(base, |(base, _)| base))
+    let (stem, suffix) = name.rsplit_once('.')?;
+    if !suffix.eq_ignore_ascii_case("par2") {
+        return None;
+    }
+    match stem.rsplit_once('.') {
+        Some((base, part)) if is_volume_part(part) => Some(base),
+        _ => Some(stem),
+    }
 }
 
-/// The checksum files of a folder that do not have the usual names.
+/// Whether a part of a file name has the form `vol0+1`, or `vol0-1` as older programs write it.
+fn is_volume_part(part: &str) -> bool {
+    let Some((word, numbers)) = part.split_at_checked("vol".len()) else { return false };
+    let Some((first, count)) = numbers.split_once(['+', '-']) else { return false };
+    let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
+    word.eq_ignore_ascii_case("vol") && is_number(first) && is_number(count)
+}
+
+/// The checksum files in a directory that have unusual names.
 #[derive(Debug, Default)]
 pub(super) struct UnusualNames {
-    /// Checksum files by the archive that they describe, or by the start of its name.
-    of_archives: BTreeMap<String, Vec<(String, ChecksumScope)>>,
-    of_folder: Vec<String>,
+    /// The files for single archives. The key is the name of the archive, or the part of it before a dot.
+    by_archive: BTreeMap<String, Vec<(String, ChecksumScope)>>,
+    /// The lists that may cover any archive in the directory.
+    directory_lists: Vec<String>,
 }
 
 impl UnusualNames {
-    /// Finds them among the names of all files in a folder.
+    /// Finds the checksum files among the `names` of all files in a directory.
     pub(super) fn new(names: &BTreeSet<String>) -> Self {
-        let (mut found, mut own_lists) = (Self::default(), Vec::new());
-        for name in names.iter().filter(|name| *name != FOLDER_CHECKSUMS) {
-            let Some((RecordKind::Checksums(scope), archive)) = described(name) else { continue };
-            let start = format!("{archive}.");
-            let mut others = names.range(start.clone()..).take_while(|other| other.starts_with(&start));
+        let mut found = Self::default();
+        let mut freely_named = Vec::new();
+        for name in names.iter().filter(|name| *name != DIRECTORY_CHECKSUMS) {
+            let Some((RecordKind::Checksums(scope), archive)) = classify_name(name) else { continue };
+            let prefix = format!("{archive}.");
+            let mut same_prefix = names.range(prefix.clone()..).take_while(|other| other.starts_with(&prefix));
             if archive.is_empty() {
-                found.of_folder.push(name.clone());
+                found.directory_lists.push(name.clone());
             } else if names.contains(archive) {
                 let is_usual = SUFFIXES.iter().any(|(suffix, _)| name.strip_suffix(suffix) == Some(archive));
                 if !is_usual {
-                    found.of_archives.entry(archive.to_owned()).or_default().push((name.clone(), scope));
+                    found.by_archive.entry(archive.to_owned()).or_default().push((name.clone(), scope));
                 }
-            } else if others.any(|other| described(other).is_none()) {
-                // `backup.sha256` beside `backup.tar.gz`, which it must name.
-                found.of_archives.entry(archive.to_owned()).or_default().push((name.clone(), ChecksumScope::Folder));
+            } else if same_prefix.any(|other| classify_name(other).is_none()) {
+                // An example is `backup.sha256` next to `backup.tar.gz`. It only applies if it names the archive.
+                found.by_archive.entry(archive.to_owned()).or_default().push((name.clone(), ChecksumScope::Folder));
             } else if !archive.contains('.') {
-                own_lists.push(name.clone());
+                freely_named.push(name.clone());
             }
         }
-        if own_lists.len() <= MAX_OWN_LISTS {
-            found.of_folder.append(&mut own_lists);
+        if freely_named.len() <= MAX_FREELY_NAMED_LISTS {
+            found.directory_lists.append(&mut freely_named);
         }
         found
     }
 
-    /// The checksum files that may list `archive`.
-    pub(super) fn of(&self, archive: &str) -> Vec<(String, ChecksumScope)> {
-        let dots = archive.match_indices('.').filter_map(|(dot, _)| archive.get(..dot));
-        let own = dots.chain([archive]).filter_map(|start| self.of_archives.get(start)).flatten().cloned();
-        own.chain(self.of_folder.iter().map(|name| (name.clone(), ChecksumScope::Folder))).collect()
+    /// Returns the checksum files that may list `archive`.
+    pub(super) fn for_archive(&self, archive: &str) -> Vec<(String, ChecksumScope)> {
+        let stems = archive.match_indices('.').filter_map(|(dot, _)| archive.get(..dot));
+        let mut files = Vec::new();
+        for key in stems.chain([archive]) {
+            if let Some(matching) = self.by_archive.get(key) {
+                files.extend_from_slice(matching);
+            }
+        }
+        files.extend(self.directory_lists.iter().map(|name| (name.clone(), ChecksumScope::Folder)));
+        files
     }
 }
 
@@ -137,18 +166,18 @@ mod tests {
             "hashes.csv",
             "hash.txt",
         ] {
-            assert_eq!(described(name), list, "{name}");
+            assert_eq!(classify_name(name), list, "{name}");
         }
-        let own = Some((RecordKind::Checksums(ChecksumScope::Archive), "A.tar"));
+        let single = Some((RecordKind::Checksums(ChecksumScope::Archive), "A.tar"));
         for name in ["A.tar.sha256", "A.tar.SHA256", "A.tar.sha256.txt", "A.tar.sha256sum", "A.tar.md5", "A.tar.sha512"]
         {
-            assert_eq!(described(name), own, "{name}");
+            assert_eq!(classify_name(name), single, "{name}");
         }
-        assert_eq!(described("SHA256SUMS.asc"), list);
-        assert_eq!(described("A.tar.asc"), Some((RecordKind::Signatures, "A.tar")));
-        assert_eq!(described("A.tar.manifest.json"), Some((RecordKind::Receipt, "A.tar")));
+        assert_eq!(classify_name("SHA256SUMS.asc"), list);
+        assert_eq!(classify_name("A.tar.asc"), Some((RecordKind::Signatures, "A.tar")));
+        assert_eq!(classify_name("A.tar.manifest.json"), Some((RecordKind::Receipt, "A.tar")));
         for name in ["sha256", "hash", "notes.txt", "A.tar", "A.tar.gz", "sums", "resume.txt", "", "."] {
-            assert_eq!(described(name), None, "{name}");
+            assert_eq!(classify_name(name), None, "{name}");
         }
     }
 
@@ -162,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn each_archive_has_its_own_lists_and_those_of_the_folder() {
+    fn each_archive_has_its_own_lists_and_those_of_the_directory() {
         let names = [
             "a.tar",
             "a.tar.sha256",
@@ -176,9 +205,9 @@ mod tests {
             "monday.sha256",
         ];
         let names = UnusualNames::new(&names.into_iter().map(str::to_owned).collect());
-        let of = |archive| names.of(archive).into_iter().map(|(name, _)| name).collect::<Vec<_>>();
-        assert_eq!(of("a.tar"), ["a.tar.SHA256", "SHA256SUMS.txt", "monday.sha256"]);
-        assert_eq!(of("b.tar.gz"), ["b.sha256", "SHA256SUMS.txt", "monday.sha256"]);
-        assert_eq!(of("b-2.tar"), ["SHA256SUMS.txt", "monday.sha256"]);
+        let lists_for = |archive| names.for_archive(archive).into_iter().map(|(name, _)| name).collect::<Vec<_>>();
+        assert_eq!(lists_for("a.tar"), ["a.tar.SHA256", "SHA256SUMS.txt", "monday.sha256"]);
+        assert_eq!(lists_for("b.tar.gz"), ["b.sha256", "SHA256SUMS.txt", "monday.sha256"]);
+        assert_eq!(lists_for("b-2.tar"), ["SHA256SUMS.txt", "monday.sha256"]);
     }
 }

@@ -1,4 +1,6 @@
-//! The PAR2 files in a directory. It is listed once for all damaged archives in it, and again when it changes.
+//! Caches the names of the PAR2 files in a directory.
+//!
+//! A directory is listed once for all damaged archives in it, and again when it changes.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -12,7 +14,7 @@ use super::names::par2_base;
 /// A directory in a store is listed again after this time, because only a request could tell whether it has changed.
 const MAX_AGE: Duration = Duration::from_mins(1);
 
-/// The number of directories that are kept. The search for one archive looks into four.
+/// The maximum number of cached directories. The search for the PAR2 files of one archive visits up to four.
 const MAX_DIRECTORIES: usize = 16;
 
 /// The PAR2 files in one directory.
@@ -31,7 +33,7 @@ pub(crate) enum CoveredProperty {
     FileName(Vec<u8>),
     Size(u64),
     HeadMd5([u8; 16]),
-    /// It is not in the directory.
+    /// The file is not in the directory.
     Missing,
 }
 
@@ -53,21 +55,22 @@ impl Par2Files {
     }
 }
 
-/// The directories that were listed last.
+/// The cached directories, with the most recently used first.
 #[derive(Default)]
 pub(super) struct Par2Directories(Mutex<Vec<ListedDirectory>>);
 
 struct ListedDirectory {
     name: String,
-    /// When a file was added or removed, if the system says so.
+    /// The modification time of the directory, if the storage provides one.
     modified: Option<SystemTime>,
     listed: Instant,
     files: Arc<Par2Files>,
 }
 
 impl Par2Directories {
-    /// The PAR2 files in the directory of `file`.
-    pub(super) fn beside(&self, file: &ArchivePath) -> io::Result<Arc<Par2Files>> {
+    /// Returns the PAR2 files in the directory of `file`.
+    pub(super) fn in_directory_of(&self, file: &ArchivePath) -> io::Result<Arc<Par2Files>> {
+        // All files in one directory give the same path when their file name is replaced.
         let name = file.with_file_name("x").map(|sibling| sibling.name()).unwrap_or_default();
         let modified = file.file().and_then(|path| path.with_file_name(".").metadata().ok()?.modified().ok());
 
@@ -100,13 +103,16 @@ mod tests {
     fn a_directory_is_listed_once_until_it_changes() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let directories = Par2Directories::default();
-        let beside =
-            |name: &str| directories.beside(&ArchivePath::from(&*directory.path().join(name))).expect("a list");
-        assert!(Arc::ptr_eq(&beside("a.tar"), &beside("b.tar")));
+        let list = |name: &str| {
+            directories.in_directory_of(&ArchivePath::from(&*directory.path().join(name))).expect("a list")
+        };
+        assert!(Arc::ptr_eq(&list("a.tar"), &list("b.tar")));
 
-        // The clock of the file system is too coarse to show a change at once.
+        // The time is set explicitly, because the clock of the file system is too coarse to show the change.
         std::fs::write(directory.path().join("a.tar.par2"), "").expect("a new file");
-        std::fs::File::open(directory.path()).and_then(|it| it.set_modified(SystemTime::UNIX_EPOCH)).expect("a time");
-        assert!(beside("a.tar").groups.contains_key("a.tar"));
+        std::fs::File::open(directory.path())
+            .and_then(|opened| opened.set_modified(SystemTime::UNIX_EPOCH))
+            .expect("a time");
+        assert!(list("a.tar").groups.contains_key("a.tar"));
     }
 }

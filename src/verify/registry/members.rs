@@ -1,17 +1,19 @@
 //! Recognises the blobs of a registry, and the database rows about them, among the members of an archive.
+//!
+//! A backup of the metadata stores each row as a JSON file in `rethink/TABLE/`.
 
 use serde_json::Value;
 use veritar_core::{Entry, EntryKind, Limits, from_hex, normalized};
 use veritar_probe::ContentBuffer;
 
 use super::tables::{ImageTables, Table};
-use crate::document::{Blob, RegistryBlobs, first};
+use crate::document::{Blob, RegistryBlobs, digest_prefix};
 
 /// Lists the blobs of a registry while an archive is verified.
 pub(crate) struct BlobLister {
     stored: Vec<Blob>,
     tables: ImageTables,
-    /// The row that is being read.
+    /// The table and the content of the row that is being read.
     row: Option<(Table, ContentBuffer)>,
     /// Whether the archive is a backup of a registry.
     is_registry: bool,
@@ -31,20 +33,20 @@ impl BlobLister {
         }
     }
 
-    /// Takes the next member. If it is a blob, returns what is known before its content is hashed.
+    /// Begins the next member. If it is a blob, returns its description, which does not have a digest yet.
     pub(crate) fn begin(&mut self, entry: &Entry<'_>) -> Option<Blob> {
         self.row = None;
         let path = normalized(entry.path);
         let components: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
         match components.as_slice() {
-            // A registry finds a blob only in the folder of the first two characters of its name.
-            [.., b"registry", b"v2", b"blobs", kind, folder, name, b"data"] if name.get(..2) == Some(folder) => {
+            // A registry only finds a blob in the directory that is named after the first two characters of its name.
+            [.., b"registry", b"v2", b"blobs", kind, directory, name, b"data"] if name.get(..2) == Some(directory) => {
                 if !entry.kind.is_file() && entry.kind != EntryKind::Hardlink {
                     return None;
                 }
                 let place = match *kind {
                     b"id" => Blob::place_of_id(name),
-                    b"sha256" => Blob::place_of_digest(&digest(std::str::from_utf8(name).ok()?)?),
+                    b"sha256" => Blob::place_of_digest(&parse_digest(std::str::from_utf8(name).ok()?)?),
                     _ => return None,
                 };
                 self.is_registry = true;
@@ -60,31 +62,39 @@ impl BlobLister {
         }
     }
 
-    /// Takes content of the current member.
+    /// Adds content to the current member.
     pub(crate) fn data(&mut self, bytes: &[u8]) {
         if let Some((_, row)) = &mut self.row {
             row.extend(bytes);
         }
     }
 
-    /// Ends the current member. An invalid row is left out: other checks report it.
+    /// Ends the current member. An invalid row is ignored here, because other checks report it.
     pub(crate) fn end(&mut self, is_complete: bool) {
-        let Some((table, row)) = self.row.take().filter(|_| is_complete && !self.is_full()) else { return };
-        let row = row.into_bytes().ok().and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
-        row.and_then(|row| self.tables.add(table, &row));
+        let Some((table, row)) = self.row.take() else { return };
+        if !is_complete || self.is_full() {
+            return;
+        }
+        if let Ok(bytes) = row.into_bytes()
+            && let Ok(row) = serde_json::from_slice::<Value>(&bytes)
+        {
+            self.tables.add(table, &row);
+        }
     }
 
     /// Adds a blob that [`Self::begin`] returned, in the order of the archive.
     pub(crate) fn add_stored(&mut self, blob: Blob, sha256: Option<[u8; 32]>) {
         if !self.is_full() {
-            self.stored.push(Blob { sha256: sha256.map_or(Blob::UNKNOWN, |sha256| first(&sha256)), ..blob });
+            self.stored.push(Blob { sha256: sha256.map_or(Blob::UNKNOWN, |sha256| digest_prefix(&sha256)), ..blob });
         }
     }
 
-    /// The blobs; `None` if the archive is no backup of a registry, or has more than `--limit references`.
+    /// Returns the blobs, or `None` if the archive is not a backup of a registry or exceeds `--limit references`.
     pub(crate) fn finish(self) -> Option<RegistryBlobs> {
-        let is_complete = self.is_registry && !self.is_full();
-        is_complete.then(|| RegistryBlobs { stored: self.stored, ..self.tables.finish() })
+        if !self.is_registry || self.is_full() {
+            return None;
+        }
+        Some(RegistryBlobs { stored: self.stored, ..self.tables.finish() })
     }
 
     fn is_full(&self) -> bool {
@@ -92,7 +102,7 @@ impl BlobLister {
     }
 }
 
-/// The first half of a SHA-256 in hexadecimal.
-pub(super) fn digest(digits: &str) -> Option<[u8; 16]> {
-    Some(first(&from_hex::<32>(digits.as_bytes())?))
+/// Parses a SHA-256 in hexadecimal, and returns its first half.
+pub(super) fn parse_digest(digits: &str) -> Option<[u8; 16]> {
+    Some(digest_prefix(&from_hex::<32>(digits.as_bytes())?))
 }

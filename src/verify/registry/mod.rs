@@ -1,6 +1,7 @@
-//! The blobs of a registry: those that a backup of its images contains, and those that a backup of its metadata lists.
+//! Lists the blobs of a container registry, either from a backup of its images or from a backup of its metadata.
 //!
-//! A blob that is stored by ID can be verified only with both backups: its digest is in the metadata. An audit compares them.
+//! A blob that is stored under an ID can only be verified with both backups, because its digest is in the metadata. An
+//! audit compares the two lists.
 
 mod members;
 mod tables;

@@ -1,10 +1,11 @@
-//! Finds the blobs that tagged images need, in the database tables of DTR.
+//! Finds the blobs that tagged images need, from the database tables of Docker Trusted Registry (DTR).
 //!
 //! ```text
 //!   tags ──► manifests ──► configuration, layers ──► blobs: where they are stored
 //!                 └──► manifests, one for each platform
 //! ```
-//! Rows of deleted tags and manifests may remain until the next garbage collection, which also deletes manifests without a tag.
+//! Rows of deleted tags and manifests may remain until the next garbage collection, which also deletes manifests that
+//! have no tag.
 
 use std::collections::{HashMap, HashSet};
 
@@ -13,10 +14,10 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 use veritar_core::escaped_short;
 
-use super::members::digest;
-use crate::document::{Blob, RegistryBlobs, TaggedImage, first};
+use super::members::parse_digest;
+use crate::document::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
 
-/// Registries accept repositories of up to 255 characters.
+/// The maximum length of a primary key. It is ample, because a repository name has at most 255 characters.
 const MAX_KEY_BYTES: usize = 1024;
 
 #[derive(Debug, Clone, Copy)]
@@ -37,22 +38,22 @@ impl Table {
     }
 }
 
-/// The rows of these tables, which come in any order.
+/// The collected rows of the three tables. Rows can arrive in any order.
 #[derive(Default)]
 pub(super) struct ImageTables {
     tags: Vec<Tag>,
     manifests: HashMap<ManifestKey, Manifest>,
-    /// Digests and places.
+    /// The rows of the table `blobs`, which give the storage location for each digest.
     blobs: Vec<Blob>,
-    /// Number of the above, with those that take more memory counted several times.
+    /// An estimate of the memory in use. See [`Self::items`].
     items: usize,
 }
 
-/// A digest of the primary key, which is the repository, `@` and the digest of the manifest.
+/// A hash of the primary key of a manifest. That key has the form `REPOSITORY@DIGEST`.
 type ManifestKey = [u8; 16];
 
 fn manifest_key(text: &str) -> ManifestKey {
-    first(blake3::hash(text.as_bytes()).as_bytes())
+    digest_prefix(blake3::hash(text.as_bytes()).as_bytes())
 }
 
 struct Tag {
@@ -65,28 +66,28 @@ struct Manifest {
     /// The manifest itself, as a blob.
     blob: Option<Blob>,
     is_deleted: bool,
-    /// Configuration and layers.
+    /// The blobs of the configuration and the layers.
     needed: Vec<Blob>,
     /// Layers that are downloaded from another server.
     foreign: Vec<Blob>,
-    /// The manifests for each platform.
+    /// For a multi-platform image, the manifest of each platform.
     platforms: Vec<ManifestKey>,
 }
 
 impl ImageTables {
-    /// A measure of the memory in use, in units of about 50 bytes.
+    /// Returns an estimate of the memory in use, in units of about 50 bytes.
     pub(super) fn items(&self) -> usize {
         self.items
     }
 
-    /// Adds a row, unless it lacks a value.
+    /// Adds a row. Returns `None` if the row lacks a required value.
     pub(super) fn add(&mut self, table: Table, row: &Value) -> Option<()> {
         match table {
             Table::Tags if is_deleted(row) => {}
             Table::Tags => {
                 let (name, manifest) = (escaped_short(row["pk"].as_str()?.as_bytes()), row["digestPK"].as_str()?);
                 self.items += 2 + name.len() / 50;
-                self.tags.push(Tag { name, pushed: time(&row["updatedAt"]), manifest: manifest_key(manifest) });
+                self.tags.push(Tag { name, pushed: parse_time(&row["updatedAt"]), manifest: manifest_key(manifest) });
             }
             Table::Manifests => {
                 let key = row["pk"].as_str().filter(|key| key.len() <= MAX_KEY_BYTES)?;
@@ -103,11 +104,13 @@ impl ImageTables {
         Some(())
     }
 
+    /// Sorts the blobs into those that tagged images need, unused ones, and optional ones. Each is listed only once.
     pub(super) fn finish(mut self) -> RegistryBlobs {
-        // A blob is listed for the image that was pushed first, so that it does not seem to be newer than it is.
-        self.tags.sort_unstable_by(|one, other| (one.pushed, &one.name).cmp(&(other.pushed, &other.name)));
+        // A shared blob is listed for the image that was pushed first, so that it does not appear newer than it is.
+        self.tags.sort_unstable_by(|left, right| (left.pushed, &left.name).cmp(&(right.pushed, &right.name)));
         self.blobs.sort_unstable();
-        let mut places = Places { blobs: &self.blobs, listed: HashSet::new() };
+        let mut locations = BlobLocations { blobs: &self.blobs, listed: HashSet::new() };
+
         let mut tagged = HashSet::new();
         let mut images = Vec::new();
         for tag in self.tags {
@@ -116,7 +119,7 @@ impl ImageTables {
             while let Some(key) = keys.pop() {
                 let Some(manifest) = self.manifests.get(&key).filter(|manifest| !manifest.is_deleted) else { continue };
                 if tagged.insert(key) {
-                    places.list(&manifest.needed, &mut blobs);
+                    locations.list(&manifest.needed, &mut blobs);
                     keys.extend(&manifest.platforms);
                 }
             }
@@ -124,34 +127,39 @@ impl ImageTables {
                 images.push(TaggedImage { name: tag.name, pushed: tag.pushed, blobs });
             }
         }
-        let (mut unused, mut optional) = (Vec::new(), Vec::new());
+
+        // The order of the following calls matters, because a blob stays in the first list that it is added to.
+        let mut unused = Vec::new();
+        let mut optional = Vec::new();
         let mut manifests: Vec<(&ManifestKey, &Manifest)> = self.manifests.iter().collect();
         manifests.sort_unstable_by_key(|(key, _)| *key);
         let (tagged, untagged): (Vec<_>, Vec<_>) = manifests.into_iter().partition(|(key, _)| tagged.contains(*key));
         for (_, manifest) in &tagged {
-            places.list(manifest.blob.as_slice(), &mut optional);
-            places.list(&manifest.foreign, &mut optional);
+            locations.list(manifest.blob.as_slice(), &mut optional);
+            locations.list(&manifest.foreign, &mut optional);
         }
-        untagged.iter().for_each(|(_, manifest)| places.list(&manifest.needed, &mut unused));
-        places.list(&self.blobs, &mut unused);
         for (_, manifest) in &untagged {
-            places.list(manifest.blob.as_slice(), &mut optional);
-            places.list(&manifest.foreign, &mut optional);
+            locations.list(&manifest.needed, &mut unused);
+        }
+        locations.list(&self.blobs, &mut unused);
+        for (_, manifest) in &untagged {
+            locations.list(manifest.blob.as_slice(), &mut optional);
+            locations.list(&manifest.foreign, &mut optional);
         }
         RegistryBlobs { stored: Vec::new(), images, unused, optional }
     }
 }
 
-/// Where blobs are stored, by digest.
-struct Places<'a> {
-    /// Sorted.
+/// Looks up the storage locations of blobs by their digests.
+struct BlobLocations<'a> {
+    /// The rows of the table `blobs`, sorted by digest.
     blobs: &'a [Blob],
-    /// The digests that are in a list already.
+    /// The digests that have already been added to some list.
     listed: HashSet<[u8; 16]>,
 }
 
-impl Places<'_> {
-    /// Adds `blobs` with their places to a list, except for those in a list already.
+impl BlobLocations<'_> {
+    /// Adds `blobs` to `list`, once for each of their storage locations. Blobs that are already listed are skipped.
     fn list(&mut self, blobs: &[Blob], list: &mut Vec<Blob>) {
         for blob in blobs {
             if !self.listed.insert(blob.sha256) {
@@ -161,6 +169,7 @@ impl Places<'_> {
             let known = self.blobs.iter().skip(start).take_while(|known| known.sha256 == blob.sha256);
             let length = list.len();
             list.extend(known.map(|known| Blob { bytes: known.bytes.max(blob.bytes), ..*known }));
+            // A blob without a row is stored under its digest.
             if list.len() == length {
                 list.push(*blob);
             }
@@ -177,7 +186,7 @@ impl Manifest {
         let is_foreign = |layer: &&Value| layer["urls"].as_array().is_some_and(|urls| !urls.is_empty());
         let config = blob(&row["configDigest"], &Value::Null);
         let needed = config.into_iter().chain(layers().filter(|layer| !is_foreign(layer)).filter_map(layer)).collect();
-        // Only the original document, which is in the row, lists the platforms.
+        // A manifest without layers is an index of platforms. Only the original document in `payload` lists them.
         let platforms = if layers().next().is_none() { platforms(&row["payload"]) } else { Vec::new() };
         Self {
             blob: blob(&Value::from(own_digest), &Value::Null),
@@ -189,7 +198,7 @@ impl Manifest {
     }
 }
 
-/// The digests in an index of manifests, which is stored in base64.
+/// Returns the digests in an index of manifests. `payload` holds that index in base64.
 fn platforms(payload: &Value) -> Vec<String> {
     let text = payload.as_str().or_else(|| payload["data"].as_str()).unwrap_or_default();
     let index = BASE64_STANDARD.decode(text).ok().and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
@@ -197,9 +206,9 @@ fn platforms(payload: &Value) -> Vec<String> {
     manifests.filter_map(|manifest| manifest["digest"].as_str().map(str::to_owned)).collect()
 }
 
-/// A blob that is stored by its digest, such as `sha256:0123…`.
+/// Describes a blob that is stored under its digest. `sha256` has the form `sha256:0123…`.
 fn blob(sha256: &Value, bytes: &Value) -> Option<Blob> {
-    let sha256 = digest(sha256.as_str()?.strip_prefix("sha256:")?)?;
+    let sha256 = parse_digest(sha256.as_str()?.strip_prefix("sha256:")?)?;
     Some(Blob { sha256, place: Blob::place_of_digest(&sha256), bytes: bytes.as_u64().unwrap_or_default() })
 }
 
@@ -207,8 +216,8 @@ fn is_deleted(row: &Value) -> bool {
     row["deleted"].as_bool().unwrap_or_default()
 }
 
-/// A time in RFC 3339, or as an object of RethinkDB, in seconds since 1970.
-fn time(value: &Value) -> Option<i64> {
+/// Converts a time to seconds since 1970. It is either a RethinkDB time object or a string in RFC 3339.
+fn parse_time(value: &Value) -> Option<i64> {
     match value["epoch_time"].as_f64() {
         Some(seconds) => Some(seconds as i64),
         None => Some(value.as_str()?.parse::<jiff::Timestamp>().ok()?.as_second()),

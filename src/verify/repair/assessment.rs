@@ -1,4 +1,7 @@
 //! Decides what can be claimed about a salvaged archive and each of its members.
+//!
+//! The archive is walked twice. The first walk collects the checksum lists among its members, and the second records
+//! the facts about each member. A *gap* is a position at which bytes or members may have been lost.
 
 use std::collections::BTreeSet;
 
@@ -9,17 +12,20 @@ use veritar_core::{Condition, Finding, normalized, to_u64, to_usize};
 use veritar_envelope::{Decoding, Format, Integrity, SalvagedArchive, end_of_intact_data};
 
 use super::duplicates::{Renaming, resolve_duplicates};
-use super::evidence::{Evidence, RECORD_BYTES};
+use super::evidence::{ArchiveEvidence, TAR_RECORD_BYTES};
 use super::expected::{ExpectedMembers, ListCollector};
-use super::survey::{Comparison, MemberFacts, Survey, TRAILING_DATA, is_trailing_text, walk_content};
+use super::survey::{ListComparison, MemberFacts, Survey, TRAILING_DATA, is_trailing_text, walk_content};
 use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::settle::ReadOutcome;
 
-/// The findings which show that the zeros after the last member are no ordinary end.
+/// These findings show that the zeros after the last member are not a regular end of the archive.
 const IRREGULAR_END: [&Code; 3] = [&code::TAR_TRAILING, &code::TAR_ZEROS_AT_END, &code::TAR_LONG_PADDING];
 
-/// How sure it is that a new file holds everything that was backed up, from the best result to the worst.
+/// The size of the two zero blocks that end a tar.
+const END_MARKER_BYTES: usize = 1024;
+
+/// The certainty that a new file holds everything that was backed up. The variants are ordered from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Certainty {
     /// A digest confirms the file, or checksums confirm every member and no byte is lost.
@@ -33,7 +39,7 @@ pub enum Certainty {
 /// The conclusions about one member.
 #[derive(Debug, Clone)]
 pub struct AssessedMember {
-    /// The evidence for its content.
+    /// How well the evidence supports the content of the member.
     pub condition: Condition,
     pub(super) facts: MemberFacts,
     pub(super) renaming: Renaming,
@@ -42,9 +48,9 @@ pub struct AssessedMember {
 /// The conclusions about a salvaged archive.
 #[derive(Debug, Clone)]
 pub struct Assessment {
-    /// The members, in the order of a walk.
+    /// The members, in the order of the archive.
     pub members: Vec<AssessedMember>,
-    /// Whether anything shows damage.
+    /// Whether any evidence shows that the archive is damaged.
     pub is_damaged: bool,
     pub(super) certainty: Certainty,
     pub(super) has_gap_at_end: bool,
@@ -59,7 +65,7 @@ pub struct Assessment {
 }
 
 impl Assessment {
-    /// Whether the content is an archive with members, and not a single file such as a dump.
+    /// Whether the content is an archive with members, as opposed to a single file such as a dump.
     pub(super) fn has_members(&self) -> bool {
         !self.members.is_empty() && self.format != Some(Format::File)
     }
@@ -68,7 +74,7 @@ impl Assessment {
 /// Reads the members of `archive`, and weighs the evidence for each.
 ///
 /// # Errors
-/// A temporary file could not be read.
+/// Fails if a temporary file cannot be read.
 pub fn assess_members(
     archive: &SalvagedArchive,
     expected: &ExpectedMembers,
@@ -101,7 +107,7 @@ pub fn assess_members(
     let are_parts_intact = outcome.layers.iter().all(|part| end_of_intact_data(part) == Some(part.input_bytes));
     assessment.has_gap_at_end =
         survey.has_gap_at_end() || summary.end_marker == EndMarker::Missing || !are_parts_intact;
-    let evidence = Evidence {
+    let evidence = ArchiveEvidence {
         input,
         proof: &proof,
         members: &survey.members,
@@ -112,29 +118,26 @@ pub fn assess_members(
         ),
     };
     let conditions = evidence.conditions();
-    let assessed = |(facts, condition)| AssessedMember { condition, facts, renaming: Renaming::default() };
-    assessment.members = survey.members.into_iter().zip(conditions).map(assessed).collect();
+    for (facts, condition) in survey.members.into_iter().zip(conditions) {
+        assessment.members.push(AssessedMember { condition, facts, renaming: Renaming::default() });
+    }
     if summary.format == Format::File && proof.has_gap(&(0..u64::MAX)) {
-        // A single file has no framing that shows whether its start or end is there.
-        let unconfirmed = assessment.members.iter_mut().filter(|file| file.facts.comparison != Comparison::Match);
-        unconfirmed.for_each(|file| file.condition = Condition::Damaged);
+        // A single file has no headers that show whether its start or end was lost. Only a digest can confirm it.
+        for file in &mut assessment.members {
+            if file.facts.comparison != ListComparison::Match {
+                file.condition = Condition::Damaged;
+            }
+        }
     }
 
-    // Lists in an archive can name files that were never in it, so only the user's lists count here.
-    let found: BTreeSet<_> = assessment.members.iter().map(|member| normalized(&member.facts.path)).collect();
-    let missing = expected.paths().filter(|path| !found.contains(path.as_slice())).cloned().collect();
-    assessment.missing = missing;
+    // A list inside the archive can name files that were never packed, so only the user's lists are used here.
+    assessment.missing = missing_members(expected, &assessment.members);
 
     let has_errors = has_errors(&outcome, &summary);
-    let differs = |member: &AssessedMember| {
-        matches!(member.facts.comparison, Comparison::Mismatch(_)) && member.condition == Condition::Damaged
-    };
-    let has_moved_bytes = has_finding(&outcome, &[&code::TAR_PADDING, &code::TAR_PARTIAL_BLOCK])
-        && assessment.members.iter().any(|member| member.condition >= Condition::Suspect);
     assessment.is_damaged |= has_errors
-        || has_moved_bytes
+        || has_moved_bytes(&outcome, &assessment.members)
         || !assessment.missing.is_empty()
-        || assessment.members.iter().any(differs)
+        || assessment.members.iter().any(contradicts_list)
         || outcome.all_findings().any(|finding| may_hide_members(finding, input));
     if !has_errors {
         assessment.certainty = certainty(&assessment, archive);
@@ -145,7 +148,24 @@ pub fn assess_members(
     Ok(assessment)
 }
 
-/// The certainty for an archive that was read without errors.
+/// Returns the expected paths that none of the `members` has.
+fn missing_members(expected: &ExpectedMembers, members: &[AssessedMember]) -> Vec<Vec<u8>> {
+    let found: BTreeSet<_> = members.iter().map(|member| normalized(&member.facts.path)).collect();
+    expected.paths().filter(|path| !found.contains(path.as_slice())).cloned().collect()
+}
+
+/// Whether bytes seem to have been inserted or removed, so that a member no longer ends where its header says.
+fn has_moved_bytes(outcome: &ReadOutcome, members: &[AssessedMember]) -> bool {
+    has_finding(outcome, &[&code::TAR_PADDING, &code::TAR_PARTIAL_BLOCK])
+        && members.iter().any(|member| member.condition >= Condition::Suspect)
+}
+
+/// Whether a member is damaged and differs from its entry in a list.
+fn contradicts_list(member: &AssessedMember) -> bool {
+    matches!(member.facts.comparison, ListComparison::Mismatch(_)) && member.condition == Condition::Damaged
+}
+
+/// Decides the certainty for an archive that was read without errors.
 fn certainty(assessment: &Assessment, archive: &SalvagedArchive) -> Certainty {
     let is_complete = !assessment.has_gap_at_end
         && !assessment.was_salvaged
@@ -173,8 +193,10 @@ fn has_errors(outcome: &ReadOutcome, summary: &WalkSummary) -> bool {
     !outcome.is_complete() || summary.end_marker == EndMarker::Missing || outcome.all_findings().any(is_error)
 }
 
-/// Whether a warning about the data after an archive can mean that members are lost. Text and the leftovers with which
-/// old programs fill their last record are harmless.
+/// Whether a warning about the data after an archive can mean that members are lost.
+///
+/// Two kinds of trailing data are harmless: text, and the stale buffer contents with which old programs fill the last
+/// record of a tar.
 fn may_hide_members(finding: &Finding, input: &[u8]) -> bool {
     if finding.code == &code::CPIO_ZEROS {
         return true;
@@ -182,9 +204,10 @@ fn may_hide_members(finding: &Finding, input: &[u8]) -> bool {
     if !TRAILING_DATA.contains(&finding.code) {
         return false;
     }
+
     let data = finding.location.offset.and_then(|offset| input.get(to_usize(offset)..)).unwrap_or_default();
-    let has_own_end = data.ends_with(&[0; 1024]);
-    let fills_record = to_u64(data.len()) < RECORD_BYTES && to_u64(input.len()).is_multiple_of(RECORD_BYTES);
+    let has_own_end = data.ends_with(&[0; END_MARKER_BYTES]);
+    let fills_record = to_u64(data.len()) < TAR_RECORD_BYTES && to_u64(input.len()).is_multiple_of(TAR_RECORD_BYTES);
     let is_leftover = finding.code == &code::TAR_TRAILING && fills_record && !has_own_end;
-    data.is_empty() || !is_leftover && !is_trailing_text(finding, input)
+    data.is_empty() || (!is_leftover && !is_trailing_text(finding, input))
 }

@@ -1,4 +1,4 @@
-//! Verifies the old archive, and the candidates for the new one.
+//! Checks the damaged archive, and each candidate for the repaired one, without salvaging.
 
 use std::io::Read;
 
@@ -20,7 +20,7 @@ use crate::reader::walk;
 use crate::settle::ReadOutcome;
 use crate::verification::{VerifyOptions, verify};
 
-/// The warnings for bytes that no reader uses. They may have replaced members, or be the remains of members.
+/// These warnings report bytes that no reader uses. Such bytes may have overwritten members, or be their remains.
 const UNEXPLAINED_BYTES: [&Code; 6] = [
     &code::COMPRESSED_ZEROS,
     &code::CPIO_ZEROS,
@@ -31,13 +31,14 @@ const UNEXPLAINED_BYTES: [&Code; 6] = [
 ];
 
 /// The result of reading the layers and headers of an archive, without salvaging.
-pub(super) struct Check {
+pub(super) struct ArchiveCheck {
     pub(super) outcome: ReadOutcome,
-    /// The errors.
+    /// The findings that a repair should remove: the errors, and a missing end marker.
     pub(super) damage: Vec<Finding>,
 }
 
-impl Check {
+impl ArchiveCheck {
+    /// Reads `archive` to its end, skipping the content of its members.
     pub(super) fn of(archive: Archive, options: &ReadOptions, secrets: &mut dyn SecretProvider) -> Result<Self, Error> {
         let outcome = walk(archive, NoContent, options, secrets)?.settle().outcome;
         let is_damage = |finding: &&Finding| {
@@ -48,7 +49,7 @@ impl Check {
         Ok(Self { outcome, damage })
     }
 
-    /// Whether a layer has a checksum, and it is right.
+    /// Whether at least one layer has a checksum that matches.
     pub(super) fn is_verified(&self) -> bool {
         self.outcome.layers.iter().any(|layer| layer.integrity == Integrity::Verified)
     }
@@ -58,7 +59,7 @@ impl Check {
         self.outcome.summary.is_some_and(|summary| summary.format == Format::File)
     }
 
-    /// Whether the archive differs from a recorded digest.
+    /// Whether the digest of the archive differs from a recorded one.
     pub(super) fn has_other_digest(&self) -> bool {
         self.damage.iter().any(|finding| finding.code == &code::SOURCE_DIGEST)
     }
@@ -78,14 +79,14 @@ impl Check {
         self.outcome.all_findings().filter(|finding| UNEXPLAINED_BYTES.contains(&finding.code))
     }
 
-    /// The limit at which reading stopped, if no damage was found before it.
+    /// Returns the finding for the limit at which reading stopped, unless there is also real damage.
     pub(super) fn only_limit(&self) -> Option<&Finding> {
-        let is_limit = |finding: &Finding| finding.code == &code::LIMIT_REACHED;
-        self.damage.first().filter(|_| self.damage.iter().all(is_limit))
+        let has_only_limits = self.damage.iter().all(|finding| finding.code == &code::LIMIT_REACHED);
+        if has_only_limits { self.damage.first() } else { None }
     }
 }
 
-/// How content compares with the recorded digests of an archive.
+/// The result of comparing content with the recorded digests of an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum DigestMatch {
     NotRecorded,
@@ -94,6 +95,7 @@ pub(super) enum DigestMatch {
 }
 
 impl DigestMatch {
+    /// Hashes `content`. The result is `Same` if it matches at least one of the `records`.
     pub(super) fn of(mut content: impl Read, records: &[Record]) -> Self {
         let with_digest = || records.iter().filter(|record| record.hashes().any());
         let Some(algorithms) = with_digest().map(Record::hashes).reduce(|all, more| all | more) else {
@@ -101,14 +103,18 @@ impl DigestMatch {
         };
 
         let mut hasher = DigestHasher::new(algorithms);
-        let (mut buffer, mut bytes) = (vec![0; CHUNK_BYTES], 0);
-        // After a read error, the digest differs.
+        let mut buffer = vec![0; CHUNK_BYTES];
+        let mut bytes = 0;
+        // A read error ends the loop early, so the digest then does not match.
         while let Ok(count @ 1..) = content.read(&mut buffer) {
             hasher.update(&buffer[..count]);
             bytes += to_u64(count);
         }
         let digests = hasher.finish();
-        let agrees = |record: &Record| record.compare(&digests, bytes, &[]).0.agrees == Some(true);
+        let agrees = |record: &Record| {
+            let (comparison, _) = record.compare(&digests, bytes, &[]);
+            comparison.agrees == Some(true)
+        };
         if with_digest().any(agrees) { Self::Same } else { Self::Different }
     }
 }
@@ -116,7 +122,7 @@ impl DigestMatch {
 /// Verifies a file like `verify --allow-unknown`, and keeps only the errors.
 ///
 /// # Errors
-/// The file or a secret could not be read.
+/// Fails if the file or a secret cannot be read.
 pub fn errors_in_file(file: Archive, read: &ReadOptions, secrets: &mut dyn SecretProvider) -> Result<Outcome, Error> {
     let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
     options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());

@@ -1,7 +1,7 @@
-//! Gives each name in a salvaged archive to its best copy.
+//! Renames duplicate members of a salvaged archive, so that the best copy keeps the original path.
 //!
 //! When a name occurs twice, tar lets the later member overwrite the earlier one. After damage, the later one may be
-//! truncated, or left over from an older backup. So every copy but the best gets a new name that says what it is.
+//! truncated, or left over from an older backup. Every other copy therefore gets a suffix such as `.truncated-copy`.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,9 +10,9 @@ use std::ops::Range;
 use veritar_core::{Condition, EntryKind, normalized, parent_path, to_usize};
 
 use super::assessment::AssessedMember;
-use super::survey::{Comparison, Follower, MemberFacts};
+use super::survey::{Follower, ListComparison, MemberFacts};
 
-/// The longest file name that Linux allows, less the space for a suffix.
+/// The longest file name that Linux allows, minus 32 bytes for the suffix.
 const MAX_STEM_BYTES: usize = 255 - 32;
 
 /// The names that a member gets in the new archive, where they differ from the old ones.
@@ -23,14 +23,19 @@ pub(super) struct Renaming {
     pub(super) link: Option<Vec<u8>>,
 }
 
-/// Sets the new names of `members`, whose content is in `input`.
+/// Fills in the [`Renaming`] of each member. `input` is the salvaged archive that contains the `members`.
 pub(super) fn resolve_duplicates(members: &mut [AssessedMember], input: &[u8]) {
+    // `copies` maps each path to the indices of the members that have it.
     let mut copies: BTreeMap<Vec<u8>, Vec<usize>> = BTreeMap::new();
-    // For each member, the one with its content: the target of a hard link, and otherwise the member itself.
     let mut sources: Vec<Option<usize>> = Vec::with_capacity(members.len());
     for (index, AssessedMember { facts, .. }) in members.iter().enumerate() {
-        let target = || copies.get(&*normalized(&facts.link))?.last().and_then(|target| sources[*target]);
-        sources.push(if facts.kind == EntryKind::Hardlink { target() } else { Some(index) });
+        let source = if facts.kind == EntryKind::Hardlink {
+            let target = copies.get(&*normalized(&facts.link)).and_then(|targets| targets.last());
+            target.and_then(|target| sources[*target])
+        } else {
+            Some(index)
+        };
+        sources.push(source);
         copies.entry(normalized(&facts.path).into_owned()).or_default().push(index);
     }
 
@@ -41,6 +46,7 @@ pub(super) fn resolve_duplicates(members: &mut [AssessedMember], input: &[u8]) {
         duplicates.rename_worse_copies(members, path, indices, &mut taken);
     }
 
+    // A hard link must keep pointing to the same copy of its target, even if that copy was renamed.
     for (index, source) in duplicates.sources.iter().enumerate() {
         let Some(source) = source.filter(|source| *source != index) else { continue };
         let target = &members[source];
@@ -53,29 +59,36 @@ pub(super) fn resolve_duplicates(members: &mut [AssessedMember], input: &[u8]) {
 }
 
 struct Duplicates<'a> {
+    /// For each member, the index of the member that holds its content. This is the member itself, or the target of a
+    /// hard link. It is `None` if that target is missing.
     sources: Vec<Option<usize>>,
     input: &'a [u8],
 }
 
 impl Duplicates<'_> {
-    /// If a range of an archive is repeated, a member at its end can be completed with the bytes at its start, and
-    /// pass every check. The next copy then has the same header but other content.
+    /// Marks a member as suspect if the next copy has the same header but different content.
+    ///
+    /// This happens when a faulty transfer repeats a range of the archive. The member that crosses the end of that
+    /// range is completed with bytes from the start of the range, and can still pass every other check.
     fn doubt_repeated_headers(&self, members: &mut [AssessedMember], indices: &[usize]) {
         for pair in indices.windows(2) {
-            let (earlier, later) = (&members[pair[0]].facts, &members[pair[1]].facts);
-            let has_same_header = self.bytes(earlier, &earlier.header) == self.bytes(later, &later.header);
-            let is_repeated = has_same_header
-                && later.is_complete
-                && earlier.comparison != Comparison::Match
-                && members[pair[1]].condition <= members[pair[0]].condition
-                && !self.is_same_content(earlier, later)
+            let (earlier, later) = (&members[pair[0]], &members[pair[1]]);
+            let earlier_header = self.bytes(&earlier.facts, &earlier.facts.header);
+            let later_header = self.bytes(&later.facts, &later.facts.header);
+            let is_repeated = earlier_header == later_header
+                && later.facts.is_complete
+                && earlier.facts.comparison != ListComparison::Match
+                && later.condition <= earlier.condition
+                && !self.is_same_content(&earlier.facts, &later.facts)
                 && members[pair[0]..pair[1]].iter().all(|member| member.facts.follower != Follower::Zeros);
             if is_repeated {
-                members[pair[0]].condition = members[pair[0]].condition.max(Condition::Suspect);
+                let earlier = &mut members[pair[0]];
+                earlier.condition = earlier.condition.max(Condition::Suspect);
             }
         }
     }
 
+    /// Renames the members at `indices`, which all have `path`, except the best one and those identical to it.
     fn rename_worse_copies(
         &self,
         members: &mut [AssessedMember],
@@ -83,12 +96,14 @@ impl Duplicates<'_> {
         indices: &[usize],
         taken: &mut BTreeSet<Vec<u8>>,
     ) {
-        // A directory always keeps its name, because other members are inside it.
+        // The copy with the lowest rank is the best. A directory always wins, because other members are inside it.
+        // Otherwise the copies are ranked by condition, completeness and age, and the last copy wins a tie.
         let rank = |index: &usize| {
             let source = self.sources[*index].map(|source| &members[source]);
             let quality =
                 source.map(|source| (source.condition, !source.facts.is_complete, Reverse(source.facts.mtime)));
-            (members[*index].facts.kind != EntryKind::Directory, source.is_none(), quality, Reverse(*index))
+            let is_directory = members[*index].facts.kind == EntryKind::Directory;
+            (!is_directory, source.is_none(), quality, Reverse(*index))
         };
         let Some(best) = indices.iter().copied().min_by_key(rank) else { return };
         let Some(best_source) = self.sources[best].map(|source| members[source].clone()) else { return };
@@ -112,24 +127,30 @@ impl Duplicates<'_> {
         }
     }
 
-    fn is_same_content(&self, one: &MemberFacts, other: &MemberFacts) -> bool {
+    fn is_same_content(&self, first: &MemberFacts, second: &MemberFacts) -> bool {
         let is_comparable = |member: &MemberFacts| member.is_complete && !member.is_in_compressed_part;
-        let has_same_bytes = self.bytes(one, &one.content) == self.bytes(other, &other.content);
-        match one.kind {
-            kind if kind != other.kind => false,
+        let has_same_bytes = self.bytes(first, &first.content) == self.bytes(second, &second.content);
+        match first.kind {
+            kind if kind != second.kind => false,
             // The map of the holes may be in the headers.
-            EntryKind::Sparse if self.bytes(one, &one.header) != self.bytes(other, &other.header) => false,
-            kind if kind.is_file() => is_comparable(one) && is_comparable(other) && has_same_bytes,
-            _ => one.link == other.link,
+            EntryKind::Sparse if self.bytes(first, &first.header) != self.bytes(second, &second.header) => false,
+            kind if kind.is_file() => is_comparable(first) && is_comparable(second) && has_same_bytes,
+            _ => first.link == second.link,
         }
     }
 
+    /// Returns a range of the archive. Members in a compressed part have no bytes that can be compared.
     fn bytes(&self, member: &MemberFacts, range: &Range<u64>) -> Option<&[u8]> {
-        self.input.get(to_usize(range.start)..to_usize(range.end)).filter(|_| !member.is_in_compressed_part)
+        if member.is_in_compressed_part {
+            return None;
+        }
+        self.input.get(to_usize(range.start)..to_usize(range.end))
     }
 }
 
-/// A name such as `PATH.older-copy` or `PATH.older-copy-2` that is not `taken` yet. `number` is the first to try.
+/// Returns an unused name such as `PATH.older-copy` or `PATH.older-copy-2`, and adds it to `taken`.
+///
+/// `number` is the last number that was used for this path. It is increased until the name is unused.
 fn free_name(path: &[u8], word: &str, number: &mut u64, taken: &mut BTreeSet<Vec<u8>>) -> Vec<u8> {
     let stem = &path[..path.len().min(parent_path(path).len() + MAX_STEM_BYTES)];
     let mut name = [stem, format!(".{word}-copy").as_bytes()].concat();

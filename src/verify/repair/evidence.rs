@@ -2,23 +2,26 @@
 //!
 //! A member is proved if some evidence confirms it and none contradicts it. The checksum of a layer only confirms that
 //! the layer returns what it was given, so the framing of the archive and the digests in lists can overrule it.
+//!
+//! The *framing* of a member is its header, its padding and the header that follows. A [`Condition`] is greater the
+//! worse it is, so `max` picks the worse of two conditions.
 
 use veritar_archive::tar::BLOCK_BYTES;
 use veritar_core::{Condition, to_u64, to_usize};
 use veritar_envelope::Proof;
 
-use super::survey::{Comparison, Follower, MemberFacts};
+use super::survey::{Follower, ListComparison, MemberFacts};
 
 const BLOCK: u64 = BLOCK_BYTES as u64;
 
 /// GNU tar, bsdtar and Python pad an archive to a multiple of this size.
-pub(super) const RECORD_BYTES: u64 = 20 * BLOCK;
+pub(super) const TAR_RECORD_BYTES: u64 = 20 * BLOCK;
 
 /// A path of this length may have been shortened to fit into a header.
 const FULL_NAME_BYTES: usize = 99;
 
-/// The facts about a whole archive that the conditions of its members depend on.
-pub(super) struct Evidence<'a> {
+/// The facts about the archive that the conditions of its members depend on.
+pub(super) struct ArchiveEvidence<'a> {
     pub(super) input: &'a [u8],
     pub(super) proof: &'a Proof,
     pub(super) members: &'a [MemberFacts],
@@ -29,16 +32,10 @@ pub(super) struct Evidence<'a> {
     pub(super) compressed_parts: Condition,
 }
 
-impl Evidence<'_> {
-    /// The condition of each member.
+impl ArchiveEvidence<'_> {
+    /// Returns the condition of each member.
     pub(super) fn conditions(&self) -> Vec<Condition> {
-        // Some old programs fill the padding of every member with leftovers.
-        let has_leftovers =
-            |member: &&MemberFacts| member.has_data_in_padding && member.follower != Follower::OtherBytes;
-        let with_leftovers = self.members.iter().filter(has_leftovers).count();
-        let with_content = self.members.iter().filter(|member| !member.content.is_empty()).count();
-        let is_padding_reliable = with_leftovers < 2 || with_leftovers * 2 <= with_content;
-
+        let is_padding_reliable = self.is_padding_reliable();
         let may_be_nested = self.possibly_nested_members();
         let conditions = self.members.iter().enumerate().map(|(index, member)| {
             let by_layers = self.by_layers(member);
@@ -49,7 +46,17 @@ impl Evidence<'_> {
         conditions.collect()
     }
 
-    /// The evidence for a member from the layers around the archive.
+    /// Whether data in the padding of a member is a sign of damage. It is not if most members have such data, because
+    /// some old programs fill the padding with stale buffer contents.
+    fn is_padding_reliable(&self) -> bool {
+        let has_leftovers =
+            |member: &&MemberFacts| member.has_data_in_padding && member.follower != Follower::OtherBytes;
+        let with_leftovers = self.members.iter().filter(has_leftovers).count();
+        let with_content = self.members.iter().filter(|member| !member.content.is_empty()).count();
+        with_leftovers < 2 || with_leftovers * 2 <= with_content
+    }
+
+    /// Returns the condition of a member according to the layers around the archive.
     fn by_layers(&self, member: &MemberFacts) -> Condition {
         if member.is_in_compressed_part {
             return self.compressed_parts;
@@ -60,20 +67,20 @@ impl Evidence<'_> {
 
         let content = self.proof.condition(&member.content);
         let headers = self.proof.condition(&(member.start..member.content.start));
-        // The header of a tar has a checksum of its own, but its extensions have none.
+        // A tar header has its own checksum, but the content of an extension header, such as a long name, has none.
         let has_own_checksum = self.is_tar && member.header.start == member.start;
         let has_long_name = member.path.len().max(member.link.len()) > FULL_NAME_BYTES;
         let by_headers = match headers {
             Condition::Proved => Condition::Proved,
             Condition::Unproved => Condition::proved_if(has_own_checksum && member.content.is_empty()),
-            _ if has_own_checksum || self.is_tar && !has_long_name => Condition::Unproved,
+            _ if has_own_checksum || (self.is_tar && !has_long_name) => Condition::Unproved,
             _ => Condition::Suspect,
         };
         content.max(by_headers)
     }
 
-    /// The best condition that the bytes after a member allow. If bytes were added to the member or removed from it,
-    /// its padding and the next header are no longer in their places.
+    /// Returns the best condition that the bytes after a member allow. If bytes were inserted into the member or
+    /// removed from it, its padding and the next header are no longer at their expected offsets.
     fn by_framing(
         &self,
         member: &MemberFacts,
@@ -94,7 +101,8 @@ impl Evidence<'_> {
             return Condition::Suspect;
         }
 
-        // Zeros that replace the end of a member, or that move into it from its padding, change its last byte.
+        // A member that was overwritten with zeros at its end, or that lost bytes so that its padding moved into it,
+        // ends with a zero byte.
         let last_byte = self.input.get(to_usize(member.content.end - 1));
         let ends_with_zero = member.is_in_compressed_part || last_byte == Some(&0);
         let next_start = next.map_or(to_u64(self.input.len()), |next| next.start);
@@ -122,11 +130,13 @@ impl Evidence<'_> {
         let next_header_end = (end + padding + BLOCK).min(to_u64(self.input.len()));
         let after = self.proof.condition(&(end..next_header_end));
         let is_lost = after == Condition::Damaged || self.proof.has_gap(&(end..end + 1));
-        is_lost || by_layers == Condition::Proved && after != Condition::Proved
+        is_lost || (by_layers == Condition::Proved && after != Condition::Proved)
     }
 
-    /// For each member, whether it may belong to a tar that is stored in this one, and whose own header is lost. Such
-    /// members begin after a gap, and end with an end-of-archive marker that is not the end of this archive.
+    /// Returns for each member whether it may really belong to a nested tar.
+    ///
+    /// If the header of a nested tar is lost, its members look like members of the outer archive. They then begin
+    /// after a gap, and are followed by an end marker that is not the end of the outer archive.
     fn possibly_nested_members(&self) -> Vec<bool> {
         let mut is_nested = vec![false; self.members.len()];
         let mut resumed_at = None;
@@ -139,7 +149,11 @@ impl Evidence<'_> {
             let is_real_end = index + 1 == self.members.len() && self.has_regular_end;
             let after = member.content.end..member.content.end + 2 * BLOCK;
             let is_marker = follows_end_marker && self.proof.condition(&after) != Condition::Damaged;
-            if let Some(first) = resumed_at.take_if(|_| is_marker && !is_real_end && self.is_tar) {
+            if is_marker
+                && !is_real_end
+                && self.is_tar
+                && let Some(first) = resumed_at.take()
+            {
                 is_nested[first..=index].fill(true);
             }
         }
@@ -147,10 +161,11 @@ impl Evidence<'_> {
     }
 }
 
-/// Whether the zeros between `member` and `next_start` are those with which a program ends a tar.
+/// Whether the zeros between `member` and `next_start` are a regular end of a tar: either two zero blocks, or two
+/// zero blocks and the padding up to the end of a record.
 fn is_end_of_record(member: &MemberFacts, next_start: u64) -> bool {
     let zeros = next_start.saturating_sub(member.content.end) / BLOCK * BLOCK;
-    zeros == 2 * BLOCK || next_start.is_multiple_of(RECORD_BYTES) && zeros < RECORD_BYTES + 2 * BLOCK
+    zeros == 2 * BLOCK || (next_start.is_multiple_of(TAR_RECORD_BYTES) && zeros < TAR_RECORD_BYTES + 2 * BLOCK)
 }
 
 /// Whether an extension header with the full name or the map of holes may be lost in the gap before a member.
@@ -163,11 +178,11 @@ fn may_have_lost_name(member: &MemberFacts) -> bool {
 /// Combines the `condition` of a member with the result of comparing it with a list.
 fn with_comparison(condition: Condition, member: &MemberFacts) -> Condition {
     match member.comparison {
-        Comparison::Match if member.is_complete => Condition::Proved,
-        Comparison::Match | Comparison::Unlisted => condition,
-        Comparison::OtherVersion => condition.max(Condition::Unproved),
-        // The fault can be in the list if that is in a worse condition than the member.
-        Comparison::Mismatch(list) if list > condition => condition.max(Condition::Unproved),
-        Comparison::Mismatch(_) => Condition::Damaged,
+        ListComparison::Match if member.is_complete => Condition::Proved,
+        ListComparison::Match | ListComparison::Unlisted => condition,
+        ListComparison::OtherVersion => condition.max(Condition::Unproved),
+        // If the list is in a worse condition than the member, the list may be the one that is wrong.
+        ListComparison::Mismatch(list) if list > condition => condition.max(Condition::Unproved),
+        ListComparison::Mismatch(_) => Condition::Damaged,
     }
 }

@@ -1,5 +1,7 @@
-//! The digests that members should have: from a listing, from lists of checksums among the members, and from the
-//! names of blobs.
+//! Collects the digests that the members of a damaged archive should have.
+//!
+//! There are three sources: a listing that the user provides, checksum lists that are themselves members of the
+//! archive, and the paths of container blobs, which contain the digest of their content.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -12,9 +14,10 @@ use veritar_core::{
 use veritar_envelope::Proof;
 use veritar_io::Chunk;
 
+use super::segment_kind;
 use crate::compare::{ListingError, is_jsonl, read_jsonl};
 
-/// The bytes that are read of all lists in an archive together.
+/// The maximum total size of the checksum lists that are read from one archive.
 const MAX_LISTS_BYTES: u64 = 64 << 20;
 
 pub(super) type Digest = (ChecksumAlgorithm, Vec<u8>);
@@ -23,12 +26,13 @@ pub(super) type Digest = (ChecksumAlgorithm, Vec<u8>);
 #[derive(Debug, Clone, Default)]
 pub struct ExpectedMembers(BTreeMap<Vec<u8>, Expected>);
 
+/// The properties that a list states for one member.
 #[derive(Debug, Clone)]
 pub(super) struct Expected {
     pub(super) digest: Option<Digest>,
-    /// Empty if the member is no link, or if the list does not tell.
+    /// The link target. It is empty if the member is not a link, or if the list does not state it.
     pub(super) link: Vec<u8>,
-    /// The time of the listed version in seconds since 1970, if the list tells.
+    /// The modification time in seconds since 1970, if the list states it.
     pub(super) mtime: Option<i64>,
     /// The condition of the list itself, which may be a member of the damaged archive.
     pub(super) list_condition: Condition,
@@ -39,11 +43,14 @@ impl Expected {
         Self { digest: Some(digest), link: Vec::new(), mtime: None, list_condition }
     }
 
-    /// The digest in the path of a blob: `sha256/DIGEST` in an image, and `sha256/DI/DIGEST/data` in a registry.
+    /// Takes the digest from the path of a blob. The path ends with `blobs/sha256/DIGEST` in an image, and with
+    /// `blobs/sha256/DI/DIGEST/data` in a registry, where `DI` stands for the first two digits.
     pub(super) fn of_blob(path: &[u8]) -> Option<Self> {
-        let names: Vec<&[u8]> = path.rsplit(|byte| *byte == b'/').take(5).collect();
-        let ([digits, b"sha256", b"blobs", ..] | [b"data", digits, _, b"sha256", b"blobs"]) = names[..] else {
-            return None;
+        let reversed_names: Vec<&[u8]> = path.rsplit(|byte| *byte == b'/').take(5).collect();
+        let digits = match reversed_names[..] {
+            [digits, b"sha256", b"blobs", ..] => digits,
+            [b"data", digits, _, b"sha256", b"blobs"] => digits,
+            _ => return None,
         };
         let digest = bytes_from_hex(digits).filter(|digest| digest.len() == 32)?;
         Some(Self::with_digest((ChecksumAlgorithm::Sha256, digest), Condition::Proved))
@@ -51,22 +58,26 @@ impl Expected {
 }
 
 impl ExpectedMembers {
-    /// Whether no member is known.
+    /// Whether no members are expected.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Adds a listing by `veritar list --format jsonl`, or a list of checksums.
+    /// Adds a listing that `veritar list --format jsonl` wrote, or a checksum list.
     ///
     /// # Errors
-    /// It is neither.
+    /// Fails if `listing` has neither format.
     pub fn add_listing(&mut self, listing: &[u8]) -> Result<(), ListingError> {
         if !is_jsonl(listing) {
-            let reason = || "it is neither a JSON object nor a checksum with a name".to_owned();
             let count = self.add_checksums(&decode_text(listing), b"", Condition::Proved);
-            return if count > 0 { Ok(()) } else { Err(ListingError::Line { line: 1, reason: reason() }) };
+            if count == 0 {
+                let reason = "it is neither a JSON object nor a checksum with a name".to_owned();
+                return Err(ListingError::Line { line: 1, reason });
+            }
+            return Ok(());
         }
+
         read_jsonl(listing, |entry, digests| {
             let expected = Expected {
                 digest: digests.sha256.map(|digest| (ChecksumAlgorithm::Sha256, digest.to_vec())),
@@ -87,9 +98,11 @@ impl ExpectedMembers {
         self.0.keys()
     }
 
-    /// Adds a list whose names are relative to `directory`, and returns their number. Known members keep their digests.
+    /// Adds a checksum list whose names are relative to `directory`, and returns the number of files that it lists.
+    /// A member that already has a digest keeps it.
     fn add_checksums(&mut self, list: &[u8], directory: &[u8], list_condition: Condition) -> usize {
-        let (mut lines, mut count) = (ChecksumLines::default(), 0);
+        let mut lines = ChecksumLines::default();
+        let mut count = 0;
         for line in list.split(|byte| *byte == b'\n') {
             if let ChecksumLine::File(ListedFile { name, digest: Some(digest) }) = lines.line(line)
                 && !name.is_empty()
@@ -108,11 +121,13 @@ impl ExpectedMembers {
 pub(super) struct ListCollector<'a> {
     proof: &'a Proof,
     pub(super) found: ExpectedMembers,
-    current: Option<List>,
+    current: Option<OpenList>,
+    /// The total size of the lists that were read so far.
     bytes: u64,
 }
 
-struct List {
+/// A checksum list that is being read.
+struct OpenList {
     directory: Vec<u8>,
     content: Vec<u8>,
     condition: Condition,
@@ -134,7 +149,8 @@ impl Sink for ListCollector<'_> {
             return MemberAction::Skip;
         }
         self.bytes += entry.size;
-        self.current = Some(List { directory: directory.to_vec(), content: Vec::new(), condition: Condition::Proved });
+        self.current =
+            Some(OpenList { directory: directory.to_vec(), content: Vec::new(), condition: Condition::Proved });
         MemberAction::Read
     }
 
@@ -146,9 +162,11 @@ impl Sink for ListCollector<'_> {
     }
 
     fn segment(&mut self, segment: &Segment) {
-        if let Some(list) = self.current.as_mut().filter(|_| segment.kind == "payload") {
-            list.condition =
-                list.condition.max(self.proof.condition(&(segment.offset..segment.offset + segment.bytes)));
+        if segment.kind == segment_kind::PAYLOAD
+            && let Some(list) = &mut self.current
+        {
+            let range = segment.offset..segment.offset + segment.bytes;
+            list.condition = list.condition.max(self.proof.condition(&range));
         }
     }
 

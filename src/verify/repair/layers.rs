@@ -1,4 +1,4 @@
-//! Puts the layers of a damaged archive around new content, so that the same commands restore it.
+//! Compresses and encrypts new content in the same way as the damaged archive, so that the same commands restore it.
 
 use std::io;
 
@@ -15,7 +15,7 @@ const ZSTD_LEVEL: i32 = 3;
 /// A layer of the new archive.
 pub(super) enum NewLayer {
     Compressed(Format),
-    /// With the key of the old message.
+    /// OpenPGP encryption with the session key of `old`, which is the damaged message.
     Encrypted {
         key: Box<MessageKey>,
         old: Bytes,
@@ -23,7 +23,7 @@ pub(super) enum NewLayer {
     },
 }
 
-/// Writes `content` inside `layers`, the outermost first. Formats that nobody writes any more are left out.
+/// Writes `content` wrapped in `layers`, which are listed outermost first. Obsolete compression formats are skipped.
 pub(super) fn write(layers: &[NewLayer], out: MessageOutput<'_>, content: WriteContent<'_>) -> io::Result<()> {
     let Some((layer, inner)) = layers.split_first() else { return content(out) };
     let mut content = |out: MessageOutput<'_>| write(inner, out, content);
@@ -31,28 +31,34 @@ pub(super) fn write(layers: &[NewLayer], out: MessageOutput<'_>, content: WriteC
         NewLayer::Encrypted { key, old, compress } => key.encrypt(old, *compress, out, &mut content),
         NewLayer::Compressed(Format::Gzip) => {
             let mut encoder = flate2::write::GzEncoder::new(out, flate2::Compression::default());
-            content(&mut encoder).and_then(|()| encoder.try_finish())
+            content(&mut encoder)?;
+            encoder.try_finish()
         }
         NewLayer::Compressed(Format::Bzip2) => {
             let mut encoder = bzip2::write::BzEncoder::new(out, bzip2::Compression::default());
-            content(&mut encoder).and_then(|()| encoder.try_finish())
+            content(&mut encoder)?;
+            encoder.try_finish()
         }
         NewLayer::Compressed(Format::Zstd) => {
             let mut encoder = ZstdEncoder::new(out, ZSTD_LEVEL)?;
-            content(&mut encoder).and_then(|()| encoder.finish()).map(drop)
+            content(&mut encoder)?;
+            encoder.finish().map(drop)
         }
         NewLayer::Compressed(Format::Xz) => {
             let mut encoder = XzWriter::new(out, XzOptions::with_preset(LZMA_PRESET))?;
-            content(&mut encoder).and_then(|()| encoder.finish()).map(drop)
+            content(&mut encoder)?;
+            encoder.finish().map(drop)
         }
         NewLayer::Compressed(Format::Lzip) => {
             let mut encoder = LzipWriter::new(out, LzipOptions::with_preset(LZMA_PRESET));
-            content(&mut encoder).and_then(|()| encoder.finish()).map(drop)
+            content(&mut encoder)?;
+            encoder.finish().map(drop)
         }
         NewLayer::Compressed(Format::Lz4) => {
             let frame = lz4_flex::frame::FrameInfo::new().content_checksum(true);
             let mut encoder = lz4_flex::frame::FrameEncoder::with_frame_info(frame, out);
-            content(&mut encoder).and_then(|()| Ok(encoder.try_finish()?))
+            content(&mut encoder)?;
+            Ok(encoder.try_finish()?)
         }
         NewLayer::Compressed(_) => content(out),
     }

@@ -1,4 +1,4 @@
-//! Writes a new file from a damaged archive, which is only read.
+//! Repairs a damaged archive into a new file. The damaged archive is never modified.
 //!
 //! The archive is verified first. If it is damaged, the first method that works is used:
 //!
@@ -19,6 +19,7 @@ mod new_tar;
 mod original;
 mod parity_repair;
 mod salvage;
+mod segment_kind;
 mod survey;
 mod versions;
 
@@ -34,7 +35,7 @@ use crate::compare::Record;
 use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::parity::ParityAssessment;
-use check::Check;
+use check::ArchiveCheck;
 
 pub use assessment::{AssessedMember, Assessment, Certainty, assess_members};
 pub use check::errors_in_file;
@@ -43,17 +44,17 @@ pub use flipped_bit::BitEvidence;
 pub use new_tar::{Recovered, RecoveredMember, write_salvaged_tar};
 pub(crate) use parity_repair::{ParityRepair, ParityResult};
 
-/// A damaged archive, and what is known about it.
+/// A damaged archive, and the information that can help to repair it.
 pub struct RepairRequest<'a> {
     /// The archive, or its first volume.
     pub archive: &'a ArchivePath,
-    /// Its further volumes.
+    /// The remaining volumes of the archive, if it has several.
     pub volumes: &'a [ArchivePath],
-    /// Its recorded digests.
+    /// The recorded digests of the archive file.
     pub records: Vec<Record>,
-    /// The members that it should have.
+    /// The members that the archive should have.
     pub expected: ExpectedMembers,
-    /// How to read it.
+    /// The options for reading the archive.
     pub options: &'a ReadOptions,
     /// Receives a message before each step that can take long.
     pub progress: &'a dyn Fn(&str),
@@ -61,10 +62,10 @@ pub struct RepairRequest<'a> {
 
 /// An empty file that a repair writes, and may read again.
 pub trait NewFile: Read + Write + Seek + Send + Sync {
-    /// Opens everything that was written.
+    /// Returns everything that was written to the file.
     ///
     /// # Errors
-    /// The file could not be read.
+    /// Fails if the file cannot be read.
     fn content(&mut self) -> io::Result<Box<dyn Source>>;
 }
 
@@ -80,15 +81,15 @@ pub struct Repair<F> {
     pub damage: Vec<Finding>,
     /// Messages that explain the result, such as why a better method did not work.
     pub notes: Vec<String>,
-    /// What was done.
+    /// The new file, or the reason why none was written.
     pub result: Repaired<F>,
 }
 
-/// What became of the archive.
+/// Says whether a repair wrote a new file, and why not if it did not.
 pub enum Repaired<F> {
-    /// Its layers and headers are intact. Any errors are of a kind that a repair cannot correct.
+    /// The layers and headers of the archive are intact. Any errors are of a kind that a repair cannot correct.
     Intact {
-        /// Whether a checksum covers its content.
+        /// Whether a checksum covers the content of the archive.
         is_checked: bool,
     },
     /// No member could be read.
@@ -99,49 +100,49 @@ pub enum Repaired<F> {
     Written {
         /// The new file.
         file: F,
-        /// How it differs from the old one.
+        /// The difference between the new file and the old one.
         change: RepairChange,
-        /// How sure it is that it holds everything.
+        /// The certainty that the new file holds everything that was backed up.
         certainty: Certainty,
     },
 }
 
-/// How the new file differs from the old one.
+/// The difference between the new file and the old one.
 #[derive(Debug)]
 pub enum RepairChange {
     /// Damaged blocks were computed from PAR2 files.
     Blocks(ParityAssessment),
-    /// This many bytes at the start come from the receipt.
+    /// This many bytes at the start were restored from the copy in the receipt.
     Start(usize),
-    /// These changes were undone.
+    /// These alterations, such as a conversion of line endings, were undone.
     Undone(Vec<Undone>, UndoEvidence),
-    /// This bit was flipped back.
+    /// The bit at this position was flipped back.
     Bit(usize, BitEvidence),
-    /// It is a new archive.
+    /// The readable members were salvaged into a new archive.
     Members(NewArchive),
 }
 
-/// Why it is believed that undoing a change gave the original file.
+/// The evidence that undoing an alteration restored the original file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UndoEvidence {
     /// The result has the recorded digest.
     Digest,
-    /// The checksums of its layers are right.
+    /// The checksums of all layers match.
     Checksums,
-    /// Its headers are in their places, but no checksum covers its content.
+    /// The headers are at their expected offsets, but no checksum covers the content.
     Structure,
 }
 
 /// An archive of the salvaged members.
 #[derive(Debug)]
 pub struct NewArchive {
-    /// Its members, and the places where others may be missing.
+    /// The members that were written, and the gaps where others may be missing.
     pub members: Vec<Recovered>,
     /// The expected members that were not found.
     pub missing: Vec<Vec<u8>>,
     /// The changes that were undone to read the old archive.
     pub undone: Vec<Undone>,
-    /// Whether it is encrypted, like the old one.
+    /// Whether the new archive is encrypted. It is if the old one was.
     pub is_encrypted: bool,
 }
 
@@ -156,24 +157,36 @@ pub enum RepairError {
     Write(#[from] io::Error),
 }
 
-/// Repairs an archive into a file that `create` makes. Files that are not returned hold nothing of use.
+/// Repairs an archive.
+///
+/// Each method that is tried may call `create` for a new, empty file. Only the file in the result is of any use, so
+/// the caller can delete the others.
 ///
 /// # Errors
-/// [`RepairError`].
+/// Fails if the archive or a secret cannot be read, or if a file cannot be written.
 pub fn repair<F: NewFile>(
     request: &RepairRequest<'_>,
     secrets: &mut dyn SecretProvider,
     create: &dyn Fn() -> io::Result<F>,
 ) -> Result<Repair<F>, RepairError> {
-    let mut job =
-        Job { request, secrets, create, file: Bytes::new(), damage: Vec::new(), notes: Vec::new(), has_changed: false };
+    let mut job = RepairJob {
+        request,
+        secrets,
+        create,
+        file: Bytes::new(),
+        damage: Vec::new(),
+        notes: Vec::new(),
+        has_changed: false,
+    };
     let result = if request.volumes.is_empty() { job.repair_file()? } else { job.repair_volumes()? };
     Ok(Repair { damage: job.damage, notes: job.notes, result })
 }
 
 /// Copies a file from a failing disk, with zeros for the sectors that cannot be read.
 fn readable_sectors(archive: &ArchivePath) -> io::Result<Bytes> {
-    let (file, mut copy, mut buffer) = (archive.read_at()?, Scratch::default(), vec![0; CHUNK_BYTES]);
+    let file = archive.read_at()?;
+    let mut copy = Scratch::default();
+    let mut buffer = vec![0; CHUNK_BYTES];
     for offset in (0..file.size()).step_by(CHUNK_BYTES) {
         let piece = &mut buffer[..(file.size() - offset).min(CHUNK_BYTES as u64) as usize];
         file.read_inside(offset, piece)?;
@@ -182,7 +195,8 @@ fn readable_sectors(archive: &ArchivePath) -> io::Result<Bytes> {
     copy.into_bytes()
 }
 
-struct Job<'a, F> {
+/// The state of one repair. The methods of repair are implemented in `parity_repair`, `original` and `salvage`.
+struct RepairJob<'a, F> {
     request: &'a RepairRequest<'a>,
     secrets: &'a mut dyn SecretProvider,
     create: &'a dyn Fn() -> io::Result<F>,
@@ -197,7 +211,7 @@ struct Job<'a, F> {
 /// The result of one method of repair. `None` if the method does not apply.
 type Attempt<F> = Result<Option<Repaired<F>>, RepairError>;
 
-impl<F: NewFile> Job<'_, F> {
+impl<F: NewFile> RepairJob<'_, F> {
     fn repair_file(&mut self) -> Result<Repaired<F>, RepairError> {
         self.read_file()?;
         let check = self.check(self.file.clone())?;
@@ -207,7 +221,9 @@ impl<F: NewFile> Job<'_, F> {
         if let Some(repaired) = self.use_parity(&check)? {
             return Ok(repaired);
         }
-        if let Some(limit) = check.only_limit().filter(|_| !self.has_changed) {
+        if !self.has_changed
+            && let Some(limit) = check.only_limit()
+        {
             return Ok(Repaired::Limited(limit.clone()));
         }
         // Whether data after the end of an archive is an error depends on its rule set.
@@ -215,7 +231,8 @@ impl<F: NewFile> Job<'_, F> {
             self.add_content_errors()?;
         }
         if !self.damage.is_empty() {
-            let methods: [fn(&mut Self, &Check) -> Attempt<F>; 3] = [Self::restore_start, Self::undo, Self::flip_bit];
+            let methods: [fn(&mut Self, &ArchiveCheck) -> Attempt<F>; 3] =
+                [Self::restore_start, Self::undo, Self::flip_bit];
             for method in methods {
                 if let Some(repaired) = method(self, &check)? {
                     return Ok(repaired);
@@ -225,8 +242,9 @@ impl<F: NewFile> Job<'_, F> {
         self.salvage(&check)
     }
 
+    /// Repairs an archive with several volumes. Salvaging is the only method that applies.
     fn repair_volumes(&mut self) -> Result<Repaired<F>, RepairError> {
-        let check = Check::of(self.archive(self.request.options), self.request.options, self.secrets)?;
+        let check = ArchiveCheck::of(self.archive(self.request.options), self.request.options, self.secrets)?;
         self.damage.clone_from(&check.damage);
         match check.only_limit() {
             Some(limit) => Ok(Repaired::Limited(limit.clone())),
@@ -234,12 +252,16 @@ impl<F: NewFile> Job<'_, F> {
         }
     }
 
+    /// Loads the damaged archive into `self.file`. If a local file has unreadable sectors, they are replaced by zeros.
     fn read_file(&mut self) -> Result<(), Error> {
         let archive = self.request.archive;
         self.file = match Archive::of(archive).read_whole() {
             Ok(file) => file,
             Err(error) => {
-                let copy = archive.file().and_then(|_| readable_sectors(archive).ok()).ok_or(error)?;
+                if archive.file().is_none() {
+                    return Err(error);
+                }
+                let Ok(copy) = readable_sectors(archive) else { return Err(error) };
                 let note = "parts of the file could not be read from the disk, and were taken for zeros; ddrescue may \
                             get more";
                 self.notes.push(note.to_owned());
@@ -250,12 +272,12 @@ impl<F: NewFile> Job<'_, F> {
     }
 
     /// Reads a version of the archive without salvaging, and compares it with the recorded digests.
-    fn check(&mut self, file: Bytes) -> Result<Check, Error> {
+    fn check(&mut self, file: Bytes) -> Result<ArchiveCheck, Error> {
         let archive = self.in_memory(file).compared_with(self.request.records.iter().cloned());
-        Check::of(archive, self.request.options, self.secrets)
+        ArchiveCheck::of(archive, self.request.options, self.secrets)
     }
 
-    /// The damaged archive, to be read with `options`.
+    /// Returns the damaged archive, with its volumes joined if it has several.
     fn archive(&self, options: &ReadOptions) -> Archive {
         if self.request.volumes.is_empty() {
             return self.in_memory(self.file.clone());

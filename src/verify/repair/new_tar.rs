@@ -15,10 +15,13 @@ use veritar_envelope::SalvagedArchive;
 use veritar_io::{Chunk, Scratch};
 
 use super::assessment::{AssessedMember, Assessment, Certainty};
+use super::segment_kind::{
+    END_MARKER, GLOBAL_PAX_HEADER, GNU_LONG_LINK, GNU_LONG_NAME, LOST, MEMBER_HEADER, PAX_HEADER, PAYLOAD, SPARSE_MAP,
+};
 use super::survey::walk_content;
 use crate::options::ReadOptions;
 
-/// One place in the new archive.
+/// A member of the new archive, or a gap between its members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Recovered {
     /// A member that was written.
@@ -30,20 +33,20 @@ pub enum Recovered {
 /// A member of the new archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecoveredMember {
-    /// Its path in the new archive.
+    /// The path in the new archive.
     pub path: Vec<u8>,
-    /// Its path in the damaged archive, if a better copy has that name now.
+    /// The path in the damaged archive, if the member was renamed because a better copy has the same path.
     pub original_path: Option<Vec<u8>>,
-    /// Its type.
+    /// The type of the member, such as file or directory.
     pub kind: EntryKind,
-    /// The evidence for its content.
+    /// How well the evidence supports the content of the member.
     pub condition: Condition,
-    /// The bytes that it lacks at its end.
+    /// The number of bytes that are missing from the end of the member.
     pub lost_bytes: u64,
 }
 
 impl Recovered {
-    /// The member, unless this is a gap.
+    /// Returns the member, or `None` for a gap.
     #[must_use]
     pub fn member(&self) -> Option<&RecoveredMember> {
         match self {
@@ -52,17 +55,18 @@ impl Recovered {
         }
     }
 
-    /// Whether something is known to be lost here.
+    /// Whether this is a gap or a damaged member.
     #[must_use]
     pub fn is_loss(&self) -> bool {
         self.member().is_none_or(|member| member.condition == Condition::Damaged)
     }
 }
 
-/// Writes the members of `archive` to `out`, and returns them. Other content, such as a dump, is written as it is.
+/// Writes the members of `archive` to `out` as a tar, and returns a description of each. Content that has no members,
+/// such as a dump, is written unchanged.
 ///
 /// # Errors
-/// Writing failed.
+/// Fails if `out` or a temporary file cannot be written.
 pub fn write_salvaged_tar(
     archive: &SalvagedArchive,
     assessment: &Assessment,
@@ -80,19 +84,20 @@ pub fn write_salvaged_tar(
         assessed: assessment.members.iter(),
         out: TarWriter::new(out),
         error: None,
-        found: Vec::new(),
-        headers: None,
+        recovered: Vec::new(),
+        headers_start: None,
         has_invalid_header: false,
-        global: None,
+        pending_global_header: None,
         current: None,
     };
-    if assessment.was_salvaged || assessment.is_damaged && assessment.certainty != Certainty::Proved {
+    let is_unproved = assessment.is_damaged && assessment.certainty != Certainty::Proved;
+    if assessment.was_salvaged || is_unproved {
         let mut mark = Vec::new();
         write_salvage_mark("members may be wrong or missing", &mut mark);
         tar.write(&mark);
     }
 
-    // Holes are only counted.
+    // The holes of sparse files are never expanded here, so their size needs no limit.
     let mut options = options.clone();
     options.limits.hole_bytes = u64::MAX;
     let (_, tar) = walk_content(archive, tar, &options).map_err(io::Error::other)?;
@@ -104,54 +109,62 @@ pub fn write_salvaged_tar(
         return Err(error);
     }
     tar.out.end_archive()?;
-    Ok(tar.found)
+    Ok(tar.recovered)
 }
 
-/// Describes content that is no archive as one member.
+/// Describes content that is not an archive as a single member.
 fn single_file(archive: &SalvagedArchive, assessment: &Assessment) -> Vec<Recovered> {
     let (input, proof) = (&*archive.content.bytes, &archive.content.proof);
-    let of_unknown_content = || match proof.has_gap(&(0..u64::MAX)) {
-        true => Condition::Damaged,
-        false => proof.condition(&(0..input.len() as u64)).max(Condition::Unproved),
+    let condition = match assessment.members.first() {
+        Some(file) => file.condition,
+        None if proof.has_gap(&(0..u64::MAX)) => Condition::Damaged,
+        None => proof.condition(&(0..input.len() as u64)).max(Condition::Unproved),
     };
     let file = SingleFile::of_head(input.get(..SQL_HEAD_BYTES).unwrap_or(input));
     vec![Recovered::Member(RecoveredMember {
         path: file.map_or("content of an unknown kind", SingleFile::name).into(),
         original_path: None,
         kind: EntryKind::File,
-        condition: assessment.members.first().map_or_else(of_unknown_content, |file| file.condition),
+        condition,
         lost_bytes: 0,
     })]
 }
 
+/// The sink that writes the new tar during a walk of the damaged archive.
 struct NewTar<'a> {
     /// The damaged archive.
     input: &'a [u8],
-    /// The conclusions about the members that have not ended yet.
+    /// The assessments of the current member and of those after it.
     assessed: std::slice::Iter<'a, AssessedMember>,
     out: TarWriter<&'a mut dyn Write>,
-    /// After an error, nothing more is written.
+    /// The first write error. Nothing more is written once it is set.
     error: Option<io::Error>,
-    found: Vec<Recovered>,
-    /// Where the headers of the next member begin.
-    headers: Option<u64>,
+    recovered: Vec<Recovered>,
+    /// The offset of the first header of the next member to be written. This may be an extension header.
+    headers_start: Option<u64>,
+    /// Whether one of those headers has an error, so that they must not be copied.
     has_invalid_header: bool,
-    /// A global header that is not written yet.
-    global: Option<Range<u64>>,
+    /// A global pax header that waits to be copied. It is dropped if the parser reports an error in it.
+    pending_global_header: Option<Range<u64>>,
     current: Option<OpenMember>,
 }
 
 /// The member that is being read.
 struct OpenMember {
-    /// Its numbers. The texts are its path, link, owner and group.
+    /// The numeric fields of the header. The text fields follow, because an `Entry` cannot own them.
     entry: Entry<'static>,
-    texts: [Vec<u8>; 4],
-    /// Where its content is. Empty at the end of its headers before there is any.
+    path: Vec<u8>,
+    link: Vec<u8>,
+    uname: Vec<u8>,
+    gname: Vec<u8>,
+    /// The range of the content in the damaged archive. It starts as an empty range at the end of the headers.
     content: Range<u64>,
-    /// The content of a member of a cpio, which can be compressed once more.
+    /// A copy of the content, for a cpio member. Its bytes cannot be taken from the damaged archive, because parts of
+    /// an initramfs may still be compressed there.
     copy: Option<Scratch>,
-    /// Its size so far, and the parts that are no holes.
+    /// The size of the content so far, including holes.
     size: u64,
+    /// The parts of the content that are not holes.
     regions: Vec<Region>,
 }
 
@@ -161,26 +174,29 @@ impl<'a> NewTar<'a> {
     }
 
     fn write(&mut self, bytes: &[u8]) {
-        self.error = self.error.take().or_else(|| self.out.write_all(bytes).err());
+        if self.error.is_none() {
+            self.error = self.out.write_all(bytes).err();
+        }
     }
 
     fn add_gap(&mut self) {
-        if self.found.last() != Some(&Recovered::Gap) {
-            self.found.push(Recovered::Gap);
+        if self.recovered.last() != Some(&Recovered::Gap) {
+            self.recovered.push(Recovered::Gap);
         }
     }
 
     /// Writes a member with a new header. Returns false if a tar cannot hold it.
-    fn write_anew(&mut self, member: &mut OpenMember, assessed: &AssessedMember) -> bool {
-        let [path, link, uname, gname] = &member.texts;
-        let path = assessed.renaming.path.as_ref().unwrap_or(path);
-        let link = assessed.renaming.link.as_ref().unwrap_or(link);
+    fn write_with_new_header(&mut self, member: &mut OpenMember, assessed: &AssessedMember) -> bool {
+        let path = assessed.renaming.path.as_ref().unwrap_or(&member.path);
+        let link = assessed.renaming.link.as_ref().unwrap_or(&member.link);
+        let (uname, gname) = (&member.uname, &member.gname);
         let regions = if member.entry.kind == EntryKind::Sparse { &member.regions[..] } else { &[] };
         let mut header = Vec::new();
         let entry = Entry { path, link, uname, gname, size: member.size, stored_size: member.size, ..member.entry };
         if write_sparse_header(&entry, regions, &mut header).is_err() {
             return false;
         }
+
         self.write(&header);
         match member.copy.take().map(Scratch::into_bytes) {
             None => self.write(self.part(&member.content)),
@@ -197,7 +213,10 @@ impl Sink for NewTar<'_> {
         let Entry { kind, size, mode, uid, gid, mtime, device, .. } = *entry;
         self.current = Some(OpenMember {
             entry: Entry { size, mode, uid, gid, mtime, device, ..Entry::new(b"", kind) },
-            texts: [entry.path, entry.link, entry.uname, entry.gname].map(<[u8]>::to_vec),
+            path: entry.path.to_vec(),
+            link: entry.link.to_vec(),
+            uname: entry.uname.to_vec(),
+            gname: entry.gname.to_vec(),
             content: 0..0,
             copy: (!is_tar).then(Scratch::default),
             size: 0,
@@ -207,43 +226,57 @@ impl Sink for NewTar<'_> {
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
-        if let Some(OpenMember { copy: Some(copy), .. }) = &mut self.current {
-            self.error = self.error.take().or_else(|| copy.write_all(&chunk.bytes).err());
+        if self.error.is_none()
+            && let Some(OpenMember { copy: Some(copy), .. }) = &mut self.current
+        {
+            self.error = copy.write_all(&chunk.bytes).err();
         }
         ControlFlow::Continue(())
     }
 
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
-        self.current.iter_mut().for_each(|member| member.size = member.size.saturating_add(bytes));
+        if let Some(member) = &mut self.current {
+            member.size = member.size.saturating_add(bytes);
+        }
         ControlFlow::Continue(())
     }
 
     fn segment(&mut self, segment: &Segment) {
         let range = segment.offset..segment.offset + segment.bytes;
-        if let Some(global) = self.global.take() {
-            self.write(self.part(&global));
+        if let Some(pending_global_header) = self.pending_global_header.take() {
+            self.write(self.part(&pending_global_header));
         }
         match (segment.kind, &mut self.current) {
-            ("payload", Some(member)) if !range.is_empty() => {
+            (PAYLOAD, Some(member)) if !range.is_empty() => {
                 member.content.end = range.end;
                 member.regions.push(Region { offset: member.size, bytes: segment.bytes });
                 member.size = member.size.saturating_add(segment.bytes);
             }
-            ("member header" | "sparse map", Some(member)) => {
-                self.headers.get_or_insert(range.start);
+            (MEMBER_HEADER | SPARSE_MAP, Some(member)) => {
+                self.headers_start.get_or_insert(range.start);
                 member.content = range.end..range.end;
             }
-            ("global pax header", _) if self.headers.is_none() => self.global = Some(range),
-            ("pax header" | "GNU long name" | "GNU long link", _) => _ = self.headers.get_or_insert(range.start),
-            // Headers whose member is lost must not apply to the next one.
-            ("end marker" | "lost", None) => (self.headers, self.has_invalid_header) = (None, false),
+            (GLOBAL_PAX_HEADER, _) if self.headers_start.is_none() => self.pending_global_header = Some(range),
+            (PAX_HEADER | GNU_LONG_NAME | GNU_LONG_LINK, _) => {
+                self.headers_start.get_or_insert(range.start);
+            }
+            // Extension headers whose member is lost must not apply to the next member.
+            (END_MARKER | LOST, None) => {
+                self.headers_start = None;
+                self.has_invalid_header = false;
+            }
             _ => {}
         }
     }
 
     fn finding(&mut self, finding: &Finding) {
-        if finding.severity == Severity::Error && self.global.take().is_none() {
-            self.has_invalid_header |= self.headers.is_some();
+        if finding.severity != Severity::Error {
+            return;
+        }
+        if self.pending_global_header.is_some() {
+            self.pending_global_header = None;
+        } else if self.headers_start.is_some() {
+            self.has_invalid_header = true;
         }
     }
 
@@ -258,20 +291,22 @@ impl Sink for NewTar<'_> {
         let is_renamed = assessed.renaming.path.is_some() || assessed.renaming.link.is_some();
         let has_valid_headers = !std::mem::take(&mut self.has_invalid_header);
         let can_copy = is_complete && has_valid_headers && !is_renamed && member.copy.is_none();
-        if let Some(start) = self.headers.take().filter(|_| can_copy) {
+        let headers_start = self.headers_start.take();
+        if can_copy && let Some(start) = headers_start {
             self.write(self.part(&(start..member.content.end)));
-        } else if !self.write_anew(&mut member, assessed) {
+        } else if !self.write_with_new_header(&mut member, assessed) {
             self.add_gap();
             return ControlFlow::Continue(());
         }
-        self.error = self.error.take().or_else(|| self.out.end_member().err());
+        if self.error.is_none() {
+            self.error = self.out.end_member().err();
+        }
 
-        let [path, ..] = member.texts;
         let (path, original_path) = match assessed.renaming.path.clone() {
-            Some(new_path) => (new_path, Some(path)),
-            None => (path, None),
+            Some(new_path) => (new_path, Some(member.path)),
+            None => (member.path, None),
         };
-        self.found.push(Recovered::Member(RecoveredMember {
+        self.recovered.push(Recovered::Member(RecoveredMember {
             path,
             original_path,
             kind: member.entry.kind,

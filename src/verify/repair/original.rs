@@ -1,5 +1,7 @@
-//! The methods that restore the original file without PAR2 files: the start from the receipt, undoing a conversion,
-//! and flipping a bit back.
+//! Restores the original file byte for byte, without PAR2 files.
+//!
+//! There are three methods: restoring the start of an encrypted archive from its receipt, undoing a conversion such as
+//! that of line endings, and flipping a single bit back.
 
 use std::io::{Cursor, Read, Write as _};
 
@@ -11,21 +13,23 @@ use veritar_envelope::{
 };
 use veritar_io::{Scratch, leading_zeros, zeros};
 
-use super::check::{Check, DigestMatch};
+use super::check::{ArchiveCheck, DigestMatch};
 use super::flipped_bit::{self, BitEvidence, FlippedBit};
-use super::{Attempt, Certainty, Job, NewFile, RepairChange, UndoEvidence};
+use super::{Attempt, Certainty, NewFile, RepairChange, RepairJob, UndoEvidence};
 use crate::archive::Archive;
 use crate::records;
 use crate::salvaging::salvage_context;
 
-/// At most this many zeros stand in for the lost start of an encrypted archive. Ciphers stay aligned if a multiple of
-/// it is left out.
+/// Zeros replace the lost bytes at the start of an encrypted archive. Their number is taken modulo this size, which
+/// bounds the work and keeps the cipher blocks aligned.
 const MAX_LOST_START: u64 = 1 << 30;
 
-/// So many bytes of a recorded start must be left to recognise where the file now begins.
+/// The file must still contain more than this many bytes of the recorded start for them to be recognised.
 const MIN_RECOGNISED_BYTES: usize = 8;
 
-/// The findings whose offset is the end of the data in a file.
+const GZIP_MAGIC: [u8; 2] = [0x1F, 0x8B];
+
+/// The offset of each of these findings is the position at which the real data of a file ends.
 const AFTER_DATA: [&Code; 8] = [
     &code::GZIP_TRAILING,
     &code::GZIP_PADDING,
@@ -37,16 +41,18 @@ const AFTER_DATA: [&Code; 8] = [
     &code::CPIO_TRAILING,
 ];
 
-impl<F: NewFile> Job<'_, F> {
+impl<F: NewFile> RepairJob<'_, F> {
     fn digest_match(&self, content: impl Read) -> DigestMatch {
         DigestMatch::of(content, &self.request.records)
     }
 
     /// Restores the session-key packets of an encrypted archive from the copy in its receipt. If more is damaged, the
     /// other methods continue with the restored file.
-    pub(super) fn restore_start(&mut self, check: &Check) -> Attempt<F> {
-        let start = records::recorded_start(self.request.archive).filter(|start| !self.file.starts_with(start));
-        let Some(start) = start.filter(|_| !check.is_readable()) else { return Ok(None) };
+    pub(super) fn restore_start(&mut self, check: &ArchiveCheck) -> Attempt<F> {
+        let Some(start) = records::recorded_start(self.request.archive) else { return Ok(None) };
+        if self.file.starts_with(&start) || check.is_readable() {
+            return Ok(None);
+        }
 
         let lost = self.bytes_lost_at_start(&start);
         let replaced = to_usize(to_u64(start.len()).saturating_sub(lost)).min(self.file.len());
@@ -55,14 +61,16 @@ impl<F: NewFile> Job<'_, F> {
             return self.write(start.chain(&*rest), RepairChange::Start(start.len()), Certainty::Proved);
         }
 
-        // After text or a conversion, the start is still there.
+        // If text was prepended or the file was converted, the start is not lost. `undo` repairs those cases.
         let mut context = salvage_context(&self.file, self.request.options, self.secrets);
         let undone = context.undo(as_salvaged(&self.file, &context.limits), Depth::default(), &mut Vec::new())?;
         if message_key(&undone.bytes, &mut context)?.is_none() && !undone.bytes.starts_with(&start) {
             let missing = lost.saturating_sub(to_u64(start.len()));
             let mut restored = Scratch::default();
             restored.write_all(&start)?;
-            zeros(missing % MAX_LOST_START).try_for_each(|zeros| restored.write_all(&zeros))?;
+            for chunk in zeros(missing % MAX_LOST_START) {
+                restored.write_all(&chunk)?;
+            }
             restored.write_all(&rest)?;
             self.file = restored.into_bytes()?;
             let note = "the start of the archive, which holds its key, is damaged; that in the receipt was used";
@@ -71,26 +79,32 @@ impl<F: NewFile> Job<'_, F> {
         Ok(None)
     }
 
-    /// The number of bytes that were removed from the start of the file, which should begin with `start`.
+    /// Estimates how many bytes were removed from the beginning of the file, which should begin with `start`.
     fn bytes_lost_at_start(&self, start: &[u8]) -> u64 {
+        // The file may begin in the middle of the recorded start.
         let mut possible = 1..start.len().saturating_sub(MIN_RECOGNISED_BYTES);
         if let Some(lost) = possible.find(|lost| self.file.starts_with(&start[*lost..])) {
             return to_u64(lost);
         }
+
+        // If at least half of the recorded bytes are in place or zeroed, the start was overwritten and nothing moved.
         let in_place = start.iter().zip(&self.file).filter(|(recorded, actual)| recorded == actual || **actual == 0);
         if in_place.count() * 2 >= start.len() {
             return 0;
         }
+
+        // Otherwise, the file is assumed to have lost as many bytes as it is shorter than the receipt says.
         let recorded_bytes = records::sidecar_receipt(self.request.archive).map_or(0, |receipt| receipt.bytes);
         recorded_bytes.saturating_sub(to_u64(self.file.len()))
     }
 
     /// Removes text around the file and undoes conversions. This only succeeds if nothing else is damaged.
-    pub(super) fn undo(&mut self, old: &Check) -> Attempt<F> {
+    pub(super) fn undo(&mut self, old: &ArchiveCheck) -> Attempt<F> {
         let mut undone = Vec::new();
         let mut context = salvage_context(&self.file, self.request.options, self.secrets);
         let mut file = context.undo(as_salvaged(&self.file, &context.limits), Depth::default(), &mut undone)?.bytes;
 
+        // `new` is the check of the changed file. It remains `None` if there is nothing to undo.
         let mut new = None;
         if !undone.is_empty() {
             new = Some(self.check(file.clone())?);
@@ -105,7 +119,7 @@ impl<F: NewFile> Job<'_, F> {
         let evidence = match (digest, new) {
             (DigestMatch::Same, Some(_)) => UndoEvidence::Digest,
             (DigestMatch::Different, _) => return self.undo_line_feeds_by_digest(file, undone),
-            // With a listing, the members are compared with it.
+            // If the user gave a listing, this method is skipped, because only salvaging compares the members with it.
             (DigestMatch::NotRecorded, Some(new)) if is_clean(&new) && self.request.expected.is_empty() => {
                 // A dump has no headers, so only the check of its content shows whether more is wrong.
                 if new.is_single_file() && self.has_content_errors(file.clone())? {
@@ -123,7 +137,8 @@ impl<F: NewFile> Job<'_, F> {
         self.write(&*file, RepairChange::Undone(undone, evidence), certainty)
     }
 
-    /// A dump has no headers that show a conversion of its line feeds, but a digest does.
+    /// Undoes a conversion of line endings if the result has the recorded digest. A dump has no headers that could
+    /// reveal such a conversion, so the digest is the only evidence.
     fn undo_line_feeds_by_digest(&mut self, file: Bytes, mut undone: Vec<Undone>) -> Attempt<F> {
         let Some((restored, conversion)) = undo_line_feeds(&file.into(), Depth::default())? else { return Ok(None) };
         if self.digest_match(&*restored.bytes) != DigestMatch::Same {
@@ -134,13 +149,14 @@ impl<F: NewFile> Job<'_, F> {
     }
 
     /// Looks for a single flipped bit that explains why gzip fails.
-    pub(super) fn flip_bit(&mut self, check: &Check) -> Attempt<F> {
+    pub(super) fn flip_bit(&mut self, check: &ArchiveCheck) -> Attempt<F> {
         if check.is_readable() {
             return Ok(None);
         }
-        if self.file.starts_with(&[0x1F, 0x8B]) {
+        if self.file.starts_with(&GZIP_MAGIC) {
             (self.request.progress)("searching for a flipped bit");
         }
+
         let has_digest = |bit: usize| self.digest_match(with_flipped_bit(&self.file, bit)) == DigestMatch::Same;
         let is_recorded = self.request.records.iter().any(|record| record.hashes().any());
         let (bit, evidence) = match flipped_bit::find(&self.file, is_recorded.then_some(&has_digest))? {
@@ -158,7 +174,7 @@ impl<F: NewFile> Job<'_, F> {
         if evidence != BitEvidence::Digest {
             // Another gzip member of the file may also be damaged.
             let flipped = Archive::from_reader("", with_flipped_bit(&self.file, bit));
-            let new = Check::of(flipped, self.request.options, self.secrets)?;
+            let new = ArchiveCheck::of(flipped, self.request.options, self.secrets)?;
             let gzip = new.outcome.layers.first();
             if gzip.is_none_or(|gzip| end_of_intact_data(gzip) != Some(gzip.input_bytes)) {
                 return Ok(None);
@@ -169,18 +185,20 @@ impl<F: NewFile> Job<'_, F> {
     }
 }
 
+/// Wraps a file for the salvaging functions, with no evidence yet about any of its bytes.
 fn as_salvaged(file: &Bytes, limits: &Limits) -> Salvaged {
     Salvaged::of_file(file.clone(), Proof::default(), limits)
 }
 
+/// Returns a reader of `file` in which one bit is flipped.
 fn with_flipped_bit(file: &Bytes, bit: usize) -> impl Read + Send + use<> {
     let offset = bit / 8;
     let flipped = file[offset] ^ (1 << (bit % 8));
     Cursor::new(file.slice(..offset)).chain(Cursor::new([flipped])).chain(Cursor::new(file.slice(offset + 1..)))
 }
 
-/// Where the data of `file` ends, if only text or only zeros follow it.
-fn foreign_tail(check: &Check, file: &[u8]) -> Option<(usize, Undone)> {
+/// Finds text or zeros that were appended to `file`. Returns the offset at which they begin, and their description.
+fn foreign_tail(check: &ArchiveCheck, file: &[u8]) -> Option<(usize, Undone)> {
     let depth = Depth::default();
     let findings = check.outcome.all_findings();
     let mut after_data =
@@ -196,13 +214,14 @@ fn foreign_tail(check: &Check, file: &[u8]) -> Option<(usize, Undone)> {
     })
 }
 
-fn is_clean(check: &Check) -> bool {
+/// Whether a file has no damage and no unexplained bytes, and was not written by an earlier salvage.
+fn is_clean(check: &ArchiveCheck) -> bool {
     let was_salvaged = check.outcome.all_findings().any(|finding| finding.code == &code::SALVAGE_UNPROVED);
     check.damage.is_empty() && check.unexplained_bytes().next().is_none() && !was_salvaged
 }
 
 /// Whether every member is inside a layer with a checksum. In an initramfs, plain parts come before the first layer.
-fn is_covered_by_checksums(check: &Check) -> bool {
+fn is_covered_by_checksums(check: &ArchiveCheck) -> bool {
     let mut layers_around_archive = check.outcome.layers.iter().filter(|layer| layer.depth < check.outcome.depth);
     layers_around_archive.any(|layer| layer.integrity == Integrity::Verified)
 }

@@ -6,14 +6,15 @@ use bytes::Bytes;
 use veritar_core::SecretProvider;
 use veritar_io::{ArchivePath, whole_content};
 
-use super::check::{Check, DigestMatch};
+use super::check::{ArchiveCheck, DigestMatch};
 use super::versions::{Version, VersionCheck};
-use super::{Attempt, Certainty, Job, NewFile, RepairChange, Repaired};
+use super::{Attempt, Certainty, NewFile, RepairChange, RepairJob, Repaired};
 use crate::compare::Record;
 use crate::options::ReadOptions;
 use crate::parity::{Parity, ParityAssessment, ParityError};
 
-/// A repair with PAR2 files. `verify` tries it, too, so that it never recommends one that `repair` refuses.
+/// A repair with PAR2 files. `verify` also runs it as a trial, so that it never recommends a repair that `repair`
+/// would refuse.
 pub(crate) struct ParityRepair<'a> {
     pub(crate) parity: &'a Parity,
     pub(crate) archive: &'a ArchivePath,
@@ -23,15 +24,15 @@ pub(crate) struct ParityRepair<'a> {
     pub(crate) options: &'a ReadOptions,
 }
 
-/// What the PAR2 files made of an archive.
+/// The result of a repair with PAR2 files.
 pub(crate) enum ParityResult {
-    /// The archive is the file that they describe.
+    /// The archive already equals the file that the PAR2 files describe.
     Unchanged,
     /// The original archive was written.
     Original(ParityAssessment),
-    /// The file that they describe was written, but it may be an earlier backup. The message says why.
+    /// The file that the PAR2 files describe was written, but it may be an earlier backup. The message says why.
     Doubtful(ParityAssessment, String),
-    /// They describe another backup. The message says what shows this.
+    /// The PAR2 files describe another backup. The message gives the evidence.
     Stale(String),
 }
 
@@ -68,20 +69,22 @@ impl ParityRepair<'_> {
         })
     }
 
-    /// How long after its PAR2 files the archive was modified. Bit rot does not change the time of a file.
+    /// Returns how long after its PAR2 files the archive was modified. Bit rot does not change the modification time,
+    /// so a later time suggests that the archive was written again.
     fn modified_after(&self) -> Option<Duration> {
         let written = self.parity.files().filter_map(ArchivePath::modified).max()?;
         self.archive.modified()?.duration_since(written).ok()
     }
 }
 
-impl<F: NewFile> Job<'_, F> {
-    pub(super) fn use_parity(&mut self, check: &Check) -> Attempt<F> {
+impl<F: NewFile> RepairJob<'_, F> {
+    /// Tries the PAR2 files. If they cannot be used, adds a note and leaves the archive to the other methods.
+    pub(super) fn use_parity(&mut self, check: &ArchiveCheck) -> Attempt<F> {
         match self.try_parity(check) {
             Ok(repaired) => Ok(repaired),
             Err(ParityError::Write(error)) => Err(error.into()),
             Err(error) => {
-                // PAR2 files that know no block of the archive say nothing about it.
+                // PAR2 files that match no block of the archive are no evidence that it has changed.
                 if let ParityError::NotEnough(assessment) = &error {
                     self.has_changed |= assessment.damaged_blocks < assessment.blocks;
                 }
@@ -91,7 +94,7 @@ impl<F: NewFile> Job<'_, F> {
         }
     }
 
-    fn try_parity(&mut self, check: &Check) -> Result<Option<Repaired<F>>, ParityError> {
+    fn try_parity(&mut self, check: &ArchiveCheck) -> Result<Option<Repaired<F>>, ParityError> {
         let (archive, options, records) = (self.request.archive, self.request.options, &self.request.records);
         let Some(parity) = Parity::beside(archive)? else { return Ok(None) };
         let parity = parity.with_threads(options.threads).with_limits(&options.limits);

@@ -1,4 +1,4 @@
-//! The last method of repair: writes a new archive of the members that can still be read.
+//! Writes a new archive from the members that can still be read. This is the last method that a repair tries.
 
 use std::io::{self, BufWriter};
 
@@ -8,26 +8,32 @@ use veritar_envelope::{Format, LayerReport, SalvagedArchive, message_key, sniff,
 use veritar_io::MemorySource;
 
 use super::assessment::{Assessment, assess_members};
-use super::check::{Check, errors_in_file};
+use super::check::{ArchiveCheck, errors_in_file};
 use super::layers::{self, NewLayer};
-use super::{Certainty, Job, NewArchive, NewFile, Recovered, RepairChange, RepairError, Repaired, write_salvaged_tar};
+use super::{
+    Certainty, NewArchive, NewFile, Recovered, RepairChange, RepairError, RepairJob, Repaired, write_salvaged_tar,
+};
 use crate::archive::Archive;
 use crate::options::ReadOptions;
 use crate::reader::ArchiveReader;
 use crate::salvaging::salvage_context;
 
-/// The bytes that show the format of a layer.
+/// The number of bytes at the start of a file that are enough to detect its format.
 const HEAD_BYTES: usize = 4096;
 
-/// The bytes that show whether content is text.
+/// The number of bytes that are sampled to decide whether content is text.
 const TEXT_SAMPLE_BYTES: usize = 1 << 20;
 
-impl<F: NewFile> Job<'_, F> {
-    pub(super) fn salvage(&mut self, check: &Check) -> Result<Repaired<F>, RepairError> {
+const WRITE_BUFFER_BYTES: usize = 1 << 20;
+
+impl<F: NewFile> RepairJob<'_, F> {
+    /// Salvages the archive, unless it turns out to be intact or to have no readable content.
+    pub(super) fn salvage(&mut self, check: &ArchiveCheck) -> Result<Repaired<F>, RepairError> {
         let is_explained = check.is_readable() && check.unexplained_bytes().next().is_none();
         if check.is_verified() && is_explained && self.request.expected.is_empty() {
-            // A dump can have been converted before it was compressed.
-            if !self.add_content_errors()? || !check.is_single_file() {
+            // The line endings of a dump may have been converted before it was compressed, which no layer can detect.
+            let has_content_errors = self.add_content_errors()?;
+            if !has_content_errors || !check.is_single_file() {
                 return Ok(Repaired::Intact { is_checked: true });
             }
         }
@@ -36,7 +42,7 @@ impl<F: NewFile> Job<'_, F> {
         let options = ReadOptions { salvage: true, ..self.request.options.clone() };
         let reader = ArchiveReader::open(self.archive(&options), &options, self.secrets)?;
         let is_open = reader.is_open();
-        let Some(mut archive) = reader.salvaged().cloned() else { return Ok(nothing(&reader.close()?.layers)) };
+        let Some(mut archive) = reader.salvaged().cloned() else { return Ok(unopened_result(&reader.close()?.layers)) };
         let mut assessment = assess_members(&archive, &self.request.expected, &options)?;
         if let Some(limit) = assessment.limit {
             return Ok(Repaired::Limited(limit));
@@ -50,7 +56,9 @@ impl<F: NewFile> Job<'_, F> {
         assessment.is_damaged |= has_unexplained_change || has_forbidden_tail || !check.is_readable();
         if !assessment.is_damaged && is_open {
             self.add_content_errors()?;
-            self.notes.extend(check.unexplained_bytes().take(1).map(|warning| warning.message.clone()));
+            if let Some(warning) = check.unexplained_bytes().next() {
+                self.notes.push(warning.message.clone());
+            }
             return Ok(Repaired::Intact {
                 is_checked: check.is_verified() || assessment.certainty == Certainty::Proved,
             });
@@ -58,8 +66,9 @@ impl<F: NewFile> Job<'_, F> {
         if !assessment.has_members() && !self.is_plausible_content(&archive) {
             return Ok(Repaired::Nothing);
         }
+
         if self.has_changed {
-            // The methods before this one did not arrive at the recorded file.
+            // The new archive differs from the file that was recorded, so it cannot be proved.
             assessment.certainty = assessment.certainty.max(Certainty::Probable);
         }
         if self.damage.is_empty() {
@@ -109,8 +118,8 @@ impl<F: NewFile> Job<'_, F> {
         Ok(())
     }
 
-    /// Whether content without members is worth keeping. If even the format of the layer was guessed, anything can be
-    /// decoded from it, so only text is believed.
+    /// Whether content without members is worth keeping. If the format of the layer had to be guessed, any data can
+    /// decode to something, so the result is only accepted if it is text.
     fn is_plausible_content(&self, archive: &SalvagedArchive) -> bool {
         let has_known_format = sniff(self.file.get(..HEAD_BYTES).unwrap_or(&self.file)).is_some();
         let content = &*archive.content.bytes;
@@ -126,7 +135,7 @@ impl<F: NewFile> Job<'_, F> {
     ) -> Result<Repaired<F>, RepairError> {
         let layers = self.new_layers(&archive)?;
         (self.request.progress)("writing the new archive");
-        let mut file = BufWriter::with_capacity(1 << 20, (self.create)()?);
+        let mut file = BufWriter::with_capacity(WRITE_BUFFER_BYTES, (self.create)()?);
         let mut members = Vec::new();
         layers::write(&layers, &mut file, &mut |out| {
             members = write_salvaged_tar(&archive, &assessment, options, out)?;
@@ -143,7 +152,7 @@ impl<F: NewFile> Job<'_, F> {
                  they are those of an archive that was stored in it"
             ));
         }
-        // A member that no tar can hold leaves a gap only while it is written.
+        // Writing can add gaps that the assessment does not know of, for members that a tar cannot represent.
         let certainty = if members.contains(&Recovered::Gap) { Certainty::Partial } else { assessment.certainty };
         let is_encrypted = layers.iter().any(|layer| matches!(layer, NewLayer::Encrypted { .. }));
         let new = NewArchive { members, missing: assessment.missing, undone: archive.undone, is_encrypted };
@@ -151,6 +160,7 @@ impl<F: NewFile> Job<'_, F> {
         Ok(Repaired::Written { file, change: RepairChange::Members(new), certainty })
     }
 
+    /// Chooses the layers of the new archive to match those of the damaged one.
     fn new_layers(&mut self, archive: &SalvagedArchive) -> io::Result<Vec<NewLayer>> {
         let mut context = salvage_context(&self.file, self.request.options, self.secrets);
         let mut layers = Vec::new();
@@ -162,7 +172,7 @@ impl<F: NewFile> Job<'_, F> {
             let key = message_key(&old, &mut context)?;
             let key =
                 key.ok_or_else(|| io::Error::other("the key of the archive cannot be used to encrypt it again"))?;
-            // gpg compresses inside the message.
+            // gpg compresses inside the message. The old message was compressed if it is under 7/8 of its content.
             let is_innermost = archive.layers[depth..].iter().all(|layer| layer.format == Format::OpenPgp);
             let compress = is_innermost && old.len() < archive.content.bytes.len() / 8 * 7;
             layers.push(NewLayer::Encrypted { key: Box::new(key), old, compress });
@@ -171,14 +181,15 @@ impl<F: NewFile> Job<'_, F> {
     }
 }
 
-/// The result for an archive whose `layers` could not be opened.
-fn nothing<F>(layers: &[LayerReport]) -> Repaired<F> {
+/// Returns the result for an archive whose `layers` could not be opened.
+fn unopened_result<F>(layers: &[LayerReport]) -> Repaired<F> {
     let mut findings = layers.iter().flat_map(|layer| &layer.findings);
     let limit = findings.find(|finding| finding.code == &code::LIMIT_REACHED);
     limit.map_or(Repaired::Nothing, |limit| Repaired::Limited(limit.clone()))
 }
 
-/// Whether `content` starts with text, apart from zeros in place of lost bytes.
+/// Whether `content` starts with text, which means that under 1 % of its bytes are control characters. Zeros are
+/// ignored, because they replace lost bytes.
 fn is_text(content: &[u8]) -> bool {
     let sample = || content.iter().filter(|byte| **byte != 0).take(TEXT_SAMPLE_BYTES);
     let control_bytes = sample().filter(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace()).count();

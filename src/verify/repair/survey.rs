@@ -10,6 +10,10 @@ use veritar_io::{Chunk, MemorySource};
 use veritar_probe::{ChecksumAlgorithms, ChecksumHasher};
 
 use super::expected::{Expected, ExpectedMembers};
+use super::segment_kind::{
+    END_MARKER, GLOBAL_PAX_HEADER, GNU_LONG_LINK, GNU_LONG_NAME, LINK_HEADER, LOST, MEMBER_HEADER, PAX_HEADER, PAYLOAD,
+    SPARSE_MAP, TRAILER,
+};
 use crate::archive::Archive;
 use crate::error::Error;
 use crate::options::ReadOptions;
@@ -29,7 +33,7 @@ const POSSIBLE_LOSS: [&Code; 6] = [
 /// The findings for data after the end of an archive.
 pub(super) const TRAILING_DATA: [&Code; 2] = [&code::TAR_TRAILING, &code::CPIO_TRAILING];
 
-/// What follows the content of a member and its padding.
+/// The kind of data that follows the content and the padding of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Follower {
     /// The archive ends before a complete header.
@@ -37,44 +41,44 @@ pub(super) enum Follower {
     Header,
     /// A block of zeros, as at the end of a tar.
     Zeros,
-    /// Bytes that are no header.
+    /// Bytes that are not a valid header.
     OtherBytes,
 }
 
 /// The result of comparing a member with a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Comparison {
+pub(super) enum ListComparison {
     Unlisted,
     Match,
-    /// The list has another version of the file, with another time.
+    /// The member differs from the list, but so does its modification time, so the list describes another version.
     OtherVersion,
-    /// The member differs from a list that has this condition.
+    /// The member differs from the list. The value is the condition of the list itself.
     Mismatch(Condition),
 }
 
-/// The facts about one member. Offsets count in the content of the innermost layer.
+/// The facts about one member. All offsets refer to the content of the innermost layer.
 #[derive(Debug, Clone)]
 pub(super) struct MemberFacts {
     pub(super) path: Vec<u8>,
     pub(super) link: Vec<u8>,
     pub(super) kind: EntryKind,
     pub(super) mtime: Timestamp,
-    /// The offset of its first header, which may be an extension.
+    /// The offset of the first header of the member, which may be an extension header.
     pub(super) start: u64,
-    /// Its own header.
+    /// The range of the main header, without any extension headers.
     pub(super) header: Range<u64>,
     pub(super) content: Range<u64>,
     pub(super) is_complete: bool,
-    /// Whether it is in a compressed part of an initramfs, so that its offsets refer to no salvaged bytes.
+    /// Whether the member is in a compressed part of an initramfs. Its offsets then do not refer to the salvaged bytes.
     pub(super) is_in_compressed_part: bool,
     pub(super) has_gap_before: bool,
     pub(super) has_wrong_checksum: bool,
     pub(super) has_data_in_padding: bool,
     pub(super) follower: Follower,
-    pub(super) comparison: Comparison,
+    pub(super) comparison: ListComparison,
 }
 
-/// Passes the members of `archive` to `sink`. The sink is returned unless it stopped or there is no archive.
+/// Passes the members of `archive` to `sink`. Returns the sink, unless it stopped the walk or there is no archive.
 pub(super) fn walk_content<S: Sink>(
     archive: &SalvagedArchive,
     sink: S,
@@ -109,9 +113,9 @@ pub(super) struct Survey<'a> {
     /// The gaps before this offset have been assigned to a member.
     unassigned_gaps: u64,
     is_in_compressed_part: bool,
-    /// The bytes of holes that may still be hashed.
+    /// The number of bytes in the holes of sparse files that may still be hashed.
     hole_budget: u64,
-    /// The hasher of the current member, and what it should find.
+    /// The hasher of the current member, and the list entry that its digest is compared with.
     digest: Option<(ChecksumHasher, Expected)>,
 }
 
@@ -145,7 +149,8 @@ impl<'a> Survey<'a> {
         let listed = self.lists.iter().filter_map(|list| list.get(path)).find(|listed| listed.digest.is_some());
         let Some(expected) = listed.cloned().or_else(|| Expected::of_blob(path)) else { return false };
         let Some((algorithm, _)) = expected.digest else { return false };
-        let Some(budget) = self.hole_budget.checked_sub(entry.size.saturating_sub(entry.stored_size)) else {
+        let hole_bytes = entry.size.saturating_sub(entry.stored_size);
+        let Some(budget) = self.hole_budget.checked_sub(hole_bytes) else {
             return false;
         };
         self.hole_budget = budget;
@@ -153,7 +158,7 @@ impl<'a> Survey<'a> {
         true
     }
 
-    /// Records what follows the last member, unless that is known.
+    /// Records what follows the last member, unless that has already been recorded.
     fn set_follower(&mut self, follower: Follower) {
         if let Some(last) = self.members.last_mut().filter(|last| last.follower == Follower::Nothing) {
             last.follower = follower;
@@ -161,14 +166,14 @@ impl<'a> Survey<'a> {
     }
 }
 
-/// Compares a member with the entry of a list, given whether their content or target is the same.
-fn compare(is_same: bool, expected: &Expected, mtime: Timestamp) -> Comparison {
+/// Compares a member with its entry in a list. `is_same` says whether the content or the link target matches.
+fn compare(is_same: bool, expected: &Expected, mtime: Timestamp) -> ListComparison {
     if is_same {
-        Comparison::Match
+        ListComparison::Match
     } else if expected.mtime.is_some_and(|listed| listed != mtime.seconds) {
-        Comparison::OtherVersion
+        ListComparison::OtherVersion
     } else {
-        Comparison::Mismatch(expected.list_condition)
+        ListComparison::Mismatch(expected.list_condition)
     }
 }
 
@@ -198,7 +203,7 @@ impl Sink for Survey<'_> {
             has_wrong_checksum: false,
             has_data_in_padding: false,
             follower: Follower::Nothing,
-            comparison: comparison.unwrap_or(Comparison::Unlisted),
+            comparison: comparison.unwrap_or(ListComparison::Unlisted),
         });
 
         if entry.kind.is_file() && self.begin_digest(entry, &path) { MemberAction::Read } else { MemberAction::Skip }
@@ -214,16 +219,16 @@ impl Sink for Survey<'_> {
     fn segment(&mut self, segment: &Segment) {
         let range = segment.offset..segment.offset + segment.bytes;
         match (segment.kind, self.members.last_mut()) {
-            ("member header", Some(member)) => {
+            (MEMBER_HEADER, Some(member)) => {
                 member.content = range.end..range.end;
                 member.header = range;
             }
-            ("payload" | "sparse map", Some(member)) => member.content.end = range.end,
-            ("pax header" | "global pax header" | "GNU long name" | "GNU long link" | "link header", _) => {
+            (PAYLOAD | SPARSE_MAP, Some(member)) => member.content.end = range.end,
+            (PAX_HEADER | GLOBAL_PAX_HEADER | GNU_LONG_NAME | GNU_LONG_LINK | LINK_HEADER, _) => {
                 self.set_follower(Follower::Header);
             }
-            ("lost", _) => self.has_gap = true,
-            ("end marker" | "trailer", _) => {
+            (LOST, _) => self.has_gap = true,
+            (END_MARKER | TRAILER, _) => {
                 self.set_follower(Follower::Zeros);
                 // The zeros that stand in for lost bytes look like the end of an archive.
                 self.has_gap |= !self.is_in_compressed_part && self.proof.condition(&range) == Condition::Damaged;

@@ -2,6 +2,8 @@
 //!
 //! Damage destroys members, but does not create valid ones. So if the damaged archive has something valid that the
 //! restored file lacks, it was written after the PAR2 files.
+//!
+//! The messages in this file complete a sentence about the PAR2 files, so "they" in a message means those files.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -18,13 +20,16 @@ use crate::archive::Archive;
 use crate::options::ReadOptions;
 use crate::reader::ArchiveReader;
 
-/// The end of a compressed file holds the checksum of its content within this many bytes.
+/// The number of bytes at the start of a file that are enough to detect its format.
+const HEAD_BYTES: usize = 4096;
+
+/// A compressed file stores the checksum of its content within this many bytes of its end.
 const TRAILER_BYTES: usize = 256;
 
-/// The start of an encrypted message is random within this many bytes, also in ASCII armor.
+/// Every encrypted message has random data within this many bytes of its start, even in ASCII armor.
 const MESSAGE_START_BYTES: usize = 128;
 
-/// The number of unknown headers that are searched for in the whole restored archive, from each end of the damaged one.
+/// The number of unknown headers, from each end of the damaged archive, that are searched for in the restored one.
 const MAX_SEARCHED_HEADERS: usize = 8;
 
 /// The number of messages in a file that are compared.
@@ -33,32 +38,34 @@ const MAX_MESSAGES: usize = 1000;
 /// File systems round times to up to this interval.
 const TIME_RESOLUTION: Duration = Duration::from_secs(2);
 
-/// An archive that was modified this long after its PAR2 files may be the next backup. Copying both takes less.
+/// An archive that was modified this long after its PAR2 files may be the next backup. Merely copying the archive and
+/// its PAR2 files leaves their times closer together.
 const MIN_BACKUP_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
-/// The number of bytes in a trailer that are taken for damage. Another checksum differs in more.
+/// Up to this many different bytes in a trailer are treated as damage. A different checksum changes more bytes.
 const MAX_DAMAGED_TRAILER_BYTES: usize = 2;
 
-/// How the restored file relates to the damaged archive. The messages give the reason.
+/// Says whether the restored file and the damaged archive are the same backup. The messages give the reason.
 pub(super) enum Version {
     Same,
     Unknown(String),
     Other(String),
 }
 
+/// The inputs for comparing a damaged archive with the file that its PAR2 files restored.
 pub(super) struct VersionCheck<'a> {
     pub(super) damaged: &'a Bytes,
     pub(super) restored: &'a Bytes,
     /// Whether the damaged archive has any block of the restored file.
     pub(super) has_intact_block: bool,
-    /// How long after the PAR2 files the archive was modified.
+    /// The time from writing the PAR2 files to the last modification of the archive.
     pub(super) modified_after: Duration,
     pub(super) options: &'a ReadOptions,
 }
 
 impl VersionCheck<'_> {
     pub(super) fn compare(&self, secrets: &mut dyn SecretProvider) -> Version {
-        let format = sniff(self.restored.get(..4096).unwrap_or(self.restored));
+        let format = sniff(self.restored.get(..HEAD_BYTES).unwrap_or(self.restored));
         if format == Some(Format::OpenPgp) && message_starts(self.restored).next().is_some() {
             return self.compare_messages();
         }
@@ -72,19 +79,19 @@ impl VersionCheck<'_> {
             true => Version::Same,
             false => self.compare_contents(has_same_trailer, secrets),
         };
-        // The difference to an earlier backup may be in the part that is lost.
+        // Even if the content agrees, a newer backup may have differed in the part that is lost.
         let is_recent = self.modified_after > MIN_BACKUP_INTERVAL && !has_same_trailer;
         if is_recent && matches!(by_content, Version::Same) { modified_later() } else { by_content }
     }
 
     fn compare_contents(&self, has_same_trailer: bool, secrets: &mut dyn SecretProvider) -> Version {
-        let Some(restored) = Contents::of(self.restored, self.options, secrets) else {
+        let Some(restored) = DecodedFile::of(self.restored, self.options, secrets) else {
             return Version::Unknown("their content could not be compared with that of the archive".to_owned());
         };
         if !restored.assessment.has_members() {
             return self.compare_single_files(has_same_trailer);
         }
-        let Some(damaged) = Contents::of(self.damaged, self.options, secrets) else { return self.by_shared_bytes() };
+        let Some(damaged) = DecodedFile::of(self.damaged, self.options, secrets) else { return self.by_shared_bytes() };
 
         let by_members = self.compare_members(&damaged, &restored);
         let has_trailer = !damaged.archive.layers.is_empty() && !damaged.assessment.has_gap_at_end;
@@ -96,7 +103,7 @@ impl VersionCheck<'_> {
 
     fn compare_single_files(&self, has_same_trailer: bool) -> Version {
         let appended = self.damaged.strip_prefix(&**self.restored);
-        if appended.is_some_and(|rest| sniff(rest.get(..4096).unwrap_or(rest)).is_some()) {
+        if appended.is_some_and(|rest| sniff(rest.get(..HEAD_BYTES).unwrap_or(rest)).is_some()) {
             Version::Other("further compressed or encrypted data was appended to the archive".to_owned())
         } else if has_same_trailer {
             Version::Same
@@ -111,7 +118,8 @@ impl VersionCheck<'_> {
         }
     }
 
-    /// Whether a compressed archive differs in its trailer and also long before it. Other content changes both.
+    /// Whether a compressed archive differs from the restored file both in its trailer and long before it. Different
+    /// content changes both, whereas damage usually affects only one position.
     fn has_other_checksum(&self) -> bool {
         let (damaged, restored) = (trailer(self.damaged), trailer(self.restored));
         let pairs = damaged.iter().rev().zip(restored.iter().rev());
@@ -122,7 +130,8 @@ impl VersionCheck<'_> {
             && memchr::memmem::rfind(self.damaged, restored).is_none()
     }
 
-    /// Each encryption gives other bytes, so two files with the same start of a message have the same content.
+    /// Compares encrypted files. Every encryption produces different bytes, so two messages that start with the same
+    /// bytes have the same content.
     fn compare_messages(&self) -> Version {
         let known: Vec<usize> = message_starts(self.restored).take(MAX_MESSAGES).collect();
         let is_new = |start: &usize| {
@@ -138,7 +147,8 @@ impl VersionCheck<'_> {
         }
     }
 
-    fn compare_members(&self, damaged: &Contents, restored: &Contents) -> Version {
+    /// Looks for a valid member of the damaged archive that the restored one lacks or has with different content.
+    fn compare_members(&self, damaged: &DecodedFile, restored: &DecodedFile) -> Version {
         let known: HashMap<&[u8], &AssessedMember> =
             restored.members().map(|member| (restored.bytes(&member.facts.header), member)).collect();
 
@@ -158,12 +168,15 @@ impl VersionCheck<'_> {
             }
         }
 
-        // After damage, the members of a tar that is stored in the archive look like its own.
-        let searched = unknown.iter().take(MAX_SEARCHED_HEADERS).chain(unknown.iter().rev().take(MAX_SEARCHED_HEADERS));
-        let is_new = |member: &&&AssessedMember| {
+        // After damage, the members of a nested tar can look like members of the outer archive. A header is therefore
+        // only new if it occurs nowhere in the restored archive.
+        let first_unknown = unknown.iter().copied().take(MAX_SEARCHED_HEADERS);
+        let last_unknown = unknown.iter().copied().rev().take(MAX_SEARCHED_HEADERS);
+        let is_new = |member: &&AssessedMember| {
             memchr::memmem::find(&restored.archive.content.bytes, damaged.bytes(&member.facts.header)).is_none()
         };
-        let Some(member) = { searched }.find(is_new) else { return self.by_shared_bytes() };
+        let Some(member) = first_unknown.chain(last_unknown).find(is_new) else { return self.by_shared_bytes() };
+
         // The header of a cpio archive has no checksum, so it may just be damaged.
         let is_appended = member.facts.start >= to_u64(restored.archive.content.bytes.len());
         match new_member(member, "a member that they lack,") {
@@ -174,7 +187,7 @@ impl VersionCheck<'_> {
         }
     }
 
-    /// If nothing in the archive is new, it must at least resemble the restored file.
+    /// Decides the case in which the archive has nothing new. It must then at least resemble the restored file.
     fn by_shared_bytes(&self) -> Version {
         if self.has_intact_block || is_mostly_same(self.damaged, self.restored, usize::MAX) {
             return Version::Same;
@@ -208,14 +221,14 @@ fn is_mostly_same(damaged: &[u8], original: &[u8], length: usize) -> bool {
     different * 4 <= pairs().count()
 }
 
-/// A file without its layers.
-struct Contents {
+/// The decoded content of a file, and the assessment of its members.
+struct DecodedFile {
     archive: SalvagedArchive,
     assessment: Assessment,
 }
 
-impl Contents {
-    /// `None` if the file cannot be opened, or there is no space for its content.
+impl DecodedFile {
+    /// Decodes `file`. Returns `None` if it cannot be opened, or if there is no space for its content.
     fn of(file: &Bytes, options: &ReadOptions, secrets: &mut dyn SecretProvider) -> Option<Self> {
         let options = ReadOptions { salvage: true, ..options.clone() };
         let file = Archive::from_source("", Box::new(MemorySource::new(file.clone())));

@@ -1,4 +1,4 @@
-//! The patterns of `--exclude`.
+//! Applies the patterns of `--exclude` to the paths that a directory search finds.
 
 use veritar_io::ArchivePath;
 
@@ -14,27 +14,28 @@ pub struct Exclusions {
 }
 
 impl Exclusions {
-    /// Compiles the patterns.
+    /// Compiles the patterns. They are relative to the `named` directories.
     ///
     /// # Errors
-    /// One of them is invalid.
+    /// Fails if a pattern is invalid.
     pub fn new(patterns: &[String], named: &[ArchivePath]) -> Result<Self, InvalidPattern> {
         let compile = |pattern: &String| Ok((pattern.clone(), PathFilter::new(std::slice::from_ref(pattern), &[])?));
         let patterns = patterns.iter().map(compile).collect::<Result<_, _>>()?;
         Ok(Self { patterns, roots: named.iter().map(ArchivePath::name).collect() })
     }
 
-    /// All patterns.
+    /// Returns the patterns as the user gave them.
     pub fn patterns(&self) -> impl Iterator<Item = &str> {
         self.patterns.iter().map(|(pattern, _)| pattern.as_str())
     }
 
-    /// The patterns that match a path, which is relative to a named directory.
+    /// Returns the patterns that match `path`, which is relative to a directory that the user named.
     pub(crate) fn matching<'a>(&'a self, path: &'a [u8]) -> impl Iterator<Item = &'a str> {
         self.patterns.iter().filter(|(_, filter)| filter.matches(path)).map(|(pattern, _)| pattern.as_str())
     }
 
-    /// The path of a directory relative to the named one that it is in. It ends with a slash, unless it is empty.
+    /// Returns the path of `directory` relative to the named directory that contains it. The path is empty or ends
+    /// with a slash.
     pub(crate) fn relative_path(&self, directory: &ArchivePath) -> Vec<u8> {
         let name = format!("{}/", directory.name().trim_end_matches('/'));
         let below = |root: &String| name.strip_prefix(root.trim_end_matches('/'))?.strip_prefix('/');

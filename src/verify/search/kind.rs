@@ -13,7 +13,7 @@ use crate::records::{self, par2_base};
 /// A file with this suffix protects the archive of the same name from deletion.
 pub const HOLD_SUFFIX: &str = ".hold";
 
-/// The number of bytes of a compressed file that are decoded to see what it holds. A block of bzip2 has up to 900 KB.
+/// This many bytes of a compressed file are decoded to classify its content. One block of bzip2 has up to 900 KB.
 const WRAPPED_HEAD_BYTES: u64 = 1 << 20;
 
 /// The role of a file in a directory.
@@ -23,7 +23,7 @@ pub(crate) enum FileKind {
     Backup,
     /// Possibly the remains of a failed backup, such as an empty SQL file.
     Suspect,
-    /// A file about backups: a list of checksums, a report, a log or a PAR2 file.
+    /// A file that describes backups, such as a checksum list, a report, a log or a PAR2 file.
     Record,
     /// Anything else.
     Other,
@@ -32,9 +32,12 @@ pub(crate) enum FileKind {
 /// Decides the role of a file by its name or its first bytes.
 ///
 /// # Errors
-/// It cannot be read.
+/// Fails if the file cannot be read.
 pub(crate) fn kind_of(path: &ArchivePath) -> io::Result<FileKind> {
-    kind_by_name(path).map_or_else(|| kind_by_content(path), Ok)
+    match kind_by_name(path) {
+        Some(kind) => Ok(kind),
+        None => kind_by_content(path),
+    }
 }
 
 /// Decides the role of a file without reading it, where that is possible.
@@ -54,7 +57,7 @@ pub(crate) fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
     let lower_case = name.to_ascii_lowercase();
     // Some programs write an empty object for each directory.
     let is_directory_mark = path.file().is_none() && !name.contains('.') && path.bytes() == Some(0);
-    // Reports of other programs are not archives, and those of veritar count only if the user names them.
+    // Reports of other programs are not archives, and veritar's own reports are only read if the user names them.
     let is_report = lower_case.ends_with(".json") || is_log(&name);
     let is_sidecar = records::is_record(path)
         || name == records::POSTGRES_MANIFEST
@@ -64,9 +67,10 @@ pub(crate) fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
         return Some(FileKind::Record);
     }
     let is_backup = match promise {
-        // The table makes a backup of any content with such a name.
+        // A file with such a name is treated as a backup whatever its content is.
         Promise::Archive | Promise::WrappedDump => true,
-        // A look into an object costs requests, and stores hold dumps rather than the examples of a manual.
+        // On a disk, such a file may be a mere script, so its content decides. In an object store, reading costs
+        // requests, and the file is almost certainly a dump.
         Promise::WrappedPossibleDump => path.file().is_none(),
         _ => false,
     };
@@ -76,7 +80,7 @@ pub(crate) fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
 /// Decides the role of a file by its first bytes.
 ///
 /// # Errors
-/// It cannot be read.
+/// Fails if the file cannot be read.
 pub(crate) fn kind_by_content(path: &ArchivePath) -> io::Result<FileKind> {
     let name = lossy_name(path);
     let name = FileName::new(name.as_bytes());
@@ -97,8 +101,8 @@ fn kind_inside_layers(path: &ArchivePath, name: FileName<'_>, outer: ContentKind
     let kind = classify(name, stack.layer.peek(HEAD_BYTES)?, Position::Found);
     let role = role(kind, name);
 
-    // Damage can hide what a file holds. And a dump by an unknown program looks like a script, so only a small and intact
-    // one is taken for a script.
+    // Damage can hide the content of a file, and a dump by an unknown program looks like a script. The file is
+    // therefore only dismissed if it ends within the sample and its layers are intact.
     let needs_intact_layers = kind == ContentKind::Empty || name.promise() == Promise::WrappedPossibleDump;
     if role == FileKind::Other && needs_intact_layers {
         let reports = stack.layer.close()?;
@@ -112,14 +116,15 @@ fn kind_inside_layers(path: &ArchivePath, name: FileName<'_>, outer: ContentKind
 
 fn role(kind: ContentKind, name: FileName<'_>) -> FileKind {
     match treatment(kind, name.promise(), Position::Found) {
-        // The verification then says what is wrong with it.
+        // A faulty backup still counts as a backup, so that its verification reports the problem.
         Treatment::Check | Treatment::Fail | Treatment::CannotCheck => FileKind::Backup,
         Treatment::Warn => FileKind::Suspect,
         Treatment::Skip => FileKind::Other,
     }
 }
 
-/// Whether a file name ends like that of an archive, or of a rotated archive such as `site.tar.1`. Logs do not.
+/// Whether a file name has the suffix of an archive, or of a rotated archive such as `site.tar.1`. Compressed logs are
+/// not counted.
 pub fn has_archive_suffix(name: &str) -> bool {
     let lower_case = name.to_ascii_lowercase();
     let is_database = lower_case.ends_with(".sqlite") || lower_case.ends_with(".sqlite3");
@@ -131,8 +136,8 @@ fn lossy_name(path: &ArchivePath) -> String {
     on_disk.unwrap_or_else(|| path.file_name().unwrap_or_default().to_owned())
 }
 
-/// Whether the name is that of a log, also of one that `logrotate` compressed, such as `backup.log.2.gz` or
-/// `backup.log-20261221.gz`.
+/// Whether `name` is the name of a log. This includes logs that `logrotate` has compressed, such as `backup.log.2.gz`
+/// or `backup.log-20261221.gz`.
 fn is_log(name: &str) -> bool {
     let is_number = |part: &str| part.chars().all(|letter| letter == '-' || letter.is_ascii_digit());
     let is_rotated = |part: &str| is_number(part) || ["gz", "zst", "xz", "bz2"].contains(&part);

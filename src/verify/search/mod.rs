@@ -1,4 +1,7 @@
-//! Finds the backups in folders, on disk and in object stores: folders that rule sets recognise, and files by their names or first bytes.
+//! Searches directories, on disk and in object stores, for backups.
+//!
+//! A file is recognised as a backup by its name or its first bytes. A directory can also be a backup in itself, if a
+//! rule set recognises it. A *named* path is one that the user gave on the command line.
 
 mod exclusions;
 mod kind;
@@ -8,26 +11,26 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 
-use veritar_io::{ArchivePath, StoredObject};
+use veritar_archive::{FileName, Promise};
+use veritar_io::{ArchivePath, Child, StoredObject};
 use veritar_rule::{BackupFolder, RuleSet, built_in_rules};
 
 use crate::records;
-use veritar_archive::{FileName, Promise};
 
 pub use exclusions::Exclusions;
 pub(crate) use kind::{FileKind, kind_by_content, kind_by_name, kind_of};
 pub use kind::{HOLD_SUFFIX, has_archive_suffix};
 
-/// Archives that were found, and files and folders that could not be read.
+/// The result of a search for backups, and the state that is needed to continue it.
 #[derive(Default)]
 pub struct FoundArchives {
     /// The backups, in the order of their names.
     pub paths: Vec<ArchivePath>,
     /// The files and directories that could not be read.
     pub errors: Vec<(ArchivePath, io::Error)>,
-    /// Named folders in which there is none.
+    /// The named directories that contain no backup.
     pub empty_folders: Vec<ArchivePath>,
-    /// Files and folders that `--exclude` leaves out.
+    /// The files and directories that `--exclude` left out.
     pub excluded: Vec<ArchivePath>,
     exclusions: Arc<Exclusions>,
     /// The patterns that have excluded something.
@@ -36,16 +39,24 @@ pub struct FoundArchives {
     pub suspects: Vec<ArchivePath>,
     /// Whether suspect files always count as backups.
     is_strict: bool,
-    /// Files in folders that are neither archives nor about one.
+    /// The files that are neither backups nor sidecar files of backups.
     pub other_files: Vec<String>,
-    /// Manifests of PostgreSQL backups, whose data is in other files.
+    /// The manifests of PostgreSQL backups. They are collected to detect those whose archives are missing.
     manifests: Vec<ArchivePath>,
-    /// Rule sets that recognise folders, besides the built-in ones.
+    /// The user's rule sets, which can recognise directories in addition to the built-in ones.
     own_rules: Vec<Arc<RuleSet>>,
     /// The device and inode numbers of the directories that were searched.
-    folders: BTreeSet<(u64, u64)>,
-    /// Objects whose content is that of no archive.
-    others: BTreeSet<ArchivePath>,
+    visited_directories: BTreeSet<(u64, u64)>,
+    /// The objects that were read and are not archives. A later search need not read them again.
+    non_archives: BTreeSet<ArchivePath>,
+}
+
+/// Says whether a directory that is searched is part of a directory that is a backup in itself.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Nesting {
+    OutsideBackup,
+    /// The files belong to that backup, so only subdirectories that are separate backups are searched for.
+    InsideBackup,
 }
 
 impl FoundArchives {
@@ -61,16 +72,18 @@ impl FoundArchives {
         Self { is_strict, ..self }
     }
 
-    /// The exclusions, which also apply inside the directories that are one backup.
+    /// Returns the exclusions, which also apply inside a directory that is a backup in itself.
     pub fn exclusions(&self) -> &Arc<Exclusions> {
         &self.exclusions
     }
 
-    /// Folders stand for all archives in them, at any depth, in the order of their names. Other paths are taken as they are. In a later search,
-    /// objects that are no archives are not read again unless they have changed.
+    /// Searches `paths`, replacing the results of any earlier search.
+    ///
+    /// A directory is searched recursively, in the order of the names. Any other path is taken as an archive. Objects
+    /// that an earlier search found not to be archives are only read again if they have changed.
     pub fn at(self, paths: &[ArchivePath]) -> Self {
-        let Self { others, exclusions, used_patterns, is_strict, own_rules, .. } = self;
-        let mut found = Self { others, exclusions, used_patterns, is_strict, own_rules, ..Self::default() };
+        let Self { non_archives, exclusions, used_patterns, is_strict, own_rules, .. } = self;
+        let mut found = Self { non_archives, exclusions, used_patterns, is_strict, own_rules, ..Self::default() };
         for path in records::without_records(paths) {
             match path.file().map(std::fs::metadata) {
                 Some(Err(error)) => found.errors.push((path.clone(), error)),
@@ -81,30 +94,33 @@ impl FoundArchives {
         found
     }
 
-    /// The same, but paths that cannot be read are taken as archives, too: their verification says why.
+    /// Adds the backups at `paths` like [`Self::at`], but also treats a missing or inaccessible path as an archive, so
+    /// that its verification reports the problem.
     pub fn with_unreadable(mut self, paths: &[ArchivePath]) -> Self {
         records::without_records(paths).for_each(|path| self.add(path));
         self.add_lone_manifests();
         self
     }
 
-    /// Adds the manifests without an archive beside them, because a backup is missing there. Their verification says so.
+    /// Adds each PostgreSQL manifest that has no archive in its directory, so that its verification reports the missing
+    /// backup.
     fn add_lone_manifests(&mut self) {
-        let folder = |path: &ArchivePath| path.name().rsplit_once('/').map(|(folder, _)| folder.to_owned());
+        let directory = |path: &ArchivePath| path.name().rsplit_once('/').map(|(directory, _)| directory.to_owned());
         let unreadable = || self.errors.iter().map(|(path, _)| path);
         let archives = || self.paths.iter().chain(&self.excluded).chain(unreadable());
-        // A folder can be a backup itself.
-        let used: BTreeSet<String> = archives().filter_map(folder).chain(archives().map(ArchivePath::name)).collect();
+        // The names of the archives are included, because the directory of a manifest can be a backup in itself.
+        let used: BTreeSet<String> =
+            archives().filter_map(directory).chain(archives().map(ArchivePath::name)).collect();
         let manifests = std::mem::take(&mut self.manifests).into_iter();
-        self.paths.extend(manifests.filter(|path| folder(path).is_none_or(|folder| !used.contains(&folder))));
+        self.paths.extend(manifests.filter(|path| directory(path).is_none_or(|directory| !used.contains(&directory))));
     }
 
-    /// The patterns that have excluded nothing so far.
+    /// Returns the patterns that have not excluded anything so far.
     pub fn unused_patterns(&self) -> impl Iterator<Item = &str> {
         self.exclusions.patterns().filter(|pattern| !self.used_patterns.contains(*pattern))
     }
 
-    /// Whether a path in a named folder is excluded.
+    /// Whether the path `below`, which is relative to a named directory, is excluded. Records the matching patterns.
     fn is_excluded(&mut self, below: &[u8]) -> bool {
         let matching: Vec<String> = self.exclusions.matching(below).map(str::to_owned).collect();
         let is_excluded = !matching.is_empty();
@@ -115,17 +131,18 @@ impl FoundArchives {
     fn add(&mut self, path: &ArchivePath) {
         match path {
             ArchivePath::Object(object) => self.add_object(object),
-            _ if path.is_folder() => self.add_named_folder(path),
+            _ if path.is_folder() => self.add_named_directory(path),
             _ => self.paths.push(path.clone()),
         }
     }
 
-    /// Whether these are the typed paths themselves, without any from folders.
+    /// Whether the search found exactly the `typed` paths, so that no directory was expanded.
     pub fn are(&self, typed: &[ArchivePath]) -> bool {
         self.paths.iter().map(ArchivePath::name).eq(typed.iter().map(ArchivePath::name))
     }
 
-    /// Adds an object, or the backups in a folder: its URL ends with a slash, or there is no object with this name.
+    /// Adds an object, or the backups in a directory of a store. A URL refers to a directory if it ends with a slash or
+    /// if no object has that name.
     fn add_object(&mut self, object: &StoredObject) {
         let url = &object.url;
         let found = if url.is_folder() { Err(io::ErrorKind::NotFound.into()) } else { url.object() };
@@ -133,7 +150,7 @@ impl FoundArchives {
         match found {
             Ok(found) => {
                 self.paths.push(ArchivePath::Object(StoredObject::new(url.clone(), Some(found.info()))));
-                // An object can have the name of a folder, and would hide its archives.
+                // An object can have the same name as a directory. A name without a dot is therefore also listed.
                 if url.is_web() || url.file_name().contains('.') {
                     return;
                 }
@@ -141,22 +158,24 @@ impl FoundArchives {
             Err(error) if error.kind() == io::ErrorKind::NotFound && !url.is_web() => {}
             Err(error) => return self.errors.push((object.clone().into(), error)),
         }
-        let folder = StoredObject::new(url.folder(), None);
-        match folder.listed() {
-            // Who may read one object may not list all.
+
+        let directory = StoredObject::new(url.folder(), None);
+        match directory.listed() {
+            // A user who may read one object is not necessarily allowed to list the bucket.
             Err(error) if is_object && error.kind() == io::ErrorKind::PermissionDenied => {}
-            Err(error) => self.errors.push((folder.into(), error)),
-            Ok(folder) if folder.is_empty() && is_object => {}
-            // Its verification says that it does not exist.
-            Ok(folder) if folder.is_empty() && !url.is_folder() => self.paths.push(object.clone().into()),
-            Ok(folder) => self.add_named_folder(&folder.into()),
+            Err(error) => self.errors.push((directory.into(), error)),
+            Ok(directory) if directory.is_empty() && is_object => {}
+            // The object is added so that its verification reports that it does not exist.
+            Ok(directory) if directory.is_empty() && !url.is_folder() => self.paths.push(object.clone().into()),
+            Ok(directory) => self.add_named_directory(&directory.into()),
         }
     }
 
-    fn add_named_folder(&mut self, folder: &ArchivePath) {
+    /// Searches a directory that the user named, and decides whether its suspect files count as backups.
+    fn add_named_directory(&mut self, directory: &ArchivePath) {
         let count = |found: &Self| (found.paths.len(), found.errors.len());
         let (before, earlier_suspects) = (count(self), self.suspects.len());
-        let is_new = self.add_folder(folder, b"", false);
+        let is_new = self.add_directory(directory, b"", Nesting::OutsideBackup);
         let has_backups = count(self) != before;
 
         // If there is nothing else to restore, the suspect files were meant as the backups.
@@ -168,47 +187,60 @@ impl FoundArchives {
             self.suspects.extend(suspects);
         }
         if is_new && count(self) == before {
-            self.empty_folders.push(folder.clone());
+            self.empty_folders.push(directory.clone());
         }
     }
 
-    /// Adds the backups in a folder, whose path in the named one is `below`. Of a folder in a backup, only folders count that are backups
-    /// themselves. Returns whether it was searched for the first time.
-    fn add_folder(&mut self, folder: &ArchivePath, below: &[u8], is_in_backup: bool) -> bool {
-        // A link to a folder above would lead in circles.
-        let metadata = folder.file().and_then(|folder| folder.metadata().ok());
-        if metadata.is_some_and(|metadata| !self.folders.insert((metadata.dev(), metadata.ino()))) {
+    /// Adds the backups in a directory, whose path relative to the named directory is `below`. Returns false if the
+    /// directory has been searched before.
+    fn add_directory(&mut self, directory: &ArchivePath, below: &[u8], nesting: Nesting) -> bool {
+        // A symbolic link to a parent directory would otherwise cause an endless loop.
+        let metadata = directory.file().and_then(|directory| directory.metadata().ok());
+        if metadata.is_some_and(|metadata| !self.visited_directories.insert((metadata.dev(), metadata.ino()))) {
             return false;
         }
-        let mut children = match folder.children() {
+        let mut children = match directory.children() {
             Ok(children) => children,
             Err(error) => {
-                self.errors.push((folder.clone(), error));
+                self.errors.push((directory.clone(), error));
                 return true;
             }
         };
-        let path_of = |name: &[u8]| [below, if below.is_empty() { b"" } else { b"/" }, name].concat();
+
         children.retain(|child| {
-            let is_excluded = self.is_excluded(&path_of(&child.name));
-            self.excluded.extend(is_excluded.then(|| child.path.clone()));
+            let is_excluded = self.is_excluded(&child_path(below, &child.name));
+            if is_excluded {
+                self.excluded.push(child.path.clone());
+            }
             !is_excluded
         });
+
         let own_rules = std::mem::take(&mut self.own_rules);
         let backup = BackupFolder::find(built_in_rules().iter().chain(&own_rules), &children);
-        // It is judged as a whole, apart from backups that someone keeps in it.
-        let is_whole = backup.as_ref().is_some_and(|backup| backup.path_in_archives().is_some());
-        if is_whole {
-            self.paths.push(folder.clone());
+        // A recognised directory is verified as one backup. Separate backups that are stored in it are still added.
+        let is_backup_itself = backup.as_ref().is_some_and(|backup| backup.path_in_archives().is_some());
+        if is_backup_itself {
+            self.paths.push(directory.clone());
             // The patterns apply when the directory is packed, and its report lists them.
             self.used_patterns.extend(self.exclusions.patterns().map(str::to_owned));
         }
         let has_part = |name: &[u8]| backup.as_ref().is_some_and(|backup| backup.has_part(name));
-        children.retain(|child| !has_part(&child.name) && (child.is_folder || is_whole || !is_in_backup));
+        let searches_files = is_backup_itself || nesting == Nesting::OutsideBackup;
+        children.retain(|child| !has_part(&child.name) && (child.is_folder || searches_files));
         self.own_rules = own_rules;
-        let (mut suspects, mut has_dump_named_like_script) = (Vec::new(), false);
+
+        self.add_children(children, below, nesting, is_backup_itself);
+        true
+    }
+
+    /// Adds the backups among the `children` of a directory. `is_backup_itself` says whether that directory is one.
+    fn add_children(&mut self, children: Vec<Child>, below: &[u8], nesting: Nesting, is_backup_itself: bool) {
+        let child_nesting = if is_backup_itself { Nesting::InsideBackup } else { nesting };
+        let mut suspects = Vec::new();
+        let mut has_dump_named_like_script = false;
         for child in children {
             if child.is_folder {
-                self.add_folder(&child.path, &path_of(&child.name), is_in_backup || is_whole);
+                self.add_directory(&child.path, &child_path(below, &child.name), child_nesting);
                 continue;
             }
             match self.kind_of(&child.path) {
@@ -216,30 +248,37 @@ impl FoundArchives {
                     has_dump_named_like_script |= FileName::new(&child.name).promise() == Promise::Sql;
                     self.paths.push(child.path);
                 }
-                Ok(FileKind::Suspect) if !is_whole => suspects.push(child.path),
-                Ok(FileKind::Other) if !is_whole => self.other_files.push(child.path.name()),
+                Ok(FileKind::Suspect) if !is_backup_itself => suspects.push(child.path),
+                Ok(FileKind::Other) if !is_backup_itself => self.other_files.push(child.path.name()),
                 Ok(_) if child.name == records::POSTGRES_MANIFEST.as_bytes() => self.manifests.push(child.path),
                 Ok(_) => {}
                 Err(error) => self.errors.push((child.path, error)),
             }
         }
+
         // Next to a real dump `shop.sql`, an empty `wiki.sql` is a dump that failed.
         let list = if has_dump_named_like_script { &mut self.paths } else { &mut self.suspects };
         list.extend(suspects);
-        true
     }
 
+    /// Decides the role of a file, and remembers the objects that are not archives.
     fn kind_of(&mut self, path: &ArchivePath) -> io::Result<FileKind> {
         match kind_by_name(path) {
             Some(kind) => Ok(kind),
-            None if self.others.contains(path) => Ok(FileKind::Other),
+            None if self.non_archives.contains(path) => Ok(FileKind::Other),
             None => {
                 let kind = kind_by_content(path)?;
                 if kind == FileKind::Other && path.file().is_none() {
-                    self.others.insert(path.clone());
+                    self.non_archives.insert(path.clone());
                 }
                 Ok(kind)
             }
         }
     }
+}
+
+/// Appends `name` to the relative path `parent`, which may be empty.
+fn child_path(parent: &[u8], name: &[u8]) -> Vec<u8> {
+    let separator: &[u8] = if parent.is_empty() { b"" } else { b"/" };
+    [parent, separator, name].concat()
 }

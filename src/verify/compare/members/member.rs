@@ -1,4 +1,4 @@
-//! A member as it is compared: independent of the archive's format and of the spelling of its path.
+//! Describes a member for comparisons, independently of the archive format and of the spelling of its path.
 
 use std::borrow::Cow;
 
@@ -9,57 +9,57 @@ use crate::digest::{DigestHasher, HashAlgorithms};
 /// A member of an archive or listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ComparedMember<'a> {
-    /// Its [normalised](normalized) path.
+    /// The [normalised](normalized) path.
     pub path: Cow<'a, [u8]>,
-    /// Its type. Sparse and contiguous files are files.
+    /// The type of the member. Sparse and contiguous files count as regular files.
     pub kind: EntryKind,
-    /// Size of its content.
+    /// The size of the content.
     pub size: u64,
-    /// SHA-256 of its content, if it was computed.
+    /// The SHA-256 of the content, if it was computed.
     pub sha256: Option<[u8; 32]>,
-    /// Permission bits with setuid, setgid and sticky.
+    /// The permission bits, including setuid, setgid and sticky.
     pub mode: u32,
-    /// Owner.
+    /// The user and group that own the member.
     pub owner: Owner<'a>,
-    /// Modification time.
+    /// The modification time.
     pub mtime: Timestamp,
-    /// Target of a link; for a device, its major and minor number with a comma.
+    /// The target of a link. For a device, this is its major and minor number, separated by a comma.
     pub target: Cow<'a, [u8]>,
-    /// Digest of its extended attributes and access control lists; 0 without any.
+    /// A digest of the extended attributes and access control lists, or 0 if there are none.
     pub attributes: u64,
 }
 
 /// The owner and group of a member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Owner<'a> {
-    /// Owner ID.
+    /// The numeric ID of the user.
     pub uid: u64,
-    /// Group ID.
+    /// The numeric ID of the group.
     pub gid: u64,
-    /// Owner name, or empty.
+    /// The name of the user. It is empty if the archive does not store it.
     pub uname: Cow<'a, [u8]>,
-    /// Group name, or empty.
+    /// The name of the group. It is empty if the archive does not store it.
     pub gname: Cow<'a, [u8]>,
 }
 
 impl Owner<'_> {
-    /// Whether both are the same owner. Archives may lack the names.
+    /// Whether both owners are the same. Names are only compared if both archives store them.
     fn is_same(&self, other: &Self) -> bool {
-        let is_same_name = |one: &[u8], other: &[u8]| one.is_empty() || other.is_empty() || one == other;
+        let is_same_name = |first: &[u8], other: &[u8]| first.is_empty() || other.is_empty() || first == other;
         (self.uid, self.gid) == (other.uid, other.gid)
             && is_same_name(&self.uname, &other.uname)
             && is_same_name(&self.gname, &other.gname)
     }
 }
 
-/// What can differ between two members.
+/// A property in which two members can differ.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Property {
-    /// The type.
+    /// The type of the member, such as file or directory.
     Kind,
     /// The bytes of the content.
     Content,
-    /// Their number.
+    /// The size of the content.
     Size,
     /// The target of a link, or the number of a device.
     Target,
@@ -74,7 +74,7 @@ pub enum Property {
 }
 
 impl Property {
-    /// The name used in every output.
+    /// Returns the name of the property in all output formats.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Kind => "kind",
@@ -90,7 +90,7 @@ impl Property {
 }
 
 impl ComparedMember<'_> {
-    /// The member of an entry with this digest of its content.
+    /// Describes `entry`, whose content has the digest `sha256`.
     pub fn of(entry: &Entry<'_>, sha256: Option<[u8; 32]>) -> ComparedMember<'static> {
         let owned = |bytes: &[u8]| Cow::Owned(bytes.to_vec());
         let target = match entry.device {
@@ -110,29 +110,31 @@ impl ComparedMember<'_> {
         }
     }
 
-    /// Whether its content can be compared: whether it has none, or a digest.
+    /// Whether the content can be compared, because the member either has a digest or has no content.
     pub fn is_comparable(&self) -> bool {
         self.sha256.is_some() || self.size == 0 || self.kind != EntryKind::File
     }
 
-    /// What differs in `other`, without the `ignored` properties. Contents without a digest are the same if their sizes are.
+    /// Returns the properties in which `other` differs, except the `ignored` ones. If a digest is missing, the contents
+    /// are only compared by their size.
     pub fn differences(&self, other: &Self, ignored: &[Property]) -> Vec<Property> {
         if self.kind != other.kind {
             return vec![Property::Kind];
         }
-        let is_other_content = self.sha256.zip(other.sha256).is_some_and(|(one, other)| one != other);
+        let is_other_content = self.sha256.zip(other.sha256).is_some_and(|(first, other)| first != other);
         // Many systems have no mode for symbolic links, and tar programs write different ones.
         let has_mode = self.kind != EntryKind::Symlink;
-        let (one, two) = (self.mtime, other.mtime);
-        // Old formats have whole seconds only.
-        let is_same_fraction = one.nanoseconds == two.nanoseconds || one.nanoseconds == 0 || two.nanoseconds == 0;
+        let (time, other_time) = (self.mtime, other.mtime);
+        // Old formats store only whole seconds.
+        let is_same_fraction =
+            time.nanoseconds == other_time.nanoseconds || time.nanoseconds == 0 || other_time.nanoseconds == 0;
         let checks = [
             (Property::Content, is_other_content),
             (Property::Size, self.size != other.size),
             (Property::Target, self.target != other.target),
             (Property::Mode, has_mode && self.mode != other.mode),
             (Property::Owner, !self.owner.is_same(&other.owner)),
-            (Property::Mtime, one.seconds != two.seconds || !is_same_fraction),
+            (Property::Mtime, time.seconds != other_time.seconds || !is_same_fraction),
             (Property::Attributes, self.attributes != other.attributes),
         ];
         let differing = checks.into_iter().filter(|(property, differs)| *differs && !ignored.contains(property));
@@ -140,12 +142,13 @@ impl ComparedMember<'_> {
     }
 }
 
+/// Hashes the attributes of `entry` in the order of their names. The result is 0 only if there are none.
 fn attributes_digest(entry: &Entry<'_>) -> u64 {
     if entry.attributes.is_empty() {
         return 0;
     }
     let mut attributes: Vec<_> = entry.attributes.iter().collect();
-    attributes.sort_by(|one, other| one.name.cmp(&other.name));
+    attributes.sort_by(|first, other| first.name.cmp(&other.name));
     let mut hasher = DigestHasher::new(HashAlgorithms::SHA256);
     for part in attributes.iter().flat_map(|attribute| [&attribute.name, &attribute.value]) {
         hasher.update(&(part.len() as u64).to_le_bytes());
@@ -180,15 +183,15 @@ mod tests {
             (Property::Attributes, |member| member.attributes = 1),
         ];
         for (property, change) in changes {
-            let (one, other) = (member(|_| ()), member(change));
-            assert_eq!(one.differences(&other, &[]), [property]);
-            let is_ignored = one.differences(&other, &[property]).is_empty();
+            let (first, other) = (member(|_| ()), member(change));
+            assert_eq!(first.differences(&other, &[]), [property]);
+            let is_ignored = first.differences(&other, &[property]).is_empty();
             assert_eq!(is_ignored, property != Property::Kind);
         }
     }
 
     #[test]
-    fn what_a_format_cannot_store_is_no_difference() {
+    fn values_that_a_format_cannot_store_are_not_differences() {
         let named = member(|member| member.owner.uname = b"root".into());
         assert_eq!(named.differences(&member(|_| ()), &[]), []);
         assert_eq!(named.differences(&member(|member| member.owner.uname = b"admin".into()), &[]), [Property::Owner]);

@@ -1,7 +1,7 @@
 //! Compares the members of two archives or listings.
 //!
-//! All members of the old side are kept, but of the new side only those that differ. So memory grows with the old side and with the
-//! differences.
+//! All members of the old side are kept in memory, but only those members of the new side that differ. Memory therefore
+//! grows with the size of the old side and with the number of differences.
 
 mod member;
 mod path_filter;
@@ -18,27 +18,27 @@ pub use member::{ComparedMember, Owner, Property};
 pub use path_filter::{InvalidPattern, PathFilter};
 pub use printed_name::NamePattern;
 
-/// Compares members while they are added: first all old ones, then the new ones.
+/// Compares members as they are added. Add all old members first, and then the new ones.
 #[derive(Debug)]
 pub struct MemberComparison {
     old: MemberTable,
-    /// New members that are not the same as the old one with their path.
+    /// The new members that have no equal old member at the same path.
     new: MemberTable,
-    /// What the new side has at the path of each old member.
-    states: Vec<State>,
+    /// The state of each old member, by its index in `old`. Missing elements have the default state.
+    states: Vec<MatchState>,
     ignored: Vec<Property>,
     max_bytes: u64,
 }
 
-/// What the new side has at the path of an old member.
+/// Says how an old member compares with the new member at the same path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum State {
-    /// Nothing, or a different member, which is in `new`.
+enum MatchState {
+    /// There is no new member at the path, or it differs and is stored in `new`.
     #[default]
     Different,
-    /// The same member.
+    /// The new member is equal.
     Same,
-    /// A file with the same size, but one of them has no digest.
+    /// Both are files of the same size, but at least one has no digest.
     Undecided,
 }
 
@@ -47,7 +47,7 @@ enum State {
 pub struct TooManyMembers;
 
 impl MemberComparison {
-    /// A comparison that ignores some properties and takes up to `max_bytes` of memory.
+    /// Creates a comparison that ignores the given properties and uses at most `max_bytes` of memory.
     pub fn new(ignored: Vec<Property>, max_bytes: u64) -> Self {
         Self { old: MemberTable::default(), new: MemberTable::default(), states: Vec::new(), ignored, max_bytes }
     }
@@ -55,66 +55,78 @@ impl MemberComparison {
     /// Adds a member of the old side.
     ///
     /// # Errors
-    /// [`TooManyMembers`].
+    /// Fails if the memory limit is exceeded.
     pub fn add_old(&mut self, mut member: ComparedMember<'_>) -> Result<(), TooManyMembers> {
         let target = self.old.find(&normalized(&member.target)).and_then(|index| self.old.get(index));
         resolve_hard_link(&mut member, target);
         let is_added = self.old.insert(&member);
-        self.check(is_added)
+        self.check_memory(is_added)
     }
 
     /// Adds a member of the new side.
     ///
     /// # Errors
-    /// [`TooManyMembers`].
+    /// Fails if the memory limit is exceeded.
     pub fn add_new(&mut self, mut member: ComparedMember<'_>) -> Result<(), TooManyMembers> {
-        let path = normalized(&member.target);
-        let target = self.new.find(&path).and_then(|index| self.new.get(index)).or_else(|| {
-            let index = self.old.find(&path)?;
-            self.old.get(index).filter(|_| self.state(index) != State::Different)
-        });
+        let target = self.find_new(&normalized(&member.target));
         resolve_hard_link(&mut member, target);
+
         let old = self.old.find(&member.path);
-        let state =
-            old.and_then(|index| self.old.get(index)).map_or(State::Different, |old| self.compare(&old, &member));
+        let state = match old.and_then(|index| self.old.get(index)) {
+            Some(old) => self.compare(&old, &member),
+            None => MatchState::Different,
+        };
         let is_added = match old {
-            Some(index) if state != State::Different => {
-                // An earlier member with this path may differ.
+            Some(index) if state != MatchState::Different => {
+                // This member replaces any earlier one at the same path, which may have differed.
                 self.new.remove(&member.path);
                 let index = index as usize;
                 if self.states.len() <= index {
-                    self.states.resize(index.saturating_add(1), State::default());
+                    self.states.resize(index.saturating_add(1), MatchState::default());
                 }
-                self.states.get_mut(index).into_iter().for_each(|known| *known = state);
+                if let Some(known) = self.states.get_mut(index) {
+                    *known = state;
+                }
                 true
             }
             _ => self.new.insert(&member),
         };
-        self.check(is_added)
+        self.check_memory(is_added)
     }
 
-    fn compare(&self, old: &ComparedMember<'_>, new: &ComparedMember<'_>) -> State {
-        if !old.differences(new, &self.ignored).is_empty() {
-            return State::Different;
+    /// Returns the member that the new side has at `path`. If it equals the old member, only that one is stored.
+    fn find_new(&self, path: &[u8]) -> Option<ComparedMember<'_>> {
+        if let Some(member) = self.new.find(path).and_then(|index| self.new.get(index)) {
+            return Some(member);
         }
-        let is_decided = old.is_comparable() && new.is_comparable() || self.ignored.contains(&Property::Content);
-        if is_decided { State::Same } else { State::Undecided }
+        let index = self.old.find(path)?;
+        if self.state(index) == MatchState::Different { None } else { self.old.get(index) }
     }
 
-    fn state(&self, index: u32) -> State {
+    fn compare(&self, old: &ComparedMember<'_>, new: &ComparedMember<'_>) -> MatchState {
+        if !old.differences(new, &self.ignored).is_empty() {
+            return MatchState::Different;
+        }
+        let is_decided = (old.is_comparable() && new.is_comparable()) || self.ignored.contains(&Property::Content);
+        if is_decided { MatchState::Same } else { MatchState::Undecided }
+    }
+
+    fn state(&self, index: u32) -> MatchState {
         self.states.get(index as usize).copied().unwrap_or_default()
     }
 
-    fn check(&self, is_added: bool) -> Result<(), TooManyMembers> {
+    /// Fails if the last member could not be added, or if the tables now exceed the memory limit.
+    fn check_memory(&self, is_added: bool) -> Result<(), TooManyMembers> {
         let bytes = self.old.held_bytes().saturating_add(self.new.held_bytes()).saturating_add(self.states.len());
         let fits = u64::try_from(bytes).is_ok_and(|bytes| bytes <= self.max_bytes);
         if is_added && fits { Ok(()) } else { Err(TooManyMembers) }
     }
 
-    /// The differences between members whose paths match `filter`.
+    /// Returns the differences between the members whose paths match `filter`.
     pub fn finish(self, filter: &PathFilter) -> Differences {
         let mut counts = DifferenceCounts::default();
-        let (mut removed, mut added, mut pairs) = (Vec::new(), Vec::new(), Vec::new());
+        let mut removed = Vec::new();
+        let mut pairs = Vec::new();
         for old in self.old.indexes() {
             let path = self.old.path(old);
             let count = match (self.new.find(path), self.state(old)) {
@@ -122,75 +134,98 @@ impl MemberComparison {
                     pairs.push(Pair { old: Some(old), new: Some(new) });
                     continue;
                 }
-                (None, State::Different) => {
+                (None, MatchState::Different) => {
                     removed.push(old);
                     continue;
                 }
-                (None, State::Same) => &mut counts.same,
-                (None, State::Undecided) => &mut counts.undecided,
+                (None, MatchState::Same) => &mut counts.same,
+                (None, MatchState::Undecided) => &mut counts.undecided,
             };
             *count = count.saturating_add(u64::from(filter.matches(path)));
         }
-        added.extend(self.new.indexes().filter(|new| self.old.find(self.new.path(*new)).is_none()));
-        // Only contents with a digest can be recognised under another name. Empty files are all the same.
-        let has_content = |member: &ComparedMember<'_>| member.kind == EntryKind::File && member.size > 0;
-        let content = |table: &MemberTable, index| table.get(index).filter(has_content).and_then(|file| file.sha256);
-        for (table, indexes) in [(&self.old, &mut removed), (&self.new, &mut added)] {
-            indexes.sort_by_cached_key(|index| content(table, *index));
-            // The order of the paths pairs the files of a renamed folder.
-            for same in indexes.chunk_by_mut(|one, other| content(table, *one) == content(table, *other)) {
-                same.sort_by(|one, other| table.path(*one).cmp(table.path(*other)));
-            }
-        }
-        let (mut removed, mut added) = (removed.into_iter().peekable(), added.into_iter().peekable());
+        let added = self.new.indexes().filter(|new| self.old.find(self.new.path(*new)).is_none()).collect();
+        self.pair_moved_files(removed, added, &mut pairs);
+
+        let mut differences = Differences { old: self.old, new: self.new, ignored: self.ignored, pairs, counts };
+        differences.keep(filter);
+        differences
+    }
+
+    /// Adds the `removed` and `added` members to `pairs`. A removed and an added file with the same content form one
+    /// pair, which is a move. Both lists are sorted by content and then merged.
+    fn pair_moved_files(&self, mut removed: Vec<u32>, mut added: Vec<u32>, pairs: &mut Vec<Pair>) {
+        sort_by_content(&self.old, &mut removed);
+        sort_by_content(&self.new, &mut added);
+
+        let mut removed = removed.into_iter().peekable();
+        let mut added = added.into_iter().peekable();
         loop {
             let order = match (removed.peek(), added.peek()) {
                 (None, None) => break,
                 (Some(_), None) => Ordering::Less,
                 (None, Some(_)) => Ordering::Greater,
-                (Some(old), Some(new)) => {
-                    let (old, new) = (content(&self.old, *old), content(&self.new, *new));
-                    old.cmp(&new).then(if old.is_none() { Ordering::Less } else { Ordering::Equal })
-                }
+                (Some(old), Some(new)) => match (content_key(&self.old, *old), content_key(&self.new, *new)) {
+                    // Members without a key are never paired.
+                    (None, None) => Ordering::Less,
+                    (old, new) => old.cmp(&new),
+                },
             };
             pairs.push(Pair {
                 old: if order == Ordering::Greater { None } else { removed.next() },
                 new: if order == Ordering::Less { None } else { added.next() },
             });
         }
-        let mut differences = Differences { old: self.old, new: self.new, ignored: self.ignored, pairs, counts };
-        differences.keep(filter);
-        differences
     }
 }
 
-/// Makes a hard link the file that it is: which of its names an archive stores as the link depends on their order.
+/// Returns the digest by which a file can be recognised under another path. Empty files have none, because they would
+/// all match each other.
+fn content_key(table: &MemberTable, index: u32) -> Option<[u8; 32]> {
+    let member = table.get(index)?;
+    if member.kind == EntryKind::File && member.size > 0 { member.sha256 } else { None }
+}
+
+/// Sorts by content, and equal contents by path. The second order pairs up the equal files of a renamed directory.
+fn sort_by_content(table: &MemberTable, indexes: &mut [u32]) {
+    indexes.sort_by_cached_key(|index| content_key(table, *index));
+    for same in indexes.chunk_by_mut(|left, right| content_key(table, *left) == content_key(table, *right)) {
+        same.sort_by(|left, right| table.path(*left).cmp(table.path(*right)));
+    }
+}
+
+/// Turns a hard link into a copy of its target file. Two archives of the same files can differ in which name they
+/// store as the link, because that depends on the order of packing.
 fn resolve_hard_link(member: &mut ComparedMember<'_>, target: Option<ComparedMember<'_>>) {
-    if let Some(file) = target.filter(|target| member.kind == EntryKind::Hardlink && target.kind == EntryKind::File) {
-        (member.kind, member.size, member.sha256) = (file.kind, file.size, file.sha256);
+    if member.kind == EntryKind::Hardlink
+        && let Some(file) = target
+        && file.kind == EntryKind::File
+    {
+        member.kind = file.kind;
+        member.size = file.size;
+        member.sha256 = file.sha256;
         member.target = (&[][..]).into();
     }
 }
 
-/// Two members that belong together, or one without a counterpart.
+/// The indices of an old and a new member that correspond. One is `None` for an added or removed member.
 #[derive(Debug, Clone, Copy)]
 struct Pair {
     old: Option<u32>,
     new: Option<u32>,
 }
 
-/// Numbers of members.
+/// The number of members in each category of a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DifferenceCounts {
-    /// Only on the new side.
+    /// Members that only the new side has.
     pub added: u64,
-    /// Only on the old side.
+    /// Members that only the old side has.
     pub removed: u64,
-    /// The same content at another path.
+    /// Files that have the same content at another path.
     pub moved: u64,
-    /// Different at the same path.
+    /// Members that have the same path but differ.
     pub changed: u64,
-    /// The same on both sides.
+    /// Members that are equal on both sides.
     pub same: u64,
     /// Files with the same size on both sides, but no digest on one of them.
     pub undecided: u64,
@@ -209,7 +244,7 @@ pub struct Differences {
     old: MemberTable,
     new: MemberTable,
     ignored: Vec<Property>,
-    /// Sorted by path.
+    /// The members that differ, sorted by path.
     pairs: Vec<Pair>,
     counts: DifferenceCounts,
 }
@@ -221,19 +256,19 @@ pub enum Difference<'a> {
     Added(ComparedMember<'a>),
     /// A member that only the old side has.
     Removed(ComparedMember<'a>),
-    /// A file with the same content at another path, and what else differs.
+    /// The old and the new member for a file that has moved, and the other properties that differ.
     Moved(ComparedMember<'a>, ComparedMember<'a>, Vec<Property>),
-    /// A member at the same path, and what differs.
+    /// The old and the new member at the same path, and the properties that differ.
     Changed(ComparedMember<'a>, ComparedMember<'a>, Vec<Property>),
 }
 
 impl Differences {
-    /// How many members are different.
+    /// Returns the number of members in each category.
     pub fn counts(&self) -> &DifferenceCounts {
         &self.counts
     }
 
-    /// All differences, sorted by path.
+    /// Returns all differences, sorted by path.
     pub fn iter(&self) -> impl Iterator<Item = Difference<'_>> {
         self.pairs.iter().filter_map(|pair| self.difference(*pair))
     }
@@ -276,6 +311,6 @@ impl Differences {
             (Some(index), _) => old.path(index),
             (None, index) => index.map_or(&[][..], |index| new.path(index)),
         };
-        pairs.sort_by(|one, other| path(one).cmp(path(other)));
+        pairs.sort_by(|left, right| path(left).cmp(path(right)));
     }
 }

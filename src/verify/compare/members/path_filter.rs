@@ -1,14 +1,17 @@
-//! Patterns for the paths of members, as people type them.
+//! Selects members by the glob patterns that users give on the command line.
+//!
+//! As in `.gitignore`, a pattern without a slash matches a name in any directory, and a pattern with a slash is
+//! relative to the root of the archive.
 
 use std::fmt;
 
 use globset::{Candidate, GlobBuilder, GlobSet, GlobSetBuilder};
 use veritar_core::{composed, composed_text};
 
-/// Selects paths.
+/// Selects the paths of members by glob patterns.
 #[derive(Debug, Clone, Default)]
 pub struct PathFilter {
-    /// Empty if all paths are selected.
+    /// The globs that select paths. If there are none, all paths are selected.
     only: Globs,
     excluded: Globs,
     excluded_patterns: Vec<String>,
@@ -38,21 +41,24 @@ impl fmt::Display for InvalidPattern {
 }
 
 impl PathFilter {
-    /// Selects paths that match any of `only`, if there are any, and none of `excluded`. A pattern selects all that is below it, too.
+    /// Selects the paths that match any pattern in `only` and none in `excluded`. An empty `only` selects all paths. A
+    /// pattern that matches a directory also matches everything below it.
     ///
     /// # Errors
-    /// A pattern is invalid.
+    /// Fails if a pattern is invalid.
     pub fn new(only: &[String], excluded: &[String]) -> Result<Self, InvalidPattern> {
         let excluded_patterns = excluded.to_vec();
-        Ok(Self { only: globs(only, true, false)?, excluded: globs(excluded, true, false)?, excluded_patterns })
+        let only = globs(only, Descendants::Included, false)?;
+        let excluded = globs(excluded, Descendants::Included, false)?;
+        Ok(Self { only, excluded, excluded_patterns })
     }
 
-    /// The patterns of paths that are left out.
+    /// Returns the patterns that exclude paths.
     pub fn excluded(&self) -> &[String] {
         &self.excluded_patterns
     }
 
-    /// The globs that were made of the patterns: first those that select paths, then those that leave paths out.
+    /// Returns the globs that the patterns were expanded to: those that select paths, and those that exclude paths.
     #[doc(hidden)]
     pub fn globs(&self) -> (&[String], &[String]) {
         let Self { only, excluded, excluded_patterns: _ } = self;
@@ -62,9 +68,9 @@ impl PathFilter {
     /// Selects paths that match `pattern`, and nothing below them.
     ///
     /// # Errors
-    /// The pattern is invalid.
+    /// Fails if the pattern is invalid.
     pub fn exactly(pattern: &str, ignore_case: bool) -> Result<Self, InvalidPattern> {
-        let only = globs(&[pattern.to_owned()], false, ignore_case)?;
+        let only = globs(&[pattern.to_owned()], Descendants::NotIncluded, ignore_case)?;
         Ok(Self { only, ..Self::default() })
     }
 
@@ -80,7 +86,14 @@ impl PathFilter {
     }
 }
 
-fn globs(patterns: &[String], with_content: bool, ignore_case: bool) -> Result<Globs, InvalidPattern> {
+/// Says whether a pattern that matches a directory also matches the paths below it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Descendants {
+    Included,
+    NotIncluded,
+}
+
+fn globs(patterns: &[String], descendants: Descendants, ignore_case: bool) -> Result<Globs, InvalidPattern> {
     let mut set = GlobSetBuilder::new();
     let mut texts = Vec::new();
     for pattern in patterns {
@@ -91,11 +104,13 @@ fn globs(patterns: &[String], with_content: bool, ignore_case: bool) -> Result<G
         if trimmed.is_empty() || trimmed == "." {
             return Err(invalid("it is empty; `**` matches every path".to_owned()));
         }
-        // A name without a slash can be in any folder.
-        let is_name = !typed.trim_end_matches('/').contains('/') && typed.len() == pattern.len();
-        let whole = if is_name { format!("**/{trimmed}") } else { trimmed.to_owned() };
-        let below = with_content.then(|| format!("{whole}/**"));
-        for text in [Some(whole), below].into_iter().flatten() {
+
+        // A name without a slash can be in any directory, unless `./` anchors it at the root.
+        let has_dot_prefix = typed.len() != pattern.len();
+        let is_name = !typed.trim_end_matches('/').contains('/') && !has_dot_prefix;
+        let exact = if is_name { format!("**/{trimmed}") } else { trimmed.to_owned() };
+        let below = (descendants == Descendants::Included).then(|| format!("{exact}/**"));
+        for text in std::iter::once(exact).chain(below) {
             let glob = GlobBuilder::new(&text)
                 .literal_separator(true)
                 .backslash_escape(true)
@@ -117,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_match_in_every_folder_and_paths_from_the_root() {
+    fn names_match_in_every_directory_and_paths_from_the_root() {
         let filter = |pattern: &str| PathFilter::exactly(pattern, false).unwrap();
         for (pattern, matching, others) in [
             ("hosts", &["hosts", "etc/hosts", "a/b/hosts"][..], &["hosts/x", "etc/hosts2"][..]),
@@ -138,7 +153,7 @@ mod tests {
             }
         }
         assert!(filter("a*z").matches(b"a\xff\xfez"));
-        // macOS writes accents as characters of their own.
+        // macOS stores an accent as a separate combining character.
         for (pattern, path) in [("caf\u{e9}", "x/cafe\u{301}"), ("cafe\u{301}", "x/caf\u{e9}")] {
             assert!(filter(pattern).matches(path.as_bytes()), "{pattern}");
         }
@@ -149,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn folders_stand_for_what_they_contain() {
+    fn directories_match_their_content() {
         let filter = PathFilter::new(&["etc".to_owned()], &["*.log".to_owned()]).unwrap();
         for (path, is_selected) in
             [("etc", true), ("etc/a/b", true), ("var/x", false), ("etc/x.log", false), ("etc/x.log/y", false)]

@@ -1,37 +1,45 @@
-//! The pattern of `find`, which may be a name as `list` prints it.
+//! Interprets the pattern of `veritar find`, which may be a glob or a name copied from the output of `veritar list`.
 
 use veritar_core::{read_escape, unescaped};
 
 use super::path_filter::{InvalidPattern, PathFilter};
 
-/// Patterns are text. So in them and in paths, a byte that is not UTF-8 stands as the character at this distance, in an area for private use.
+/// Globs must be valid UTF-8. In patterns and paths, each invalid byte is therefore replaced by the character with this
+/// code plus the value of the byte. These characters are in a private use area of Unicode.
 const BYTE_CHARACTERS: u32 = 0x10_FF00;
 
-/// Selects paths by a pattern as it is, with its escapes decoded, or as a plain name. A backslash or a bracket can mean each of these.
+/// A pattern that is tried in three interpretations, because backslashes and brackets are ambiguous: as typed, with its
+/// escape sequences decoded, and as a literal name.
 #[derive(Debug)]
 pub struct NamePattern {
     filters: Vec<PathFilter>,
-    /// Whether it names bytes that are not UTF-8.
+    /// Whether the pattern contains bytes that are not valid UTF-8.
     has_bytes: bool,
 }
 
 impl NamePattern {
-    /// The pattern that was typed.
+    /// Compiles the pattern that the user typed.
     ///
     /// # Errors
-    /// It is invalid.
+    /// Fails if the pattern is invalid.
     pub fn new(typed: &[u8], ignore_case: bool) -> Result<Self, InvalidPattern> {
         let filter = |pattern: &[u8]| PathFilter::exactly(&as_text(pattern), ignore_case);
-        let mut others = vec![with_escapes_decoded(typed)];
-        // `*` and `?` match themselves.
+        let mut alternatives = vec![with_escapes_decoded(typed)];
+        // Only brackets need a literal interpretation. As wildcards, `*` and `?` already match themselves.
         let has_brackets = typed.iter().any(|byte| b"[{".contains(byte));
-        others.extend(unescaped(typed).filter(|_| has_brackets).map(|name| literal(&name)));
-        let has_bytes = others.iter().any(|other| str::from_utf8(other).is_err());
-        let others = others.iter().filter(|other| *other != typed).filter_map(|other| filter(other).ok());
-        let mut filters: Vec<PathFilter> = others.collect();
+        if has_brackets && let Some(name) = unescaped(typed) {
+            alternatives.push(literal(&name));
+        }
+        let has_bytes = alternatives.iter().any(|alternative| str::from_utf8(alternative).is_err());
+
+        let alternatives = alternatives
+            .iter()
+            .filter(|alternative| *alternative != typed)
+            .filter_map(|alternative| filter(alternative).ok());
+        let mut filters: Vec<PathFilter> = alternatives.collect();
         match filter(typed) {
             Ok(filter) => filters.push(filter),
-            // With escapes, it was copied from a listing.
+            // A name with escape sequences was probably copied from a listing, and need not be a valid glob.
             Err(_) if typed.contains(&b'\\') && !filters.is_empty() => {}
             Err(invalid) => return Err(invalid),
         }
@@ -41,10 +49,11 @@ impl NamePattern {
     /// Whether a normalised path is selected.
     pub fn matches(&self, path: &[u8]) -> bool {
         let matches = |path: &[u8]| self.filters.iter().any(|filter| filter.matches(path));
-        matches(path) || self.has_bytes && matches(as_text(path).as_bytes())
+        matches(path) || (self.has_bytes && matches(as_text(path).as_bytes()))
     }
 }
 
+/// Converts bytes to text. See [`BYTE_CHARACTERS`] for bytes that are not valid UTF-8.
 fn as_text(bytes: &[u8]) -> String {
     let character = |byte: &u8| char::from_u32(BYTE_CHARACTERS + u32::from(*byte));
     bytes
@@ -53,11 +62,19 @@ fn as_text(bytes: &[u8]) -> String {
         .collect()
 }
 
-/// The pattern that matches only this name.
+/// Returns the glob that matches only `name`.
 fn literal(name: &[u8]) -> Vec<u8> {
-    name.iter().flat_map(|byte| br"\*?[]{},".contains(byte).then_some(b'\\').into_iter().chain([*byte])).collect()
+    let mut pattern = Vec::new();
+    for byte in name {
+        if br"\*?[]{},".contains(byte) {
+            pattern.push(b'\\');
+        }
+        pattern.push(*byte);
+    }
+    pattern
 }
 
+/// Replaces each escape sequence in a glob with the literal bytes that it stands for.
 fn with_escapes_decoded(mut typed: &[u8]) -> Vec<u8> {
     let mut pattern = Vec::new();
     while !typed.is_empty() {

@@ -1,4 +1,4 @@
-//! The members of an archive in little memory: about 110 bytes and the path for each.
+//! Stores the members of an archive compactly. Each takes about 110 bytes plus its path.
 
 use std::borrow::Cow;
 
@@ -6,22 +6,22 @@ use veritar_core::{EntryKind, HashIndex, Timestamp};
 
 use super::member::{ComparedMember, Owner};
 
-/// Members by their path. Of several with the same path, the last one counts, as after an extraction.
+/// Members indexed by their path. If several have the same path, the last one wins, as it does in an extraction.
 #[derive(Debug, Default)]
 pub(super) struct MemberTable {
-    records: Vec<Record>,
-    /// All paths and link targets.
+    records: Vec<PackedMember>,
+    /// The paths and link targets of all members, concatenated.
     text: Vec<u8>,
     owners: Vec<Owner<'static>>,
     owner_indexes: HashIndex<[u8; 4]>,
-    /// Bytes of the names in `owners`.
+    /// The total size of the names in `owners`.
     owner_bytes: usize,
     by_path: HashIndex<[u8; 4]>,
 }
 
 #[derive(Debug)]
-struct Record {
-    /// Where its text starts: the path, followed by the target.
+struct PackedMember {
+    /// The offset of the path in `MemberTable::text`. The link target follows directly after the path.
     start: usize,
     path_bytes: u32,
     target_bytes: u32,
@@ -41,15 +41,15 @@ struct Record {
 impl MemberTable {
     /// Adds a member. Returns false if there are too many.
     pub(super) fn insert(&mut self, member: &ComparedMember<'_>) -> bool {
-        let lengths = (u32::try_from(member.path.len()), u32::try_from(member.target.len()));
-        let (Ok(index), (Ok(path_bytes), Ok(target_bytes))) = (u32::try_from(self.records.len()), lengths) else {
-            return false;
-        };
+        let Ok(index) = u32::try_from(self.records.len()) else { return false };
+        let Ok(path_bytes) = u32::try_from(member.path.len()) else { return false };
+        let Ok(target_bytes) = u32::try_from(member.target.len()) else { return false };
+
         let start = self.text.len();
         self.text.extend_from_slice(&member.path);
         self.text.extend_from_slice(&member.target);
         let owner = self.owner_index(&member.owner);
-        self.records.push(Record {
+        self.records.push(PackedMember {
             start,
             path_bytes,
             target_bytes,
@@ -69,12 +69,13 @@ impl MemberTable {
         true
     }
 
+    /// Returns the index of `owner` in `self.owners`, and adds it if it is new.
     fn owner_index(&mut self, owner: &Owner<'_>) -> u32 {
         let hash = self.owner_indexes.hash((owner.uid, owner.gid, &*owner.uname, &*owner.gname));
         if let Some(index) = self.owner_indexes.get(hash) {
             return u32::from_ne_bytes(index);
         }
-        // There are no more owners than members, whose number fits.
+        // The conversion cannot fail, because there are no more owners than members.
         let index = u32::try_from(self.owners.len()).unwrap_or(u32::MAX);
         let owned = |name: &[u8]| -> Cow<'static, [u8]> { Cow::Owned(name.to_vec()) };
         let (uname, gname) = (owned(&owner.uname), owned(&owner.gname));
@@ -95,13 +96,14 @@ impl MemberTable {
         }
     }
 
-    /// The index of the member at `path`.
+    /// Returns the index of the member at `path`.
     pub(super) fn find(&self, path: &[u8]) -> Option<u32> {
         let index = u32::from_ne_bytes(self.by_path.get(self.by_path.hash(path))?);
-        self.records.get(index as usize).filter(|record| !record.is_removed).map(|_| index)
+        let record = self.records.get(index as usize)?;
+        if record.is_removed { None } else { Some(index) }
     }
 
-    /// The member with this index.
+    /// Returns the member with this index.
     pub(super) fn get(&self, index: u32) -> Option<ComparedMember<'_>> {
         let record = self.records.get(index as usize)?;
         let text = self.text.get(record.start..)?;
@@ -125,7 +127,7 @@ impl MemberTable {
         })
     }
 
-    /// The path of the member with this index.
+    /// Returns the path of the member with this index.
     pub(super) fn path(&self, index: u32) -> &[u8] {
         let path = self.records.get(index as usize).and_then(|record| {
             let text = self.text.get(record.start..)?;
@@ -134,14 +136,14 @@ impl MemberTable {
         path.unwrap_or_default()
     }
 
-    /// The indexes of all members.
+    /// Returns the indices of all members that have not been removed.
     pub(super) fn indexes(&self) -> impl Iterator<Item = u32> {
         (0..).zip(&self.records).filter(|(_, record)| !record.is_removed).map(|(index, _)| index)
     }
 
-    /// Memory that it takes.
+    /// Returns the memory that the table uses.
     pub(super) fn held_bytes(&self) -> usize {
-        let records = self.records.len().saturating_mul(size_of::<Record>());
+        let records = self.records.len().saturating_mul(size_of::<PackedMember>());
         let owners = self.owners.len().saturating_mul(size_of::<Owner<'_>>());
         [records, self.text.len(), owners, self.owner_bytes, self.owner_indexes.held_bytes(), self.by_path.held_bytes()]
             .into_iter()

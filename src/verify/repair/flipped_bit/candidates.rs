@@ -1,60 +1,81 @@
-//! Finds the bits of a compressed piece that give its output the right length if they are flipped.
+//! Finds the bits of a compressed piece that would give its output the right length if they were flipped.
+//!
+//! After a flipped bit, a decoder reads wrong tokens until it happens to reach the start of a real token again. This
+//! file calls that point the *join*. Only the tokens before the join affect the length.
 
 use veritar_envelope::{BlockCodes, DEFLATE_WINDOW, DeflateBits, DeflateToken};
 
-use super::stream::Located;
+use super::stream::LocatedToken;
 
-/// How many wrong tokens a decoder reads after a flipped bit.
+/// Selects candidates by the number of tokens that their bit changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reach {
-    /// As after most bits that keep the length. Testing these is several times as fast.
+    /// The bit changes one token, as most bits that keep the length do. This search is several times faster.
     OneToken,
     SeveralTokens,
     Any,
 }
 
-/// A bit that gives the right length.
+/// A bit that gives the output the right length if it is flipped.
 pub(super) struct Candidate {
     pub(super) bit: usize,
-    /// The first token that it changes, and the first that it leaves.
+    /// The index of the first token that the bit changes.
     pub(super) first: u32,
+    /// The index of the first token after the change.
     pub(super) after: u32,
 }
 
-/// At which token a decoder is right again, and how many bytes it has written by then.
+/// The index of the token at which a decoder is back in step, and the number of bytes that it has written by then.
+/// It is `None` if the decoder does not get back in step.
 type Join = Option<(u32, u32)>;
 
-/// The bits that make the output of `tokens` longer by `shift`, sorted by the token after their changes.
+/// Returns the bits that make the output of `tokens` longer by `shift` bytes, sorted by [`Candidate::after`].
 pub(super) fn candidates(
     input: &[u8],
     codes: &BlockCodes,
-    tokens: &[Located],
+    tokens: &[LocatedToken],
     shift: isize,
     reach: Reach,
 ) -> Vec<Candidate> {
     let (start, end) = (tokens[0].bit, tokens[tokens.len() - 1].bit);
+
     let join = |mut bits: DeflateBits<'_>, joins: &[Join]| {
         let token = codes.token(&mut bits).filter(|token| *token != DeflateToken::End)?;
         let (after, bytes) = (*joins.get(bits.position - start)?)?;
-        Some((after, bytes + token.bytes() as u32)).filter(|(_, bytes)| *bytes as usize <= DEFLATE_WINDOW)
+        let bytes = bytes + token.bytes() as u32;
+        (bytes as usize <= DEFLATE_WINDOW).then_some((after, bytes))
     };
-    // For a decoder that begins at each bit.
+
+    // `joins` has an element for each bit of the piece, and describes a decoder that begins at that bit.
     let mut joins: Vec<Join> = vec![None; end - start + 1];
     for (index, located) in (0..).zip(tokens) {
         joins[located.bit - start] = Some((index, 0));
     }
-    for bit in (start..if reach == Reach::OneToken { start } else { end }).rev() {
-        joins[bit - start] = joins[bit - start].or_else(|| join(DeflateBits::new(input, bit), &joins));
+    if reach != Reach::OneToken {
+        for bit in (start..end).rev() {
+            if joins[bit - start].is_none() {
+                joins[bit - start] = join(DeflateBits::new(input, bit), &joins);
+            }
+        }
     }
+
     let mut candidates = Vec::new();
     for (first, pair) in (0..).zip(tokens.windows(2)) {
-        for bit in pair[0].bit..pair[1].bit {
-            let mut bits = DeflateBits { input, position: pair[0].bit, flipped: bit };
-            if let Some((after, bytes)) = join(bits, &joins)
-                && bytes as isize - (tokens[after as usize].at - pair[0].at) as isize == shift
-                && (reach != Reach::SeveralTokens
-                    || codes.token(&mut bits).is_some() && bits.position != tokens[after as usize].bit)
-            {
+        let (token, next_token) = (&pair[0], &pair[1]);
+        for bit in token.bit..next_token.bit {
+            let mut bits = DeflateBits { input, position: token.bit, flipped: bit };
+            let Some((after, new_bytes)) = join(bits, &joins) else { continue };
+            let joined_token = &tokens[after as usize];
+            let old_bytes = joined_token.at - token.at;
+            if new_bytes as isize - old_bytes as isize != shift {
+                continue;
+            }
+
+            let has_wanted_reach = match reach {
+                Reach::SeveralTokens => codes.token(&mut bits).is_some() && bits.position != joined_token.bit,
+                Reach::OneToken | Reach::Any => true,
+            };
+            if has_wanted_reach {
                 candidates.push(Candidate { bit, first, after });
             }
         }

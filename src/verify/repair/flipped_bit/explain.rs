@@ -1,11 +1,16 @@
 //! Finds the bits that explain a wrong CRC-32, in a stream that can be decoded to its end.
 //!
-//! After a flipped bit, a decoder reads a few wrong tokens and then the right ones again. So flipping it back replaces a short stretch of the
-//! output, perhaps by one of another length. Later copies repeat that stretch, and those that reach across it move.
+//! After a flipped bit, a decoder reads a few wrong tokens and then the right ones again. Flipping the bit back
+//! therefore replaces a short stretch of the output, perhaps with one of another length. Later copy tokens repeat that
+//! stretch, and copy tokens that reach across it read from a shifted position.
 //!
-//! CRC-32 is linear. Each byte of the output has a *weight*, its effect on the CRC together with all its copies, and one pass from the end
-//! to the start gives all weights. The same pass keeps the CRC that the output would have if everything before the current token had moved by
-//! the difference to the length in the trailer. So testing a bit costs a few tokens, wherever it is.
+//! Decoding the stream again for each bit would take far too long, so the search uses the fact that CRC-32 is linear.
+//! Each byte of the output has a *weight*, which is the combined effect on the CRC of the byte and all its copies. One
+//! pass from the end of the stream to its start computes all weights.
+//!
+//! The *shift* is the number of bytes by which the length in the trailer exceeds the decoded length. The pass also
+//! tracks the CRC that the output would have if everything before the current token moved by the shift. Testing a bit
+//! then requires decoding only a few tokens, wherever the bit is.
 
 use std::io;
 use std::ops::{ControlFlow, Range};
@@ -15,78 +20,61 @@ use veritar_envelope::{BlockCodes, DEFLATE_WINDOW, DeflateBits, DeflateToken};
 
 use super::candidates::{Candidate, Reach, candidates};
 use super::crc::{self, effect};
-use super::stream::{HISTORY, Located, Piece, Stream, Trailer};
+use super::stream::{HISTORY, LocatedToken, Piece, Stream, Trailer};
 
-/// Takes a bit that explains the CRC-32.
+/// A callback that receives each bit that explains the CRC-32. It returns `Break` to end the search.
 pub(super) type Found<'a, T> = &'a mut dyn FnMut(usize) -> io::Result<ControlFlow<T>>;
 
-/// One pass over a stream.
-pub(super) struct Search<'a> {
+/// One backward pass over a stream.
+pub(super) struct BackwardPass<'a> {
     stream: &'a Stream<'a>,
-    /// The output of the current segment, with its history and a window of what follows.
+    /// The output of the current segment, preceded by its history and followed by one window of the next segment.
     output: Vec<u8>,
     state: Weights,
-    /// The weight of the last byte that has none yet, without its copies.
+    /// The weight for the next byte that the pass reaches, not counting the copies of that byte.
     next_weight: u32,
-    /// How many bits gave the right length. One in 2³² of them gives the right CRC by chance.
+    /// The number of bits that gave the right length. One in 2³² of them gives the right CRC by chance.
     pub(super) tested: u64,
 }
 
-/// What the tokens after some place make of the output before it.
+/// The state of the backward pass at one position in the output.
 struct Weights {
-    /// How many bytes longer the right output is.
+    /// The number of bytes by which the correct output is longer than the decoded one.
     shift: isize,
-    /// The difference to the CRC in the trailer, if everything before the place moves by `shift`.
+    /// The CRC in the trailer XOR the CRC that results if everything before the position moves by `shift`.
     difference: u32,
-    /// For the output from byte `start` on.
+    /// The weights of the output bytes, beginning with the byte at offset `start`.
     weights: Vec<u32>,
     start: usize,
 }
 
-/// How many bytes longer the right output is. `None` if that is too much for a single bit.
+/// Returns the number of bytes by which the correct output is longer than the decoded one, or `None` if a single bit
+/// cannot cause such a difference.
 pub(super) fn shift(stream: &Stream<'_>, trailer: Trailer) -> Option<isize> {
     let shift = trailer.length.wrapping_sub(stream.bytes as u32).cast_signed() as isize;
-    (shift.unsigned_abs() <= DEFLATE_WINDOW && stream.bytes.checked_add_signed(shift as i64).is_some()).then_some(shift)
+    let is_possible = shift.unsigned_abs() <= DEFLATE_WINDOW && stream.bytes.checked_add_signed(shift as i64).is_some();
+    is_possible.then_some(shift)
 }
 
-impl<'a> Search<'a> {
+impl<'a> BackwardPass<'a> {
     pub(super) fn new(stream: &'a Stream<'a>, trailer: Trailer, shift: isize) -> Self {
         let state = Weights { shift, difference: stream.crc(shift) ^ trailer.crc, weights: Vec::new(), start: 0 };
         Self { stream, output: Vec::new(), state, next_weight: crc::LAST_BYTE, tested: 0 }
     }
 
-    /// Tests the bits with this `reach` in the pieces that are `chosen`.
+    /// Tests the bits with this `reach`. `chosen` states for each piece whether it is searched.
     pub(super) fn run<T>(&mut self, chosen: &[bool], reach: Reach, found: Found<'_, T>) -> io::Result<ControlFlow<T>> {
-        let Stream { pieces, segments, input, .. } = self.stream;
-        let (first, mut end) = (chosen.iter().position(|is_chosen| *is_chosen).unwrap_or(usize::MAX), pieces.len());
-        for (segment, start) in segments.iter().copied().enumerate().rev() {
-            if first >= end {
+        let Some(first_chosen) = chosen.iter().position(|is_chosen| *is_chosen) else {
+            return Ok(ControlFlow::Continue(()));
+        };
+
+        let stream = self.stream;
+        let mut end = stream.pieces.len();
+        for (segment, start) in stream.segments.iter().copied().enumerate().rev() {
+            if first_chosen >= end {
                 break;
             }
-            let (mut bits, mut jobs) = (Vec::new(), Vec::new());
-            for (index, (bytes, tokens)) in (start..end).zip(self.read_segment(segment, &pieces[start..end])).rev() {
-                let piece = &pieces[index];
-                if piece.is_stored {
-                    bytes.clone().for_each(|at| self.state.pass_byte(&self.output, at, self.output[at]));
-                    if chosen[index] {
-                        self.tested += piece.bits.len() as u64;
-                        bits.extend(self.state.stored_bits(bytes).map(|bit| piece.bits.start + bit));
-                    }
-                } else {
-                    let before = chosen[index].then(|| self.state.part(bytes.start - HISTORY..bytes.end));
-                    tokens.iter().rev().for_each(|located| self.state.pass_token(&self.output, located));
-                    jobs.extend(before.map(|before| (piece, tokens, before)));
-                }
-            }
-            let results = jobs.into_par_iter().filter_map(|(piece, tokens, state)| {
-                let codes = self.stream.codes(piece)?;
-                let candidates = candidates(input, &codes, &tokens, state.shift, reach);
-                Some((candidates.len(), state.test(&self.output, input, &codes, &tokens, candidates)))
-            });
-            for (tested, right) in results.collect::<Vec<_>>() {
-                self.tested += tested as u64;
-                bits.extend(right);
-            }
+            let bits = self.search_segment(segment, start..end, chosen, reach);
             for bit in bits {
                 if let ControlFlow::Break(result) = found(bit)? {
                     return Ok(ControlFlow::Break(result));
@@ -97,39 +85,87 @@ impl<'a> Search<'a> {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Decodes the segment before the current one. Returns the output and the tokens of each piece.
-    fn read_segment(&mut self, segment: usize, pieces: &[Piece]) -> Vec<(Range<usize>, Vec<Located>)> {
+    /// Moves the pass back through the segment that consists of the pieces at `indices`. Returns the bits in its chosen
+    /// pieces that give the right CRC.
+    fn search_segment(&mut self, segment: usize, indices: Range<usize>, chosen: &[bool], reach: Reach) -> Vec<usize> {
+        let Stream { pieces, input, .. } = self.stream;
+        let decoded = self.read_segment(segment, &pieces[indices.clone()]);
+
+        // Stored pieces are tested at once. Compressed pieces get a copy of the state, and are tested in parallel.
+        let mut bits = Vec::new();
+        let mut jobs = Vec::new();
+        for (index, (bytes, tokens)) in indices.zip(decoded).rev() {
+            let piece = &pieces[index];
+            if piece.is_stored {
+                for at in bytes.clone() {
+                    self.state.pass_byte(&self.output, at, self.output[at]);
+                }
+                if chosen[index] {
+                    self.tested += piece.bits.len() as u64;
+                    bits.extend(self.state.stored_bits(bytes).map(|bit| piece.bits.start + bit));
+                }
+            } else {
+                let saved_state = chosen[index].then(|| self.state.part(bytes.start - HISTORY..bytes.end));
+                for located in tokens.iter().rev() {
+                    self.state.pass_token(&self.output, located);
+                }
+                if let Some(state) = saved_state {
+                    jobs.push((piece, tokens, state));
+                }
+            }
+        }
+
+        let results = jobs.into_par_iter().filter_map(|(piece, tokens, state)| {
+            let codes = self.stream.codes(piece)?;
+            let candidates = candidates(input, &codes, &tokens, state.shift, reach);
+            Some((candidates.len(), state.test(&self.output, input, &codes, &tokens, candidates)))
+        });
+        for (tested, matching) in results.collect::<Vec<_>>() {
+            self.tested += tested as u64;
+            bits.extend(matching);
+        }
+        bits
+    }
+
+    /// Decodes the segment before the current one, and makes it the current one. Returns for each of its pieces the
+    /// range in `self.output` and the tokens.
+    fn read_segment(&mut self, segment: usize, pieces: &[Piece]) -> Vec<(Range<usize>, Vec<LocatedToken>)> {
         let mut later = self.output.get(HISTORY..).unwrap_or_default().to_vec();
         later.resize(DEFLATE_WINDOW, 0);
         self.stream.history(segment).clone_into(&mut self.output);
-        let read = |piece| {
-            let (start, tokens) = (self.output.len(), self.stream.read_again(piece, &mut self.output));
-            (start..self.output.len(), tokens)
-        };
-        let pieces = pieces.iter().map(read).collect();
-        // The history of the later segment is the end of this one.
+
+        let mut decoded = Vec::with_capacity(pieces.len());
+        for piece in pieces {
+            let start = self.output.len();
+            let tokens = self.stream.read_again(piece, &mut self.output);
+            decoded.push((start..self.output.len(), tokens));
+        }
+
+        // The end of this segment was the history of the later one, so its weights are already known.
         let weights = &mut self.state.weights;
         let known = weights.len().min(HISTORY);
         let new = self.output.len() - known;
         weights.resize(self.output.len(), 0);
         weights.copy_within(..known, new);
         for slot in weights[..new].iter_mut().rev() {
-            (*slot, self.next_weight) = (self.next_weight, crc::one_byte_earlier(self.next_weight));
+            *slot = self.next_weight;
+            self.next_weight = crc::one_byte_earlier(self.next_weight);
         }
+
         self.output.append(&mut later);
-        pieces
+        decoded
     }
 }
 
 impl Weights {
-    /// A copy for these bytes of the output.
+    /// Returns a copy of the state that has only the weights of these output bytes.
     fn part(&self, bytes: Range<usize>) -> Self {
         Self { weights: self.weights[bytes.clone()].to_vec(), start: bytes.start, ..*self }
     }
 
-    /// Goes back before a token.
+    /// Moves the pass back over one token. A copy token adds the weights of its bytes to those of their sources.
     #[inline]
-    fn pass_token(&mut self, output: &[u8], located: &Located) {
+    fn pass_token(&mut self, output: &[u8], located: &LocatedToken) {
         match located.token {
             DeflateToken::Literal(byte) => self.pass_byte(output, located.at, byte),
             DeflateToken::Copy { length, distance } => {
@@ -143,7 +179,8 @@ impl Weights {
         }
     }
 
-    /// The byte at `at`, counted from the end, is no longer one that has moved there, but `byte`.
+    /// Moves the pass back over one byte. Until now, `difference` assumed that the shift had moved another byte to the
+    /// offset `at`. From now on, it assumes that `byte` is there.
     #[inline]
     fn pass_byte(&mut self, output: &[u8], at: usize, byte: u8) {
         if self.shift != 0 {
@@ -151,11 +188,14 @@ impl Weights {
         }
     }
 
-    /// The bits in these stored bytes that give the right CRC, counted from the first.
+    /// Returns the bits in these bytes of a stored piece that give the right CRC, counted from the start of `bytes`.
     fn stored_bits(&self, bytes: Range<usize>) -> impl Iterator<Item = usize> {
         let wanted = crc::weights_for(self.difference);
         let weights = self.weights[bytes].iter().enumerate();
-        weights.filter_map(move |(at, weight)| Some(at * 8 + wanted.iter().position(|wanted| wanted == weight)?))
+        weights.filter_map(move |(at, weight)| {
+            let bit = wanted.iter().position(|wanted| wanted == weight)?;
+            Some(at * 8 + bit)
+        })
     }
 
     /// Goes back through the tokens of a piece, and returns the candidates that give the right CRC.
@@ -164,35 +204,38 @@ impl Weights {
         output: &[u8],
         input: &[u8],
         codes: &BlockCodes,
-        tokens: &[Located],
+        tokens: &[LocatedToken],
         mut candidates: Vec<Candidate>,
     ) -> Vec<usize> {
-        let (mut right, mut new) = (Vec::new(), Vec::new());
+        let mut matching = Vec::new();
+        let mut new = Vec::new();
         for (index, located) in tokens.iter().enumerate().rev() {
             self.pass_token(output, located);
             while let Some(candidate) = candidates.pop_if(|candidate| candidate.after as usize == index) {
-                let Located { bit, at, .. } = tokens[candidate.first as usize];
+                let LocatedToken { bit, at, .. } = tokens[candidate.first as usize];
                 let bits = DeflateBits { input, position: bit, flipped: candidate.bit };
                 decode(codes, bits, located.bit, &output[..at], &mut new);
                 let weights = &self.weights[at.wrapping_add_signed(-self.shift) - self.start..];
                 let bytes = new.iter().zip(&output[at..]).zip(weights);
-                if bytes.fold(0, |sum, ((new, old), weight)| sum ^ effect(new ^ old, *weight)) == self.difference {
-                    right.push(candidate.bit);
+                let crc_change = bytes.fold(0, |sum, ((new, old), weight)| sum ^ effect(new ^ old, *weight));
+                if crc_change == self.difference {
+                    matching.push(candidate.bit);
                 }
             }
         }
-        right
+        matching
     }
 }
 
-/// Decodes the tokens up to the bit `end` into `new`, which follows the output `before`.
+/// Decodes the tokens up to the bit position `end` into `new`. `before` is the output that precedes them.
 fn decode(codes: &BlockCodes, mut bits: DeflateBits<'_>, end: usize, before: &[u8], new: &mut Vec<u8>) {
     new.clear();
     while bits.position < end {
         match codes.token(&mut bits) {
             Some(DeflateToken::Literal(byte)) => new.push(byte),
             Some(DeflateToken::Copy { length, distance }) => {
-                for from in (before.len() + new.len() - usize::from(distance)..).take(length.into()) {
+                let source = before.len() + new.len() - usize::from(distance);
+                for from in (source..).take(length.into()) {
                     new.push(before.get(from).copied().unwrap_or_else(|| new[from - before.len()]));
                 }
             }

@@ -1,8 +1,11 @@
 //! Finds a single flipped bit in a gzip file.
 //!
-//! Where decoding fails, the bit is [near that place](undecodable). Otherwise it is among those that [explain] the CRC-32. That alone is
-//! no proof: in 500 MB, some bit or other explains most wrong values. A digest of the file proves a bit; the place of the damage makes it
-//! probable.
+//! If decoding fails, the bit is [near the failure](undecodable). Otherwise it is one of the bits that [explain] the
+//! wrong CRC-32. A matching CRC-32 alone is no proof, because in a file of 500 MB some bit explains almost any wrong
+//! value. A recorded digest proves that a bit is the right one. Signs of damage at its position make that probable.
+//!
+//! A gzip file consists of *gzip members*, each with a header, a deflate stream and a trailer. The terms *token*,
+//! *piece* and *oddity* are explained in [`stream`].
 
 mod candidates;
 mod crc;
@@ -17,34 +20,37 @@ use veritar_envelope::{DeflateBits, gzip_header_bytes};
 use veritar_io::leading_zeros;
 
 use candidates::Reach;
-use explain::Search;
+use explain::BackwardPass;
 use stream::{Stream, Trailer};
 
-/// Pieces in which the damage shows most, and which are searched first.
+/// The number of pieces that are searched first because they show the most signs of damage.
 const SUSPECT_PIECES: usize = 12;
 
-/// Compressed bits that are searched at most: 1 GB, which takes minutes.
+/// The maximum number of compressed bits that are searched. This is 1 GB, which takes minutes.
 const MAX_SEARCHED_BITS: usize = 8 << 30;
 
-/// Bits that are tried on the whole stream where decoding fails.
+/// The maximum number of candidates that are tried after decoding has failed. Each trial reads the entire stream.
 const MAX_TRIALS: usize = 64;
 
-/// With more tests, one in twenty wrong values would be explained by chance.
-const MAX_TESTS_WITHOUT_PLACE: u64 = (1 << 32) / 20;
+/// After more tests than this, over one in twenty wrong CRCs would be explained by chance.
+const MAX_TESTS_BY_CRC_ALONE: u64 = (1 << 32) / 20;
 
-/// A longer header has no flipped bit that is searched for.
+/// Only this many bytes at the start of a gzip header are searched.
 const MAX_HEADER_BYTES: usize = 512;
 
-/// Why a bit is taken for the flipped one.
+/// The size of a gzip trailer, which holds the CRC-32 and the length.
+const TRAILER_BYTES: usize = 8;
+
+/// The evidence that a bit is the flipped one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BitEvidence {
-    /// With it, the file has its recorded digest.
+    /// The file has its recorded digest when the bit is flipped back.
     Digest,
-    /// The CRC-32 is right with it, and the damage shows at its place.
+    /// The CRC-32 matches when the bit is flipped back, and there are signs of damage at its position.
     Place,
-    /// No other bit gives the right CRC-32. Other damage looks like this once in so many cases.
+    /// No other bit gives the right CRC-32.
     Checksum {
-        /// At least 20.
+        /// Other damage would give the same result in one of this many cases. The value is at least 20.
         one_in: u64,
     },
 }
@@ -52,27 +58,34 @@ pub enum BitEvidence {
 /// The result of a search.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FlippedBit {
-    /// This bit of the file, counted from the lowest one of the first byte.
+    /// The position of the bit in the file, where 0 is the lowest bit of the first byte, and the evidence for it.
     Found(usize, BitEvidence),
     /// Only a digest could tell the right bit from those that explain the CRC-32 by chance.
     Undecided,
-    /// The file is no gzip, or has other damage.
+    /// The file is not gzip, or has another kind of damage.
     NotFound,
 }
 
-/// Whether the file has its recorded digest if this bit is flipped.
+/// A callback that says whether the file has its recorded digest when the given bit is flipped.
 pub(super) type HasDigest<'a> = &'a dyn Fn(usize) -> bool;
 
-/// Searches the first damaged member of `file`. With `has_digest`, no other evidence counts.
+/// Searches the first damaged gzip member of `file`. If `has_digest` is given, only the digest can confirm a bit.
 pub(super) fn find(file: &[u8], has_digest: Option<HasDigest<'_>>) -> io::Result<FlippedBit> {
     let mut member = 0;
     while let Some(rest) = file.get(member..).filter(|rest| leading_zeros(rest) < rest.len()) {
         let header = gzip_header_bytes(rest);
-        let stream = header.map(|header| Stream::read(DeflateBits::new(file, (member + header) * 8))).transpose()?;
-        if let Some(Ok(trailer)) = stream.as_ref().filter(|stream| stream.is_whole()).map(|stream| stream.end) {
-            member = trailer.offset + 8;
+        let stream = match header {
+            Some(header_bytes) => Some(Stream::read(DeflateBits::new(file, (member + header_bytes) * 8))?),
+            None => None,
+        };
+        if let Some(stream) = &stream
+            && stream.is_intact()
+            && let Ok(trailer) = stream.end
+        {
+            member = trailer.offset + TRAILER_BYTES;
             continue;
         }
+
         let tester = BitTester { file, start: member + header.unwrap_or(0), has_digest };
         if let Break(found) = tester.header(member)? {
             return Ok(found);
@@ -87,85 +100,105 @@ pub(super) fn find(file: &[u8], has_digest: Option<HasDigest<'_>>) -> io::Result
     Ok(FlippedBit::NotFound)
 }
 
+/// The result of one step of the search. `Continue` means that the step found nothing.
 type Decision = io::Result<ControlFlow<FlippedBit>>;
 
-/// Decides about the bits of one member.
+/// Tests the bits of one gzip member.
 #[derive(Clone, Copy)]
 struct BitTester<'a> {
     file: &'a [u8],
-    /// The byte at which its deflate stream begins.
+    /// The byte offset at which the deflate stream of the gzip member begins.
     start: usize,
     has_digest: Option<HasDigest<'a>>,
 }
 
 impl BitTester<'_> {
-    /// The stream with this bit flipped, if its trailer is right then.
+    /// Reads the stream with one bit flipped, and returns it if it then matches its trailer.
     fn repaired(&self, flipped: usize) -> io::Result<Option<Stream<'_>>> {
-        Ok(Some(Stream::read(DeflateBits { input: self.file, position: self.start * 8, flipped })?)
-            .filter(Stream::is_whole))
+        let stream = Stream::read(DeflateBits { input: self.file, position: self.start * 8, flipped })?;
+        Ok(stream.is_intact().then_some(stream))
     }
 
-    /// Decides about a bit at a place where there is damage.
-    fn at_damage(&self, bit: usize, is_repaired: impl FnOnce() -> io::Result<bool>) -> Decision {
-        let evidence = match self.has_digest {
-            Some(has_digest) => has_digest(bit).then_some(BitEvidence::Digest),
-            None => is_repaired()?.then_some(BitEvidence::Place),
+    /// Confirms or rejects a candidate. The recorded digest decides if there is one, and `is_repaired` otherwise.
+    fn confirm(&self, bit: usize, is_repaired: impl FnOnce() -> io::Result<bool>) -> Decision {
+        let (is_confirmed, evidence) = match self.has_digest {
+            Some(has_digest) => (has_digest(bit), BitEvidence::Digest),
+            None => (is_repaired()?, BitEvidence::Place),
         };
-        Ok(evidence.map_or(Continue(()), |evidence| Break(FlippedBit::Found(bit, evidence))))
+        Ok(if is_confirmed { Break(FlippedBit::Found(bit, evidence)) } else { Continue(()) })
     }
 
-    /// Tries the bits that make the header at `member` valid, or change its length.
+    /// Tries the bits that make the header at the byte offset `member` valid, or that change its length.
     fn header(&self, member: usize) -> Decision {
         let mut header = self.file[member..self.file.len().min(member + MAX_HEADER_BYTES)].to_vec();
         let length = gzip_header_bytes(&header);
         for bit in 0..header.len() * 8 {
             header[bit / 8] ^= 1 << (bit % 8);
-            if let Some(other) = gzip_header_bytes(&header).filter(|other| Some(*other) != length)
-                && (Self { start: member + other, ..*self }).repaired(member * 8 + bit)?.is_some()
-                && let Break(found) = self.at_damage(member * 8 + bit, || Ok(true))?
+            if let Some(new_length) = gzip_header_bytes(&header)
+                && Some(new_length) != length
             {
-                return Ok(Break(found));
+                let tester = Self { start: member + new_length, ..*self };
+                let bit_in_file = member * 8 + bit;
+                if tester.repaired(bit_in_file)?.is_some()
+                    && let Break(found) = self.confirm(bit_in_file, || Ok(true))?
+                {
+                    return Ok(Break(found));
+                }
             }
             header[bit / 8] ^= 1 << (bit % 8);
         }
         Ok(Continue(()))
     }
 
+    /// Searches a stream whose decoding failed in the block that begins at the bit position `failed`.
     fn undecodable(&self, stream: &Stream<'_>, failed: usize) -> Decision {
         for bit in undecodable::candidates(stream, failed).filter(|bit| bit / 8 < self.file.len()).take(MAX_TRIALS) {
-            if let Break(found) = self.at_damage(bit, || Ok(self.repaired(bit)?.is_some()))? {
+            if let Break(found) = self.confirm(bit, || Ok(self.repaired(bit)?.is_some()))? {
                 return Ok(Break(found));
             }
         }
         Ok(Continue(()))
     }
 
+    /// Searches a stream that can be decoded to its end, but does not match its trailer.
     fn decodable(&self, stream: &Stream<'_>, trailer: Trailer) -> Decision {
-        let in_trailer = u64::from(trailer.crc ^ stream.crc(0)) | u64::from(trailer.length ^ stream.bytes as u32) << 32;
-        if in_trailer.is_power_of_two() {
-            return self.at_damage(trailer.offset * 8 + in_trailer.trailing_zeros() as usize, || Ok(true));
+        // If the trailer differs from the computed values in a single bit, the damage is in the trailer itself.
+        let crc_difference = u64::from(trailer.crc ^ stream.crc(0));
+        let length_difference = u64::from(trailer.length ^ stream.bytes as u32);
+        let trailer_difference = crc_difference | (length_difference << 32);
+        if trailer_difference.is_power_of_two() {
+            return self.confirm(trailer.offset * 8 + trailer_difference.trailing_zeros() as usize, || Ok(true));
         }
+
+        // In a large stream, too many bits match the CRC by chance. Without a digest, only oddities can then show
+        // which bit is the right one.
         let Some(shift) = explain::shift(stream, trailer) else { return Ok(Continue(())) };
         let bits: usize = stream.pieces.iter().map(|piece| piece.bits.len()).sum();
-        let needs_place = self.has_digest.is_none() && shift == 0 && bits as u64 > 2 * MAX_TESTS_WITHOUT_PLACE;
-        let (mut possible, mut tested) = (Vec::new(), 0);
+        let needs_oddities = self.has_digest.is_none() && shift == 0 && bits as u64 > 2 * MAX_TESTS_BY_CRC_ALONE;
+
+        // A bit that removes oddities is confirmed. A bit that leaves their number unchanged remains possible.
+        let mut possible = Vec::new();
         let mut found = |bit| {
-            self.at_damage(bit, || {
-                let oddities = self.repaired(bit)?.map(|repaired| repaired.oddities());
-                possible.extend((oddities == Some(stream.oddities())).then_some(bit));
-                Ok(oddities.is_some_and(|oddities| oddities < stream.oddities()))
+            self.confirm(bit, || {
+                let Some(repaired) = self.repaired(bit)? else { return Ok(false) };
+                if repaired.oddities() == stream.oddities() {
+                    possible.push(bit);
+                }
+                Ok(repaired.oddities() < stream.oddities())
             })
         };
-        for (chosen, reach) in passes(stream, shift, needs_place) {
-            let mut search = Search::new(stream, trailer, shift);
+        let mut tested = 0;
+        for (chosen, reach) in passes(stream, shift, needs_oddities) {
+            let mut search = BackwardPass::new(stream, trailer, shift);
             if let Break(found) = search.run(&chosen, reach, &mut found)? {
                 return Ok(Break(found));
             }
             tested += search.tested;
         }
+
         Ok(match possible[..] {
-            [] if !needs_place => Continue(()),
-            [bit] if !needs_place && tested <= MAX_TESTS_WITHOUT_PLACE => {
+            [] if !needs_oddities => Continue(()),
+            [bit] if !needs_oddities && tested <= MAX_TESTS_BY_CRC_ALONE => {
                 Break(FlippedBit::Found(bit, BitEvidence::Checksum { one_in: (1 << 32) / tested.max(1) }))
             }
             _ => Break(FlippedBit::Undecided),
@@ -173,31 +206,53 @@ impl BitTester<'_> {
     }
 }
 
-/// What to search in each pass: first the pieces where oddities begin, and the stored ones, which cost little; then the others. With
-/// `needs_place`, only pieces with oddities.
-fn passes(stream: &Stream<'_>, shift: isize, needs_place: bool) -> Vec<(Vec<bool>, Reach)> {
+/// Plans the passes of the search. For each pass, returns which pieces it searches and with which reach.
+///
+/// The first pass covers the most suspect pieces, and the stored ones, which are cheap to search. The later passes
+/// cover the other pieces.
+fn passes(stream: &Stream<'_>, shift: isize, needs_oddities: bool) -> Vec<(Vec<bool>, Reach)> {
     let pieces = &stream.pieces;
-    let compressed: Vec<usize> = (0..pieces.len()).filter(|index| !pieces[*index].is_stored).collect();
-    let oddities = |rank: usize| compressed.get(rank).map_or(0, |index| u64::from(pieces[*index].oddities));
-    // Damage can show in the next piece only.
-    let rise = |rank: &usize| {
-        let before: u64 = (rank.saturating_sub(8)..*rank).map(oddities).sum();
-        std::cmp::Reverse(1024 * (oddities(*rank) + oddities(rank + 1)) / (before + 1))
-    };
-    let mut ranks: Vec<usize> = (0..compressed.len()).collect();
-    ranks.sort_by_cached_key(rise);
-    ranks.retain(|rank| !needs_place || oddities(*rank) + oddities(rank + 1) > 0);
-    // Flipping a stored bit keeps the length.
-    let mut first: Vec<bool> = pieces.iter().map(|piece| piece.is_stored && shift == 0 && !needs_place).collect();
-    let (mut others, mut bits) = (vec![false; pieces.len()], 0);
-    for (count, index) in ranks.into_iter().map(|rank| compressed[rank]).enumerate() {
+    // A flipped bit in a stored piece cannot change the length.
+    let searches_stored = shift == 0 && !needs_oddities;
+    let mut first: Vec<bool> = pieces.iter().map(|piece| piece.is_stored && searches_stored).collect();
+    let mut others = vec![false; pieces.len()];
+
+    let mut bits = 0;
+    for (rank, index) in pieces_by_suspicion(stream, needs_oddities).into_iter().enumerate() {
         bits += pieces[index].bits.len();
-        (if count < SUSPECT_PIECES { &mut first } else { &mut others })[index] = bits <= MAX_SEARCHED_BITS;
+        let chosen = if rank < SUSPECT_PIECES { &mut first } else { &mut others };
+        chosen[index] = bits <= MAX_SEARCHED_BITS;
     }
+
     match shift {
         0 => vec![(first, Reach::Any), (others.clone(), Reach::OneToken), (others, Reach::SeveralTokens)],
         _ => vec![(first, Reach::Any), (others, Reach::Any)],
     }
+}
+
+/// Returns the indices of the compressed pieces, beginning with those at which the number of oddities rises most.
+/// With `needs_place`, pieces without oddities are left out.
+fn pieces_by_suspicion(stream: &Stream<'_>, needs_oddities: bool) -> Vec<usize> {
+    /// The number of earlier pieces that show how many oddities are normal.
+    const BASELINE_PIECES: usize = 8;
+    /// Keeps the precision of a ratio in integer division.
+    const SCALE: u64 = 1024;
+
+    let pieces = &stream.pieces;
+    let compressed: Vec<usize> = (0..pieces.len()).filter(|index| !pieces[*index].is_stored).collect();
+    let oddities = |position: usize| compressed.get(position).map_or(0, |index| u64::from(pieces[*index].oddities));
+    // Damage may cause its first oddities only in the next piece.
+    let nearby_oddities = |position: usize| oddities(position) + oddities(position + 1);
+
+    let mut positions: Vec<usize> = (0..compressed.len()).collect();
+    positions.sort_by_cached_key(|&position| {
+        let baseline: u64 = (position.saturating_sub(BASELINE_PIECES)..position).map(oddities).sum();
+        std::cmp::Reverse(SCALE * nearby_oddities(position) / (baseline + 1))
+    });
+    if needs_oddities {
+        positions.retain(|position| nearby_oddities(*position) > 0);
+    }
+    positions.into_iter().map(|position| compressed[position]).collect()
 }
 
 #[cfg(test)]
@@ -208,7 +263,7 @@ mod tests {
 
     use super::*;
 
-    /// Text, random bytes and zeros, so that there are blocks of every kind.
+    /// Builds a gzip file from text, random bytes and zeros, so that it has every kind of deflate block.
     fn file() -> Vec<u8> {
         let mut state = 1_u32;
         let mut random = move || {
@@ -231,18 +286,18 @@ mod tests {
 
     #[test]
     fn nearly_every_flipped_bit_is_found_and_no_other() {
-        let whole = file();
-        // All of the header and the trailer but the padding, and samples between them.
-        let end = whole.len() * 8;
+        let intact = file();
+        // The test flips every bit of the first four bytes, and a sample of the bits in the stream and the trailer.
+        let end = intact.len() * 8;
         let (mut tried, mut missed) = (0, Vec::new());
         for bit in (0..32).chain((32..end - 64).step_by(1009)).chain((end - 64..end).step_by(9)) {
-            let mut damaged = whole.clone();
+            let mut damaged = intact.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
             if !is_readable(&damaged) {
                 tried += 1;
                 match find(&damaged, None).expect("memory") {
                     FlippedBit::Found(found, evidence) => {
-                        // The flags of the header have several forms that mean the same.
+                        // Different values of the flags in byte 3 of the header can be equivalent.
                         assert!((found == bit || found / 8 == 3) && evidence != BitEvidence::Digest, "{bit}: {found}");
                     }
                     _ => missed.push(bit),
@@ -265,7 +320,11 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 24, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig {
+            cases: 24,
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
 
         #[test]
         fn after_any_damage_a_found_bit_makes_the_file_readable(

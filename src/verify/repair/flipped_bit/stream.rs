@@ -1,4 +1,10 @@
 //! Reads a deflate stream once, and keeps enough to read any piece of it again.
+//!
+//! - A *token* is a literal byte, a copy of earlier output, or the end of a block.
+//! - A *piece* is a deflate block, or a part of a very long one.
+//! - A *segment* is a run of pieces with about 2 MiB of output. The output just before it, its *history*, is saved so
+//!   that decoding can restart there.
+//! - An *oddity* is a copy that could have been longer. Compressors produce few or none, but damage produces many.
 
 use std::io::{self, Write as _};
 use std::ops::Range;
@@ -11,85 +17,101 @@ use veritar_io::{Scratch, leading_zeros};
 
 use super::crc;
 
-/// Output that is kept before a segment: what a copy can reach, and as much again for output that has moved.
+/// The size of a history. One window is what a copy can reach, and a second one allows for shifted output.
 pub(super) const HISTORY: usize = 2 * DEFLATE_WINDOW;
 
-/// Some compressors write a single block. The search needs memory for each bit of a piece.
+/// The maximum number of tokens in a piece. Some compressors write a single huge block, and the search needs memory
+/// for each bit of a piece.
 const MAX_TOKENS: usize = 64 << 10;
 
-/// Output between two places where the history is kept.
+/// The output size after which a new segment begins.
 const SEGMENT_BYTES: usize = 2 << 20;
 
-/// A block, or a part of a long one. Positions count bits.
+/// The first three bytes of a gzip member, as a little-endian number.
+const GZIP_MAGIC: u32 = 0x08_8B1F;
+
+/// A deflate block, or a part of a long one.
 #[derive(Debug, Clone)]
 pub(super) struct Piece {
-    /// Where the header of its block begins.
+    /// The bit position of the header of the block.
     pub(super) header: usize,
-    /// Its tokens without the end of the block, or its stored bytes.
+    /// The bit positions of the tokens, excluding the end-of-block token, or those of the stored bytes.
     pub(super) bits: Range<usize>,
-    /// Bytes of output before it.
+    /// The number of output bytes before the piece.
     pub(super) offset: u64,
     pub(super) is_stored: bool,
-    /// Copies that could have been longer. Compressors leave few or none, and damage many.
+    /// The number of copies in the piece that could have been longer.
     pub(super) oddities: u32,
 }
 
-/// A token, with the bit and the byte of the output at which it begins.
+/// A token, with its bit position in the input (`bit`) and its byte offset in the output (`at`).
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Located {
+pub(super) struct LocatedToken {
     pub(super) bit: usize,
     pub(super) at: usize,
     pub(super) token: DeflateToken,
 }
 
-/// What follows the last block.
+/// The gzip trailer, which follows the last block.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Trailer {
-    /// In bytes.
+    /// The byte offset of the trailer in the file.
     pub(super) offset: usize,
     pub(super) crc: u32,
-    /// Modulo 2³².
+    /// The length of the output, modulo 2³².
     pub(super) length: u32,
 }
 
 impl Trailer {
-    /// The trailer after a last block, if the file ends with it or goes on with another member.
+    /// Reads the trailer after the last block. Returns `None` unless it is followed by another gzip member, by zeros
+    /// or by the end of the file.
     pub(super) fn at(bits: DeflateBits<'_>) -> Option<Self> {
         let (input, offset) = (bits.input, bits.position.div_ceil(8));
         let rest = input.get(offset + 8..)?;
-        // The flipped bit can be in the magic.
-        let is_member = (le_u32(rest, 0) & 0xFF_FFFF ^ 0x08_8B1F).count_ones() <= 1;
+        // The magic of the next gzip member may contain the flipped bit, so one wrong bit is accepted.
+        let magic = le_u32(rest, 0) & 0xFF_FFFF;
+        let is_member = (magic ^ GZIP_MAGIC).count_ones() <= 1;
         let trailer = Self { offset, crc: le_u32(input, offset), length: le_u32(input, offset + 4) };
         (is_member || leading_zeros(rest) == rest.len()).then_some(trailer)
     }
 }
 
+/// An index of one deflate stream.
 pub(super) struct Stream<'a> {
     pub(super) input: &'a [u8],
     pub(super) pieces: Vec<Piece>,
-    /// The first piece of each segment.
+    /// The index of the first piece of each segment.
     pub(super) segments: Vec<usize>,
-    /// The history of each segment.
+    /// The histories of all segments, concatenated.
     histories: Bytes,
-    /// Bytes of output.
+    /// The total size of the output.
     pub(super) bytes: u64,
-    /// The end of the output, and the CRC of what comes before it.
-    tail: (Vec<u8>, u32),
-    /// The trailer or, if decoding failed, the header of the block in which it did.
+    /// The last bytes of the output.
+    tail: Vec<u8>,
+    crc_before_tail: u32,
+    /// The trailer. If decoding failed, this is the bit position of the block in which it failed.
     pub(super) end: Result<Trailer, usize>,
 }
 
 impl<'a> Stream<'a> {
     /// Reads the stream that begins at `bits`.
     pub(super) fn read(mut bits: DeflateBits<'a>) -> io::Result<Self> {
-        let (mut pieces, mut segments, mut histories) = (Vec::new(), Vec::new(), Scratch::default());
-        let (mut output, mut tokens, mut crc, mut bytes) = (vec![0; HISTORY], Vec::new(), Crc::new(), 0_u64);
+        let mut pieces = Vec::new();
+        let mut segments = Vec::new();
+        let mut histories = Scratch::default();
+        let mut tokens = Vec::new();
+        let mut crc = Crc::new();
+        let mut bytes = 0_u64;
+        // The first segment gets a history of zeros. `before_start` counts those that are still in `output`.
+        let mut output = vec![0; HISTORY];
         let mut before_start = HISTORY;
+
         let end = 'blocks: loop {
             let header = bits.position;
             let Some((block, is_last)) = DeflateBlock::read(&mut bits) else { break Err(header) };
             loop {
                 if segments.is_empty() || output.len() > SEGMENT_BYTES {
+                    // A new segment begins, so everything but its history is added to the CRC and dropped.
                     let old = output.len() - HISTORY;
                     crc.update(&output[before_start.min(old)..old]);
                     before_start = before_start.saturating_sub(old);
@@ -97,6 +119,7 @@ impl<'a> Stream<'a> {
                     histories.write_all(&output)?;
                     segments.push(pieces.len());
                 }
+
                 let (start, known) = (bits.position, output.len());
                 let end = read_piece(&block, &mut bits, &mut tokens, &mut output);
                 let is_stored = matches!(block, DeflateBlock::Stored(_));
@@ -104,6 +127,7 @@ impl<'a> Stream<'a> {
                 let oddities = count_oddities(&tokens, &output);
                 pieces.push(Piece { header, bits: start..last, offset: bytes, is_stored, oddities });
                 bytes += (output.len() - known) as u64;
+
                 match end {
                     PieceEnd::Piece => {}
                     PieceEnd::Block if is_last => break 'blocks Trailer::at(bits).ok_or(header),
@@ -112,19 +136,21 @@ impl<'a> Stream<'a> {
                 }
             }
         };
-        let tail = (output.split_off(before_start), crc.sum());
-        Ok(Self { input: bits.input, pieces, segments, histories: histories.into_bytes()?, bytes, tail, end })
+
+        let tail = output.split_off(before_start);
+        let histories = histories.into_bytes()?;
+        Ok(Self { input: bits.input, pieces, segments, histories, bytes, tail, crc_before_tail: crc.sum(), end })
     }
 
-    /// The CRC of the output, made longer with zeros or shorter by at most a window.
+    /// Returns the CRC of the output after appending `more_bytes` zeros. A negative number removes bytes from the end
+    /// instead, at most one window.
     pub(super) fn crc(&self, more_bytes: isize) -> u32 {
-        let (tail, crc) = &self.tail;
-        let bytes = tail.iter().copied().chain(std::iter::repeat(0));
-        crc::extended(*crc, bytes.take(tail.len().saturating_add_signed(more_bytes)))
+        let padded_tail = self.tail.iter().copied().chain(std::iter::repeat(0));
+        crc::extended(self.crc_before_tail, padded_tail.take(self.tail.len().saturating_add_signed(more_bytes)))
     }
 
     /// Whether the trailer confirms the output.
-    pub(super) fn is_whole(&self) -> bool {
+    pub(super) fn is_intact(&self) -> bool {
         self.end.is_ok_and(|trailer| trailer.length == self.bytes as u32 && trailer.crc == self.crc(0))
     }
 
@@ -132,12 +158,12 @@ impl<'a> Stream<'a> {
         self.pieces.iter().map(|piece| u64::from(piece.oddities)).sum()
     }
 
-    /// The output before a segment.
+    /// Returns the output just before a segment.
     pub(super) fn history(&self, segment: usize) -> &[u8] {
         &self.histories[segment * HISTORY..][..HISTORY]
     }
 
-    /// The codes of a piece; `None` if it is stored.
+    /// Returns the Huffman codes of a piece, or `None` if the piece is stored without compression.
     pub(super) fn codes(&self, piece: &Piece) -> Option<BlockCodes> {
         match DeflateBlock::read(&mut DeflateBits::new(self.input, piece.header))? {
             (DeflateBlock::Compressed(codes), _) => Some(codes),
@@ -146,7 +172,7 @@ impl<'a> Stream<'a> {
     }
 
     /// Appends the bytes of a piece to `output`, and returns its tokens.
-    pub(super) fn read_again(&self, piece: &Piece, output: &mut Vec<u8>) -> Vec<Located> {
+    pub(super) fn read_again(&self, piece: &Piece, output: &mut Vec<u8>) -> Vec<LocatedToken> {
         let block = self.codes(piece).map_or(DeflateBlock::Stored(piece.bits.len() / 8), DeflateBlock::Compressed);
         let mut tokens = Vec::new();
         read_piece(&block, &mut DeflateBits::new(self.input, piece.bits.start), &mut tokens, output);
@@ -154,17 +180,20 @@ impl<'a> Stream<'a> {
     }
 }
 
+/// The reason why a piece ends.
 enum PieceEnd {
     Piece,
     Block,
     Damage,
 }
 
-/// Appends the next piece of `block` to `output`. The last of the `tokens` only marks where the others end; stored blocks have none.
+/// Decodes the next piece of `block`, appends its bytes to `output`, and replaces `tokens` with its tokens.
+///
+/// The last token only marks where the others end. A stored block has no tokens.
 fn read_piece(
     block: &DeflateBlock,
     bits: &mut DeflateBits<'_>,
-    tokens: &mut Vec<Located>,
+    tokens: &mut Vec<LocatedToken>,
     output: &mut Vec<u8>,
 ) -> PieceEnd {
     tokens.clear();
@@ -181,17 +210,26 @@ fn read_piece(
             return PieceEnd::Block;
         }
     };
+
     loop {
-        let mut located = Located { bit: bits.position, at: output.len(), token: DeflateToken::End };
-        let token = (tokens.len() < MAX_TOKENS).then(|| codes.token(bits).filter(|_| !bits.is_at_end()));
-        located.token = token.flatten().unwrap_or(DeflateToken::End);
-        tokens.push(located);
+        let end_marker = LocatedToken { bit: bits.position, at: output.len(), token: DeflateToken::End };
+        if tokens.len() >= MAX_TOKENS {
+            tokens.push(end_marker);
+            return PieceEnd::Piece;
+        }
+        let token = match codes.token(bits) {
+            Some(token) if !bits.is_at_end() => token,
+            _ => {
+                tokens.push(end_marker);
+                return PieceEnd::Damage;
+            }
+        };
+
+        tokens.push(LocatedToken { token, ..end_marker });
         match token {
-            None => return PieceEnd::Piece,
-            Some(None) => return PieceEnd::Damage,
-            Some(Some(DeflateToken::End)) => return PieceEnd::Block,
-            Some(Some(DeflateToken::Literal(byte))) => output.push(byte),
-            Some(Some(DeflateToken::Copy { length, distance })) => {
+            DeflateToken::End => return PieceEnd::Block,
+            DeflateToken::Literal(byte) => output.push(byte),
+            DeflateToken::Copy { length, distance } => {
                 let (from, mut left) = (output.len() - usize::from(distance), usize::from(length));
                 while left > 0 {
                     let count = left.min(output.len() - from);
@@ -203,8 +241,9 @@ fn read_piece(
     }
 }
 
-fn count_oddities(tokens: &[Located], output: &[u8]) -> u32 {
-    let is_odd = |located: &&Located| {
+/// Counts the copies that end although the next byte of the output would also have matched.
+fn count_oddities(tokens: &[LocatedToken], output: &[u8]) -> u32 {
+    let is_odd = |located: &&LocatedToken| {
         let DeflateToken::Copy { length, distance } = located.token else { return false };
         let next = located.at + usize::from(length);
         usize::from(length) < MAX_DEFLATE_COPY && output.get(next) == Some(&output[next - usize::from(distance)])

@@ -1,60 +1,89 @@
-//! Finds the bits that make a stream decodable again. The place is known: a header is invalid, or a block ended where it should not.
+//! Finds the bits that make an undecodable deflate stream decodable again.
+//!
+//! Decoding fails because a block header is invalid or because a block ended too early. The flipped bit is therefore
+//! in the header, or near the end, of one of the last blocks that were read.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use veritar_envelope::{DeflateBits, DeflateBlock, DeflateToken};
 
 use super::stream::{Stream, Trailer};
 
-/// What is no block can look like a few short ones.
+/// The number of blocks before the failure that are searched. Garbage can decode as a few short blocks.
 const SUSPECT_BLOCKS: usize = 4;
 
-/// The longest header of a block.
+/// The maximum length of a block header.
 const HEADER_BITS: usize = 2400;
 
-/// A decoder is right again, or has met a false end of its block, within so many bits.
+/// Within this distance after a flipped bit, a decoder is back in step or has read a false end-of-block token.
 const WRONG_BITS: usize = 600;
 
-/// The longest code.
+/// The maximum length of a Huffman code.
 const CODE_BITS: usize = 15;
 
-/// How many bytes the blocks from a header on give, and the trailer after them. `None` if they cannot be decoded.
+/// The output size of the blocks from some header to the end of the stream, and the trailer after them. It is `None`
+/// if those blocks cannot be decoded.
 type Rest = Option<(u64, Trailer)>;
 
-/// The bits with which `stream` can be decoded and has the length in its trailer. Decoding failed in the block at `failed`.
+/// A range of bits within one block that may contain the flipped bit.
+struct SuspectRange {
+    /// The bit position of the header of the block.
+    header: usize,
+    /// The number of output bytes before the block.
+    offset: u64,
+    bits: Range<usize>,
+}
+
+/// Returns the bits that, when flipped, let `stream` decode to the length that its trailer states.
+///
+/// `failed` is the bit position of the block in which decoding failed.
 pub(super) fn candidates<'a>(stream: &'a Stream<'_>, failed: usize) -> impl Iterator<Item = usize> + 'a {
-    let mut suspects = Vec::new();
-    if stream.pieces.last().is_none_or(|last| last.header != failed) {
-        suspects.push((failed, stream.bytes, failed..failed + HEADER_BITS));
-    }
-    for block in stream.pieces.chunk_by(|one, next| one.header == next.header).rev().take(SUSPECT_BLOCKS) {
-        let (first, end) = (&block[0], block[block.len() - 1].bits.end);
-        suspects.push((first.header, first.offset, first.header..first.bits.start));
-        if !first.is_stored {
-            suspects.push((
-                first.header,
-                first.offset,
-                end.saturating_sub(WRONG_BITS).max(first.bits.start)..end + CODE_BITS,
-            ));
-        }
-    }
+    let ranges = suspect_ranges(stream, failed).into_iter();
+    let bits = ranges.flat_map(|SuspectRange { header, offset, bits }| bits.map(move |bit| (header, offset, bit)));
+
     let mut known = HashMap::new();
-    let bits = suspects.into_iter().flat_map(|(header, offset, bits)| bits.map(move |bit| (header, offset, bit)));
     bits.filter_map(move |(position, offset, flipped)| {
-        let (bytes, trailer) = rest(DeflateBits { input: stream.input, position, flipped }, &mut known)?;
+        let (bytes, trailer) = measure_rest(DeflateBits { input: stream.input, position, flipped }, &mut known)?;
         (trailer.length == (offset + bytes) as u32).then_some(flipped)
     })
 }
 
-/// Counts the output up to the trailer. `known` has the results for headers after the flipped bit, so that each block is read once.
-fn rest(mut bits: DeflateBits<'_>, known: &mut HashMap<usize, Rest>) -> Rest {
-    let (mut bytes, mut passed) = (0, Vec::new());
+/// Lists the ranges to search, beginning with those closest to the failure.
+fn suspect_ranges(stream: &Stream<'_>, failed: usize) -> Vec<SuspectRange> {
+    let mut ranges = Vec::new();
+    let is_header_invalid = stream.pieces.last().is_none_or(|last| last.header != failed);
+    if is_header_invalid {
+        ranges.push(SuspectRange { header: failed, offset: stream.bytes, bits: failed..failed + HEADER_BITS });
+    }
+
+    let blocks = stream.pieces.chunk_by(|piece, next| piece.header == next.header);
+    for block in blocks.rev().take(SUSPECT_BLOCKS) {
+        let first = &block[0];
+        let (header, offset) = (first.header, first.offset);
+        ranges.push(SuspectRange { header, offset, bits: header..first.bits.start });
+        if !first.is_stored {
+            let end = block[block.len() - 1].bits.end;
+            let start = end.saturating_sub(WRONG_BITS).max(first.bits.start);
+            ranges.push(SuspectRange { header, offset, bits: start..end + CODE_BITS });
+        }
+    }
+    ranges
+}
+
+/// Counts the output bytes from `bits` up to the trailer.
+///
+/// Blocks after the flipped bit decode the same way for every candidate. `known` caches their results by the position
+/// of their header, so that each is read only once.
+fn measure_rest(mut bits: DeflateBits<'_>, known: &mut HashMap<usize, Rest>) -> Rest {
+    let mut bytes = 0;
+    let mut passed_headers = Vec::new();
     let end = loop {
         if bits.position > bits.flipped {
             if let Some(rest) = known.get(&bits.position) {
                 break rest.map(|(more, trailer)| (bytes + more, trailer));
             }
-            passed.push((bits.position, bytes));
+            passed_headers.push((bits.position, bytes));
         }
         let Some((more, is_last)) = skip_block(&mut bits) else { break None };
         bytes += more;
@@ -62,12 +91,14 @@ fn rest(mut bits: DeflateBits<'_>, known: &mut HashMap<usize, Rest>) -> Rest {
             break Trailer::at(bits).map(|trailer| (bytes, trailer));
         }
     };
-    known
-        .extend(passed.into_iter().map(|(header, before)| (header, end.map(|(all, trailer)| (all - before, trailer)))));
+
+    for (header, bytes_before) in passed_headers {
+        known.insert(header, end.map(|(total, trailer)| (total - bytes_before, trailer)));
+    }
     end
 }
 
-/// The bytes of the next block, and whether it is the last.
+/// Skips the next block. Returns the size of its output, and whether it is the last block.
 fn skip_block(bits: &mut DeflateBits<'_>) -> Option<(u64, bool)> {
     let (codes, is_last) = match DeflateBlock::read(bits)? {
         (DeflateBlock::Compressed(codes), is_last) => (codes, is_last),

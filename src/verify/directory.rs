@@ -1,8 +1,7 @@
-//! Verifies a folder that is one backup, such as the data folder of a program: it is packed, and read while it is written.
+//! Verifies a directory that is a backup in itself, such as a copy of the data directory of a program.
 //!
-//! ```text
-//! folder ──► [[folder]] of a rule set ──► pack ──► pipe ──► read like an archive ──► "in use" if a program writes to the folder
-//! ```
+//! A `[[folder]]` section of a rule set recognises the directory. One thread then packs it as a tar into a pipe, and
+//! the other end is read like any archive. If a program writes to the directory meanwhile, it is reported as in use.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, PipeWriter};
@@ -11,8 +10,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use veritar_archive::{ChangedFile, PackError, PackOptions, PackSummary, pack_all};
-use veritar_core::code::{self};
+use veritar_archive::{ChangedFile, PackError, PackOptions, PackSummary, PathSelector, pack_all};
+use veritar_core::code;
 use veritar_core::{Finding, Location, escaped, normalized};
 use veritar_io::{ArchivePath, Child};
 use veritar_rule::{BackupFolder, RuleSet, built_in_rules};
@@ -23,55 +22,55 @@ use crate::error::Error;
 use crate::members::MemberDigest;
 use crate::objects::pack_objects;
 use crate::records::{self, FolderChecksums};
-use crate::search::Exclusions;
-use crate::search::{FileKind, kind_of};
+use crate::search::{Exclusions, FileKind, kind_of};
 use crate::settle::ComparedRecords;
-use veritar_archive::PathSelector;
 
-/// A folder that is judged by the rules for backups of it.
-pub(crate) struct PackedFolder {
+/// A directory that is checked with the same rules as an archive of that directory.
+pub(crate) struct PackedDirectory {
     path: ArchivePath,
-    /// Path of the folder in the layout that the rules expect.
+    /// The path that the rules expect the directory to have in an archive.
     prefix: Vec<u8>,
-    /// Backups in it that do not belong to it.
+    /// Separate backups that are stored in the directory. They are not packed with it.
     others: Vec<ArchivePath>,
-    /// Whether there may be checksums of its files.
+    /// Whether the directory or one of its direct subdirectories has checksum files, receipts or signatures.
     has_records: bool,
 }
 
-/// Files this deep in the folder are compared with the checksums beside them, as they are where each is a backup of its own.
+/// Files up to this depth are compared with their sidecar checksums, as they would be if each were verified alone.
 const MAX_RECORD_DEPTH: usize = 2;
 
-impl PackedFolder {
-    /// Recognises the folder by the names in it, also with `own_rules`. Folders below it are not searched, unless there is nothing else in it.
-    pub(crate) fn at(path: &ArchivePath, own_rules: &[Arc<RuleSet>]) -> io::Result<Option<Self>> {
+impl PackedDirectory {
+    /// Recognises a directory by the names in it, using the built-in rules and `user_rules`. If it contains nothing but
+    /// one subdirectory, that subdirectory is tried as well.
+    pub(crate) fn at(path: &ArchivePath, user_rules: &[Arc<RuleSet>]) -> io::Result<Option<Self>> {
         if !path.is_folder() {
             return Ok(None);
         }
         let children = path.children()?;
-        let found = BackupFolder::find(built_in_rules().iter().chain(own_rules), &children);
-        if let Some(folder) = found
-            && let Some(prefix) = folder.path_in_archives()
+        let found = BackupFolder::find(built_in_rules().iter().chain(user_rules), &children);
+        if let Some(directory) = found
+            && let Some(prefix) = directory.path_in_archives()
         {
             let is_other = |child: &&Child| {
                 let is_backup = || kind_of(&child.path).is_ok_and(|kind| kind == FileKind::Backup);
-                !child.is_folder && !folder.has_part(&child.name) && is_backup()
+                !child.is_folder && !directory.has_part(&child.name) && is_backup()
             };
             let others = children.iter().filter(is_other).map(|child| child.path.clone()).collect();
             let is_record = |child: &Child| !child.is_folder && records::is_record(&child.path);
             let has_records = children.iter().any(|child| {
                 is_record(child)
-                    || child.is_folder && child.path.children().is_ok_and(|files| files.iter().any(is_record))
+                    || (child.is_folder && child.path.children().is_ok_and(|files| files.iter().any(is_record)))
             });
             return Ok(Some(Self { path: path.clone(), prefix, others, has_records }));
         }
         match children.as_slice() {
-            [Child { path, is_folder: true, .. }] => Self::at(path, own_rules),
+            [Child { path, is_folder: true, .. }] => Self::at(path, user_rules),
             _ => Ok(None),
         }
     }
 
-    /// Packs it, and passes it to `read`, with whether the digests of its members are needed.
+    /// Packs the directory and passes the tar to `read`. The second argument of `read` says whether the digests of the
+    /// members are needed.
     pub(crate) fn read(
         self,
         lists: &FolderChecksums,
@@ -83,6 +82,7 @@ impl PackedFolder {
         let is_engine_running = self.path.file().is_some_and(is_engine_running);
         let excluded =
             ExcludedPaths { exclusions, directory: exclusions.relative_path(&self.path), prefix: &self.prefix };
+
         let (reader, writer) = io::pipe().map_err(input_error)?;
         let archive = Archive::of_folder(&name, reader);
         let (packed, archive) = std::thread::scope(|scope| {
@@ -90,11 +90,12 @@ impl PackedFolder {
             let archive = read(archive, self.has_records);
             (packer.join(), archive)
         });
+
         let packed = packed.map_err(|_| input_error(io::Error::other("packing panicked; please report this")))?;
         let change = match packed {
             Ok(PackSummary { changed, .. }) => changed.first().map(describe),
             Err(error @ PackError::Shrank { .. }) => Some(error.to_string()),
-            // The reader ended early, and has the reason.
+            // The reader closed the pipe early, and reports the reason itself.
             Err(PackError::Write(_)) => None,
             Err(error) => return Err(input_error(io::Error::other(error))),
         };
@@ -105,38 +106,46 @@ impl PackedFolder {
         } else {
             change.map(|change| format!("{change}; stop the program that writes to this folder, and verify it again"))
         };
+
         let mut archive = archive?;
         let members = archive.verified.iter().flat_map(|verified| &verified.members);
-        archive.beside = members.flat_map(|member| self.compare(member, lists)).collect();
+        archive.sidecar_findings = members.flat_map(|member| self.compare(member, lists)).collect();
         Ok(ReadArchive { in_use, excluded: exclusions.patterns().map(str::to_owned).collect(), ..archive })
     }
 
-    /// Compares a file with the checksums beside it.
+    /// Compares a file with the checksums in its sidecar files, and returns a finding for each mismatch.
     fn compare(&self, member: &MemberDigest, lists: &FolderChecksums) -> Vec<Finding> {
         let path = normalized(&member.path);
-        let below = path.strip_prefix(self.prefix.as_slice()).map(|path| path.strip_prefix(b"/").unwrap_or(path));
-        let below = below.and_then(|path| std::str::from_utf8(path).ok());
-        let file = below.filter(|path| self.has_records && path.split('/').count() <= MAX_RECORD_DEPTH);
-        let Some((file, digests)) = file.and_then(|path| self.path.join(path)).zip(member.digests) else {
-            return Vec::new();
-        };
+        let Some(file) = self.file_to_compare(&path) else { return Vec::new() };
+        let Some(digests) = member.digests else { return Vec::new() };
+
         let records = records::sidecar_records(&file, &[], lists);
         let compared = ComparedRecords::of(&records, |record| record.compare(&digests, member.size, &[]));
         let mismatches = compared.findings.into_iter().filter(|finding| finding.code == &code::SOURCE_DIGEST);
         mismatches.map(|finding| Finding { location: Location::whole().of_entry(&path), ..finding }).collect()
     }
 
+    /// Returns the file that the member at `path` was packed from, if that file may have sidecar checksums.
+    fn file_to_compare(&self, path: &[u8]) -> Option<ArchivePath> {
+        let relative = path.strip_prefix(self.prefix.as_slice())?;
+        let relative = std::str::from_utf8(relative.strip_prefix(b"/").unwrap_or(relative)).ok()?;
+        if !self.has_records || relative.split('/').count() > MAX_RECORD_DEPTH {
+            return None;
+        }
+        self.path.join(relative)
+    }
+
     fn pack(&self, excluded: &ExcludedPaths<'_>, mut out: PipeWriter) -> Result<PackSummary, PackError> {
         match &self.path {
-            ArchivePath::Object(folder) => pack_objects(folder, &self.prefix, &self.others, excluded, &mut out),
+            ArchivePath::Object(directory) => pack_objects(directory, &self.prefix, &self.others, excluded, &mut out),
             path => {
                 let others = self.others.iter().filter_map(|path| path.file()?.symlink_metadata().ok());
                 let exclude = others.map(|file| (file.dev(), file.ino())).collect();
                 let options = PackOptions { exclude, exclude_paths: Some(excluded), ..PackOptions::default() };
-                let folder = path.file().unwrap_or(Path::new("."));
-                let mut folders = vec![(folder.to_owned(), self.prefix.clone())];
-                folders.extend(linked_parts(folder));
-                pack_all(&folders, &options, &mut out)
+                let directory = path.file().unwrap_or(Path::new("."));
+                let mut directories = vec![(directory.to_owned(), self.prefix.clone())];
+                directories.extend(linked_parts(directory));
+                pack_all(&directories, &options, &mut out)
             }
         }
     }
@@ -153,7 +162,7 @@ pub(crate) struct ExcludedPaths<'a> {
 }
 
 impl ExcludedPaths<'_> {
-    /// Whether a path is excluded that is relative to the packed directory.
+    /// Whether the path `below`, which is relative to the packed directory, is excluded.
     pub(crate) fn contains(&self, below: &[u8]) -> bool {
         self.exclusions.matching(&[&self.directory, below].concat()).next().is_some()
     }
@@ -166,24 +175,26 @@ impl PathSelector for ExcludedPaths<'_> {
     }
 }
 
-/// The folders of a PostgreSQL server that are behind links: tablespaces, and perhaps the WAL. Each is packed under its own path, as people do
-/// who back them up.
-fn linked_parts(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
-    let tablespaces = std::fs::read_dir(folder.join("pg_tblspc")).into_iter().flatten().flatten();
-    let links = tablespaces.map(|link| link.path()).chain([folder.join("pg_wal")]);
+/// Finds the directories of a PostgreSQL server that are behind symbolic links: the tablespaces, and perhaps the WAL.
+///
+/// Returns each target with its path in the tar. That path is the absolute one without the leading slash, which is how
+/// tar stores these directories in a manual backup.
+fn linked_parts(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let tablespaces = std::fs::read_dir(directory.join("pg_tblspc")).into_iter().flatten().flatten();
+    let links = tablespaces.map(|link| link.path()).chain([directory.join("pg_wal")]);
     let targets = links.filter(|link| link.is_symlink() && link.is_dir()).filter_map(|link| {
         let target = link.parent()?.join(std::fs::read_link(&link).ok()?).canonicalize().ok()?;
         let prefix = target.as_os_str().as_bytes().strip_prefix(b"/")?.to_vec();
         Some((target, prefix))
     });
-    // Some are in the folder itself.
-    let own = folder.canonicalize().unwrap_or_default();
-    targets.filter(|(target, _)| !target.starts_with(&own)).collect()
+    // A target inside the directory is already packed with it.
+    let canonical = directory.canonicalize().unwrap_or_default();
+    targets.filter(|(target, _)| !target.starts_with(&canonical)).collect()
 }
 
-/// A running engine locks the database of its tasks.
-fn is_engine_running(folder: &Path) -> bool {
-    let tasks = File::open(folder.join("worker/tasks.db"));
+/// Whether a Docker engine is using this swarm directory. A running engine locks its task database.
+fn is_engine_running(directory: &Path) -> bool {
+    let tasks = File::open(directory.join("worker/tasks.db"));
     tasks.is_ok_and(|tasks| matches!(tasks.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 

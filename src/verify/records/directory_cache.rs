@@ -1,0 +1,148 @@
+//! Caches checksum lists such as `SHA256SUMS`, which cover all archives in a directory.
+//!
+//! A list is read once for all archives, and again when it changes. The names of the checksum files in a directory are
+//! cached in the same way.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
+
+use veritar_io::{ArchivePath, file_version};
+
+use crate::compare::{ChecksumList, ChecksumScope};
+use crate::records::names::{RECORD_BYTES, UnusualNames};
+
+/// A list in an object store is read again after this time, because only a request could tell whether it has changed.
+/// For an archive that was replaced in the meantime, the list is always read again.
+const MAX_AGE: Duration = Duration::from_mins(1);
+
+/// The maximum number of cached lists. Few are needed, because archives are verified directory by directory.
+const MAX_LISTS: usize = 64;
+
+/// A cache of the checksum lists and directory listings that were read most recently.
+#[derive(Default)]
+pub struct FolderChecksums {
+    /// The cached lists, by the name of their file.
+    lists: Mutex<BTreeMap<String, CachedList>>,
+    names: Mutex<Option<DirectoryNames>>,
+    #[cfg(feature = "parity")]
+    par2: super::par2_files::Par2Directories,
+}
+
+/// The checksum files with unusual names in one directory.
+struct DirectoryNames {
+    directory: PathBuf,
+    /// The modification time of the directory, if the storage provides one.
+    modified: Option<SystemTime>,
+    read: Instant,
+    names: UnusualNames,
+}
+
+#[derive(Clone)]
+struct CachedList {
+    /// A value that changes whenever the file changes.
+    version: String,
+    read: Instant,
+    list: DatedList,
+}
+
+/// The modification time of a list, and its content.
+pub(super) type DatedList = (Option<SystemTime>, Arc<ChecksumList>);
+
+impl FolderChecksums {
+    /// Returns the PAR2 files in the directory of `file`.
+    #[cfg(feature = "parity")]
+    pub(crate) fn par2_files(&self, file: &ArchivePath) -> io::Result<Arc<super::Par2Files>> {
+        self.par2.in_directory_of(file)
+    }
+
+    /// Returns the list at `path`, or `None` if there is no such file.
+    #[doc(hidden)]
+    pub fn read(&self, path: &ArchivePath) -> io::Result<Option<DatedList>> {
+        let (version, max_age) = match path {
+            ArchivePath::File(file) => (Some(file_version(file)), Duration::MAX),
+            ArchivePath::Object(object) => (object.info.as_ref().map(|info| format!("{info:?}")), MAX_AGE),
+            ArchivePath::StandardInput => (None, Duration::ZERO),
+        };
+
+        // The lock is held while the list is read, so that only one thread reads it.
+        let mut lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = lists.get(&path.name())
+            && Some(&known.version) == version.as_ref()
+            && known.read.elapsed() < max_age
+        {
+            return Ok(Some(known.list.clone()));
+        }
+
+        let Some((modified, text)) = path.read_if_there(RECORD_BYTES + 1)? else { return Ok(None) };
+        if text.len() as u64 > RECORD_BYTES {
+            return Err(io::Error::other(format!("larger than {RECORD_BYTES} bytes")));
+        }
+        let list = (modified, Arc::new(ChecksumList::parse(&text)));
+        if let Some(version) = version {
+            if lists.len() >= MAX_LISTS {
+                lists.clear();
+            }
+            lists.insert(path.name(), CachedList { version, read: Instant::now(), list: list.clone() });
+        }
+        Ok(Some(list))
+    }
+
+    /// Returns the checksum files with unusual names that may list `archive`. In an object store, they are only
+    /// searched for if the directory of the archive has been listed.
+    #[doc(hidden)]
+    pub fn unusual_names(&self, archive: &ArchivePath) -> Vec<(String, ChecksumScope)> {
+        let Some(name) = archive.file_name() else { return Vec::new() };
+        let directory = directory_key(archive);
+        let modified = match archive {
+            ArchivePath::File(path) => {
+                std::fs::metadata(directory_of(path)).and_then(|directory| directory.modified()).ok()
+            }
+            ArchivePath::Object(object) if object.is_listed() => None,
+            _ => return Vec::new(),
+        };
+
+        let mut last = self.names.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = last.as_ref()
+            && known.directory == directory
+            && known.modified == modified
+            && (modified.is_some() || known.read.elapsed() < MAX_AGE)
+        {
+            return known.names.for_archive(name);
+        }
+
+        let files = match archive {
+            ArchivePath::File(path) => files_in(directory_of(path)),
+            _ => archive.names_in_folder().unwrap_or_default().into_iter().collect(),
+        };
+        let names = UnusualNames::new(&files);
+        let matching = names.for_archive(name);
+        *last = Some(DirectoryNames { directory, modified, read: Instant::now(), names });
+        matching
+    }
+}
+
+/// Returns a value that identifies the directory of `archive`.
+fn directory_key(archive: &ArchivePath) -> PathBuf {
+    // The same directory can be given as a relative and as an absolute path.
+    if let Some(path) = archive.file()
+        && let Ok(directory) = directory_of(path).canonicalize()
+    {
+        return directory;
+    }
+    // All files in one directory give the same path when their file name is replaced.
+    archive.with_file_name("x").map(|sibling| sibling.name().into()).unwrap_or_default()
+}
+
+fn directory_of(path: &Path) -> &Path {
+    path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Returns the names of the files in a directory. Subdirectories are omitted, because one could be named like a list.
+fn files_in(directory: &Path) -> BTreeSet<String> {
+    let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let files = files.filter(|entry| entry.file_type().is_ok_and(|kind| !kind.is_dir()));
+    files.filter_map(|entry| entry.file_name().into_string().ok()).collect()
+}

@@ -1,0 +1,144 @@
+//! Adds the sidecar files of an archive to its verification.
+//!
+//! Sidecar files are separate files that belong to an archive: its receipt, checksums and signatures, the manifest and
+//! other parts of a backup, or the log of a database.
+
+use std::io::{self, Read as _};
+use std::sync::Arc;
+
+use veritar_core::code::{self, Code};
+use veritar_core::{Entry, EntryKind, Finding, Location};
+use veritar_io::{ArchivePath, CHUNK_BYTES};
+use veritar_probe::{Evidence, ProbeInput, finds_all_damage};
+use veritar_rule::RuleEvaluator;
+
+use crate::archive::Archive;
+use crate::backup_manifest::BackupManifest;
+use crate::content::ContentCheck;
+use crate::error::Error;
+use crate::options::ReadOptions;
+use crate::records;
+use crate::verification::VerifyOptions;
+
+/// Maximum size of a `backup_manifest`. A database cluster with a million files has 200 MiB.
+const MANIFEST_BYTES: u64 = 1 << 30;
+
+/// The file name suffix, finding code and message for each kind of SQLite log that holds changes to a database.
+const LOGS: [(&str, &Code, &str); 2] = [
+    (
+        "-journal",
+        &code::SQLITE_JOURNAL,
+        "the database was copied during a transaction: restore it together with the file beside it that ends with -journal",
+    ),
+    (
+        "-wal",
+        &code::SQLITE_LOG,
+        "the last changes are in the file beside the database that ends with -wal: restore both together",
+    ),
+];
+
+impl Archive {
+    /// Adds the records and the manifest from the sidecar files of the archive. A manifest that is already set is kept.
+    pub(crate) fn with_sidecars(self, options: &ReadOptions) -> Result<Self, Error> {
+        let Some(path) = &self.location else { return Ok(self) };
+        let found = records::sidecar_records(path, &options.trust.certificates, &self.lists);
+        let manifest = match self.manifest {
+            Some(_) => None,
+            None => read_manifest(path).map_err(|error| Error::Input { archive: path.name(), error })?,
+        };
+
+        let archive = self.compared_with(found);
+        Ok(if manifest.is_some() { archive.with_manifest(manifest) } else { archive })
+    }
+}
+
+/// Reads the `backup_manifest` of an archive that `pg_basebackup --format tar` wrote.
+fn read_manifest(archive: &ArchivePath) -> io::Result<Option<BackupManifest>> {
+    let name = archive.file_name().unwrap_or_default();
+    if let Some(path) = records::manifest_path(archive)
+        && let Some((_, json)) = path.read_if_there(MANIFEST_BYTES)?
+    {
+        return Ok(BackupManifest::new(path.name(), name, json, &archive.names_in_folder()?));
+    }
+    // A user who may not list the directory can still verify the archive.
+    Ok(BackupManifest::absent(name, || archive.names_in_folder().ok()))
+}
+
+/// Returns the sidecar files that the rules ask for. Each has its file name, and the member path that the rules use.
+fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<(String, Vec<u8>)> {
+    let wanted = evaluator.beside();
+    let Some(paths) = wanted.names() else {
+        let mut names = archive.names_in_folder().unwrap_or_default();
+        names.retain(|name| wanted.contains(name.as_bytes()));
+        return names.into_iter().map(|name| (name.clone(), name.into_bytes())).collect();
+    };
+
+    // A database file is read as a single member with a fixed path. The rules ask for its log by that path plus a
+    // suffix such as `-wal`, so the suffix must be appended to the real file name.
+    let archive_name = archive.file_name().unwrap_or_default();
+    let only_member = evaluator.only_member();
+    let file_name = |path: &[u8]| match only_member.and_then(|member| path.strip_prefix(member)) {
+        Some(suffix) => format!("{archive_name}{}", String::from_utf8_lossy(suffix)),
+        None => String::from_utf8_lossy(path).into_owned(),
+    };
+    paths.into_iter().map(|path| (file_name(path), path.to_vec())).collect()
+}
+
+/// Passes the sidecar files of `archive` to the rules, as if they were members.
+///
+/// Returns the findings about those files, and whether there is a write-ahead log whose changes could not be read.
+pub(crate) fn add_members(
+    evaluator: &mut RuleEvaluator,
+    by_content: &mut ContentCheck<'_>,
+    archive: &ArchivePath,
+    options: &VerifyOptions,
+) -> io::Result<(Vec<Finding>, bool)> {
+    let mut findings = Vec::new();
+    let mut has_unread_log = false;
+    for (name, path) in wanted_files(evaluator, archive) {
+        let Some(file) = archive.with_file_name(&name) else { continue };
+        if !file.exists() || !file.can_be_read_again() {
+            continue;
+        }
+        let size = file.bytes().unwrap_or_default();
+        let mut content = file.reader()?;
+
+        evaluator.entry_beside(&Entry { size, stored_size: size, ..Entry::new(&path, EntryKind::File) });
+        let requests = evaluator.take_probe_requests();
+        let limits = &options.read.limits;
+        let mut probes = Vec::new();
+        for request in &requests {
+            let spec = request.spec();
+            let input = ProbeInput { path: &path, size, settings: &spec.settings, limits, restore_time: None };
+            probes.push((spec.kind.start)(&input));
+        }
+        let is_probed = requests.iter().any(|request| finds_all_damage(request.spec().kind));
+        if !is_probed && options.judged_content.matches(&path) {
+            by_content.begin(&path, size);
+        }
+
+        let mut buffer = vec![0; CHUNK_BYTES];
+        loop {
+            let read = content.read(&mut buffer)?;
+            let Some(bytes) = buffer.get(..read).filter(|bytes| !bytes.is_empty()) else { break };
+            for probe in &mut probes {
+                probe.update(bytes);
+            }
+            by_content.data(bytes);
+        }
+
+        if let Some(content) = by_content.end(true).and_then(|result| result.content) {
+            evaluator.add_by_content(&path, 0, content);
+        }
+        for (request, probe) in requests.iter().zip(probes) {
+            let result = Arc::new(probe.finish());
+            let has_changes = result.evidence.iter().any(|evidence| matches!(evidence, Evidence::DatabasePart(_)));
+            has_unread_log |= !has_changes && size > 0 && name.ends_with("-wal");
+            if has_changes && let Some((_, code, message)) = LOGS.iter().find(|(suffix, ..)| name.ends_with(suffix)) {
+                findings.push(Finding::new(code, Location::whole(), *message));
+            }
+            evaluator.add_probe_result(request, &path, 0, &result);
+        }
+    }
+    Ok((findings, has_unread_log))
+}
