@@ -20,10 +20,12 @@ use crate::search::Exclusions;
 /// An archive to read, together with its name in reports.
 pub struct Archive {
     name: String,
+    /// The path from which the file name is taken. For a nested archive, this is the path of the member.
     path: Option<PathBuf>,
     input: Input,
     /// The location at which to look for sidecar files. It is `None` for a stream.
     pub(crate) location: Option<ArchivePath>,
+    /// The cache of checksum lists and directory listings, which several archives can share.
     pub(crate) lists: Arc<FolderChecksums>,
     pub(crate) records: Vec<Record>,
     is_directory: bool,
@@ -216,12 +218,13 @@ impl Archive {
         Self { path, ..Self::from_source(&name, source) }
     }
 
-    /// Reads a member that is verified like a separate archive. Its encryption is left to the outer archive.
+    /// Reads a member that is verified like a separate archive. The member is not required to be encrypted, because
+    /// that requirement applies to the outer archive.
     pub(crate) fn of_member(source: Box<dyn Source>) -> Self {
         Self { is_encrypted_later: true, ..Self::from_source("", source) }
     }
 
-    /// States whether the archive is read before it is encrypted.
+    /// States that these bytes will be encrypted after they have been verified, so that missing encryption is no fault.
     #[must_use]
     pub fn encrypted_later(mut self, is_encrypted_later: bool) -> Self {
         self.is_encrypted_later = is_encrypted_later;

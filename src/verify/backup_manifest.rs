@@ -10,7 +10,8 @@ use veritar_probe::{BackupPart, Evidence, ProbeInput, ProbeResult, ProbeSettings
 use crate::compare::Comparison;
 use crate::records::POSTGRES_MANIFEST;
 
-/// The suffixes of archives, including compressed and encrypted ones. They tell the parts from their sidecar files.
+/// The suffixes of archives, including compressed and encrypted ones. A file such as `base.tar.sha256` has none of
+/// them, and so is not mistaken for a part.
 const ARCHIVE_SUFFIXES: [&str; 11] =
     [".tar", ".tgz", ".gz", ".zst", ".lz4", ".xz", ".bz2", ".gpg", ".pgp", ".asc", ".age"];
 
@@ -29,6 +30,7 @@ impl BackupManifest {
     #[must_use]
     pub fn new(name: String, archive: &str, json: Vec<u8>, beside: &[String]) -> Option<Self> {
         let present_parts = parts(beside, "");
+        // If there is no `pg_wal.tar`, the write-ahead log is expected inside `base.tar`.
         let part = match BackupPart::from_file_name(archive)? {
             BackupPart::Base { .. } => BackupPart::Base { has_wal: !present_parts.contains(&BackupPart::Wal) },
             part => part,
@@ -40,7 +42,8 @@ impl BackupManifest {
     /// if `archive` is not named like a part of a backup.
     #[must_use]
     pub fn absent(archive: &str, beside: impl FnOnce() -> Option<Vec<String>>) -> Option<Self> {
-        // The names of all parts may share a prefix, as in `shop-base.tar.gz.gpg`. Without a prefix, it is empty.
+        // The names of all parts may share a prefix, as in `shop-base.tar.gz.gpg`. The prefix is whatever precedes the
+        // usual name, and is often empty.
         let prefix_bytes = ["base.t", "pg_wal.t"].iter().find_map(|name| archive.rfind(name)).unwrap_or(0);
         let (prefix, usual_name) = archive.split_at_checked(prefix_bytes)?;
         let part = BackupPart::from_file_name(usual_name)?;
@@ -61,8 +64,10 @@ impl BackupManifest {
         self.file.map(|(name, _)| name)
     }
 
-    /// Runs the probe `checksums` on the manifest, as if it were a member. Returns the path of that member and the
-    /// result, which is reduced to the files of this part and reports any parts that are missing.
+    /// Parses the manifest with the probe `checksums`, as if it were a member of the archive.
+    ///
+    /// Returns the path for that member and the result of the probe. The result lists only the files of this part, and
+    /// has a fault for each part that is missing.
     pub(crate) fn read(&self, limits: &Limits) -> Option<(&'static [u8], ProbeResult)> {
         let (_, json) = self.file.as_ref()?;
         let settings = ProbeSettings::new();

@@ -57,7 +57,7 @@ impl ReadArchive {
             true => Format::Folder,
             false => summary.format,
         });
-        self.settle_sizes_and_secrets(&mut verified);
+        self.correct_sizes_and_secrets(&mut verified);
 
         let facts = self.outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
         let mut evaluation = verified.evaluator.take().map(|evaluator| evaluator.finish(&facts)).unwrap_or_default();
@@ -72,14 +72,8 @@ impl ReadArchive {
             allows_zeros_at_end: lowered.any(|(code, _)| code == &code::TAR_ZEROS_AT_END),
         };
         let mut settings = RelaxedChecks::new(options);
-        let mut findings = CappedFindings::new(options.read.limits.findings_per_code);
         let ungraded = self.take_findings(&verified, &mut evaluation, options);
-        findings.extend(ungraded.into_iter().map(|finding| grading.grade(finding, &mut settings)));
-        let mut findings = findings.finish(&Location::whole());
-        sort_by_location(&mut findings);
-        for finding in &mut findings {
-            simplify_location(&mut finding.location, format);
-        }
+        let findings = final_findings(ungraded, &grading, &mut settings, options);
 
         let read = self.outcome;
         let is_compared = applied.iter().any(|set| set.compares_checksums());
@@ -125,7 +119,7 @@ impl ReadArchive {
     }
 
     /// Corrects the figures for a directory or a single file, both of which were read as if they were a tar.
-    fn settle_sizes_and_secrets(&mut self, verified: &mut Verified) {
+    fn correct_sizes_and_secrets(&mut self, verified: &mut Verified) {
         let read = &mut self.outcome;
         verified.secrets.encrypted = read.summary.is_some() && read.is_encrypted();
         if read.is_directory {
@@ -184,10 +178,10 @@ impl ReadArchive {
         }
         // If the rules of a product apply, they decide which members must have content.
         let has_product = rules.rule_sets.iter().any(|set| set.id != ARCHIVE_ONLY);
-        let is_unknown = self.outcome.is_complete() && !options.rules.is_empty() && !has_product;
+        let is_of_unknown_product = self.outcome.is_complete() && !options.rules.is_empty() && !has_product;
         let message = if directories == entries {
             "it has directories, and nothing in them"
-        } else if !is_unknown {
+        } else if !is_of_unknown_product {
             return None;
         } else if files == 0 {
             "it has only links, and not the files that they point to"
@@ -197,15 +191,16 @@ impl ReadArchive {
             "no file in it has usable content: each is empty, has only zeros, or is not what its name says"
         };
 
-        // `--rules none` asks only about damage. `--allow-unknown` waives the missing rule set, and nothing else.
+        // An archive without data normally fails. With `--rules none`, it does not, because the user asks only about
+        // damage. With `--allow-unknown`, it fails unless the user has set a severity for this finding.
         let must_be_backup = match options.selection {
             RuleSelection::Auto => true,
             RuleSelection::AutoOrLast => options.severities.get(&code::TAR_NO_FILES).is_none(),
             RuleSelection::Named => false,
         };
-        // A single link usually means that tar was given a link to the data instead of the data. Several links may be
-        // a legitimate backup of a directory of links.
-        let is_failure = is_unknown && must_be_backup && links <= 1;
+        // A single link usually means that tar was pointed at a symbolic link and did not follow it. Several links may
+        // be a legitimate backup of a directory of links.
+        let is_failure = is_of_unknown_product && must_be_backup && links <= 1;
         let finding = Finding::new(&code::TAR_NO_FILES, Location::whole(), message);
         Some(if is_failure { finding.with_severity(Severity::Error) } else { finding })
     }
@@ -216,6 +211,24 @@ impl ReadArchive {
         let message = "a file with the ending -wal is beside the database: it has changes that are not checked";
         (self.has_write_ahead_log && is_database).then(|| Finding::new(&code::SQLITE_LOG, Location::whole(), message))
     }
+}
+
+/// Grades the findings, limits their number for each code, and sorts them by location.
+fn final_findings(
+    ungraded: Vec<Finding>,
+    grading: &Grading,
+    settings: &mut RelaxedChecks<'_>,
+    options: &VerifyOptions,
+) -> Vec<Finding> {
+    let mut capped = CappedFindings::new(options.read.limits.findings_per_code);
+    capped.extend(ungraded.into_iter().map(|finding| grading.grade(finding, settings)));
+
+    let mut findings = capped.finish(&Location::whole());
+    sort_by_location(&mut findings);
+    for finding in &mut findings {
+        simplify_location(&mut finding.location, grading.format);
+    }
+    findings
 }
 
 /// Explains that a problem lies in one member only, and how to accept that member.

@@ -31,12 +31,13 @@ pub(crate) struct PackedDirectory {
     /// The path that the rules expect the directory to have in an archive.
     prefix: Vec<u8>,
     /// Separate backups that are stored in the directory. They are not packed with it.
-    others: Vec<ArchivePath>,
+    separate_backups: Vec<ArchivePath>,
     /// Whether the directory or one of its direct subdirectories has checksum files, receipts or signatures.
     has_records: bool,
 }
 
-/// Files up to this depth are compared with their sidecar checksums, as they would be if each were verified alone.
+/// Files in the directory and in its direct subdirectories are compared with their sidecar checksums. Deeper files are
+/// not.
 const MAX_RECORD_DEPTH: usize = 2;
 
 impl PackedDirectory {
@@ -51,17 +52,17 @@ impl PackedDirectory {
         if let Some(directory) = found
             && let Some(prefix) = directory.path_in_archives()
         {
-            let is_other = |child: &&Child| {
+            let is_separate_backup = |child: &&Child| {
                 let is_backup = || kind_of(&child.path).is_ok_and(|kind| kind == FileKind::Backup);
                 !child.is_folder && !directory.has_part(&child.name) && is_backup()
             };
-            let others = children.iter().filter(is_other).map(|child| child.path.clone()).collect();
+            let separate_backups = children.iter().filter(is_separate_backup).map(|child| child.path.clone()).collect();
             let is_record = |child: &Child| !child.is_folder && records::is_record(&child.path);
             let has_records = children.iter().any(|child| {
                 is_record(child)
                     || (child.is_folder && child.path.children().is_ok_and(|files| files.iter().any(is_record)))
             });
-            return Ok(Some(Self { path: path.clone(), prefix, others, has_records }));
+            return Ok(Some(Self { path: path.clone(), prefix, separate_backups, has_records }));
         }
         match children.as_slice() {
             [Child { path, is_folder: true, .. }] => Self::at(path, user_rules),
@@ -137,10 +138,13 @@ impl PackedDirectory {
 
     fn pack(&self, excluded: &ExcludedPaths<'_>, mut out: PipeWriter) -> Result<PackSummary, PackError> {
         match &self.path {
-            ArchivePath::Object(directory) => pack_objects(directory, &self.prefix, &self.others, excluded, &mut out),
+            ArchivePath::Object(directory) => {
+                pack_objects(directory, &self.prefix, &self.separate_backups, excluded, &mut out)
+            }
             path => {
-                let others = self.others.iter().filter_map(|path| path.file()?.symlink_metadata().ok());
-                let exclude = others.map(|file| (file.dev(), file.ino())).collect();
+                let separate_backups =
+                    self.separate_backups.iter().filter_map(|path| path.file()?.symlink_metadata().ok());
+                let exclude = separate_backups.map(|file| (file.dev(), file.ino())).collect();
                 let options = PackOptions { exclude, exclude_paths: Some(excluded), ..PackOptions::default() };
                 let directory = path.file().unwrap_or(Path::new("."));
                 let mut directories = vec![(directory.to_owned(), self.prefix.clone())];

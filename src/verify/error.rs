@@ -66,6 +66,7 @@ pub struct Damaged {
 impl fmt::Display for Damaged {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let archive = escaped(self.archive.as_bytes());
+        // The most severe finding is shown. Among equals, the outermost layer wins, because it causes the others.
         let worst =
             self.findings.iter().max_by_key(|finding| (finding.severity, std::cmp::Reverse(finding.location.depth)));
         match worst {

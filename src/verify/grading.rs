@@ -1,7 +1,7 @@
 //! Decides the final severity of every finding.
 //!
 //! A finding starts with the severity of its code or rule. The user's settings replace that, and the circumstances of
-//! the verification may then turn it into a note. No finding is ever removed.
+//! the verification may then lower it to `Info`. No finding is ever removed.
 
 use veritar_core::Finding;
 use veritar_core::code::{self, Code, Severity};
@@ -17,7 +17,7 @@ pub(crate) struct Grading {
     pub(crate) is_complete: bool,
     /// Whether a program was writing to the directory that was read.
     pub(crate) is_in_use: bool,
-    /// Whether a rule set that applies says that its product fills archives with zeros.
+    /// Whether extra zeros at the end are normal for the product that wrote the archive, according to its rule set.
     pub(crate) allows_zeros_at_end: bool,
 }
 

@@ -56,7 +56,8 @@ impl Read for Member<'_> {
 /// # std::env::set_current_dir("../..").unwrap();
 ///
 /// let mut settings = String::new();
-/// veritar::read_members("corpus/good/ucp-mke-3.4.5.tar", &ReadOptions::default(), &mut KnownSecrets::default(), |member| {
+/// let archive = "corpus/good/ucp-mke-3.4.5.tar";
+/// veritar::read_members(archive, &ReadOptions::default(), &mut KnownSecrets::default(), |member| {
 ///     if member.path.ends_with(b"/ucp-config.toml") {
 ///         member.read_to_string(&mut settings)?;
 ///     }

@@ -71,9 +71,11 @@ pub struct OuterContent {
 }
 
 impl OuterArchives {
-    /// Opens the first of `members` in `archive`, the second in that, and so on. Returns the innermost archive, which
-    /// must be read and dropped before [`finish`](Self::finish) is called, or `None` if it could not be reached. With
+    /// Opens nested archives: the first of `members` inside `archive`, the second inside the first, and so on. With
     /// `read_all`, the content of all other members is read as well.
+    ///
+    /// Returns the innermost archive, or `None` if it could not be reached. The caller must read and drop it before
+    /// calling [`finish`](Self::finish).
     ///
     /// # Errors
     /// Fails if an archive cannot be read, or if a secret cannot be fetched.
@@ -174,6 +176,7 @@ pub fn share_protection(outer: &mut [OuterArchive], innermost: &mut ReadOutcome)
     share(outer, innermost, ReadOutcome::is_encrypted, ReadOutcome::waive_encryption);
 }
 
+/// Does the work of [`share_protection`] for one kind of protection.
 fn share(
     outer: &mut [OuterArchive],
     innermost: &mut ReadOutcome,
@@ -200,6 +203,7 @@ struct MemberExtractor {
     inventory: MemberCounts,
     is_found: bool,
     is_file: bool,
+    /// Detects members that would write to the path of the requested member during a restore.
     watch: PathWatch,
     /// The path of a later member that would overwrite the extracted one during a restore.
     replacement: Option<String>,
@@ -244,7 +248,7 @@ impl MemberExtractor {
         Some(Finding::new(code, Location { depth: outcome.depth, offset: None, entry: None }, message))
     }
 
-    /// Sends a chunk. Returns false if the inner reader has stopped. The outer archive is still read on in that case.
+    /// Sends a chunk. Returns false if the inner reader has stopped. Reading the outer archive continues in that case.
     fn send(&mut self, bytes: Bytes) -> bool {
         let is_sent = self.sender.as_ref().is_some_and(|sender| sender.send(bytes).is_ok());
         if !is_sent {

@@ -17,55 +17,54 @@ const SMALL_AT_A_TIME: usize = 32;
 
 const WRITE_BUFFER_BYTES: usize = 256 << 10;
 
-/// Writes the objects below `directory` to `out` as a tar, with `prefix` before each path. The objects in `others` and
-/// those that are `excluded` are left out.
+/// Writes the objects below `directory` to `out` as a tar, with `prefix` before each path. It leaves out the `excluded`
+/// paths, and the `separate_backups` that happen to be stored in the directory.
 pub(crate) fn pack_objects(
     directory: &StoredObject,
     prefix: &[u8],
-    others: &[ArchivePath],
+    separate_backups: &[ArchivePath],
     excluded: &ExcludedPaths<'_>,
     out: &mut dyn Write,
 ) -> Result<PackSummary, PackError> {
-    let read_error = |path: &str, error| PackError::Read { path: path.into(), operation: "read", error };
     let mut objects = directory.below().map_err(|error| read_error("", error))?;
     objects.retain(|(_, object)| {
-        !others.iter().any(|other| matches!(other, ArchivePath::Object(other) if other == object))
+        !separate_backups.iter().any(|backup| matches!(backup, ArchivePath::Object(backup) if backup == object))
     });
     objects.retain(|(path, _)| !excluded.contains(path.as_bytes()));
 
     let mut tar =
         ObjectTar { out: TarWriter::new(BufWriter::with_capacity(WRITE_BUFFER_BYTES, out)), directory: Vec::new() };
-    let size = |object: &StoredObject| object.info.as_ref().map_or(0, |info| info.bytes);
-    let mut remaining = objects.as_slice();
-    while let Some((first, after)) = remaining.split_first() {
-        let small =
-            remaining.iter().take(SMALL_AT_A_TIME).take_while(|(_, object)| size(object) <= SMALL_BYTES).count();
-        if small == 0 {
-            // A large object is streamed.
-            let (path, object) = first;
-            tar.begin(prefix, path, object)?;
-            let mut content = open_object(object).map_err(|error| read_error(path, error))?;
-            tar.content(&mut content, size(object)).map_err(|error| read_error(path, error))?;
-            remaining = after;
-            continue;
+    // Consecutive small objects form one run. Each large object is a run of its own.
+    for run in objects.chunk_by(|(_, object), (_, next)| is_small(object) && is_small(next)) {
+        match run {
+            [(path, object)] if !is_small(object) => tar.add_large(prefix, path, object)?,
+            small_objects => {
+                for batch in small_objects.chunks(SMALL_AT_A_TIME) {
+                    tar.add_small(prefix, batch)?;
+                }
+            }
         }
-
-        // A run of small objects is read into memory in parallel, and then written in order.
-        let (batch, later) = remaining.split_at_checked(small).unwrap_or((remaining, &[]));
-        let read = |object: &StoredObject| {
-            let mut content = Vec::new();
-            open_object(object)?.read_to_end(&mut content).map(|_| content)
-        };
-        let contents = map_in_parallel(batch, SMALL_AT_A_TIME, |(_, object)| read(object));
-        for ((path, object), content) in batch.iter().zip(contents) {
-            let content = content.map_err(|error| read_error(path, error))?;
-            tar.begin(prefix, path, object)?;
-            tar.content(&mut content.as_slice(), size(object)).map_err(|error| read_error(path, error))?;
-        }
-        remaining = later;
     }
     tar.out.end_archive().and_then(|()| tar.out.flush()).map_err(PackError::Write)?;
     Ok(PackSummary::default())
+}
+
+fn read_error(path: &str, error: io::Error) -> PackError {
+    PackError::Read { path: path.into(), operation: "read", error }
+}
+
+fn object_bytes(object: &StoredObject) -> u64 {
+    object.info.as_ref().map_or(0, |info| info.bytes)
+}
+
+fn is_small(object: &StoredObject) -> bool {
+    object_bytes(object) <= SMALL_BYTES
+}
+
+fn download(object: &StoredObject) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    open_object(object)?.read_to_end(&mut content)?;
+    Ok(content)
 }
 
 fn open_object(object: &StoredObject) -> io::Result<impl io::Read> {
@@ -81,6 +80,23 @@ struct ObjectTar<'o> {
 }
 
 impl ObjectTar<'_> {
+    /// Streams one object into the tar.
+    fn add_large(&mut self, prefix: &[u8], path: &str, object: &StoredObject) -> Result<(), PackError> {
+        self.begin(prefix, path, object)?;
+        let mut content = open_object(object).map_err(|error| read_error(path, error))?;
+        self.content(&mut content, object_bytes(object)).map_err(|error| read_error(path, error))
+    }
+
+    /// Downloads the objects in parallel, and then writes them in order.
+    fn add_small(&mut self, prefix: &[u8], batch: &[(String, StoredObject)]) -> Result<(), PackError> {
+        let contents = map_in_parallel(batch, SMALL_AT_A_TIME, |(_, object)| download(object));
+        for ((path, object), content) in batch.iter().zip(contents) {
+            let content = content.map_err(|error| read_error(path, error))?;
+            self.begin(prefix, path, object)?;
+            self.content(&mut content.as_slice(), object_bytes(object)).map_err(|error| read_error(path, error))?;
+        }
+        Ok(())
+    }
     /// Writes the header of an object, and those of new directories above it.
     fn begin(&mut self, prefix: &[u8], path: &str, object: &StoredObject) -> Result<(), PackError> {
         let slash: &[u8] = if prefix.is_empty() { b"" } else { b"/" };

@@ -10,7 +10,7 @@ use veritar_archive::{
     classify, detect_non_tar, is_cpio, no_members_finding, treatment, walk_cpio, walk_file, walk_open_ended_tar,
     walk_salvaged_tar, walk_tar,
 };
-use veritar_core::code::{self, Severity};
+use veritar_core::code::{self, Code, Severity};
 use veritar_core::{
     Budget, CappedFindings, Depth, Entry, Finding, Limits, Location, Secret, SecretProvider, sort_by_location,
 };
@@ -128,7 +128,7 @@ impl ArchiveReader {
             archive: name.clone(),
             is_directory,
             encryption: match archive.is_protected_elsewhere() {
-                true => RequiredEncryption::Elsewhere,
+                true => RequiredEncryption::NotApplicable,
                 false => RequiredEncryption::new(secrets.expected_encryption(), archive.file_name()),
             },
             needs_signature: !options.trust.certificates.is_empty(),
@@ -212,10 +212,7 @@ impl ArchiveReader {
                 // Salvaging skips ahead to the first valid header.
                 Some(_) if self.salvaged.is_some() && has_member(layer)? => ContentKind::Tar,
                 Some((code, message)) => {
-                    let is_text = matches!(kind, ContentKind::ErrorMessage | ContentKind::ShortText);
-                    let is_failure = is_text && treatment(kind, name.promise(), Position::Named) == Treatment::Fail;
-                    let is_explained = code != &code::SOURCE_UNRECOGNISED;
-                    let code = if is_failure && !is_explained { &code::SOURCE_NO_ARCHIVE } else { code };
+                    let code = code_for_non_archive(code, kind, name);
                     self.outcome.findings.push(Finding::new(code, Location::at(stack.depth, 0), message));
                     self.outcome.layers = stack.layer.close()?;
                     return Ok(());
@@ -334,7 +331,8 @@ impl ArchiveReader {
             ContentKind::File(file) => walk_file(&mut *stack.layer, file, &mut collector),
             ContentKind::Cpio => walk_cpio(&mut stack.layer, options, &mut collector),
             _ if self.salvage => walk_salvaged_tar(&mut *stack.layer, options, &mut collector),
-            // duplicity writes no regular end marker. Only a layer can show that nothing is missing.
+            // duplicity writes no regular end marker. That is only tolerated inside a layer, because the layer then
+            // detects a truncation.
             _ if self.is_by_duplicity && !stack.formats.is_empty() => {
                 walk_open_ended_tar(&mut *stack.layer, options, &mut collector)
             }
@@ -356,7 +354,8 @@ impl ArchiveReader {
 
         let read = stack.layer.position();
         self.outcome.layers = stack.layer.close().map_err(input_error)?;
-        // If a byte is missing from the counts, nothing that was found can be trusted.
+        // The walk must account for every byte that it consumed. Otherwise it has a bug, and its findings cannot be
+        // trusted.
         let counted = summary.counts.total_bytes();
         if read != counted {
             return Err(Error::Unaccounted { archive: name, read, counted });
@@ -385,7 +384,17 @@ impl ArchiveReader {
     }
 }
 
-/// Whether a member begins anywhere in a layer that is in memory.
+/// Chooses the code for content that is not an archive. `detected` is the code from the detection of its format.
+///
+/// An unknown format is merely unrecognised. But a short text or an error message in place of a backup shows that the
+/// backup failed.
+fn code_for_non_archive(detected: &'static Code, kind: ContentKind, name: FileName<'_>) -> &'static Code {
+    let is_text = matches!(kind, ContentKind::ErrorMessage | ContentKind::ShortText);
+    let is_failed_backup = is_text && treatment(kind, name.promise(), Position::Named) == Treatment::Fail;
+    if is_failed_backup && detected == &code::SOURCE_UNRECOGNISED { &code::SOURCE_NO_ARCHIVE } else { detected }
+}
+
+/// Whether a layer contains a tar header at any offset. The layer must be in memory, so that `peek` returns all of it.
 fn has_member(layer: &mut dyn Layer) -> io::Result<bool> {
     Ok(find_headers(layer.peek(1)?, &RawHeader::is_header).next().is_some())
 }

@@ -39,8 +39,8 @@ pub(crate) fn add_finding(
     // A PostgreSQL manifest is ignored here, because it covers only the members.
     let of_file = outcome.compared.iter().filter(|comparison| !comparison.with.ends_with(POSTGRES_MANIFEST));
     let mut results = of_file.filter_map(|comparison| comparison.agrees).peekable();
-    let agrees = results.peek().is_some() && results.all(|agrees| agrees);
-    if !outcome.findings.iter().any(is_damage) || agrees || archive.is_folder() || !archive.can_be_read_again() {
+    let is_unchanged = results.peek().is_some() && results.all(|agrees| agrees);
+    if !outcome.findings.iter().any(is_damage) || is_unchanged || archive.is_folder() || !archive.can_be_read_again() {
         return;
     }
 
@@ -129,8 +129,8 @@ impl Advice<'_> {
     }
 }
 
-/// Whether the repair is cheap enough to try in memory. It is not if other files of the set are damaged, because the
-/// trial for each of those files would process all the others again.
+/// Whether the repair is cheap enough to try in memory. The trial is skipped if other files of the set are damaged.
+/// Each of them would get its own trial, and every trial reads the entire set.
 fn is_trial_affordable(content: &dyn ReadAt, assessment: &ParityAssessment) -> bool {
     assessment.damaged_elsewhere == 0 && content.size().max(assessment.original_bytes) <= MAX_TRIAL_BYTES
 }

@@ -44,8 +44,8 @@ impl<'a> RelaxedChecks<'a> {
                 continue;
             }
             let file = escaped(set.file_name().as_bytes());
-            // Rules for the user's own product replace nothing. Rules that were selected by name were never matched
-            // against the built-in ones, so only their product shows whether they replace any.
+            // A user's rule set replaces a built-in one if it has the same ID, or if it won over another set that also
+            // matches. Sets that were selected by name never competed, so their product is tested instead.
             let is_of_known_product = || options.selection != RuleSelection::Named || is_known_product(set.product());
             if built_in.is_some() || (!applied.is_only_match && is_of_known_product()) {
                 relaxed.push(format!("rules of {file} replace the built-in ones"));

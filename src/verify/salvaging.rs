@@ -83,7 +83,8 @@ impl Sink for EndCheck {
     }
 
     fn finding(&mut self, finding: &Finding) {
-        // Old programs leave stale data in the last record, but such data always begins at a block boundary.
+        // Trailing data at a block boundary is harmless, because old programs leave stale data there. Anywhere else, it
+        // shows that bytes were inserted or lost.
         let is_off_block = finding.code == &code::TAR_TRAILING
             && finding.location.offset.is_some_and(|at| at % BLOCK_BYTES as u64 != 0);
         self.is_misplaced |= is_off_block || MISPLACED_END.contains(&finding.code);

@@ -1,7 +1,8 @@
 //! Holds back the results of reading an archive until it is known which of them can be trusted.
 //!
-//! A layer only proves its content when it is closed, and an attacker controls everything in a forged message. Reading
-//! therefore returns an [`Unsettled`] value. Only [`settle`](Unsettled::settle) releases the findings and facts.
+//! The checksum or authentication tag of a layer is only checked after its last byte, when the layer is closed. Until
+//! then, everything that was read from it may be damaged or forged. Reading therefore returns an [`Unsettled`] value.
+//! Only [`settle`](Unsettled::settle) releases the findings and facts.
 
 use veritar_archive::{WalkSummary, tar};
 use veritar_core::code::{self, Severity};
@@ -35,11 +36,12 @@ impl<T> Unsettled<T> {
             outcome.findings.clear();
             return Settled { outcome, value: None };
         }
-        outcome.is_forged = !discard_untrusted(&mut outcome.layers, &mut outcome.findings);
+        let passed_authentication = discard_untrusted(&mut outcome.layers, &mut outcome.findings);
+        outcome.is_forged = !passed_authentication;
         if outcome.is_forged {
             outcome.summary = None;
         }
-        // These findings are about the archive file itself, so they remain valid if a layer fails.
+        // The comparisons with records are about the archive file itself, so they remain valid if a layer fails.
         outcome.findings.append(&mut outcome.records.findings);
         outcome.require_signature();
         outcome.require_encryption();
@@ -47,7 +49,7 @@ impl<T> Unsettled<T> {
         Settled { outcome, value }
     }
 
-    /// Converts the value, for a sink that must be finished first.
+    /// Converts the value while it is still unsettled. Use this to finish a sink, such as one that waits for threads.
     ///
     /// # Errors
     /// Returns the error of `convert`.
@@ -135,27 +137,32 @@ pub struct ReadOutcome {
     pub(crate) records: ComparedRecords,
 }
 
-/// Says how to report an archive that is not encrypted.
+/// Says whether an archive is expected to be encrypted, and how serious it is if it is not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum RequiredEncryption {
+    /// Missing encryption is not reported.
     #[default]
-    No,
+    Optional,
     /// Encryption does not apply, because the input is a directory or is encrypted after it has been read.
-    Elsewhere,
+    NotApplicable,
     /// Missing encryption is a warning, because a passphrase or secret key was given for this archive.
     Recommended,
     /// Missing encryption is an error, because a secret was given and the file name says that it is encrypted.
-    Yes,
+    Mandatory,
 }
 
 impl RequiredEncryption {
     pub(crate) fn new(expected: ExpectedEncryption, file_name: Option<&str>) -> Self {
         let suffix = file_name.and_then(|name| name.rsplit_once('.')).map(|(_, suffix)| suffix.to_ascii_lowercase());
-        match (expected, suffix.as_deref()) {
-            (ExpectedEncryption::Unknown, _) => Self::No,
-            (_, Some("gpg" | "pgp" | "asc" | "enc")) => Self::Yes,
-            (ExpectedEncryption::Named, _) => Self::No,
-            (ExpectedEncryption::Always, _) => Self::Recommended,
+        let is_named_like_encrypted = matches!(suffix.as_deref(), Some("gpg" | "pgp" | "asc" | "enc"));
+        match expected {
+            // No secret was given.
+            ExpectedEncryption::Unknown => Self::Optional,
+            _ if is_named_like_encrypted => Self::Mandatory,
+            // Secrets were given for several archives, and may be meant for the other ones.
+            ExpectedEncryption::Named => Self::Optional,
+            // Secrets were given for this archive alone.
+            ExpectedEncryption::Always => Self::Recommended,
         }
     }
 }
@@ -180,8 +187,8 @@ impl ComparedRecords {
         })
     }
 
-    /// Discards backup times that lie in the future. They come from a wrong clock, and would make the backup look new
-    /// for as long as the clock was ahead.
+    /// Discards backup times that lie in the future. They come from a wrong clock, and would make an old backup look
+    /// recent.
     pub(crate) fn discard_future_times(&mut self, now: i64) {
         let latest = now.saturating_add(CLOCK_TOLERANCE_SECONDS);
         for comparison in &mut self.comparisons {
@@ -228,41 +235,49 @@ impl ReadOutcome {
         self.is_forged
     }
 
-    /// Whether there is a valid signature by a given certificate, of the file or of the content of a layer. Any layer
-    /// is enough, because all members are inside each layer.
+    /// Whether the archive has a valid signature by one of the user's certificates. It may be a detached signature of
+    /// the file, or a signature inside any layer, because each layer contains all members.
     #[must_use]
     pub fn is_signed(&self) -> bool {
         self.all_findings().any(|finding| finding.code == &code::OPENPGP_SIGNATURE_GOOD)
     }
 
-    /// Adds an error if a required signature is missing. An archive that could not be read to its end already has an
-    /// error, and its signature may be in the unread part.
+    /// Adds an error if a required signature is missing.
     fn require_signature(&mut self) {
-        let has_error = self.all_findings().any(|finding| finding.severity == Severity::Error);
-        let is_unknown = self.all_findings().any(|finding| finding.code == &code::OPENPGP_SIGNATURE_UNSUPPORTED);
-        if self.needs_signature && !self.is_signed() && !is_unknown && (self.is_complete() || !has_error) {
-            let is_message = self.layers.iter().any(|layer| layer.format == Format::OpenPgp);
-            let problem = if is_message {
-                "not signed by one of them"
-            } else {
-                "not signed: it is not an OpenPGP message, and has no signature file beside it"
-            };
-            let message = format!("certificates were given, but the archive is {problem}");
-            self.findings.push(Finding::new(&code::OPENPGP_UNSIGNED, Location::whole(), message));
+        if !self.needs_signature || self.is_signed() {
+            return;
         }
+        // A signature of an unsupported kind already has a finding of its own.
+        if self.all_findings().any(|finding| finding.code == &code::OPENPGP_SIGNATURE_UNSUPPORTED) {
+            return;
+        }
+        // If an error stopped the reading, the signature may be in the unread part.
+        let has_error = self.all_findings().any(|finding| finding.severity == Severity::Error);
+        if has_error && !self.is_complete() {
+            return;
+        }
+
+        let is_message = self.layers.iter().any(|layer| layer.format == Format::OpenPgp);
+        let problem = if is_message {
+            "not signed by one of them"
+        } else {
+            "not signed: it is not an OpenPGP message, and has no signature file beside it"
+        };
+        let message = format!("certificates were given, but the archive is {problem}");
+        self.findings.push(Finding::new(&code::OPENPGP_UNSIGNED, Location::whole(), message));
     }
 
     /// Whether any layer is encrypted, or encryption does not apply to this input.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
-        self.encryption == RequiredEncryption::Elsewhere || self.layers.iter().any(|layer| layer.encrypted)
+        self.encryption == RequiredEncryption::NotApplicable || self.layers.iter().any(|layer| layer.encrypted)
     }
 
     /// Adds an error if the archive should be encrypted but is not. A valid signature is accepted instead, because it
     /// also proves where the archive comes from.
     fn require_encryption(&mut self) {
         let is_protected = self.is_encrypted() || self.is_signed();
-        if self.encryption == RequiredEncryption::Yes && self.summary.is_some() && !is_protected {
+        if self.encryption == RequiredEncryption::Mandatory && self.summary.is_some() && !is_protected {
             let message =
                 "the archive should be encrypted, as its name says, but is not; the passphrase or key was not used";
             self.findings.push(Finding::new(&code::OPENPGP_NOT_ENCRYPTED, Location::whole(), message));
@@ -271,7 +286,7 @@ impl ReadOutcome {
 
     /// Removes the error for missing encryption, because another archive around or inside this one is encrypted.
     pub(crate) fn waive_encryption(&mut self) {
-        self.encryption = RequiredEncryption::No;
+        self.encryption = RequiredEncryption::Optional;
         self.findings.retain(|finding| finding.code != &code::OPENPGP_NOT_ENCRYPTED);
     }
 

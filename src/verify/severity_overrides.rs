@@ -42,7 +42,8 @@ impl SeverityOverrides {
     #[must_use]
     pub fn apply(&self, finding: Finding) -> Finding {
         match self.get(finding.code) {
-            // Some fixed codes are warnings by default, but are errors in certain cases. Such an error is not lowered.
+            // An error with a fixed code is never lowered. `set` cannot prevent all such attempts, because some of
+            // these codes are warnings by default and become errors only in certain cases.
             Some(_) if finding.code.is_fixed() && finding.severity == Severity::Error => finding,
             Some(severity) => finding.with_severity(severity),
             None => finding,

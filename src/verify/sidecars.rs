@@ -67,6 +67,7 @@ fn read_manifest(archive: &ArchivePath) -> io::Result<Option<BackupManifest>> {
 /// Returns the sidecar files that the rules ask for. Each has its file name, and the member path that the rules use.
 fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<(String, Vec<u8>)> {
     let wanted = evaluator.beside();
+    // If the rules ask by pattern instead of by exact name, the directory must be listed.
     let Some(paths) = wanted.names() else {
         let mut names = archive.names_in_folder().unwrap_or_default();
         names.retain(|name| wanted.contains(name.as_bytes()));
@@ -89,7 +90,7 @@ fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<(St
 /// Returns the findings about those files, and whether there is a write-ahead log whose changes could not be read.
 pub(crate) fn add_members(
     evaluator: &mut RuleEvaluator,
-    by_content: &mut ContentCheck<'_>,
+    content_check: &mut ContentCheck<'_>,
     archive: &ArchivePath,
     options: &VerifyOptions,
 ) -> io::Result<(Vec<Finding>, bool)> {
@@ -112,22 +113,26 @@ pub(crate) fn add_members(
             let input = ProbeInput { path: &path, size, settings: &spec.settings, limits, restore_time: None };
             probes.push((spec.kind.start)(&input));
         }
+        // The general content check is only needed if no probe of a rule already finds all damage.
         let is_probed = requests.iter().any(|request| finds_all_damage(request.spec().kind));
         if !is_probed && options.judged_content.matches(&path) {
-            by_content.begin(&path, size);
+            content_check.begin(&path, size);
         }
 
         let mut buffer = vec![0; CHUNK_BYTES];
         loop {
-            let read = content.read(&mut buffer)?;
-            let Some(bytes) = buffer.get(..read).filter(|bytes| !bytes.is_empty()) else { break };
+            let count = content.read(&mut buffer)?;
+            let bytes = buffer.get(..count).unwrap_or_default();
+            if bytes.is_empty() {
+                break;
+            }
             for probe in &mut probes {
                 probe.update(bytes);
             }
-            by_content.data(bytes);
+            content_check.data(bytes);
         }
 
-        if let Some(content) = by_content.end(true).and_then(|result| result.content) {
+        if let Some(content) = content_check.end(true).and_then(|result| result.content) {
             evaluator.add_by_content(&path, 0, content);
         }
         for (request, probe) in requests.iter().zip(probes) {

@@ -234,8 +234,8 @@ pub(crate) fn read_opened(
 
 /// Chooses the rule sets for an archive.
 ///
-/// `--rules none` asks only about damage. For a single file, such as a database or a dump, it is the rules that detect
-/// damage, so the rule sets for single files are added in that case.
+/// Normally these are the ones in `options`. The exception is `--rules none` with a single file, such as a database or
+/// a dump. The user still wants to know about damage, and only the rule set for that kind of file detects it.
 fn rules_for(reader: &ArchiveReader, options: &VerifyOptions) -> (Vec<Arc<RuleSet>>, RuleSelection) {
     match options.rules.as_slice() {
         [only] if only.id() == ARCHIVE_ONLY && reader.is_single_file() => {
@@ -260,6 +260,7 @@ pub fn verify_inside(
     secrets: &mut dyn SecretProvider,
 ) -> Result<Vec<Outcome>, Error> {
     let archive = if inside.is_empty() { archive } else { archive.with_sidecars(&options.read)? };
+    // Only the outermost archive is a file, so only its outcome gets this location.
     let mut location = archive.location.clone();
     let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
     let mut innermost = innermost.map(|archive| read(archive, options, secrets, MemberDigests::Discard));

@@ -37,9 +37,9 @@ struct Line {
     sha256: Option<[u8; 32]>,
     /// The file name, or `None` if the line has only a digest.
     name: Option<PathBuf>,
-    /// Whether this repeats the previous line with the name exactly as written. Backslashes are normally converted to
-    /// slashes, but on Unix they can also be part of a file name.
-    is_repeated: bool,
+    /// Whether this is a second spelling of the previous line. A name with backslashes is stored twice: first with
+    /// slashes, as a path from Windows, and then unchanged, because on Unix a backslash can be part of a file name.
+    is_second_spelling: bool,
 }
 
 /// The lines of a checksum file. A file that lists thousands of archives is parsed once for all of them.
@@ -84,9 +84,9 @@ impl ChecksumList {
         }
 
         let path = |name: &[u8]| (!name.is_empty()).then(|| PathBuf::from(OsStr::from_bytes(name)));
-        self.add_line(Line { sha256, name: path(&unix), is_repeated: false });
+        self.add_line(Line { sha256, name: path(&unix), is_second_spelling: false });
         if written != unix {
-            self.add_line(Line { sha256, name: path(&written), is_repeated: true });
+            self.add_line(Line { sha256, name: path(&written), is_second_spelling: true });
         }
     }
 
@@ -106,7 +106,7 @@ impl ChecksumList {
     /// Returns the directory that all names begin with, if there is one. Such a list may have been written from the
     /// parent directory.
     pub fn common_folder(&self) -> Option<&OsStr> {
-        let mut directories = self.lines.iter().filter(|line| !line.is_repeated).map(Line::first_directory);
+        let mut directories = self.lines.iter().filter(|line| !line.is_second_spelling).map(Line::first_directory);
         let directory = directories.next()??;
         directories.all(|other| other == Some(directory)).then_some(directory)
     }
@@ -131,7 +131,8 @@ impl ChecksumList {
         }
     }
 
-    /// Returns a reason to believe that the list covers the archive although no line matches it.
+    /// Explains why the list cannot be trusted to omit the archive, although no line matches it. For example, a name in
+    /// the list may be garbled. Returns `None` if the list is clearly about other files.
     fn reason_for_doubt(&self, paths: &[PathBuf]) -> Option<String> {
         if self.lines.is_empty() {
             return Some("it has no SHA-256 checksums".to_owned());
@@ -182,17 +183,20 @@ impl ChecksumList {
         if lines.is_empty() && is_for_this_archive {
             lines = select(&|line| line.has_file_name(paths));
         }
-        if lines.is_empty() && (is_for_this_archive || paths.is_empty()) {
-            let has_single_digest =
-                self.lines.iter().all(|line| Some(line.sha256) == self.lines.first().map(|line| line.sha256));
-            let is_selected = |line: &&Line| {
-                let ignores_name = scope == ChecksumScope::Archive || line.name.is_none();
-                // Standard input has no path, so every line applies to it.
-                paths.is_empty() || (has_single_digest && ignores_name)
-            };
-            lines = self.lines.iter().filter(is_selected).collect();
+        if lines.is_empty() && paths.is_empty() {
+            // Standard input has no path, so every line applies to it.
+            lines = self.lines.iter().collect();
+        } else if lines.is_empty() && is_for_this_archive && self.has_single_digest() {
+            // A file such as `NAME.sha256` applies whatever name it states. In a list from `--checksums`, only the
+            // lines without a name apply.
+            lines = self.lines.iter().filter(|line| scope == ChecksumScope::Archive || line.name.is_none()).collect();
         }
         lines
+    }
+
+    /// Whether all lines have the same digest.
+    fn has_single_digest(&self) -> bool {
+        self.lines.windows(2).all(|pair| pair[0].sha256 == pair[1].sha256)
     }
 }
 
@@ -252,7 +256,8 @@ impl Line {
     /// Whether one of the archive's paths ends with the name, including its directories.
     fn is_about(&self, paths: &[PathBuf]) -> bool {
         let (resolved, leaves_directory) = self.path();
-        // `../NAME` is certainly in another directory. `../DIRECTORY/NAME` may lead back to that of the list.
+        // `../NAME` is in the parent directory, so it cannot be this archive. `../DIRECTORY/NAME` can be, because
+        // DIRECTORY may be the one that contains the list.
         let is_above = leaves_directory && resolved.components().count() == 1;
         !resolved.as_os_str().is_empty() && !is_above && paths.iter().any(|path| path.ends_with(&resolved))
     }

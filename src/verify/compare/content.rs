@@ -31,8 +31,10 @@ impl ContentSummary {
         };
         let digest = archive.content.as_ref().and_then(|digests| from_hex(digests.get("sha256")?.as_bytes()));
         let sha256 = digest.ok_or("it has no content digest, because the archive could not be read or hashed")?;
-        let has = |name| archive.digests.contains_key(name);
-        let hashes = HashAlgorithms { sha256: has("sha256") || !has("blake3"), blake3: has("blake3") };
+        // The document does not say how the members were hashed, so they are assumed to have the same algorithms as the
+        // archive file. If the file has no digests, the default is assumed, which is SHA-256.
+        let blake3 = archive.digests.contains_key("blake3");
+        let hashes = HashAlgorithms { sha256: archive.digests.contains_key("sha256") || !blake3, blake3 };
         Ok(Self { sha256, hashes, members: archive.entries })
     }
 }

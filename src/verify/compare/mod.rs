@@ -28,7 +28,7 @@ pub struct Record {
     /// The name of the file or option that the record comes from.
     origin: String,
     content: RecordContent,
-    /// Whether an option requests the comparison, so that the archive cannot pass without it.
+    /// Whether the user asked for this comparison with an option. The archive then cannot pass unless it is compared.
     is_required: bool,
     /// Whether the record is older than the archive.
     is_older: bool,
@@ -43,7 +43,7 @@ enum RecordContent {
     /// The archive file has one of these digests.
     Digests(Vec<RecordedDigest>),
     Signatures(DetachedSignatures),
-    /// The file has no record of this archive, for this reason.
+    /// The receipt, checksum file or signature file says nothing usable about this archive. The text gives the reason.
     None(&'static str),
     /// The record cannot be read, for this reason.
     Unreadable(String),
@@ -146,19 +146,19 @@ impl Record {
         if let RecordContent::Unreadable(reason) = &self.content { Some(reason) } else { None }
     }
 
-    /// Whether the archive is only listed with algorithms other than SHA-256.
+    /// Whether the checksum file has a digest of the archive, but only one that veritar does not compare, such as MD5.
     #[doc(hidden)]
     pub fn has_other_algorithm(&self) -> bool {
         self.unreadable_reason() == Some(checksums::OTHER_ALGORITHM)
     }
 
-    /// Whether the file name promises SHA-256 checksums.
+    /// Whether the name of the checksum file suggests SHA-256, as `SHA256SUMS` does.
     fn should_have_sha256(&self) -> bool {
         let name = Path::new(&self.origin).file_name().unwrap_or_default();
         name.to_string_lossy().to_ascii_lowercase().contains("sha256")
     }
 
-    /// Whether the file mentions this archive, or is unreadable and so might mention it.
+    /// Whether the file that the record comes from mentions this archive, or is unreadable and so might mention it.
     #[doc(hidden)]
     pub fn has_record(&self) -> bool {
         !matches!(self.content, RecordContent::None(_))
@@ -196,53 +196,71 @@ impl Record {
     /// Compares the record with the archive file. `signatures` are the results for [`Self::signatures`].
     #[doc(hidden)]
     pub fn compare(&self, digests: &Digests, bytes: u64, signatures: &[SignatureResult]) -> (Comparison, Vec<Finding>) {
-        let finding = |code: &'static Code, message: String| Finding::new(code, Location::whole(), message);
         let with = &self.origin;
-        let (agrees, meaning, findings) = match &self.content {
-            RecordContent::Digests(recorded) => match recorded.iter().find(|recorded| recorded.matches(digests, bytes))
-            {
-                Some(RecordedDigest { sha256: None, blake3: None, .. }) => {
-                    (Some(true), "same size; no digest recorded", vec![])
-                }
-                Some(_) => (Some(true), "same digest, which excludes bit rot but not tampering", vec![]),
-                None => {
-                    let message = self.mismatch(recorded, digests, bytes);
-                    (Some(false), "the file has changed", vec![finding(&code::SOURCE_DIGEST, message)])
-                }
-            },
-            RecordContent::Signatures(_) => {
-                let is_good = signatures.iter().any(|(code, _)| *code == &code::OPENPGP_SIGNATURE_GOOD);
-                let is_bad = signatures.iter().any(|(code, _)| code.severity == Severity::Error);
-                let found =
-                    signatures.iter().map(|(code, message)| finding(code, format!("{with}: {message}"))).collect();
-                match (is_good, is_bad) {
-                    (_, true) => (Some(false), "invalid signature", found),
-                    (true, false) => (Some(true), "valid signature, which excludes bit rot and tampering", found),
-                    (false, false) => (None, "no signature by a given certificate", found),
-                }
-            }
+        let RecordResult { agrees, meaning, findings } = match &self.content {
+            RecordContent::Digests(recorded) => self.compare_digests(recorded, digests, bytes),
+            RecordContent::Signatures(_) => self.summarise_signatures(signatures),
             RecordContent::None(reason) => {
-                let found = finding(&code::SOURCE_NOT_RECORDED, format!("not compared with {with}: {reason}"));
-                let severity = if self.is_required { Severity::Error } else { found.severity };
-                (None, *reason, vec![found.with_severity(severity)])
+                let mut finding =
+                    file_finding(&code::SOURCE_NOT_RECORDED, format!("not compared with {with}: {reason}"));
+                if self.is_required {
+                    finding = finding.with_severity(Severity::Error);
+                }
+                RecordResult { agrees: None, meaning: reason, findings: vec![finding] }
             }
-            RecordContent::Unreadable(reason) => {
-                let found = finding(&code::SOURCE_NOT_COMPARED, format!("failed to compare with {with}: {reason}"));
-                let severity = match self.is_required {
-                    true => Severity::Error,
-                    // A file such as `backup.tar.md5` is not faulty just because veritar does not compare it.
-                    false if self.has_other_algorithm() && !self.should_have_sha256() => Severity::Info,
-                    false => found.severity,
-                };
-                (None, "cannot be read", vec![found.with_severity(severity)])
-            }
+            RecordContent::Unreadable(reason) => RecordResult {
+                agrees: None,
+                meaning: "cannot be read",
+                findings: vec![self.unreadable_finding(reason)],
+            },
         };
 
-        // An equal size does not show that a receipt belongs to this archive, because tar pads archives to whole
-        // blocks.
+        // The time in a receipt is only used if its digest matches. An equal size is too weak, because tar pads
+        // archives to whole blocks.
         let has_same_digest = agrees == Some(true) && self.hashes().any();
         let backup_time = if has_same_digest { self.backup_time } else { None };
         (Comparison { with: with.clone(), agrees, meaning, backup_time }, findings)
+    }
+
+    fn compare_digests(&self, recorded: &[RecordedDigest], digests: &Digests, bytes: u64) -> RecordResult {
+        let Some(matching) = recorded.iter().find(|recorded| recorded.matches(digests, bytes)) else {
+            let finding = file_finding(&code::SOURCE_DIGEST, self.mismatch(recorded, digests, bytes));
+            return RecordResult { agrees: Some(false), meaning: "the file has changed", findings: vec![finding] };
+        };
+        let meaning = if matching.sha256.is_none() && matching.blake3.is_none() {
+            "same size; no digest recorded"
+        } else {
+            "same digest, which excludes bit rot but not tampering"
+        };
+        RecordResult { agrees: Some(true), meaning, findings: Vec::new() }
+    }
+
+    /// Combines the results of all signatures in one file. One invalid signature outweighs any valid ones.
+    fn summarise_signatures(&self, signatures: &[SignatureResult]) -> RecordResult {
+        let with = &self.origin;
+        let findings =
+            signatures.iter().map(|(code, message)| file_finding(code, format!("{with}: {message}"))).collect();
+        let (agrees, meaning) = if signatures.iter().any(|(code, _)| code.severity == Severity::Error) {
+            (Some(false), "invalid signature")
+        } else if signatures.iter().any(|(code, _)| *code == &code::OPENPGP_SIGNATURE_GOOD) {
+            (Some(true), "valid signature, which excludes bit rot and tampering")
+        } else {
+            (None, "no signature by a given certificate")
+        };
+        RecordResult { agrees, meaning, findings }
+    }
+
+    fn unreadable_finding(&self, reason: &str) -> Finding {
+        let with = &self.origin;
+        let finding = file_finding(&code::SOURCE_NOT_COMPARED, format!("failed to compare with {with}: {reason}"));
+        if self.is_required {
+            finding.with_severity(Severity::Error)
+        } else if self.has_other_algorithm() && !self.should_have_sha256() {
+            // A file such as `backup.tar.md5` is not faulty just because veritar does not compare it.
+            finding.with_severity(Severity::Info)
+        } else {
+            finding
+        }
     }
 
     /// Describes how the archive differs from the first recorded digest.
@@ -260,6 +278,18 @@ impl Record {
         let hint = "; the record is older than the archive: if the backup was replaced, write the record again";
         message + if self.is_older { hint } else { "" }
     }
+}
+
+/// The parts of a [`Comparison`] that depend on the kind of record, and the findings that go with them.
+struct RecordResult {
+    agrees: Option<bool>,
+    meaning: &'static str,
+    findings: Vec<Finding>,
+}
+
+/// Creates a finding about the archive file as a whole.
+fn file_finding(code: &'static Code, message: String) -> Finding {
+    Finding::new(code, Location::whole(), message)
 }
 
 impl RecordedDigest {

@@ -1,11 +1,13 @@
 //! Counts the members whose content was checked.
+//!
+//! The counts are stored as text in the [details](Layer::details) of the innermost layer. A new field in [`Outcome`]
+//! would break programs that build that struct with a literal.
 
 use std::ops::AddAssign;
 
 use crate::outcome::{Layer, Outcome};
 
-/// The names of the counts among the [details](Layer::details) of the innermost layer. [`Outcome`] cannot get a new
-/// field, because programs may build it with a struct literal.
+/// The keys under which the counts are stored in the details of the layer.
 const CHECKED: &str = "members checked";
 const NOT_CHECKED: &str = "members not checked";
 

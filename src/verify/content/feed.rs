@@ -69,6 +69,7 @@ enum Event {
 /// The outer thread's handle to the thread that verifies the inner archive.
 pub(super) struct InnerThread {
     chunks: Sender<Bytes>,
+    /// The number of chunks that were sent and that the inner thread has not taken yet.
     queued: usize,
     /// The channel is closed when the thread ends.
     events: Receiver<Event>,
@@ -95,7 +96,7 @@ impl InnerThread {
                 Err(_) => return,
             }
         }
-        // An error means that the thread has ended. The loop above then returns once the queue counts as full.
+        // Sending only fails if the thread has ended, and then it needs no more content.
         let _ = self.chunks.send(Bytes::copy_from_slice(chunk));
         self.queued += 1;
     }

@@ -25,8 +25,9 @@ use crate::verification::{MemberDigests, VerifyOptions, read_opened};
 /// separate archive, because one archive can have many such members.
 const MAX_RATIO_AFTER_BYTES: u64 = 64 << 20;
 
-/// Findings in these areas mean damage, even if a rule reports them. Other findings of rules say that something is
-/// missing from the inner archive, and the outer archive may still contain it.
+/// An *area* is the part of a finding code before the slash. Findings in these areas mean damage, even if a rule
+/// reports them. Any other finding of a rule only means that the inner archive lacks a file, which may be stored in the
+/// outer archive instead.
 const DAMAGE_AREAS: &[&str] = &["bbolt", "compressed", "content", "cpio", "gzip", "sql", "sqlite", "tar"];
 
 /// Warnings that data may have been lost. Other warnings about an inner archive are advice, and are not passed on.
@@ -95,9 +96,9 @@ pub(super) struct InnerArchive {
     pub(super) options: Arc<InnerOptions>,
     /// The member's share in the budget of the outermost file.
     pub(super) budget: Budget,
-    /// The number of decoded bytes to return, if the content is not an archive, database or dump.
+    /// How many bytes to return in [`MemberResult::decoded_start`]. None are returned for an archive, database or dump.
     pub(super) wanted_decoded_bytes: usize,
-    /// The memory that is left for the databases and logs in the member.
+    /// The memory that may still be used to apply SQLite logs to their databases inside this member.
     pub(super) sqlite_log_bytes: u64,
 }
 
@@ -189,6 +190,7 @@ impl InnerArchive {
         let mut result = MemberResult { has_data, is_encrypted, ..MemberResult::default() };
         result.counts = ContentCounts { checked: 1, not_checked };
 
+        // Each finding is dropped, or becomes a fault of the member: either damage, or a sign that files are missing.
         let mut damage = Vec::new();
         let mut incomplete = Vec::new();
         for finding in outcome.findings {
@@ -207,6 +209,7 @@ impl InnerArchive {
             let is_certain = finding.code.on_error == OnError::Fail || finding.code == &code::LIMIT_REACHED;
             let is_damage = finding.rule.is_none() || DAMAGE_AREAS.contains(&finding.code.area());
             if !is_certain && !is_single_file {
+                // The inner archive is inconclusive, for example for lack of a key, so it counts as not checked.
                 result.counts = ContentCounts { checked: 0, not_checked: not_checked.saturating_add(1) };
             } else if is_damage {
                 damage.push(to_fault(finding));
@@ -230,11 +233,14 @@ fn with_layers(content: MemberResult, layers: ReadOutcome) -> MemberResult {
     let errors = || layers.all_findings().filter(|finding| finding.severity == Severity::Error);
     let damage: Vec<Finding> = errors().filter(|finding| finding.code.on_error == OnError::Fail).cloned().collect();
     let mut result = match errors().next() {
+        // The layers are intact, so the member counts as checked unless its content was already counted.
         None if content.counts == ContentCounts::default() => {
             MemberResult { counts: ContentCounts::CHECKED, ..content }
         }
         None => content,
+        // A layer could not be opened, for example for lack of a key.
         Some(obstacle) if damage.is_empty() => no_backup::not_checked(obstacle.message.clone()),
+        // A layer is damaged.
         Some(_) => {
             let mut result = MemberResult { counts: ContentCounts::CHECKED, ..MemberResult::with_data() };
             result.add_faults(damage.into_iter().map(to_fault));

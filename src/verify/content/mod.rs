@@ -62,7 +62,7 @@ impl MemberResult {
 /// Checks one member after another. For an ordinary file, it only looks at the first bytes and allocates nothing.
 pub(crate) struct ContentCheck<'s> {
     limits: Limits,
-    /// The memory that the databases and logs of earlier members take.
+    /// The memory that is held for the SQLite databases and logs among the earlier members.
     held_bytes: u64,
     inner_options: Arc<InnerOptions>,
     secrets: MemberSecrets<'s>,
@@ -106,7 +106,8 @@ impl<'s> ContentCheck<'s> {
         }
     }
 
-    /// States how much memory the databases and logs of earlier members take. An inner archive gets what is left.
+    /// States how much memory is held for earlier SQLite databases and logs. An inner archive may use the rest of the
+    /// limit.
     pub(crate) fn set_held_bytes(&mut self, bytes: u64) {
         self.held_bytes = bytes;
     }
@@ -159,7 +160,8 @@ impl<'s> ContentCheck<'s> {
         }
     }
 
-    /// Whether the check needs the bytes of the next hole, which is too large to read and would otherwise be skipped.
+    /// Called before a hole that is too large to read. Returns whether this check needs its zeros. A member that is not
+    /// classified yet is classified now, with zeros for the rest of its head.
     pub(crate) fn needs_hole(&mut self) -> bool {
         if let CheckState::AwaitingHead(needed) = self.state {
             self.head.resize(needed, 0);
@@ -170,7 +172,8 @@ impl<'s> ContentCheck<'s> {
 
     /// Ends the member. Returns `None` if none was begun, or if it is truncated.
     pub(crate) fn end(&mut self, is_complete: bool) -> Option<MemberResult> {
-        // A complete member can be shorter than its stated size, because a truncated database overstates its size.
+        // The head may still be incomplete here. A single file such as a database takes its size from its own header,
+        // and has fewer bytes than that if it was truncated.
         if is_complete && matches!(self.state, CheckState::AwaitingHead(_)) {
             self.decide_by_collected_head();
         }

@@ -2,6 +2,9 @@
 //!
 //! Every byte is hashed once and in order, even if the reader skips it. A memory-mapped file is hashed by a separate
 //! thread that does not wait for the reader.
+//!
+//! The reader *closes* a source by calling [`Source::check_unchanged`] after the last byte. That call also completes
+//! the digests.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -130,7 +133,7 @@ enum Hashing {
 
 impl Hashing {
     fn start(source: &dyn Source, hasher: ArchiveHasher, threads: usize) -> Self {
-        // This test comes first, because `shared_bytes` keeps the pages of the file in memory.
+        // Calling `shared_bytes` makes the pages of the file stay in memory, so it is avoided if nothing is hashed.
         if !hasher.is_needed {
             return Self::None;
         }
@@ -142,6 +145,20 @@ impl Hashing {
             Some(bytes) => Self::AtEnd(bytes, hasher),
             None => Self::Streaming(BackgroundFold::new(hasher, ArchiveHasher::update, THREAD_NAME, threads)),
         }
+    }
+
+    /// Waits until all bytes are hashed, and returns the results.
+    fn finish(self) -> io::Result<Results> {
+        let hasher = match self {
+            Self::None => return Ok(Results::default()),
+            Self::Thread(thread) => thread.finish()?,
+            Self::AtEnd(bytes, mut hasher) => {
+                hasher.update(&bytes);
+                hasher
+            }
+            Self::Streaming(fold) => fold.finish()?,
+        };
+        Ok(hasher.finish())
     }
 }
 
@@ -241,18 +258,10 @@ impl Source for HashedSource {
         }
     }
 
+    /// Closes the source: completes the digests, and then checks that the file did not change while it was read.
     fn check_unchanged(&mut self) -> io::Result<()> {
-        let results = match self.hashing.take() {
-            None => None,
-            Some(Hashing::None) => Some(Results::default()),
-            Some(Hashing::Thread(thread)) => Some(thread.finish()?.finish()),
-            Some(Hashing::AtEnd(bytes, mut hasher)) => {
-                hasher.update(&bytes);
-                Some(hasher.finish())
-            }
-            Some(Hashing::Streaming(hasher)) => Some(hasher.finish()?.finish()),
-        };
-        if let Some(results) = results {
+        if let Some(hashing) = self.hashing.take() {
+            let results = hashing.finish()?;
             // This cannot fail, because `hashing` was taken above and so this code runs only once.
             let _ = self.archive.results.set(results);
         }

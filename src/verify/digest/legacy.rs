@@ -59,8 +59,8 @@ impl LegacyHasher {
     }
 }
 
-/// Computes the legacy digests of members in the reader's thread. It keeps them until the caller asks for them, which
-/// is when the worker threads have finished the other digests of the member.
+/// Computes the legacy digests of members in the reader's thread. The digests are queued until the caller asks for
+/// them, because the other digests of a member arrive later from the worker threads.
 pub struct LegacyMemberHasher {
     hashes: LegacyAlgorithms,
     current: Option<(u64, LegacyHasher)>,

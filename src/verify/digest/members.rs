@@ -125,6 +125,7 @@ impl<T> Drop for FailOnPanic<'_, T> {
     }
 }
 
+/// The place of one member in the queue of results: the caller's value, its size in memory, and the digests.
 struct Slot<T> {
     value: T,
     bytes: usize,
@@ -347,7 +348,7 @@ struct MemberQueueState {
     hasher: Option<DigestHasher>,
     /// Whether a worker runs this queue or is about to.
     is_running: bool,
-    /// It is `None` until the last piece has been queued, and then says whether the member is complete.
+    /// Whether the member is complete. This is `None` until the last piece has been queued.
     closed: Option<bool>,
 }
 

@@ -17,22 +17,23 @@ use super::{Overall, RegistryBlobs, TextOrBytes};
 #[serde(default)]
 #[schemars(rename = "Archive")]
 pub struct ArchiveRecord {
-    /// Its name, usually its path.
+    /// The name of the archive, usually its path.
     pub source: String,
-    /// The verdict on it.
+    /// The verdict on the archive.
     pub verdict: Overall,
-    /// Why it could not be read.
+    /// The reason why the archive could not be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// Why there is no verdict, if it was to be verified by another run.
+    /// The reason why there is no verdict, for an archive that another run should have verified.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unverified: Option<Unverified>,
-    /// How long the verification took.
+    /// The duration of the verification.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
     /// Size of the archive file.
     pub bytes: u64,
-    /// When the backup was taken, as the archive itself or a receipt with its digest states it (RFC 3339).
+    /// When the backup was taken (RFC 3339). The time comes from the archive itself, or from a receipt whose digest
+    /// matches.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub made: Option<Timestamp>,
@@ -44,7 +45,7 @@ pub struct ArchiveRecord {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub modified: Option<Timestamp>,
-    /// Number of its members, directories included.
+    /// The number of members, including directories.
     pub entries: u64,
     /// Digests of the archive file.
     pub digests: BTreeMap<String, String>,
@@ -54,21 +55,21 @@ pub struct ArchiveRecord {
     /// Digest over the members' types, paths and contents. It does not depend on compression and encryption.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub content: Option<BTreeMap<String, String>>,
-    /// Its encryption, compression and the tar, outermost first.
+    /// The layers of the archive, outermost first: encryption, compression and the tar itself.
     pub layers: Vec<Layer>,
-    /// Its members.
+    /// The number of members of each type.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub inventory: Option<Inventory>,
     /// How many members had their content checked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub content_checks: Option<ContentChecks>,
-    /// Private keys and tokens in it.
+    /// The private keys and tokens in the archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secrets: Option<Secrets>,
     /// The blobs of a registry, if the archive was verified for an audit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub blobs: Option<RegistryBlobs>,
-    /// What its bytes are.
+    /// The number of bytes in the headers, content, padding and other parts of the archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accounts: Option<Accounts>,
     /// Settings that make checks weaker than the defaults.
@@ -76,21 +77,22 @@ pub struct ArchiveRecord {
     pub relaxed: Vec<String>,
     /// The rule sets that were applied.
     pub rules: Vec<Rule>,
-    /// The findings of its verification.
+    /// The findings of the verification.
     pub findings: Vec<Finding>,
-    /// Which of the product's data it covers.
+    /// Says which of the product's data the archive contains.
     pub coverage: Vec<Coverage>,
-    /// When it was verified, if the result is an earlier one (RFC 3339).
+    /// When the archive was verified (RFC 3339). Only present if the result comes from an earlier run.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub verified: Option<Timestamp>,
-    /// Its last rehearsal that came to a result, in audits.
+    /// The last rehearsal of the archive that passed or failed. Only audits have this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rehearsed: Option<LastRehearsal>,
-    /// What the receipt beside it says, in audits.
+    /// A summary of the receipt of the archive. Only audits have this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub receipt: Option<ReceiptSummary>,
-    /// How the steps of a restore open it, if one passphrase file for gpg does not do.
+    /// The options with which the restore steps decrypt the archive. They are only set if a single passphrase file for
+    /// gpg is not enough.
     #[serde(skip)]
     pub opened_with: Option<SecretOptions>,
     /// Whether the archive no longer exists. Such records show only how the backups developed.
@@ -111,9 +113,9 @@ pub struct SecretOptions {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Unverified {
-    /// Its verification ended the process each time.
+    /// The process ended during every attempt to verify the archive.
     Failed,
-    /// No run has verified it yet.
+    /// No run has verified the archive yet.
     Missing,
 }
 
@@ -125,7 +127,7 @@ pub struct Compared {
     /// Whether the archive matches; absent if nothing could be compared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agrees: Option<bool>,
-    /// What the comparison proves, or why there was none.
+    /// An explanation of what the comparison proves, or of why nothing could be compared.
     pub meaning: Cow<'static, str>,
 }
 
@@ -133,17 +135,17 @@ pub struct Compared {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Layer {
-    /// Its format, such as `gzip`.
+    /// The format of the layer, such as `gzip`.
     pub format: Cow<'static, str>,
-    /// The result of its integrity check.
+    /// The result of the integrity check of the layer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub integrity: Option<Cow<'static, str>>,
-    /// Its parameters by name.
+    /// The parameters of the layer, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub details: BTreeMap<Cow<'static, str>, String>,
 }
 
-/// The members of an archive.
+/// The number of members of each type in an archive.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Inventory {
@@ -155,19 +157,19 @@ pub struct Inventory {
     pub links: u64,
     /// Devices, pipes and unknown types.
     pub others: u64,
-    /// Size of their content.
+    /// The total size of the content of all members.
     pub content_bytes: u64,
 }
 
-/// Members that contain private keys or tokens. `members` counts all of them, `list` has the first hundred.
+/// Members that contain private keys or tokens. `members` counts all of them, and `list` has the first hundred.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Secrets {
-    /// Number of members that contain any.
+    /// The number of members that contain a secret.
     pub members: u64,
     /// Whether the archive is encrypted.
     pub encrypted: bool,
-    /// The first of them.
+    /// The first members that contain a secret.
     pub list: Vec<SecretMember>,
 }
 
@@ -177,20 +179,21 @@ pub struct Secrets {
 pub struct ContentChecks {
     /// Members whose content was checked, by a rule or as a database, dump, archive or compressed file.
     pub checked: u64,
-    /// Members that may be backups but could not be checked, such as zip files or encrypted files without a secret that fits.
+    /// Members that may be backups but could not be checked, such as zip files or encrypted files without a matching
+    /// secret.
     pub not_checked: u64,
 }
 
 /// A member that contains private keys or tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SecretMember {
-    /// Its path.
+    /// The path of the member.
     pub entry: TextOrBytes<'static>,
     /// The kinds of secrets.
     pub what: Vec<Cow<'static, str>>,
 }
 
-/// What the bytes of the archive are, after decompression and decryption.
+/// The number of bytes in each part of the archive, after decompression and decryption.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[expect(missing_docs, reason = "the names say it")]
@@ -207,9 +210,9 @@ pub struct Accounts {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Rule {
-    /// Its identifier.
+    /// The identifier of the rule set.
     pub id: String,
-    /// Its title.
+    /// The title of the rule set.
     pub title: String,
     /// The product that makes such archives.
     pub product: String,
@@ -218,28 +221,28 @@ pub struct Rule {
     /// The version of the product that made the archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// The folder of the archive that it judges as one backup; empty for its top.
+    /// The directory in the archive that the rule set checks as one backup. It is empty for the top level.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub root: Option<TextOrBytes<'static>>,
-    /// What its rules captured, by name.
+    /// The values that the rules captured from the archive, by name.
     pub captures: BTreeMap<String, String>,
-    /// Why it was selected.
+    /// The reason why the rule set was selected.
     pub why: String,
 }
 
-/// A finding.
+/// A problem or a remark that the verification reports.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Finding {
-    /// Identifier of its code.
+    /// The identifier of the finding code.
     pub code: Cow<'static, str>,
-    /// How much it matters.
+    /// The severity of the finding.
     pub severity: Severity,
-    /// What happened.
+    /// A description of what was found.
     pub message: String,
-    /// The member.
+    /// The path of the member that the finding is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entry: Option<TextOrBytes<'static>>,
-    /// Where in the archive.
+    /// The byte offset in the archive that the finding is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offset: Option<u64>,
     /// The layer whose input `offset` refers to, as an index into `layers`.
@@ -248,13 +251,13 @@ pub struct Finding {
     /// The rule that was broken.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
-    /// The folder of the archive that the rule set judges as one backup; empty for its top.
+    /// The directory in the archive that the rule set checks as one backup. It is empty for the top level.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub root: Option<TextOrBytes<'static>>,
-    /// Why it matters.
+    /// An explanation of why the finding matters.
     #[serde(default)]
     pub why: Cow<'static, str>,
-    /// What to do.
+    /// Advice on what to do about the finding.
     #[serde(default)]
     pub help: Cow<'static, str>,
 }
@@ -282,15 +285,15 @@ impl From<&veritar_core::Finding> for Finding {
     }
 }
 
-/// Whether the archive contains some data of the product.
+/// Says whether the archive contains one kind of the product's data.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Coverage {
-    /// The data.
+    /// The kind of data.
     pub data: String,
     /// `included` or `absent-by-design`.
     pub status: Cow<'static, str>,
-    /// The rule set of the backup that contains it instead.
+    /// The rule set of another backup that contains this data instead.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub covered_by: Option<String>,
     /// A remark.
@@ -301,7 +304,7 @@ pub struct Coverage {
 /// How the last rehearsal of an archive ended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct LastRehearsal {
-    /// When it began (RFC 3339).
+    /// When the rehearsal began (RFC 3339).
     #[schemars(with = "String")]
     pub started: Timestamp,
     /// `pass` or `fail`.
@@ -310,21 +313,21 @@ pub struct LastRehearsal {
     pub recovery_seconds: f64,
 }
 
-/// What the receipt of a backup says. It can be read even if the archive cannot.
+/// A summary of the receipt of a backup. It is available even if the archive cannot be read.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReceiptSummary {
     /// The product, as `veritar backup` calls it.
     pub product: String,
     /// The series that the backup belongs to.
     pub series: String,
-    /// Its number in the series.
+    /// The sequence number of the backup in its series.
     pub sequence: u64,
     /// When the backup began (RFC 3339).
     #[schemars(with = "String")]
     pub created: Timestamp,
     /// Size of the archive.
     pub bytes: u64,
-    /// Where it comes from, such as `cluster` and `host`.
+    /// Facts about the origin of the backup, such as `cluster` and `host`.
     #[serde(default)]
     pub facts: BTreeMap<String, String>,
     /// Whether the series was ended with `veritar series --end`, so that no newer backups are expected.

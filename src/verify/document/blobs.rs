@@ -9,26 +9,30 @@ use schemars::JsonSchema;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// The blobs of a registry, in reports of `veritar audit` only. Each list is in base64, with 32 bytes for each blob: half of the SHA-256 of
-/// its content, 8 bytes for its place in the storage, and its size in 8 bytes, the lowest first.
+/// The blobs of a registry. Only reports of `veritar audit` have them.
+///
+/// Each list is in base64 and has 32 bytes for each blob: the first 16 bytes of the SHA-256 of its content, 8 bytes
+/// that identify its storage location, and its size in 8 bytes, little-endian.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "Blobs")]
 #[non_exhaustive]
 pub struct RegistryBlobs {
-    /// Those in a backup of images.
+    /// The blobs that a backup of images contains.
     #[serde(with = "packed", skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "String")]
     pub stored: Vec<Blob>,
-    /// The tagged images in a backup of metadata: name, time of the last push in seconds since 1970, and blobs.
+    /// The tagged images in a backup of metadata. Each is an array of its name, the time of its last push in seconds
+    /// since 1970, and its blobs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<(String, Option<i64>, String)>")]
     pub images: Vec<TaggedImage>,
-    /// Listed blobs that no tagged image needs. The garbage collection of the registry deletes them.
+    /// Blobs in the metadata that no tagged image needs. The garbage collection of the registry deletes them.
     #[serde(with = "packed", skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "String")]
     pub unused: Vec<Blob>,
-    /// Blobs that the registry may have or not: manifests, which are in the metadata, too, and layers that are stored elsewhere.
+    /// Blobs that the registry need not store. These are manifests, which the metadata also contains, and layers that
+    /// are stored elsewhere.
     #[serde(with = "packed", skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "String")]
     pub optional: Vec<Blob>,

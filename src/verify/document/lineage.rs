@@ -1,4 +1,4 @@
-//! Tells a renamed host from a clone, when several host names write one series with one machine identifier.
+//! Distinguishes a renamed host from a clone. Both appear as a new host name with a known machine identifier.
 //!
 //! A *lineage* is one host under all the names that it has had. A new name is at first assumed to be a rename, and
 //! joins the lineage of the name that wrote last. If an earlier name writes again, it must be another host, and it
@@ -42,7 +42,8 @@ pub enum Succession<'r> {
     Continues(LastBackup<'r>),
     /// The name is new, and there is only one lineage that it can continue.
     Renamed(LastBackup<'r>),
-    /// The name was thought to have been replaced by a rename, or it is new and there are several lineages.
+    /// The backup starts a new lineage. Either a name that seemed to have been given up is in use again, or the name is
+    /// new and there are several lineages that it could continue.
     OtherHost,
 }
 

@@ -54,7 +54,7 @@ pub fn parse_json<T: DeserializeOwned>(json: &[u8]) -> Result<T, serde_json::Err
     serde_json::from_slice(&decode_text(json))
 }
 
-/// The report on one or several archives. `A` is a list of them.
+/// The report on one or several archives.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Document")]
 pub struct Report<A> {
@@ -69,9 +69,9 @@ pub struct Report<A> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub finished: Option<Timestamp>,
-    /// The archives.
+    /// The list of archives.
     pub archives: A,
-    /// Files in the given folders that were not verified, because nothing shows that they are backups.
+    /// Files in the given directories that were not verified, because nothing shows that they are backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unchecked: Vec<String>,
 }
@@ -143,13 +143,13 @@ impl Tool {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Overall {
-    /// All pass.
+    /// All archives pass.
     Pass,
-    /// At least one fails.
+    /// At least one archive fails.
     Fail,
-    /// At least one is inconclusive, none fails.
+    /// At least one archive is inconclusive, and none fails.
     Inconclusive,
-    /// At least one could not be read, none fails.
+    /// At least one archive could not be read, and none fails.
     #[default]
     Error,
 }
@@ -175,7 +175,7 @@ impl Overall {
 pub enum TextOrBytes<'a> {
     /// Valid UTF-8.
     Text(Cow<'a, str>),
-    /// Anything else.
+    /// Bytes that are not valid UTF-8.
     Bytes {
         /// The bytes in base64.
         bytes: String,

@@ -15,32 +15,34 @@ use super::{ArchiveRecord, Overall, ReceiptSummary, Report, Tool, parse_json};
 
 /// The receipt of a backup: the commands that ran, the result and the verifier's report. Times are RFC 3339.
 ///
-/// It contains no secrets, and text from elsewhere is escaped.
+/// A receipt contains no secrets. Text from other programs is escaped.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Receipt {
     #[serde(default)]
     schema: u32,
     #[serde(default)]
     tool: Tool,
-    /// What was backed up.
+    /// The product that was backed up.
     #[serde(default)]
     pub product: String,
-    /// File name of the archive; empty if the run ended before it was chosen.
+    /// The file name of the archive. It is empty if the run ended before a name was chosen.
     pub archive: String,
     /// The series that the archive belongs to, such as `swarm-HOST`.
     #[serde(default)]
     pub family: String,
-    /// Sequence number within the family. It orders archives, because clocks can be set back.
+    /// The sequence number within the series. Archives are ordered by it instead of by time, because clocks can be set
+    /// back.
     #[serde(default)]
     pub sequence: u64,
-    /// The machine that wrote it; `null` if the series belongs to all machines, and in receipts of the first release.
+    /// The machine that wrote the backup. It is `null` if the series belongs to all machines, and in receipts of the
+    /// first release.
     #[serde(default)]
     #[schemars(skip_serializing_if = "Option::is_none")]
     pub machine: Option<Machine>,
-    /// The entry of the plan that wrote it, if several entries of that plan share the series.
+    /// The entry of the plan that wrote the backup, if several entries of that plan share the series.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan_entry: Option<String>,
-    /// The secrets that open the archive; `null` in receipts of the first release.
+    /// Identifies the secrets that open the archive. It is `null` in receipts of the first release.
     #[serde(default)]
     #[schemars(skip_serializing_if = "Option::is_none")]
     pub secret: Option<SecretId>,
@@ -48,14 +50,14 @@ pub struct Receipt {
     #[serde(default)]
     #[schemars(with = "String")]
     pub created: Timestamp,
-    /// End time of the run; in a receipt, when the archive was complete.
+    /// The end time of the run. In a receipt, this is when the archive was complete.
     #[serde(default)]
     #[schemars(with = "Option<String>")]
     pub finished: Option<Timestamp>,
-    /// The verdict on the archive; `error` if it is incomplete.
+    /// The verdict on the archive, or `error` if the archive is incomplete.
     #[serde(default)]
     pub verdict: Overall,
-    /// Size of the archive; 0 if it is incomplete.
+    /// The size of the archive, or 0 if the archive is incomplete.
     pub bytes: u64,
     /// Size of the archive's content before compression, if the archive passed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -67,15 +69,18 @@ pub struct Receipt {
     /// Digests of the archive file.
     #[serde(default)]
     pub digests: BTreeMap<String, String>,
-    /// What is known about the backup and its source, such as `host`.
+    /// Facts about the backup and its source, such as `host`.
     #[serde(default)]
     pub facts: BTreeMap<String, String>,
     /// Compression and encryption.
     #[serde(default)]
     pub sealed: Option<EncodingInfo>,
-    /// The first bytes of an archive that is encrypted with OpenPGP, in base64: all before the first byte of ciphertext. These are the
-    /// session-key packets and the start of the encrypted packet, without which nothing can be decrypted. Only the file beside the archive has
-    /// them, because passphrases can be tried on them as on the archive.
+    /// For an archive that is encrypted with OpenPGP, a copy of everything before the first byte of ciphertext, in
+    /// base64. This is the session-key packets and the start of the encrypted packet. Nothing can be decrypted without
+    /// them.
+    ///
+    /// An attacker could use these bytes to guess passphrases, just like the archive itself. They are therefore only in
+    /// the receipt file next to the archive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption_header: Option<String>,
     /// The PAR2 files of the archive, if any were requested.
@@ -96,12 +101,12 @@ pub struct Receipt {
     /// Warnings.
     #[serde(default)]
     pub warnings: Vec<String>,
-    /// The warnings that the last good backup of the series did not have, those of the verification included: what someone should look
-    /// at although the archive is good.
+    /// The warnings that the last good backup of the series did not have, including those of the verification. Someone
+    /// should look at them even though the archive is good.
     #[serde(default)]
     #[schemars(skip_serializing_if = "Vec::is_empty")]
     pub new_warnings: Vec<String>,
-    /// Errors. With the verdict `pass`, they do not affect the archive.
+    /// The errors of the run. If the verdict is `pass`, they did not affect the archive.
     #[serde(default)]
     pub troubles: Vec<String>,
     /// The verification report, in the format of `verify --format json`.
@@ -109,28 +114,31 @@ pub struct Receipt {
     pub report: Option<Report<Vec<ArchiveRecord>>>,
 }
 
-/// The machine that wrote a backup. Hosts can share a name.
+/// The machine that wrote a backup. Its host name alone is not enough, because hosts can share a name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Machine {
-    /// Digest of its identifier.
+    /// A digest of the machine identifier.
     pub id: String,
-    /// Its host name.
+    /// The host name of the machine.
     pub host: String,
-    /// Whether the receipts of the series that name no machine belong to this one, because it has continued them first.
+    /// Whether this machine owns the receipts in the series that name no machine. They belong to the first machine that
+    /// continued the series.
     #[serde(default)]
     pub owns_unnamed: bool,
-    /// A number that stays the same when the host is renamed, and differs between clones with one identifier.
+    /// A number that stays the same when the host is renamed, but differs between clones that share a machine
+    /// identifier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lineage: Option<u64>,
     /// The names that the host had before, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_hosts: Vec<String>,
-    /// The last start of the machine. Two machines that run at the same time are not one renamed host.
+    /// The last boot of the machine. If two hosts were running at the same time, one cannot be the other under a new
+    /// name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<Boot>,
 }
 
-/// One start of a machine's kernel.
+/// One boot of a machine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Boot {
     /// Digest of the random identifier that the kernel chose.
@@ -140,21 +148,21 @@ pub struct Boot {
     pub started: Timestamp,
 }
 
-/// Stands for the secrets that open an archive, and says nothing about them.
+/// Identifies the secrets that open an archive, without revealing anything about them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SecretId {
-    /// A random number. Archives that the same secrets open have the same one.
+    /// A random number. Archives have the same number if the same secrets open them.
     pub id: String,
-    /// The first backup with them (RFC 3339).
+    /// The time of the first backup with these secrets (RFC 3339).
     #[schemars(with = "String")]
     pub since: Timestamp,
-    /// The identifiers of further archives of the series that these secrets were seen to open.
+    /// Other values of `id` in the series, whose archives these secrets are also known to open.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also_opens: Vec<String>,
     /// Digests of the keys that the archive is encrypted to.
     #[serde(default)]
     pub recipients: Vec<String>,
-    /// Digest of the unlock key without which the content is of no use.
+    /// A digest of the unlock key that is needed to use the content of the archive.
     #[serde(default)]
     pub unlock_key: Option<String>,
 }
@@ -164,24 +172,24 @@ pub struct SecretId {
 pub struct LockInfo {
     /// `governance` or `compliance`.
     pub mode: Cow<'static, str>,
-    /// When it ends; `null` as long as the archive is not locked.
+    /// When the lock ends. It is `null` as long as the archive is not locked.
     #[serde(default)]
     #[schemars(with = "Option<String>")]
     pub until: Option<Timestamp>,
 }
 
-/// The PAR2 files beside an archive. They are written after the receipt, so they are missing if the run ended before.
+/// The PAR2 files of an archive. They are written after the receipt, so they may be missing if the run was interrupted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Redundancy {
     /// The requested size of the recovery data, in percent of the archive.
     pub percent: u8,
     /// Size of a block.
     pub block_bytes: u64,
-    /// Blocks of the archive.
+    /// The number of blocks in the archive.
     pub blocks: usize,
     /// How many damaged blocks can be replaced.
     pub recovery_blocks: usize,
-    /// Their file names.
+    /// The names of the PAR2 files.
     pub files: Vec<String>,
 }
 
@@ -206,8 +214,8 @@ pub struct EncodingInfo {
 pub enum VerifiedBytes {
     /// The archive file.
     AsWritten,
-    /// The archive before compression and encryption, because there is no key to decrypt it. Of the archive file, only the
-    /// digests are known.
+    /// The data before compression and encryption, because no key was available to decrypt the archive file. That file
+    /// was only hashed.
     #[serde(rename = "before-sealing")]
     BeforeEncryption,
 }
@@ -215,19 +223,19 @@ pub enum VerifiedBytes {
 /// A command that ran.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct CommandInfo {
-    /// Its purpose.
+    /// The purpose of the command.
     pub says: String,
     /// The shell command, without secrets.
     pub command: String,
-    /// When it started.
+    /// When the command started.
     pub started: String,
-    /// How long it ran.
+    /// How long the command ran.
     pub seconds: Option<f64>,
-    /// Its exit status.
+    /// The exit status of the command.
     pub end: String,
-    /// Bytes of its standard output.
+    /// The number of bytes that the command wrote to standard output.
     pub bytes: u64,
-    /// The last lines of its standard error.
+    /// The last lines that the command wrote to standard error.
     pub said: Vec<String>,
 }
 
@@ -267,7 +275,8 @@ impl Receipt {
         self.secret.as_ref().map_or("", |secret| &secret.id)
     }
 
-    /// Returns the [identifier](SecretId::id) of the secrets. Receipts that store none share one within their series.
+    /// Returns the [identifier](SecretId::id) of the secrets. Old receipts store none, and get a placeholder that is
+    /// the same for their entire series.
     pub fn secret_id(&self) -> Cow<'_, str> {
         match self.stored_secret_id() {
             "" => Cow::Owned(format!("first:{}", self.family)),

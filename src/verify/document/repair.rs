@@ -16,7 +16,7 @@ pub struct RepairReport {
     pub tool: Tool,
     /// The result.
     pub status: RepairStatus,
-    /// One sentence on what was done.
+    /// One sentence that describes what was done.
     pub summary: String,
     /// The damaged archive.
     pub source: String,
@@ -24,7 +24,7 @@ pub struct RepairReport {
     pub output: Option<String>,
     /// How the new file was made.
     pub method: Option<RepairMethod>,
-    /// The list of members that was written with a new archive.
+    /// The file that lists the members of the new archive, if one was written.
     pub member_list: Option<String>,
     /// The errors in the damaged archive.
     pub damage: Vec<Finding>,
@@ -36,7 +36,7 @@ pub struct RepairReport {
     pub members: Vec<RepairedMember>,
     /// The places where members may be missing.
     pub gaps: Vec<RepairGap>,
-    /// The members that a listing has, and that were not found.
+    /// The members that are in a listing but were not found in the archive.
     pub missing: Vec<TextOrBytes<'static>>,
 }
 
@@ -75,18 +75,18 @@ pub enum RepairMethod {
 /// A member of a new archive.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RepairedMember {
-    /// Its path in the new archive.
+    /// The path of the member in the new archive.
     pub path: TextOrBytes<'static>,
-    /// Its path in the damaged archive, if a better copy has that name now.
+    /// The path in the damaged archive, if the member was renamed because a better copy has the same path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub original_path: Option<TextOrBytes<'static>>,
-    /// Its type, as in listings.
+    /// The type of the member, as in listings.
     pub kind: String,
-    /// The evidence for its content.
+    /// How well the evidence supports the content of the member.
     pub condition: MemberCondition,
-    /// Whether it counts as damaged only because it is probably wrong.
+    /// Whether the damage is only suspected. The condition is then `damaged`, although there is no proof.
     pub suspect: bool,
-    /// The bytes that it lacks at its end.
+    /// The number of bytes that are missing from the end of the member.
     pub lost_bytes: u64,
 }
 
@@ -94,11 +94,11 @@ pub struct RepairedMember {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberCondition {
-    /// A checksum or a digest confirms it, and nothing contradicts that.
+    /// A checksum or a digest confirms the content, and nothing contradicts that.
     Proved,
-    /// Nothing confirms it, and nothing points to damage.
+    /// Nothing confirms the content, and nothing points to damage.
     Unproved,
-    /// Bytes in it are lost or wrong, or probably wrong.
+    /// Some bytes of the member are lost or wrong, or probably wrong.
     Damaged,
 }
 

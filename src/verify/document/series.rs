@@ -60,8 +60,8 @@ pub struct Decision {
     /// The time at which the series was ended. No new backups are expected after that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended: Option<Timestamp>,
-    /// The identifiers of secrets that are no longer needed. This is how earlier releases record an acceptance, without
-    /// the time at which it was given. It is ignored if there is an [`Acceptance`].
+    /// The identifiers of secrets that are no longer needed. Earlier releases use this field instead of `accepted`, so
+    /// it is ignored if `accepted` is set.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub released_secrets: BTreeSet<String>,
     /// The last change of host or secret that the user has accepted. It is stored in
@@ -70,7 +70,8 @@ pub struct Decision {
     pub accepted: Option<Acceptance>,
 }
 
-/// The user's consent that archives of one host and secret replace certain older archives.
+/// The user's consent to a change of host or secret. New archives may then replace the listed older ones, although
+/// those came from another host or need another secret.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Acceptance {
@@ -203,6 +204,8 @@ impl SeriesDecisions {
     /// Returns the series of each receipt, in the order of `receipts`.
     pub fn ids<'r>(&self, receipts: impl Iterator<Item = &'r Receipt>) -> Vec<SeriesId> {
         let receipts: Vec<&Receipt> = receipts.collect();
+        // The host name is only part of the identity if several hosts share a machine identifier. For those, `clones`
+        // maps each name that a host has had to its current one.
         let mut clones = BTreeMap::new();
         for (key, lineages) in self.lineages(receipts.iter().copied()) {
             if lineages.has_several() {
@@ -228,8 +231,10 @@ impl SeriesDecisions {
     }
 }
 
-/// Assigns the receipts that name no machine to the host that continued their series first, or else to the only host
-/// that writes a series of that name. If there are several candidates, those receipts remain a separate series.
+/// Assigns the receipts that name no machine to the series of some host.
+///
+/// The owner is the host that continued their series first, or else the only host that writes a series of that name. If
+/// there are several candidates, the receipts remain a separate series.
 fn assign_unnamed(receipts: &[&Receipt], ids: &mut [SeriesId]) {
     let unnamed: BTreeSet<SeriesId> = ids.iter().filter(|id| id.machine.is_none()).cloned().collect();
     for orphan in unnamed {

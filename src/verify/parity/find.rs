@@ -37,7 +37,7 @@ pub(super) struct FoundSet {
     pub(super) archive_index: usize,
     /// The reason why that file is believed to be the archive.
     pub(super) reason: Match,
-    /// The number of directories from the archive up to the base directory of the names in the set.
+    /// The file names in a set are relative to its *base directory*. That is this many directories above the archive.
     pub(super) base_level: usize,
     pub(super) volumes: Vec<ArchivePath>,
 }
@@ -71,12 +71,13 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
         let mut sets = Vec::new();
         for (reason, group) in covering.into_iter().take(MAX_SETS) {
             // Weak matches are only tried if no better match gave a set.
-            if reason > Match::Content && !sets.is_empty() {
+            if reason.is_weak() && !sets.is_empty() {
                 break;
             }
             match read_sets(archive, group, &identity) {
                 Ok(more) => sets.extend(more),
-                Err(error) if reason <= Match::Content => problem = problem.or(Some(error)),
+                // Errors are only reported for PAR2 files that clearly belong to the archive.
+                Err(error) if !reason.is_weak() => problem = problem.or(Some(error)),
                 Err(_) => {}
             }
         }
@@ -94,14 +95,16 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
 /// Returns the groups that are `level` directories above the archive and may cover it.
 fn groups(archive: &ArchivePath, identity: &Identity<'_>, level: usize, directories: &FolderChecksums) -> Vec<Group> {
     let Some(name) = archive.file_name() else { return Vec::new() };
-    // `sibling` is a path in the directory to search. No file needs to exist at that path.
+    // Directories are addressed through a file in them. `sibling` is such a path, whether or not the file exists.
     let Some(sibling) = file_in_set(archive, level, name.as_bytes()) else { return Vec::new() };
     let files = match directories.par2_files(&sibling) {
         Ok(files) if !files.groups.is_empty() => files,
+        // The directory of the archive cannot be listed, but its receipt may name the PAR2 files.
         Err(_) if level == 0 => Arc::new(Par2Files::new(names_from_receipt(archive, name))),
         _ => return Vec::new(),
     };
 
+    // The candidates are the group that is named after the archive, and those that cover a similar file.
     let own_base = (level == 0 && files.groups.contains_key(name)).then_some(name);
     let index = files.index.get_or_init(|| index_of(&files, &sibling));
     let mut bases: BTreeSet<&str> = own_base.into_iter().collect();

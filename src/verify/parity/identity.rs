@@ -22,10 +22,17 @@ pub(super) enum Match {
     FileName,
     /// The file has the size and the first bytes of the archive.
     Content,
-    /// The file is missing, and has either the size or the first bytes of the archive.
+    /// No file exists under the name in the set, and either its size or its first bytes match the archive.
     MissingAndSimilar,
     /// The file is the only one that is missing. Only its blocks can show whether it is the archive.
     Missing,
+}
+
+impl Match {
+    /// Whether neither the name nor the content clearly identifies the archive.
+    pub(super) fn is_weak(self) -> bool {
+        self > Self::Content
+    }
 }
 
 /// The properties by which an archive is recognised in recovery sets.
@@ -65,14 +72,19 @@ impl<'a> Identity<'a> {
             files.iter().enumerate().filter_map(|(index, file)| Some((index, self.by_content(file, level)?)));
         let candidates: Vec<(usize, Match)> = by_content.collect();
         let (index, reason) = candidates.iter().copied().min_by_key(|(_, reason)| *reason)?;
+        // Being missing identifies a file only if no other file is missing, and the PAR2 files are next to the archive.
         let is_only_candidate = candidates.len() == 1 && level == 0;
-        (reason < Match::Missing || is_only_candidate).then_some((index, reason))
+        if reason == Match::Missing && !is_only_candidate {
+            return None;
+        }
+        Some((index, reason))
     }
 
     fn by_name(&self, file: &FileDescription, level: usize) -> Option<Match> {
         let name = String::from_utf8_lossy(&file.name);
         let name: Vec<String> = parts(&name).map(str::to_owned).collect();
-        // The base directory of a set is the directory of its PAR2 files, or one above it.
+        // Names are relative to the directory of the PAR2 files or to one above it. A name for the archive must
+        // therefore have at least `level` directories before its file name.
         if name.len() > level && self.path.ends_with(&name) {
             return Some(Match::Path);
         }
@@ -86,9 +98,14 @@ impl<'a> Identity<'a> {
         if has_size && has_head {
             return Some(Match::Content);
         }
-        let is_worth_looking = has_size || has_head || level == 0;
-        let reason = if has_size || has_head { Match::MissingAndSimilar } else { Match::Missing };
-        (is_worth_looking && self.is_missing(file, level)).then_some(reason)
+        let reason = if has_size || has_head {
+            Match::MissingAndSimilar
+        } else if level == 0 {
+            Match::Missing
+        } else {
+            return None;
+        };
+        self.is_missing(file, level).then_some(reason)
     }
 
     fn is_missing(&self, file: &FileDescription, level: usize) -> bool {

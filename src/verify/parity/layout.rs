@@ -8,12 +8,12 @@ use veritar_core::to_usize;
 /// Blocks are aligned to disk sectors, so that a bad sector damages only one block.
 const SECTOR_BYTES: u64 = 4096;
 
-/// This is the default of the `par2` program. More blocks would repair more scattered damage, but the time grows in
-/// proportion to their number.
+/// The maximum number of blocks, which is also the default of the `par2` program. More blocks would repair more
+/// scattered damage, but the time grows in proportion to their number.
 const MAX_BLOCKS: u64 = 2000;
 
-/// This limits the time, because each byte of the archive is multiplied once for each recovery block. For more than
-/// 10 % of redundancy, the blocks become larger instead of more numerous.
+/// The maximum number of recovery blocks. It limits the time, because each byte of the archive is multiplied once for
+/// each recovery block. For more than 10 % of redundancy, the blocks become larger instead of more numerous.
 const MAX_RECOVERY_BLOCKS: u64 = 200;
 
 /// The size of the recovery data, from 1 to 100 % of the archive.

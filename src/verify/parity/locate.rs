@@ -50,7 +50,8 @@ pub(super) fn blocks(
 
     let mut search = MovedBlockSearch::new(&blocks, &locations);
     for gap in gaps(&locations, file.size()) {
-        // A moved block may begin inside the block before the gap, if that one matched by chance, as zeros do.
+        // The search starts almost one block before the gap. The block before the gap may have matched by chance, as a
+        // block of zeros easily does, and a moved block may then begin inside it.
         search.scan(gap.start.saturating_sub(block_bytes - 1)..gap.end)?;
     }
 
@@ -139,8 +140,8 @@ struct MovedBlockSearch<'a> {
     wanted: BTreeSet<(u32, Hash, usize)>,
     /// The number of wanted blocks for each value of [`filter_index`].
     filter: Vec<u16>,
-    /// The number of times that a CRC may still match although the MD5 does not. Each such match costs hashing a
-    /// block, and with invalid PAR2 files it could happen at every offset.
+    /// How many more false matches the search tolerates before it gives up. In a false match, the CRC agrees but the
+    /// MD5 does not. Each costs hashing a block, and invalid PAR2 files could cause one at every offset.
     false_matches_left: usize,
 }
 
@@ -218,6 +219,7 @@ impl<'a> MovedBlockSearch<'a> {
                 file.read_padded(offset, u64::MAX, buffer)?;
             }
             for ((leaving, entering), offset) in leaving.iter().zip(&entering).zip(start..) {
+                // The filter rejects most offsets cheaply. At the others, each wanted block with this CRC is tried.
                 if self.filter[filter_index(crc)] > 0 {
                     for (.., index) in self.wanted.range((crc, [0; 16], 0)..=(crc, [0xff; 16], usize::MAX)) {
                         match self.blocks.at(*index, offset)? {

@@ -4,12 +4,14 @@
 //! block can replace any one damaged block. The files and their recovery blocks form a *recovery set*, which is stored
 //! as a sequence of *packets* in one or more PAR2 files.
 //!
-//! ```text
-//! create:  archive ─► layout ─► write ─► NAME.par2, NAME.vol000+100.par2
-//! repair:  find ─► packet ─► set ─► locate ─► solve ─► repair
-//!          names   checked   the    intact    matrix   the original archive
-//!                  packets   blocks blocks
-//! ```
+//! To create PAR2 files, `layout` chooses the block size and `write` writes them. A repair has these steps:
+//!
+//! 1. `find` and `identity` search for the PAR2 files that cover the archive.
+//! 2. `packet` reads their intact packets, and `set` assembles those into a recovery set.
+//! 3. `locate` finds the intact blocks in the damaged archive.
+//! 4. `solve` works out how the lost blocks follow from the recovery blocks.
+//! 5. `repair` computes the lost blocks and writes the original archive.
+//!
 //! The crate `parmesan-par2` does the arithmetic and builds the packets. Its own repair is not used, because it works
 //! only on local files, changes them in place, and does not find blocks that have moved.
 
@@ -31,7 +33,6 @@ use veritar_core::{Limits, counted, escaped_message, to_u64, to_usize};
 use veritar_io::{ArchivePath, ReadAt};
 
 use find::{FoundSet, OpenedFile};
-use identity::Match;
 use locate::BlockLocation;
 use repair::Repairer;
 
@@ -165,7 +166,7 @@ impl Parity {
         // A weak match is only accepted if the archive contains at least one block of the file in the set.
         sets.retain(|found| {
             let blocks = || locate::blocks(&*archive.read_at()?, found.archive(), found.set.block_bytes);
-            found.reason <= Match::Content || blocks().is_ok_and(|blocks| blocks.iter().any(Option::is_some))
+            !found.reason.is_weak() || blocks().is_ok_and(|blocks| blocks.iter().any(Option::is_some))
         });
         if sets.is_empty() {
             return Ok(None);
@@ -248,8 +249,8 @@ impl Parity {
     fn best_survey(&self, damaged: &dyn ReadAt) -> Result<SetSurvey<'_>, ParityError> {
         let surveys = self.sets.iter().map(|found| self.survey(found, damaged)).collect::<Result<Vec<_>, _>>()?;
         let best = surveys.into_iter().min_by_key(|SetSurvey { assessment, .. }| {
-            let is_foreign = assessment.damaged_blocks == assessment.blocks;
-            (!assessment.is_intact, is_foreign, assessment.lacking_blocks())
+            let shares_no_block = assessment.damaged_blocks == assessment.blocks;
+            (!assessment.is_intact, shares_no_block, assessment.lacking_blocks())
         });
         let best = best.ok_or_else(|| ParityError::read(&self.archive)(io::ErrorKind::NotFound.into()))?;
 

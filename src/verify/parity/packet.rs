@@ -74,7 +74,7 @@ pub(super) fn scan(
 ) -> io::Result<()> {
     let mut window = Window { file, start: 0, bytes: Vec::new() };
     let mut position = 0;
-    let mut budget = file.size().saturating_mul(MAX_REREADS);
+    let mut reread_bytes_left = file.size().saturating_mul(MAX_REREADS);
     while let Some(start) = window.find_magic(position)? {
         position = start.saturating_add(to_u64(MAGIC.len()));
         let header = window.read(start, RECOVERY_HEADER_BYTES)?;
@@ -94,11 +94,11 @@ pub(super) fn scan(
             position = end;
             continue;
         }
-        if length > budget {
+        if length > reread_bytes_left {
             continue;
         }
         if window.md5(start.saturating_add(HASHED_FROM), end)? != md5 {
-            budget = budget.saturating_sub(length);
+            reread_bytes_left = reread_bytes_left.saturating_sub(length);
             continue;
         }
 

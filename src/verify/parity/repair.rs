@@ -187,7 +187,7 @@ impl<'a, W: Read + Write + Seek> Repairer<'a, W> {
     fn write(&mut self, index: usize, offset: u64, stripe: &[u8]) -> Result<(), ParityError> {
         let start = to_u64(index) * self.survey.assessment.block_bytes + offset;
         let bytes = to_usize(self.survey.assessment.original_bytes.saturating_sub(start)).min(stripe.len());
-        // Even an empty write after the end makes some outputs longer.
+        // Nothing is written past the end, because some writers, such as `Cursor`, grow even on an empty write.
         if bytes == 0 {
             return Ok(());
         }

@@ -117,6 +117,7 @@ impl Packets {
                 // Exponents that differ by `ORDER` give the same recovery block.
                 let exponent = exponent.checked_rem(ORDER).unwrap_or(0);
                 let previous = set.recovery.insert(exponent, RecoveryBlock { volume, offset, bytes });
+                // The data of a recovery block stays in its file, so a new one costs only its map entry.
                 if previous.is_none() { Some(0) } else { None }
             }
         };

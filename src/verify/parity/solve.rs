@@ -10,8 +10,8 @@ use rayon::prelude::*;
 /// The maximum number of lost blocks. A matrix of this size takes 256 MiB, and some minutes to solve.
 const MAX_LOST_BLOCKS: usize = 8192;
 
-/// The maximum number of recovery blocks that are skipped because their equation depends on the others. This can
-/// happen if exponents are missing, by chance about once in 65536 times.
+/// The maximum number of recovery blocks that are skipped because their equation depends on the others. That only
+/// happens if the available exponents have gaps, and then with a probability of about 1 in 65536.
 const MAX_DEPENDENT: usize = 64;
 
 pub(super) struct Solution {
@@ -39,6 +39,8 @@ pub(super) fn solve(field: &Gf16, bases: &[u16], available: impl Iterator<Item =
         if rows.len() == count {
             break;
         }
+        // The left half of the row has the coefficients of the equation. The right half starts as a row of the identity
+        // matrix, and ends up as a row of the inverse.
         let unit = (0..count).map(|column| u16::from(column == rows.len()));
         let words = bases.iter().map(|base| field.pow(*base, exponent)).chain(unit);
         let mut row: Vec<u8> = words.flat_map(u16::to_le_bytes).collect();

@@ -71,6 +71,7 @@ impl Writer<'_> {
         let (set, index) = self.first_pass(&mut first_encoder)?;
         let mut packets = self.lay_out_volume(volume, &set, &index)?;
 
+        // The first stripe was already encoded in the first pass. Each further one needs another read.
         let mut first_encoder = Some(first_encoder);
         for offset in (0..block_bytes).step_by(self.stripe_bytes) {
             let encoder = match first_encoder.take() {

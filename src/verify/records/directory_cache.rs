@@ -132,7 +132,7 @@ fn directory_key(archive: &ArchivePath) -> PathBuf {
     {
         return directory;
     }
-    // All files in one directory give the same path when their file name is replaced.
+    // The path of a made-up file `x` serves as a key for its directory.
     archive.with_file_name("x").map(|sibling| sibling.name().into()).unwrap_or_default()
 }
 

@@ -69,7 +69,7 @@ fn possible_records(archive: &ArchivePath, lists: Option<&FolderChecksums>) -> V
 /// Removes from `paths` the sidecar files that belong to archives in `paths`. A shell pattern such as `DIRECTORY/*`
 /// matches receipts, checksum files and PAR2 files as well as the archives.
 pub(crate) fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &ArchivePath> {
-    // All files in one directory give the same path when their file name is replaced.
+    // The path of a made-up file `x` serves as a key for its directory.
     let directory = |path: &ArchivePath| path.with_file_name("x");
     let is_par2 = |path: &ArchivePath| path.file_name().and_then(par2_base).is_some();
     let archives: BTreeSet<&ArchivePath> =
@@ -77,9 +77,13 @@ pub(crate) fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &Ar
     let directories: BTreeSet<Option<ArchivePath>> = archives.iter().map(|archive| directory(archive)).collect();
 
     paths.iter().filter(move |path| match path.file_name().and_then(classify_name) {
+        // A checksum file is dropped if any archive is in its directory.
         Some((RecordKind::Checksums(_), _)) => !directories.contains(&directory(path)),
+        // A receipt or signature is dropped if its own archive is among the paths.
         Some((_, archive)) => !path.with_file_name(archive).is_some_and(|archive| archives.contains(&archive)),
-        None => !is_par2(path) || !directories.contains(&directory(path)),
+        // A PAR2 file is treated like a checksum file.
+        None if is_par2(path) => !directories.contains(&directory(path)),
+        None => true,
     })
 }
 
@@ -135,7 +139,7 @@ fn read_files(
         if !file.is_file() {
             return Vec::new();
         }
-        // The last path has all symbolic links resolved.
+        // The last of `paths` has all symbolic links resolved. The target of a link may have sidecar files of its own.
         if let Some(target) = paths.last() {
             found.extend(possible_records(&ArchivePath::from(target.as_path()), lists));
         }

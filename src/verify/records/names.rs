@@ -58,6 +58,7 @@ pub(super) fn classify_name(name: &str) -> Option<(RecordKind, &str)> {
 
 /// Like [`classify_name`], but for checksum files with unusual names.
 fn classify_unusual_name(name: &str) -> Option<(RecordKind, &str)> {
+    // For `A.tar.sha256sum.txt`, `archive` is `a.tar`, `word` is `sha256sum` and `algorithm` is `sha256`.
     let lower = name.to_ascii_lowercase();
     let plain = [".txt", ".csv"].iter().find_map(|suffix| lower.strip_suffix(suffix)).unwrap_or(&lower);
     let (archive, word) = plain.rsplit_once('.').unwrap_or(("", plain));
@@ -117,14 +118,17 @@ impl UnusualNames {
             if archive.is_empty() {
                 found.directory_lists.push(name.clone());
             } else if names.contains(archive) {
+                // The file is named after an existing archive. Usual names are skipped, because they are always tried.
                 let is_usual = SUFFIXES.iter().any(|(suffix, _)| name.strip_suffix(suffix) == Some(archive));
                 if !is_usual {
                     found.by_archive.entry(archive.to_owned()).or_default().push((name.clone(), scope));
                 }
             } else if same_prefix.any(|other| classify_name(other).is_none()) {
-                // An example is `backup.sha256` next to `backup.tar.gz`. It only applies if it names the archive.
+                // An example is `backup.sha256` next to `backup.tar.gz`. The scope `Folder` makes it apply only if one
+                // of its lines names the archive.
                 found.by_archive.entry(archive.to_owned()).or_default().push((name.clone(), ChecksumScope::Folder));
             } else if !archive.contains('.') {
+                // A name such as `monday.sha256` matches no archive, so the file may list any of them.
                 freely_named.push(name.clone());
             }
         }

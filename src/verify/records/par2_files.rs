@@ -70,7 +70,7 @@ struct ListedDirectory {
 impl Par2Directories {
     /// Returns the PAR2 files in the directory of `file`.
     pub(super) fn in_directory_of(&self, file: &ArchivePath) -> io::Result<Arc<Par2Files>> {
-        // All files in one directory give the same path when their file name is replaced.
+        // The path of a made-up file `x` serves as a key for its directory.
         let name = file.with_file_name("x").map(|sibling| sibling.name()).unwrap_or_default();
         let modified = file.file().and_then(|path| path.with_file_name(".").metadata().ok()?.modified().ok());
 

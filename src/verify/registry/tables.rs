@@ -111,6 +111,7 @@ impl ImageTables {
         self.blobs.sort_unstable();
         let mut locations = BlobLocations { blobs: &self.blobs, listed: HashSet::new() };
 
+        // Follow each tag to its manifests, and from there to the blobs that they need.
         let mut tagged = HashSet::new();
         let mut images = Vec::new();
         for tag in self.tags {
@@ -128,7 +129,8 @@ impl ImageTables {
             }
         }
 
-        // The order of the following calls matters, because a blob stays in the first list that it is added to.
+        // A blob stays in the first list that it is added to, so the following steps go from the highest priority to
+        // the lowest.
         let mut unused = Vec::new();
         let mut optional = Vec::new();
         let mut manifests: Vec<(&ManifestKey, &Manifest)> = self.manifests.iter().collect();
@@ -141,6 +143,7 @@ impl ImageTables {
         for (_, manifest) in &untagged {
             locations.list(&manifest.needed, &mut unused);
         }
+        // This adds the stored blobs that nothing has referred to so far.
         locations.list(&self.blobs, &mut unused);
         for (_, manifest) in &untagged {
             locations.list(manifest.blob.as_slice(), &mut optional);

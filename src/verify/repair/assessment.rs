@@ -92,21 +92,24 @@ pub fn assess_members(
     let (outcome, survey) =
         walk_content(archive, Survey::new(input, &proof, [expected, &lists_in_archive], options), options)?;
     let walk_limit = outcome.all_findings().find(|finding| finding.code == &code::LIMIT_REACHED);
-    let mut assessment = Assessment {
-        members: Vec::new(),
-        is_damaged: archive.is_damaged(),
-        certainty: Certainty::Partial,
-        has_gap_at_end: true,
-        was_salvaged,
-        format: outcome.summary.map(|summary| summary.format),
-        missing: Vec::new(),
-        limit: archive.limit.as_ref().or(walk_limit).cloned(),
+    let limit = archive.limit.as_ref().or(walk_limit).cloned();
+    let (Some(summary), Some(survey)) = (outcome.summary, survey) else {
+        // The content could not be walked, so nothing is known about its members.
+        return Ok(Assessment {
+            members: Vec::new(),
+            is_damaged: archive.is_damaged(),
+            certainty: Certainty::Partial,
+            has_gap_at_end: true,
+            was_salvaged,
+            format: outcome.summary.map(|summary| summary.format),
+            missing: Vec::new(),
+            limit,
+        });
     };
-    let (Some(summary), Some(survey)) = (outcome.summary, survey) else { return Ok(assessment) };
 
+    // The outer layers are already decoded. Any layers that this walk reports are compressed parts of an initramfs.
     let are_parts_intact = outcome.layers.iter().all(|part| end_of_intact_data(part) == Some(part.input_bytes));
-    assessment.has_gap_at_end =
-        survey.has_gap_at_end() || summary.end_marker == EndMarker::Missing || !are_parts_intact;
+    let has_gap_at_end = survey.has_gap_at_end() || summary.end_marker == EndMarker::Missing || !are_parts_intact;
     let evidence = ArchiveEvidence {
         input,
         proof: &proof,
@@ -118,27 +121,34 @@ pub fn assess_members(
         ),
     };
     let conditions = evidence.conditions();
+    let mut members = Vec::new();
     for (facts, condition) in survey.members.into_iter().zip(conditions) {
-        assessment.members.push(AssessedMember { condition, facts, renaming: Renaming::default() });
+        members.push(AssessedMember { condition, facts, renaming: Renaming::default() });
     }
     if summary.format == Format::File && proof.has_gap(&(0..u64::MAX)) {
-        // A single file has no headers that show whether its start or end was lost. Only a digest can confirm it.
-        for file in &mut assessment.members {
-            if file.facts.comparison != ListComparison::Match {
-                file.condition = Condition::Damaged;
-            }
-        }
+        mark_damaged_unless_digest_matches(&mut members);
     }
 
     // A list inside the archive can name files that were never packed, so only the user's lists are used here.
-    assessment.missing = missing_members(expected, &assessment.members);
-
+    let missing = missing_members(expected, &members);
     let has_errors = has_errors(&outcome, &summary);
-    assessment.is_damaged |= has_errors
-        || has_moved_bytes(&outcome, &assessment.members)
-        || !assessment.missing.is_empty()
-        || assessment.members.iter().any(contradicts_list)
+    let is_damaged = archive.is_damaged()
+        || has_errors
+        || has_moved_bytes(&outcome, &members)
+        || !missing.is_empty()
+        || members.iter().any(contradicts_list)
         || outcome.all_findings().any(|finding| may_hide_members(finding, input));
+
+    let mut assessment = Assessment {
+        members,
+        is_damaged,
+        certainty: Certainty::Partial,
+        has_gap_at_end,
+        was_salvaged,
+        format: Some(summary.format),
+        missing,
+        limit,
+    };
     if !has_errors {
         assessment.certainty = certainty(&assessment, archive);
     }
@@ -146,6 +156,16 @@ pub fn assess_members(
         resolve_duplicates(&mut assessment.members, input);
     }
     Ok(assessment)
+}
+
+/// Handles a single file with a gap. It has no headers that show whether its start or end was lost, so only a digest
+/// can confirm it.
+fn mark_damaged_unless_digest_matches(files: &mut [AssessedMember]) {
+    for file in files {
+        if file.facts.comparison != ListComparison::Match {
+            file.condition = Condition::Damaged;
+        }
+    }
 }
 
 /// Returns the expected paths that none of the `members` has.
@@ -206,8 +226,18 @@ fn may_hide_members(finding: &Finding, input: &[u8]) -> bool {
     }
 
     let data = finding.location.offset.and_then(|offset| input.get(to_usize(offset)..)).unwrap_or_default();
-    let has_own_end = data.ends_with(&[0; END_MARKER_BYTES]);
-    let fills_record = to_u64(data.len()) < TAR_RECORD_BYTES && to_u64(input.len()).is_multiple_of(TAR_RECORD_BYTES);
-    let is_leftover = finding.code == &code::TAR_TRAILING && fills_record && !has_own_end;
-    data.is_empty() || (!is_leftover && !is_trailing_text(finding, input))
+    if data.is_empty() {
+        return true;
+    }
+    let is_stale_buffer = finding.code == &code::TAR_TRAILING && only_fills_last_record(data, input);
+    let is_harmless = is_stale_buffer || is_trailing_text(finding, input);
+    !is_harmless
+}
+
+/// Whether `data`, which follows the end marker of `tar`, seems to be there only to complete the last record.
+fn only_fills_last_record(data: &[u8], tar: &[u8]) -> bool {
+    let is_within_last_record =
+        to_u64(data.len()) < TAR_RECORD_BYTES && to_u64(tar.len()).is_multiple_of(TAR_RECORD_BYTES);
+    // Data that ends with an end marker may be the remains of further members.
+    is_within_last_record && !data.ends_with(&[0; END_MARKER_BYTES])
 }

@@ -20,7 +20,8 @@ use crate::reader::walk;
 use crate::settle::ReadOutcome;
 use crate::verification::{VerifyOptions, verify};
 
-/// These warnings report bytes that no reader uses. Such bytes may have overwritten members, or be their remains.
+/// These warnings report bytes that belong to no member and no header. They may have overwritten members, or be the
+/// remains of members.
 const UNEXPLAINED_BYTES: [&Code; 6] = [
     &code::COMPRESSED_ZEROS,
     &code::CPIO_ZEROS,
@@ -74,7 +75,7 @@ impl ArchiveCheck {
         self.outcome.findings.iter().any(|finding| TRAILING_DATA.contains(&finding.code))
     }
 
-    /// The warnings about bytes that no reader uses.
+    /// Returns the warnings about bytes that belong to no member and no header.
     pub(super) fn unexplained_bytes(&self) -> impl Iterator<Item = &Finding> {
         self.outcome.all_findings().filter(|finding| UNEXPLAINED_BYTES.contains(&finding.code))
     }

@@ -25,7 +25,7 @@ pub(super) struct Renaming {
 
 /// Fills in the [`Renaming`] of each member. `input` is the salvaged archive that contains the `members`.
 pub(super) fn resolve_duplicates(members: &mut [AssessedMember], input: &[u8]) {
-    // `copies` maps each path to the indices of the members that have it.
+    // `copies` maps each path to the indices of the members that have it. `sources` is described in `Duplicates`.
     let mut copies: BTreeMap<Vec<u8>, Vec<usize>> = BTreeMap::new();
     let mut sources: Vec<Option<usize>> = Vec::with_capacity(members.len());
     for (index, AssessedMember { facts, .. }) in members.iter().enumerate() {
@@ -75,12 +75,15 @@ impl Duplicates<'_> {
             let (earlier, later) = (&members[pair[0]], &members[pair[1]]);
             let earlier_header = self.bytes(&earlier.facts, &earlier.facts.header);
             let later_header = self.bytes(&later.facts, &later.facts.header);
+            // If an end marker lies between the copies, they come from two concatenated archives instead.
+            let are_in_same_archive =
+                || members[pair[0]..pair[1]].iter().all(|member| member.facts.follower != Follower::Zeros);
             let is_repeated = earlier_header == later_header
                 && later.facts.is_complete
                 && earlier.facts.comparison != ListComparison::Match
                 && later.condition <= earlier.condition
                 && !self.is_same_content(&earlier.facts, &later.facts)
-                && members[pair[0]..pair[1]].iter().all(|member| member.facts.follower != Follower::Zeros);
+                && are_in_same_archive();
             if is_repeated {
                 let earlier = &mut members[pair[0]];
                 earlier.condition = earlier.condition.max(Condition::Suspect);
@@ -132,7 +135,7 @@ impl Duplicates<'_> {
         let has_same_bytes = self.bytes(first, &first.content) == self.bytes(second, &second.content);
         match first.kind {
             kind if kind != second.kind => false,
-            // The map of the holes may be in the headers.
+            // Sparse files with equal data can still differ in the positions of their holes, which the header states.
             EntryKind::Sparse if self.bytes(first, &first.header) != self.bytes(second, &second.header) => false,
             kind if kind.is_file() => is_comparable(first) && is_comparable(second) && has_same_bytes,
             _ => first.link == second.link,

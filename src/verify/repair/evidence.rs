@@ -1,7 +1,8 @@
 //! Decides the condition of one salvaged member.
 //!
-//! A member is proved if some evidence confirms it and none contradicts it. The checksum of a layer only confirms that
-//! the layer returns what it was given, so the framing of the archive and the digests in lists can overrule it.
+//! A member is proved if some evidence confirms it and none contradicts it. A matching checksum of a layer does not
+//! rule out damage that happened before the archive was compressed. The framing of a member and the digests in lists
+//! can therefore overrule it.
 //!
 //! The *framing* of a member is its header, its padding and the header that follows. A [`Condition`] is greater the
 //! worse it is, so `max` picks the worse of two conditions.
@@ -40,14 +41,15 @@ impl ArchiveEvidence<'_> {
         let conditions = self.members.iter().enumerate().map(|(index, member)| {
             let by_layers = self.by_layers(member);
             let by_framing = self.by_framing(member, self.members.get(index + 1), by_layers, is_padding_reliable);
+            // Even with intact bytes, a member is unproved if its path may be wrong.
             let by_identity = Condition::proved_if(!may_be_nested[index] && !may_have_lost_name(member));
             with_comparison(by_layers.max(by_framing).max(by_identity), member)
         });
         conditions.collect()
     }
 
-    /// Whether data in the padding of a member is a sign of damage. It is not if most members have such data, because
-    /// some old programs fill the padding with stale buffer contents.
+    /// Whether non-zero padding is a sign of damage in this archive. Some old programs fill the padding with stale
+    /// buffer contents, so it means nothing if most members have it.
     fn is_padding_reliable(&self) -> bool {
         let has_leftovers =
             |member: &&MemberFacts| member.has_data_in_padding && member.follower != Follower::OtherBytes;
@@ -72,7 +74,9 @@ impl ArchiveEvidence<'_> {
         let has_long_name = member.path.len().max(member.link.len()) > FULL_NAME_BYTES;
         let by_headers = match headers {
             Condition::Proved => Condition::Proved,
+            // A member without content consists only of its header, so the header checksum proves it.
             Condition::Unproved => Condition::proved_if(has_own_checksum && member.content.is_empty()),
+            // The layers report damage in the headers. That is tolerable if the name is covered by the header checksum.
             _ if has_own_checksum || (self.is_tar && !has_long_name) => Condition::Unproved,
             _ => Condition::Suspect,
         };
@@ -101,8 +105,8 @@ impl ArchiveEvidence<'_> {
             return Condition::Suspect;
         }
 
-        // A member that was overwritten with zeros at its end, or that lost bytes so that its padding moved into it,
-        // ends with a zero byte.
+        // A last byte of zero is a warning sign. The end of the member may have been overwritten with zeros, or bytes
+        // may have been lost so that the padding moved into the content.
         let last_byte = self.input.get(to_usize(member.content.end - 1));
         let ends_with_zero = member.is_in_compressed_part || last_byte == Some(&0);
         let next_start = next.map_or(to_u64(self.input.len()), |next| next.start);
@@ -111,6 +115,7 @@ impl ArchiveEvidence<'_> {
         match member.follower {
             Follower::Nothing | Follower::Header => Condition::Proved,
             Follower::Zeros if !self.is_tar || !ends_with_zero => Condition::Proved,
+            // The member ends with a zero, so the zeros after it must look like a regular end of an archive.
             Follower::Zeros if next.is_none() && self.has_regular_end && is_aligned => Condition::Proved,
             Follower::Zeros if next.is_some() && is_end_of_record(member, next_start) => Condition::Proved,
             Follower::Zeros => Condition::Suspect,
@@ -120,12 +125,14 @@ impl ArchiveEvidence<'_> {
         }
     }
 
-    /// Whether the layers locate damage directly after a member, which explains any fault of the framing there.
+    /// Whether the layers report damage directly after a member. Faulty padding or a faulty next header is then
+    /// explained by that damage, and is no evidence against the member.
     fn is_damage_after(&self, member: &MemberFacts, by_layers: Condition) -> bool {
         if member.is_in_compressed_part {
             return false;
         }
         let end = member.content.end;
+        // This is the distance from `end` to the next block boundary, with blocks counted from the start of the member.
         let padding = if self.is_tar { member.start.wrapping_sub(end) % BLOCK } else { 0 };
         let next_header_end = (end + padding + BLOCK).min(to_u64(self.input.len()));
         let after = self.proof.condition(&(end..next_header_end));
@@ -139,20 +146,21 @@ impl ArchiveEvidence<'_> {
     /// after a gap, and are followed by an end marker that is not the end of the outer archive.
     fn possibly_nested_members(&self) -> Vec<bool> {
         let mut is_nested = vec![false; self.members.len()];
-        let mut resumed_at = None;
-        let mut follows_end_marker = false;
+        let mut first_after_gap = None;
+        let mut is_at_end_marker = false;
         for (index, member) in self.members.iter().enumerate() {
-            if member.has_gap_before && !follows_end_marker {
-                resumed_at = Some(index);
+            // Here `is_at_end_marker` describes the previous member. Below, it is updated for this one.
+            if member.has_gap_before && !is_at_end_marker {
+                first_after_gap = Some(index);
             }
-            follows_end_marker = member.follower == Follower::Zeros;
+            is_at_end_marker = member.follower == Follower::Zeros;
             let is_real_end = index + 1 == self.members.len() && self.has_regular_end;
             let after = member.content.end..member.content.end + 2 * BLOCK;
-            let is_marker = follows_end_marker && self.proof.condition(&after) != Condition::Damaged;
+            let is_marker = is_at_end_marker && self.proof.condition(&after) != Condition::Damaged;
             if is_marker
                 && !is_real_end
                 && self.is_tar
-                && let Some(first) = resumed_at.take()
+                && let Some(first) = first_after_gap.take()
             {
                 is_nested[first..=index].fill(true);
             }

@@ -2,11 +2,14 @@
 //!
 //! The archive is verified first. If it is damaged, the first method that works is used:
 //!
-//! ```text
-//! PAR2 files ─► the start in its receipt ─► undoing a conversion ─► a flipped bit in gzip ─► a new tar of its members
-//! ```
-//! All methods but the last restore the original file byte for byte (`parity_repair`, `original`). The last one is
-//! `salvage`. Each result comes with its [`Certainty`], which is built from evidence.
+//! 1. Compute the damaged blocks from PAR2 files (`parity_repair`).
+//! 2. Restore the first bytes of an encrypted archive from the copy in its receipt (`original`).
+//! 3. Undo an accidental conversion, such as one of line endings (`original`).
+//! 4. Find a single flipped bit in a gzip file, and flip it back (`original`, `flipped_bit`).
+//! 5. Copy the members that can still be read into a new tar (`salvage`).
+//!
+//! All methods but the last restore the original file byte for byte. Each result comes with a [`Certainty`], which
+//! says how strong the evidence for it is.
 
 mod assessment;
 mod check;
@@ -85,7 +88,7 @@ pub struct Repair<F> {
     pub result: Repaired<F>,
 }
 
-/// Says whether a repair wrote a new file, and why not if it did not.
+/// The new file that a repair wrote, or the reason why it wrote none.
 pub enum Repaired<F> {
     /// The layers and headers of the archive are intact. Any errors are of a kind that a repair cannot correct.
     Intact {
@@ -226,7 +229,8 @@ impl<F: NewFile> RepairJob<'_, F> {
         {
             return Ok(Repaired::Limited(limit.clone()));
         }
-        // Whether data after the end of an archive is an error depends on its rule set.
+        // Data after the end of the archive is only a warning in `check`, but some rule sets make it an error. A full
+        // verification applies those rules, and adds their errors to `self.damage`.
         if check.damage.is_empty() && check.has_trailing_data() {
             self.add_content_errors()?;
         }
@@ -271,7 +275,8 @@ impl<F: NewFile> RepairJob<'_, F> {
         Ok(())
     }
 
-    /// Reads a version of the archive without salvaging, and compares it with the recorded digests.
+    /// Checks `file`, which is the damaged archive or a candidate for the repaired one. This includes the comparison
+    /// with the recorded digests.
     fn check(&mut self, file: Bytes) -> Result<ArchiveCheck, Error> {
         let archive = self.in_memory(file).compared_with(self.request.records.iter().cloned());
         ArchiveCheck::of(archive, self.request.options, self.secrets)

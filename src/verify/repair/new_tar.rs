@@ -151,7 +151,8 @@ struct NewTar<'a> {
 
 /// The member that is being read.
 struct OpenMember {
-    /// The numeric fields of the header. The text fields follow, because an `Entry` cannot own them.
+    /// The numeric fields of the header. The text fields are stored separately below, because an `Entry` only borrows
+    /// them.
     entry: Entry<'static>,
     path: Vec<u8>,
     link: Vec<u8>,
@@ -222,6 +223,7 @@ impl Sink for NewTar<'_> {
             size: 0,
             regions: Vec::new(),
         });
+        // Tar content is later copied straight from `input`. A sparse member is read only to learn where its holes are.
         if is_tar && kind != EntryKind::Sparse { MemberAction::Skip } else { MemberAction::Read }
     }
 
@@ -243,6 +245,7 @@ impl Sink for NewTar<'_> {
 
     fn segment(&mut self, segment: &Segment) {
         let range = segment.offset..segment.offset + segment.bytes;
+        // Another segment has begun without an error being reported, so the global header is valid.
         if let Some(pending_global_header) = self.pending_global_header.take() {
             self.write(self.part(&pending_global_header));
         }
@@ -273,6 +276,7 @@ impl Sink for NewTar<'_> {
         if finding.severity != Severity::Error {
             return;
         }
+        // An error refers to the header that was read last, which therefore must not be copied.
         if self.pending_global_header.is_some() {
             self.pending_global_header = None;
         } else if self.headers_start.is_some() {

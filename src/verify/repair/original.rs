@@ -20,11 +20,12 @@ use crate::archive::Archive;
 use crate::records;
 use crate::salvaging::salvage_context;
 
-/// Zeros replace the lost bytes at the start of an encrypted archive. Their number is taken modulo this size, which
-/// bounds the work and keeps the cipher blocks aligned.
+/// The maximum number of zeros that stand in for bytes lost from the start of an encrypted archive. A larger loss is
+/// reduced modulo this size instead of being capped, so that the cipher blocks stay aligned.
 const MAX_LOST_START: u64 = 1 << 30;
 
-/// The file must still contain more than this many bytes of the recorded start for them to be recognised.
+/// A file that lost its first bytes is matched against the end of the recorded start. The match must be longer than
+/// this.
 const MIN_RECOGNISED_BYTES: usize = 8;
 
 const GZIP_MAGIC: [u8; 2] = [0x1F, 0x8B];
@@ -46,8 +47,10 @@ impl<F: NewFile> RepairJob<'_, F> {
         DigestMatch::of(content, &self.request.records)
     }
 
-    /// Restores the session-key packets of an encrypted archive from the copy in its receipt. If more is damaged, the
-    /// other methods continue with the restored file.
+    /// Restores the session-key packets of an encrypted archive from the copy in its receipt, the *recorded start*.
+    ///
+    /// If that gives the recorded digest, the repair is done. Otherwise, this may replace `self.file` with the partly
+    /// restored file, so that the later methods can decrypt it.
     pub(super) fn restore_start(&mut self, check: &ArchiveCheck) -> Attempt<F> {
         let Some(start) = records::recorded_start(self.request.archive) else { return Ok(None) };
         if self.file.starts_with(&start) || check.is_readable() {
@@ -64,6 +67,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         // If text was prepended or the file was converted, the start is not lost. `undo` repairs those cases.
         let mut context = salvage_context(&self.file, self.request.options, self.secrets);
         let undone = context.undo(as_salvaged(&self.file, &context.limits), Depth::default(), &mut Vec::new())?;
+        // The start is only replaced if the archive still cannot be decrypted after those changes are undone.
         if message_key(&undone.bytes, &mut context)?.is_none() && !undone.bytes.starts_with(&start) {
             let missing = lost.saturating_sub(to_u64(start.len()));
             let mut restored = Scratch::default();
@@ -93,7 +97,8 @@ impl<F: NewFile> RepairJob<'_, F> {
             return 0;
         }
 
-        // Otherwise, the file is assumed to have lost as many bytes as it is shorter than the receipt says.
+        // Otherwise, all bytes by which the file is shorter than its recorded size are assumed to be lost from its
+        // start.
         let recorded_bytes = records::sidecar_receipt(self.request.archive).map_or(0, |receipt| receipt.bytes);
         recorded_bytes.saturating_sub(to_u64(self.file.len()))
     }

@@ -51,6 +51,8 @@ impl<F: NewFile> RepairJob<'_, F> {
             self.undo_conversion_of_dump(&mut archive, &mut assessment)?;
         }
 
+        // The assessment sees only the decoded content. Three more signs of damage come from the first check: a changed
+        // file without a layer checksum to vouch for it, trailing data that a rule forbids, and read errors.
         let has_unexplained_change = self.has_changed && !check.is_verified();
         let has_forbidden_tail = check.has_trailing_data() && !self.damage.is_empty();
         assessment.is_damaged |= has_unexplained_change || has_forbidden_tail || !check.is_readable();
@@ -118,8 +120,8 @@ impl<F: NewFile> RepairJob<'_, F> {
         Ok(())
     }
 
-    /// Whether content without members is worth keeping. If the format of the layer had to be guessed, any data can
-    /// decode to something, so the result is only accepted if it is text.
+    /// Whether content without members is worth keeping. Random data can decode to something if the format of its layer
+    /// had to be guessed, so in that case the result must be text.
     fn is_plausible_content(&self, archive: &SalvagedArchive) -> bool {
         let has_known_format = sniff(self.file.get(..HEAD_BYTES).unwrap_or(&self.file)).is_some();
         let content = &*archive.content.bytes;
@@ -172,7 +174,8 @@ impl<F: NewFile> RepairJob<'_, F> {
             let key = message_key(&old, &mut context)?;
             let key =
                 key.ok_or_else(|| io::Error::other("the key of the archive cannot be used to encrypt it again"))?;
-            // gpg compresses inside the message. The old message was compressed if it is under 7/8 of its content.
+            // gpg compresses inside the message. The old message is assumed to have been compressed if its size is less
+            // than 7/8 of the size of its content.
             let is_innermost = archive.layers[depth..].iter().all(|layer| layer.format == Format::OpenPgp);
             let compress = is_innermost && old.len() < archive.content.bytes.len() / 8 * 7;
             layers.push(NewLayer::Encrypted { key: Box::new(key), old, compress });

@@ -110,10 +110,10 @@ pub(super) struct Survey<'a> {
     pub(super) members: Vec<MemberFacts>,
     /// Whether members may be missing after the last one so far.
     has_gap: bool,
-    /// The gaps before this offset have been assigned to a member.
-    unassigned_gaps: u64,
+    /// The offset up to which gaps in the layers have been recorded in the `has_gap_before` of some member.
+    gaps_recorded_until: u64,
     is_in_compressed_part: bool,
-    /// The number of bytes in the holes of sparse files that may still be hashed.
+    /// How many more bytes of holes may be hashed. This limits the time that huge sparse files can take.
     hole_budget: u64,
     /// The hasher of the current member, and the list entry that its digest is compared with.
     digest: Option<(ChecksumHasher, Expected)>,
@@ -132,7 +132,7 @@ impl<'a> Survey<'a> {
             lists,
             members: Vec::new(),
             has_gap: false,
-            unassigned_gaps: 0,
+            gaps_recorded_until: 0,
             is_in_compressed_part: false,
             hole_budget: options.limits.hole_bytes,
             digest: None,
@@ -141,7 +141,7 @@ impl<'a> Survey<'a> {
 
     /// Whether members may be missing after the last one.
     pub(super) fn has_gap_at_end(&self) -> bool {
-        self.has_gap || self.proof.has_gap(&(self.unassigned_gaps..u64::MAX))
+        self.has_gap || self.proof.has_gap(&(self.gaps_recorded_until..u64::MAX))
     }
 
     /// Starts to hash a file if a list has its digest. Returns whether its content is needed.
@@ -181,12 +181,13 @@ impl Sink for Survey<'_> {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         self.set_follower(Follower::Header);
         let after_start = entry.offset.saturating_add(1);
-        let has_layer_gap = !self.is_in_compressed_part && self.proof.has_gap(&(self.unassigned_gaps..after_start));
+        let has_layer_gap = !self.is_in_compressed_part && self.proof.has_gap(&(self.gaps_recorded_until..after_start));
         if !self.is_in_compressed_part {
-            self.unassigned_gaps = self.unassigned_gaps.max(after_start);
+            self.gaps_recorded_until = self.gaps_recorded_until.max(after_start);
         }
 
         let path = normalized(entry.path);
+        // Links have no digest, so their targets are compared. Only the user's list, which is the first, has targets.
         let listed_link = self.lists[0].get(&path).filter(|listed| !listed.link.is_empty());
         let comparison = listed_link.map(|listed| compare(listed.link == entry.link, listed, entry.mtime));
         self.members.push(MemberFacts {

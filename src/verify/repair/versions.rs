@@ -1,4 +1,6 @@
-//! Decides whether a file that PAR2 restored is the original of a damaged archive, or an earlier backup with its name.
+//! Decides whether a file that PAR2 restored is really the original of the damaged archive.
+//!
+//! If a backup overwrites an archive but leaves its old PAR2 files, those files restore the previous backup instead.
 //!
 //! Damage destroys members, but does not create valid ones. So if the damaged archive has something valid that the
 //! restored file lacks, it was written after the PAR2 files.
@@ -29,13 +31,14 @@ const TRAILER_BYTES: usize = 256;
 /// Every encrypted message has random data within this many bytes of its start, even in ASCII armor.
 const MESSAGE_START_BYTES: usize = 128;
 
-/// The number of unknown headers, from each end of the damaged archive, that are searched for in the restored one.
+/// Some headers of the damaged archive may belong to no member of the restored one. Only this many of the first and of
+/// the last such headers are searched for in the restored bytes.
 const MAX_SEARCHED_HEADERS: usize = 8;
 
 /// The number of messages in a file that are compared.
 const MAX_MESSAGES: usize = 1000;
 
-/// File systems round times to up to this interval.
+/// The coarsest resolution of modification times in common file systems.
 const TIME_RESOLUTION: Duration = Duration::from_secs(2);
 
 /// An archive that was modified this long after its PAR2 files may be the next backup. Merely copying the archive and
@@ -75,13 +78,12 @@ impl VersionCheck<'_> {
         }
 
         let is_truncated_or_zeroed = self.restored.starts_with(without_final_zeros(self.damaged));
-        let by_content = match is_truncated_or_zeroed {
-            true => Version::Same,
-            false => self.compare_contents(has_same_trailer, secrets),
-        };
+        let by_content =
+            if is_truncated_or_zeroed { Version::Same } else { self.compare_contents(has_same_trailer, secrets) };
+
         // Even if the content agrees, a newer backup may have differed in the part that is lost.
-        let is_recent = self.modified_after > MIN_BACKUP_INTERVAL && !has_same_trailer;
-        if is_recent && matches!(by_content, Version::Same) { modified_later() } else { by_content }
+        let may_be_newer_backup = self.modified_after > MIN_BACKUP_INTERVAL && !has_same_trailer;
+        if may_be_newer_backup && matches!(by_content, Version::Same) { modified_later() } else { by_content }
     }
 
     fn compare_contents(&self, has_same_trailer: bool, secrets: &mut dyn SecretProvider) -> Version {
@@ -124,10 +126,16 @@ impl VersionCheck<'_> {
         let (damaged, restored) = (trailer(self.damaged), trailer(self.restored));
         let pairs = damaged.iter().rev().zip(restored.iter().rev());
         let different = pairs.filter(|(damaged, restored)| damaged != restored && **damaged != 0).count();
+        if different <= MAX_DAMAGED_TRAILER_BYTES {
+            return false;
+        }
+        // If everything up to shortly before the trailer is equal, only the end of the file is damaged.
         let before_trailer = &self.restored[..self.restored.len().saturating_sub(16 * TRAILER_BYTES)];
-        different > MAX_DAMAGED_TRAILER_BYTES
-            && !self.damaged.starts_with(before_trailer)
-            && memchr::memmem::rfind(self.damaged, restored).is_none()
+        if self.damaged.starts_with(before_trailer) {
+            return false;
+        }
+        // If the right trailer occurs anywhere in the file, other data was merely appended after it.
+        memchr::memmem::rfind(self.damaged, restored).is_none()
     }
 
     /// Compares encrypted files. Every encryption produces different bytes, so two messages that start with the same
@@ -139,7 +147,7 @@ impl VersionCheck<'_> {
             !known.iter().any(|known| is_mostly_same(message, &self.restored[*known..], MESSAGE_START_BYTES))
         };
         let mut new_starts = message_starts(self.damaged).take(MAX_MESSAGES).filter(is_new);
-        // If later blocks are the same, the start of the first message is merely damaged.
+        // If the files share a PAR2 block, a different start of the first message is just damage, and is ignored.
         let first_message_bytes = if self.has_intact_block { MESSAGE_START_BYTES } else { 0 };
         match new_starts.find(|start| *start >= first_message_bytes) {
             Some(start) => Version::Other(format!("the archive has another encrypted message at byte {start}")),
@@ -158,8 +166,8 @@ impl VersionCheck<'_> {
             match known.get(damaged.bytes(header)) {
                 Some(same) => {
                     let differs = damaged.bytes(&member.facts.content) != restored.bytes(&same.facts.content);
-                    let is_only_copy = known.len() == restored.assessment.members.len();
-                    if differs && is_only_copy && member.condition == Condition::Proved {
+                    let are_headers_unique = known.len() == restored.assessment.members.len();
+                    if differs && are_headers_unique && member.condition == Condition::Proved {
                         return new_member(member, "another version of");
                     }
                 }

@@ -67,10 +67,10 @@ pub(crate) fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
         return Some(FileKind::Record);
     }
     let is_backup = match promise {
-        // A file with such a name is treated as a backup whatever its content is.
+        // A file that is named like an archive or a compressed dump is a backup, whatever its content is.
         Promise::Archive | Promise::WrappedDump => true,
-        // On a disk, such a file may be a mere script, so its content decides. In an object store, reading costs
-        // requests, and the file is almost certainly a dump.
+        // A file such as `x.sql.gz` may be a dump or a mere script. On a disk, its content decides. In an object
+        // store, reading costs requests, and the file is almost certainly a dump.
         Promise::WrappedPossibleDump => path.file().is_none(),
         _ => false,
     };
@@ -110,6 +110,7 @@ fn kind_inside_layers(path: &ArchivePath, name: FileName<'_>, outer: ContentKind
             return Ok(if_undecodable);
         }
     }
+    // If the first bytes only resembled a layer, the file is a backup only if the decoded content is recognised.
     let is_confirmed = matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::File(_));
     Ok(if outer == ContentKind::Layer || is_confirmed { role } else { FileKind::Other })
 }

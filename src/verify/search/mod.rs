@@ -108,7 +108,8 @@ impl FoundArchives {
         let directory = |path: &ArchivePath| path.name().rsplit_once('/').map(|(directory, _)| directory.to_owned());
         let unreadable = || self.errors.iter().map(|(path, _)| path);
         let archives = || self.paths.iter().chain(&self.excluded).chain(unreadable());
-        // The names of the archives are included, because the directory of a manifest can be a backup in itself.
+        // `used` has the directories that contain an archive. It also has the archives themselves, because an archive
+        // may be a directory with the manifest inside.
         let used: BTreeSet<String> =
             archives().filter_map(directory).chain(archives().map(ArchivePath::name)).collect();
         let manifests = std::mem::take(&mut self.manifests).into_iter();
@@ -150,7 +151,8 @@ impl FoundArchives {
         match found {
             Ok(found) => {
                 self.paths.push(ArchivePath::Object(StoredObject::new(url.clone(), Some(found.info()))));
-                // An object can have the same name as a directory. A name without a dot is therefore also listed.
+                // A store can have both an object and a directory with this name. That is only checked for a name
+                // without a dot, and a web server cannot be listed at all.
                 if url.is_web() || url.file_name().contains('.') {
                     return;
                 }
@@ -173,10 +175,9 @@ impl FoundArchives {
 
     /// Searches a directory that the user named, and decides whether its suspect files count as backups.
     fn add_named_directory(&mut self, directory: &ArchivePath) {
-        let count = |found: &Self| (found.paths.len(), found.errors.len());
-        let (before, earlier_suspects) = (count(self), self.suspects.len());
+        let (results_before, earlier_suspects) = (self.result_count(), self.suspects.len());
         let is_new = self.add_directory(directory, b"", Nesting::OutsideBackup);
-        let has_backups = count(self) != before;
+        let has_backups = self.result_count() > results_before;
 
         // If there is nothing else to restore, the suspect files were meant as the backups.
         let suspects = self.suspects.split_off(earlier_suspects);
@@ -186,9 +187,14 @@ impl FoundArchives {
             self.other_files.extend(suspects.iter().map(ArchivePath::name));
             self.suspects.extend(suspects);
         }
-        if is_new && count(self) == before {
+        if is_new && self.result_count() == results_before {
             self.empty_folders.push(directory.clone());
         }
+    }
+
+    /// Returns the number of backups found so far, including unreadable paths, which may be backups.
+    fn result_count(&self) -> usize {
+        self.paths.len() + self.errors.len()
     }
 
     /// Adds the backups in a directory, whose path relative to the named directory is `below`. Returns false if the
@@ -215,6 +221,7 @@ impl FoundArchives {
             !is_excluded
         });
 
+        // The rules are moved out for a moment, because `backup` borrows them while `self` is modified.
         let own_rules = std::mem::take(&mut self.own_rules);
         let backup = BackupFolder::find(built_in_rules().iter().chain(&own_rules), &children);
         // A recognised directory is verified as one backup. Separate backups that are stored in it are still added.
@@ -224,6 +231,7 @@ impl FoundArchives {
             // The patterns apply when the directory is packed, and its report lists them.
             self.used_patterns.extend(self.exclusions.patterns().map(str::to_owned));
         }
+        // The parts of a recognised backup are not searched, and neither are the files in its subdirectories.
         let has_part = |name: &[u8]| backup.as_ref().is_some_and(|backup| backup.has_part(name));
         let searches_files = is_backup_itself || nesting == Nesting::OutsideBackup;
         children.retain(|child| !has_part(&child.name) && (child.is_folder || searches_files));
@@ -237,7 +245,7 @@ impl FoundArchives {
     fn add_children(&mut self, children: Vec<Child>, below: &[u8], nesting: Nesting, is_backup_itself: bool) {
         let child_nesting = if is_backup_itself { Nesting::InsideBackup } else { nesting };
         let mut suspects = Vec::new();
-        let mut has_dump_named_like_script = false;
+        let mut has_sql_dump = false;
         for child in children {
             if child.is_folder {
                 self.add_directory(&child.path, &child_path(below, &child.name), child_nesting);
@@ -245,7 +253,7 @@ impl FoundArchives {
             }
             match self.kind_of(&child.path) {
                 Ok(FileKind::Backup) => {
-                    has_dump_named_like_script |= FileName::new(&child.name).promise() == Promise::Sql;
+                    has_sql_dump |= FileName::new(&child.name).promise() == Promise::Sql;
                     self.paths.push(child.path);
                 }
                 Ok(FileKind::Suspect) if !is_backup_itself => suspects.push(child.path),
@@ -257,7 +265,7 @@ impl FoundArchives {
         }
 
         // Next to a real dump `shop.sql`, an empty `wiki.sql` is a dump that failed.
-        let list = if has_dump_named_like_script { &mut self.paths } else { &mut self.suspects };
+        let list = if has_sql_dump { &mut self.paths } else { &mut self.suspects };
         list.extend(suspects);
     }
 

@@ -155,6 +155,7 @@ fn attributes_digest(entry: &Entry<'_>) -> u64 {
         hasher.update(part);
     }
     let digest = hasher.finish().sha256.unwrap_or_default();
+    // The first eight bytes are enough. 0 is avoided, because it stands for no attributes.
     digest.first_chunk().copied().map_or(1, u64::from_le_bytes).max(1)
 }
 

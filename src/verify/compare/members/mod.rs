@@ -80,13 +80,7 @@ impl MemberComparison {
             Some(index) if state != MatchState::Different => {
                 // This member replaces any earlier one at the same path, which may have differed.
                 self.new.remove(&member.path);
-                let index = index as usize;
-                if self.states.len() <= index {
-                    self.states.resize(index.saturating_add(1), MatchState::default());
-                }
-                if let Some(known) = self.states.get_mut(index) {
-                    *known = state;
-                }
+                self.set_state(index, state);
                 true
             }
             _ => self.new.insert(&member),
@@ -94,7 +88,18 @@ impl MemberComparison {
         self.check_memory(is_added)
     }
 
-    /// Returns the member that the new side has at `path`. If it equals the old member, only that one is stored.
+    fn set_state(&mut self, index: u32, state: MatchState) {
+        let index = index as usize;
+        if self.states.len() <= index {
+            self.states.resize(index.saturating_add(1), MatchState::default());
+        }
+        if let Some(known) = self.states.get_mut(index) {
+            *known = state;
+        }
+    }
+
+    /// Returns the member that the new side has at `path`. A new member that equals the old one is not stored, so the
+    /// old one is returned in its place.
     fn find_new(&self, path: &[u8]) -> Option<ComparedMember<'_>> {
         if let Some(member) = self.new.find(path).and_then(|index| self.new.get(index)) {
             return Some(member);
@@ -129,19 +134,13 @@ impl MemberComparison {
         let mut pairs = Vec::new();
         for old in self.old.indexes() {
             let path = self.old.path(old);
-            let count = match (self.new.find(path), self.state(old)) {
-                (Some(new), _) => {
-                    pairs.push(Pair { old: Some(old), new: Some(new) });
-                    continue;
-                }
-                (None, MatchState::Different) => {
-                    removed.push(old);
-                    continue;
-                }
-                (None, MatchState::Same) => &mut counts.same,
-                (None, MatchState::Undecided) => &mut counts.undecided,
-            };
-            *count = count.saturating_add(u64::from(filter.matches(path)));
+            match (self.new.find(path), self.state(old)) {
+                (Some(new), _) => pairs.push(Pair { old: Some(old), new: Some(new) }),
+                (None, MatchState::Different) => removed.push(old),
+                (None, _) if !filter.matches(path) => {}
+                (None, MatchState::Same) => counts.same = counts.same.saturating_add(1),
+                (None, MatchState::Undecided) => counts.undecided = counts.undecided.saturating_add(1),
+            }
         }
         let added = self.new.indexes().filter(|new| self.old.find(self.new.path(*new)).is_none()).collect();
         self.pair_moved_files(removed, added, &mut pairs);
@@ -170,9 +169,10 @@ impl MemberComparison {
                     (old, new) => old.cmp(&new),
                 },
             };
-            pairs.push(Pair {
-                old: if order == Ordering::Greater { None } else { removed.next() },
-                new: if order == Ordering::Less { None } else { added.next() },
+            pairs.push(match order {
+                Ordering::Less => Pair { old: removed.next(), new: None },
+                Ordering::Greater => Pair { old: None, new: added.next() },
+                Ordering::Equal => Pair { old: removed.next(), new: added.next() },
             });
         }
     }
@@ -185,7 +185,8 @@ fn content_key(table: &MemberTable, index: u32) -> Option<[u8; 32]> {
     if member.kind == EntryKind::File && member.size > 0 { member.sha256 } else { None }
 }
 
-/// Sorts by content, and equal contents by path. The second order pairs up the equal files of a renamed directory.
+/// Sorts by content, and then by path. If a renamed directory has several identical files, the order by path lets each
+/// be paired with its own new path.
 fn sort_by_content(table: &MemberTable, indexes: &mut [u32]) {
     indexes.sort_by_cached_key(|index| content_key(table, *index));
     for same in indexes.chunk_by_mut(|left, right| content_key(table, *left) == content_key(table, *right)) {

@@ -4,8 +4,8 @@ use veritar_core::{read_escape, unescaped};
 
 use super::path_filter::{InvalidPattern, PathFilter};
 
-/// Globs must be valid UTF-8. In patterns and paths, each invalid byte is therefore replaced by the character with this
-/// code plus the value of the byte. These characters are in a private use area of Unicode.
+/// Globs must be valid UTF-8. In patterns and paths, each invalid byte is therefore replaced by the character
+/// `BYTE_CHARACTERS + byte`, which is in a private use area of Unicode.
 const BYTE_CHARACTERS: u32 = 0x10_FF00;
 
 /// A pattern that is tried in three interpretations, because backslashes and brackets are ambiguous: as typed, with its
@@ -14,7 +14,7 @@ const BYTE_CHARACTERS: u32 = 0x10_FF00;
 pub struct NamePattern {
     filters: Vec<PathFilter>,
     /// Whether the pattern contains bytes that are not valid UTF-8.
-    has_bytes: bool,
+    has_invalid_utf8: bool,
 }
 
 impl NamePattern {
@@ -30,7 +30,7 @@ impl NamePattern {
         if has_brackets && let Some(name) = unescaped(typed) {
             alternatives.push(literal(&name));
         }
-        let has_bytes = alternatives.iter().any(|alternative| str::from_utf8(alternative).is_err());
+        let has_invalid_utf8 = alternatives.iter().any(|alternative| str::from_utf8(alternative).is_err());
 
         let alternatives = alternatives
             .iter()
@@ -43,13 +43,13 @@ impl NamePattern {
             Err(_) if typed.contains(&b'\\') && !filters.is_empty() => {}
             Err(invalid) => return Err(invalid),
         }
-        Ok(Self { filters, has_bytes })
+        Ok(Self { filters, has_invalid_utf8 })
     }
 
     /// Whether a normalised path is selected.
     pub fn matches(&self, path: &[u8]) -> bool {
         let matches = |path: &[u8]| self.filters.iter().any(|filter| filter.matches(path));
-        matches(path) || (self.has_bytes && matches(as_text(path).as_bytes()))
+        matches(path) || (self.has_invalid_utf8 && matches(as_text(path).as_bytes()))
     }
 }
 

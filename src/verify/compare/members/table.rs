@@ -13,9 +13,11 @@ pub(super) struct MemberTable {
     /// The paths and link targets of all members, concatenated.
     text: Vec<u8>,
     owners: Vec<Owner<'static>>,
+    /// Maps an owner to its index in `owners`. Indices are stored as the bytes of a `u32`.
     owner_indexes: HashIndex<[u8; 4]>,
     /// The total size of the names in `owners`.
     owner_bytes: usize,
+    /// Maps a path to its index in `records`.
     by_path: HashIndex<[u8; 4]>,
 }
 

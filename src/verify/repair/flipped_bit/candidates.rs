@@ -12,6 +12,7 @@ use super::stream::LocatedToken;
 pub(super) enum Reach {
     /// The bit changes one token, as most bits that keep the length do. This search is several times faster.
     OneToken,
+    /// The bit changes more than one token.
     SeveralTokens,
     Any,
 }
@@ -39,14 +40,18 @@ pub(super) fn candidates(
 ) -> Vec<Candidate> {
     let (start, end) = (tokens[0].bit, tokens[tokens.len() - 1].bit);
 
+    // Decodes one token at `bits`, and looks up in `joins` where a decoder gets back in step from there.
     let join = |mut bits: DeflateBits<'_>, joins: &[Join]| {
         let token = codes.token(&mut bits).filter(|token| *token != DeflateToken::End)?;
-        let (after, bytes) = (*joins.get(bits.position - start)?)?;
-        let bytes = bytes + token.bytes() as u32;
+        let join_after_token: Join = *joins.get(bits.position - start)?;
+        let (after, later_bytes) = join_after_token?;
+        let bytes = later_bytes + token.bytes() as u32;
         (bytes as usize <= DEFLATE_WINDOW).then_some((after, bytes))
     };
 
-    // `joins` has an element for each bit of the piece, and describes a decoder that begins at that bit.
+    // `joins` has an element for each bit of the piece, and describes a decoder that begins at that bit. At the start
+    // of a real token, the decoder is in step at once. The other elements are filled in from the end, because each
+    // depends on a later one.
     let mut joins: Vec<Join> = vec![None; end - start + 1];
     for (index, located) in (0..).zip(tokens) {
         joins[located.bit - start] = Some((index, 0));
@@ -59,6 +64,7 @@ pub(super) fn candidates(
         }
     }
 
+    // Flip each bit of each token, and compare the output size up to the join with the size without the flip.
     let mut candidates = Vec::new();
     for (first, pair) in (0..).zip(tokens.windows(2)) {
         let (token, next_token) = (&pair[0], &pair[1]);
@@ -71,6 +77,7 @@ pub(super) fn candidates(
                 continue;
             }
 
+            // For `OneToken`, `joins` has only the real tokens, so bits that change several tokens never get here.
             let has_wanted_reach = match reach {
                 Reach::SeveralTokens => codes.token(&mut bits).is_some() && bits.position != joined_token.bit,
                 Reach::OneToken | Reach::Any => true,

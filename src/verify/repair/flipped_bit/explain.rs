@@ -31,7 +31,7 @@ pub(super) struct BackwardPass<'a> {
     /// The output of the current segment, preceded by its history and followed by one window of the next segment.
     output: Vec<u8>,
     state: Weights,
-    /// The weight for the next byte that the pass reaches, not counting the copies of that byte.
+    /// The initial weight of the next earlier byte. The weights of its copies are added to it later.
     next_weight: u32,
     /// The number of bits that gave the right length. One in 2³² of them gives the right CRC by chance.
     pub(super) tested: u64,
@@ -41,7 +41,8 @@ pub(super) struct BackwardPass<'a> {
 struct Weights {
     /// The number of bytes by which the correct output is longer than the decoded one.
     shift: isize,
-    /// The CRC in the trailer XOR the CRC that results if everything before the position moves by `shift`.
+    /// The change of the CRC that a bit at this position must cause to be the flipped one. It is the XOR of two CRCs:
+    /// the one in the trailer, and that of the output after everything before the position has moved by `shift`.
     difference: u32,
     /// The weights of the output bytes, beginning with the byte at offset `start`.
     weights: Vec<u32>,
@@ -141,7 +142,8 @@ impl<'a> BackwardPass<'a> {
             decoded.push((start..self.output.len(), tokens));
         }
 
-        // The end of this segment was the history of the later one, so its weights are already known.
+        // The pass moves backwards, so it has already seen the last bytes of this segment as the history of the
+        // following one. Their weights move to the end of the buffer, and the other bytes get their initial weights.
         let weights = &mut self.state.weights;
         let known = weights.len().min(HISTORY);
         let new = self.output.len() - known;
@@ -179,8 +181,10 @@ impl Weights {
         }
     }
 
-    /// Moves the pass back over one byte. Until now, `difference` assumed that the shift had moved another byte to the
-    /// offset `at`. From now on, it assumes that `byte` is there.
+    /// Moves the pass back over one byte.
+    ///
+    /// `difference` was computed for an output in which the offset `at` holds the shifted byte, `output[at + shift]`.
+    /// This corrects it for an output that has `byte` there instead.
     #[inline]
     fn pass_byte(&mut self, output: &[u8], at: usize, byte: u8) {
         if self.shift != 0 {
@@ -214,6 +218,7 @@ impl Weights {
             while let Some(candidate) = candidates.pop_if(|candidate| candidate.after as usize == index) {
                 let LocatedToken { bit, at, .. } = tokens[candidate.first as usize];
                 let bits = DeflateBits { input, position: bit, flipped: candidate.bit };
+                // Decode the changed tokens, and add up the effect of each changed byte on the CRC.
                 decode(codes, bits, located.bit, &output[..at], &mut new);
                 let weights = &self.weights[at.wrapping_add_signed(-self.shift) - self.start..];
                 let bytes = new.iter().zip(&output[at..]).zip(weights);

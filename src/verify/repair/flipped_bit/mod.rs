@@ -2,7 +2,8 @@
 //!
 //! If decoding fails, the bit is [near the failure](undecodable). Otherwise it is one of the bits that [explain] the
 //! wrong CRC-32. A matching CRC-32 alone is no proof, because in a file of 500 MB some bit explains almost any wrong
-//! value. A recorded digest proves that a bit is the right one. Signs of damage at its position make that probable.
+//! value. A bit is proved to be the right one if flipping it gives the recorded digest. Without a digest, it is
+//! probably the right one if there are signs of damage at its position.
 //!
 //! A gzip file consists of *gzip members*, each with a header, a deflate stream and a trailer. The terms *token*,
 //! *piece* and *oddity* are explained in [`stream`].
@@ -32,7 +33,8 @@ const MAX_SEARCHED_BITS: usize = 8 << 30;
 /// The maximum number of candidates that are tried after decoding has failed. Each trial reads the entire stream.
 const MAX_TRIALS: usize = 64;
 
-/// After more tests than this, over one in twenty wrong CRCs would be explained by chance.
+/// Each tested bit has a chance of 1 in 2³² to give the right CRC by accident. After this many tests, the total chance
+/// exceeds 1 in 20, and the CRC alone is no longer accepted as evidence.
 const MAX_TESTS_BY_CRC_ALONE: u64 = (1 << 32) / 20;
 
 /// Only this many bytes at the start of a gzip header are searched.
@@ -50,7 +52,7 @@ pub enum BitEvidence {
     Place,
     /// No other bit gives the right CRC-32.
     Checksum {
-        /// Other damage would give the same result in one of this many cases. The value is at least 20.
+        /// The chance that the match is a coincidence is 1 in this number. The value is at least 20.
         one_in: u64,
     },
 }
@@ -231,7 +233,7 @@ fn passes(stream: &Stream<'_>, shift: isize, needs_oddities: bool) -> Vec<(Vec<b
 }
 
 /// Returns the indices of the compressed pieces, beginning with those at which the number of oddities rises most.
-/// With `needs_place`, pieces without oddities are left out.
+/// With `needs_oddities`, pieces without oddities are left out.
 fn pieces_by_suspicion(stream: &Stream<'_>, needs_oddities: bool) -> Vec<usize> {
     /// The number of earlier pieces that show how many oddities are normal.
     const BASELINE_PIECES: usize = 8;

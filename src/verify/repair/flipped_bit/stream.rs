@@ -17,7 +17,8 @@ use veritar_io::{Scratch, leading_zeros};
 
 use super::crc;
 
-/// The size of a history. One window is what a copy can reach, and a second one allows for shifted output.
+/// The size of a history. A copy token can refer back by one deflate window. A second window is kept because a flipped
+/// bit can shift the output by up to that much.
 pub(super) const HISTORY: usize = 2 * DEFLATE_WINDOW;
 
 /// The maximum number of tokens in a piece. Some compressors write a single huge block, and the search needs memory
@@ -102,9 +103,10 @@ impl<'a> Stream<'a> {
         let mut tokens = Vec::new();
         let mut crc = Crc::new();
         let mut bytes = 0_u64;
-        // The first segment gets a history of zeros. `before_start` counts those that are still in `output`.
+        // The first segment gets a history of zeros, which are not part of the real output. `filler_bytes` says how
+        // many of them are still at the start of `output`.
         let mut output = vec![0; HISTORY];
-        let mut before_start = HISTORY;
+        let mut filler_bytes = HISTORY;
 
         let end = 'blocks: loop {
             let header = bits.position;
@@ -113,8 +115,8 @@ impl<'a> Stream<'a> {
                 if segments.is_empty() || output.len() > SEGMENT_BYTES {
                     // A new segment begins, so everything but its history is added to the CRC and dropped.
                     let old = output.len() - HISTORY;
-                    crc.update(&output[before_start.min(old)..old]);
-                    before_start = before_start.saturating_sub(old);
+                    crc.update(&output[filler_bytes.min(old)..old]);
+                    filler_bytes = filler_bytes.saturating_sub(old);
                     output.drain(..old);
                     histories.write_all(&output)?;
                     segments.push(pieces.len());
@@ -137,7 +139,7 @@ impl<'a> Stream<'a> {
             }
         };
 
-        let tail = output.split_off(before_start);
+        let tail = output.split_off(filler_bytes);
         let histories = histories.into_bytes()?;
         Ok(Self { input: bits.input, pieces, segments, histories, bytes, tail, crc_before_tail: crc.sum(), end })
     }
@@ -182,8 +184,11 @@ impl<'a> Stream<'a> {
 
 /// The reason why a piece ends.
 enum PieceEnd {
+    /// The piece has the maximum number of tokens, and the block continues in the next piece.
     Piece,
+    /// The block has ended.
     Block,
+    /// The input cannot be decoded.
     Damage,
 }
 

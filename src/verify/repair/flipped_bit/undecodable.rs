@@ -16,7 +16,8 @@ const SUSPECT_BLOCKS: usize = 4;
 /// The maximum length of a block header.
 const HEADER_BITS: usize = 2400;
 
-/// Within this distance after a flipped bit, a decoder is back in step or has read a false end-of-block token.
+/// The number of bits that are searched before the end of a block. After a flipped bit, a decoder reads wrong tokens
+/// for at most about this long, so a false end-of-block token is never further from that bit.
 const WRONG_BITS: usize = 600;
 
 /// The maximum length of a Huffman code.
