@@ -1,4 +1,8 @@
-//! Assesses the backups of each cluster together, and defines the result of an audit.
+//! Defines the options and the result of an audit, and the function [`audit`] that runs one.
+//!
+//! A cluster is backed up in up to four *parts*: Swarm, UCP, the DTR metadata and the images. A *backup set* has one
+//! archive for each part. The input is a list of *records*, which are the JSON reports on verified archives. Results
+//! refer to an archive by its index in that list.
 
 use std::collections::BTreeSet;
 
@@ -8,12 +12,11 @@ use veritar_core::{Finding, escaped_short};
 use veritar_verify::SeverityOverrides;
 use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
 
-use crate::checks::judge;
-use crate::clusters::Cluster;
+use crate::checks::check_cluster;
 use crate::record::AuditedArchive as _;
 use crate::restore::PlannedRestoreStep;
 
-/// Hosts and folders that a report names for a cluster.
+/// The maximum number of hosts, and of directories, that a report names for a cluster.
 const MAX_NAMED: usize = 3;
 
 /// A part of a cluster that is backed up separately, in the order of backup and restore.
@@ -21,9 +24,9 @@ const MAX_NAMED: usize = 3;
 pub enum PartKind {
     /// The directory of a Swarm manager.
     Swarm,
-    /// UCP or MKE.
+    /// Universal Control Plane (UCP), later renamed Mirantis Kubernetes Engine (MKE).
     Ucp,
-    /// The metadata of DTR or MSR.
+    /// The metadata of Docker Trusted Registry (DTR), later renamed Mirantis Secure Registry (MSR).
     Dtr,
     /// The image content of DTR or MSR.
     Images,
@@ -33,7 +36,7 @@ impl PartKind {
     /// All parts, in the order of backup and restore.
     pub const ALL: [Self; 4] = [Self::Swarm, Self::Ucp, Self::Dtr, Self::Images];
 
-    /// Its name in every output.
+    /// Returns the identifier used in options and JSON.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Swarm => "swarm",
@@ -43,7 +46,7 @@ impl PartKind {
         }
     }
 
-    /// Its name in messages.
+    /// Returns the name used in messages.
     pub fn title(self) -> &'static str {
         match self {
             Self::Swarm => "Swarm",
@@ -53,7 +56,7 @@ impl PartKind {
         }
     }
 
-    /// The part whose archives have rule sets of this product.
+    /// Returns the part that a rule set with this `product` checks.
     pub fn of_product(product: &str) -> Option<Self> {
         match product {
             "swarm" => Some(Self::Swarm),
@@ -64,7 +67,7 @@ impl PartKind {
         }
     }
 
-    /// The part that a file name mentions.
+    /// Guesses the part from the words in a file name.
     pub(crate) fn of_file_name(name: &str) -> Option<Self> {
         const WORDS: [(&str, PartKind); 8] = [
             ("images", PartKind::Images),
@@ -82,28 +85,28 @@ impl PartKind {
     }
 }
 
-/// What an audit expects of a set.
+/// The requirements that an audit checks.
 #[derive(Debug, Clone)]
 pub struct AuditOptions {
-    /// The time of the restore.
+    /// The time at which the restore is assumed to happen.
     pub restore_time: Timestamp,
-    /// Maximum age of each archive at that time.
+    /// The maximum age of each archive at the restore time.
     pub max_age: Option<SignedDuration>,
-    /// Archives that are further apart belong to different sets.
+    /// The maximum time between the archives of one set.
     pub max_distance: SignedDuration,
-    /// The parts that each cluster must have. Without any, they follow from those that were ever backed up.
+    /// The parts that each cluster must have. If the list is empty, they are inferred from the existing backups.
     pub parts: Vec<PartKind>,
     /// The versions to restore to.
     pub target_versions: Vec<(PartKind, String)>,
-    /// Maximum age of the last rehearsal of each part; `None` if rehearsals are not expected.
+    /// The maximum age of the last rehearsal of each part, or `None` if rehearsals are not required.
     pub max_rehearsal_age: Option<SignedDuration>,
     /// Whether warnings make a set not ready.
     pub fail_on_warning: bool,
     /// Severities that replace those of the codes in the area `audit`.
     pub severities: SeverityOverrides,
-    /// The only clusters to judge, by the start of their identifiers; empty for all.
+    /// Identifier prefixes of the clusters to audit. An empty list selects all clusters.
     pub clusters: Vec<String>,
-    /// Clusters to leave out, by the start of their identifiers.
+    /// Identifier prefixes of the clusters to leave out.
     pub ignored: Vec<String>,
 }
 
@@ -114,7 +117,7 @@ impl AuditOptions {
     /// The longest time since the last rehearsal, if rehearsals are expected.
     pub const MAX_REHEARSAL_AGE: SignedDuration = SignedDuration::from_hours(31 * 24);
 
-    /// The defaults, for a restore at this time.
+    /// Returns the default options for a restore at `restore_time`.
     pub fn at(restore_time: Timestamp) -> Self {
         Self {
             restore_time,
@@ -134,16 +137,16 @@ impl AuditOptions {
 /// The verdict on one or several sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Readiness {
-    /// The cluster can be restored from it, as far as backups can show.
+    /// The cluster can be restored, as far as its backups can show.
     Ready,
-    /// It could not be decided, for example without the passphrase.
+    /// The audit could not decide, for example because a passphrase is missing.
     Undecided,
     /// A restore would fail or lose data.
     NotReady,
 }
 
 impl Readiness {
-    /// Its name in every output.
+    /// Returns the identifier used in JSON.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Ready => "ready",
@@ -166,22 +169,23 @@ impl Readiness {
 /// The result of an audit.
 #[derive(Debug)]
 pub struct Audit {
-    /// The worst verdict on the newest set of each cluster; undecided if there is none.
+    /// The worst verdict of all sets. It is undecided if there are no sets.
     pub verdict: Readiness,
-    /// One for each cluster: the newest archive of each part.
+    /// The newest backup set of each cluster.
     pub sets: Vec<BackupSet>,
-    /// Archives that belong to no part, as indexes of the records.
+    /// The record indexes of the archives that belong to no part.
     pub unassigned: Vec<usize>,
-    /// Archives that could not be recognised, as indexes of the records. Each may be a backup of a part that is missing.
+    /// The record indexes of the archives that could not be recognised. Each may be the backup of a missing part.
     pub unidentified: Vec<usize>,
-    /// Files and folders that could not be read, each with the reason.
+    /// Files and directories that could not be read, each with the reason.
     pub unread: Vec<String>,
-    /// Identifiers of the clusters that were left out.
+    /// The identifiers of the clusters that were left out.
     pub ignored: Vec<String>,
 }
 
 impl Audit {
-    /// Adds files and folders that could not be read. They may contain any archive, so nothing is ready.
+    /// Adds files and directories that could not be read. They might contain any archive, so the verdict can no longer
+    /// be ready.
     pub fn add_unread(&mut self, unread: impl IntoIterator<Item = String>) {
         self.unread.extend(unread);
         if !self.unread.is_empty() {
@@ -193,22 +197,22 @@ impl Audit {
 /// The backups that a cluster would be restored from.
 #[derive(Debug)]
 pub struct BackupSet {
-    /// Its verdict.
+    /// Whether the cluster can be restored from this set.
     pub verdict: Readiness,
     /// The cluster's identifier, if an archive states it.
     pub cluster: Option<String>,
-    /// One for each part that exists or is missing, in the order of the restore.
+    /// The expected parts, including missing ones, in restore order.
     pub parts: Vec<Part>,
     /// The findings about the set, such as a missing part.
     pub findings: Vec<Finding>,
     /// If these archives cannot be restored together: the newest earlier set in which every part passed.
     pub earlier: Option<Vec<Part>>,
-    /// What to restore after a disaster, ready or not: these archives, the earlier set or, without one, the newest archive of each part that
-    /// passed.
+    /// The best archives to restore after a disaster, whether or not the set is ready. These are `parts` if all of them
+    /// passed and fit together. Otherwise they are the `earlier` set or the newest passing archive of each part.
     pub to_restore: Vec<Part>,
-    /// The archive of each part that was rehearsed last, as indexes of the records. Some parts may have none.
+    /// The record index of the most recently rehearsed archive of each part that has been rehearsed.
     pub rehearsed: Vec<usize>,
-    /// All archives of the cluster, also those that were deleted, as indexes of the records. The oldest comes first.
+    /// The record indexes of all archives of the cluster, including deleted ones, oldest first.
     pub history: Vec<usize>,
 }
 
@@ -217,29 +221,32 @@ impl BackupSet {
         self.parts.iter().filter(|part| part.archive.is_some()).count() == PartKind::ALL.len()
     }
 
-    /// The times of its oldest and its newest archive.
+    /// Returns the times of the oldest and the newest archive in the set.
     pub fn period(&self, records: &[ArchiveRecord]) -> (Option<Timestamp>, Option<Timestamp>) {
         let taken = || self.parts.iter().filter_map(|part| records.get(part.archive?)?.taken());
         (taken().min(), taken().max())
     }
 
-    /// How to restore the set or, if it is not ready, the earlier one. Empty if neither can be restored.
+    /// Returns the steps that restore the set or, if it is not ready, the earlier set. The list is empty if neither can
+    /// be restored.
     pub fn steps(&self, records: &[ArchiveRecord]) -> Vec<PlannedRestoreStep> {
         let parts = if self.verdict == Readiness::Ready { Some(&self.parts) } else { self.earlier.as_ref() };
         parts.map(|parts| crate::restore::steps(parts, records)).unwrap_or_default()
     }
 
-    /// How to restore the cluster as far as that is possible, with these [losses](Self::losses). Empty if no archive passed.
+    /// Returns the steps that restore as much of the cluster as possible. [`Self::losses`] says what they cannot
+    /// restore. The list is empty if no archive passed.
     pub fn lossy_steps(&self, records: &[ArchiveRecord]) -> Vec<PlannedRestoreStep> {
         if self.to_restore.is_empty() { Vec::new() } else { crate::restore::steps(&self.to_restore, records) }
     }
 
-    /// The address that the machine of the restore needs, if an archive states it.
+    /// Returns the address that the restored manager must have, if an archive states it.
     pub fn manager_address<'a>(&self, records: &'a [ArchiveRecord]) -> Option<&'a str> {
         crate::restore::manager_address(&self.to_restore, records)
     }
 
-    /// What a restore does not bring back. Empty if the set is ready, and has no newer backup that fails.
+    /// Describes the data that a restore would lose. The list is empty if the set is ready and no newer backup has
+    /// failed.
     pub fn losses(&self, records: &[ArchiveRecord]) -> Vec<String> {
         self.parts.iter().filter_map(|part| self.loss(part, records)).collect()
     }
@@ -247,57 +254,75 @@ impl BackupSet {
     fn loss(&self, part: &Part, records: &[ArchiveRecord]) -> Option<String> {
         let title = part.kind.title();
         let restored = self.to_restore.iter().find(|restored| restored.kind == part.kind).and_then(|part| part.archive);
-        let of_part = self.history.iter().filter(|index| {
-            records.get(**index).is_some_and(|record| record.part() == Some(part.kind) && !record.is_deleted)
-        });
-        // They are in the order of their age.
-        let newest =
-            of_part.copied().last().filter(|newest| Some(*newest) != restored).and_then(|index| records.get(index));
-        let newest = newest.filter(|newest| newest.verdict != Overall::Pass).map(|newest| {
-            let error = newest.findings.iter().find(|finding| finding.severity == Severity::Error);
-            let reason = newest.error.as_deref().or(error.map(|error| &*error.message)).unwrap_or("it does not pass");
-            format!("; the newest, {}, cannot be used: {reason}", newest.source)
-        });
-        if self.verdict == Readiness::Ready && newest.is_none() {
+        let failure_note = self.describe_newest_failure(part.kind, restored, records);
+        if self.verdict == Readiness::Ready && failure_note.is_none() {
             return None;
         }
-        let newest = newest.unwrap_or_default();
-        Some(match restored.and_then(|index| records.get(index)).map(ArchiveRecord::taken) {
-            None => format!("{title}: everything, because no backup passes{newest}"),
-            Some(None) => format!("{title}: what changed after the backup, whose time is unknown{newest}"),
-            Some(Some(taken)) => {
-                format!("{title}: what changed after {}{newest}", taken.strftime("%Y-%m-%d %H:%M UTC"))
+
+        let failure_note = failure_note.unwrap_or_default();
+        let Some(record) = restored.and_then(|index| records.get(index)) else {
+            return Some(format!("{title}: everything, because no backup passes{failure_note}"));
+        };
+        Some(match record.taken() {
+            None => format!("{title}: what changed after the backup, whose time is unknown{failure_note}"),
+            Some(taken) => {
+                format!("{title}: what changed after {}{failure_note}", taken.strftime("%Y-%m-%d %H:%M UTC"))
             }
         })
     }
 
-    /// The hosts and folders that its archives come from, as people know them.
+    /// If the newest archive of a part did not pass and is not the `restored` one, returns a clause that says why.
+    fn describe_newest_failure(
+        &self,
+        kind: PartKind,
+        restored: Option<usize>,
+        records: &[ArchiveRecord],
+    ) -> Option<String> {
+        let is_existing_backup = |record: &ArchiveRecord| record.part() == Some(kind) && !record.is_deleted;
+        // The history is sorted oldest first.
+        let index = *self.history.iter().rfind(|index| records.get(**index).is_some_and(is_existing_backup))?;
+        let newest = records.get(index)?;
+        if Some(index) == restored || newest.verdict == Overall::Pass {
+            return None;
+        }
+
+        let error = newest.findings.iter().find(|finding| finding.severity == Severity::Error);
+        let reason = newest.error.as_deref().or(error.map(|error| &*error.message)).unwrap_or("it does not pass");
+        Some(format!("; the newest, {}, cannot be used: {reason}", newest.source))
+    }
+
+    /// Describes where the archives come from, in the form "of HOSTS in DIRECTORIES".
     pub fn origin(&self, records: &[ArchiveRecord]) -> String {
         let archives =
             || self.history.iter().filter_map(|index| records.get(*index)).filter(|record| !record.is_deleted);
         let hosts: BTreeSet<&str> = archives().filter_map(|record| record.recorded("host")).collect();
-        let folders: BTreeSet<&str> =
-            archives().map(ArchiveRecord::folder).filter(|folder| !folder.is_empty()).collect();
+        let directories: BTreeSet<&str> =
+            archives().map(ArchiveRecord::folder).filter(|directory| !directory.is_empty()).collect();
         let list = |names: &BTreeSet<&str>| {
             let shown: Vec<String> = names.iter().take(MAX_NAMED).map(|name| escaped_short(name.as_bytes())).collect();
             let more = names.len().saturating_sub(MAX_NAMED);
             if more > 0 { format!("{} and {more} more", shown.join(", ")) } else { shown.join(", ") }
         };
-        let parts = [("of", &hosts), ("in", &folders)];
-        let parts =
-            parts.iter().filter(|(_, names)| !names.is_empty()).map(|(word, names)| format!("{word} {}", list(names)));
-        parts.collect::<Vec<_>>().join(" ")
+
+        let mut phrases = Vec::new();
+        if !hosts.is_empty() {
+            phrases.push(format!("of {}", list(&hosts)));
+        }
+        if !directories.is_empty() {
+            phrases.push(format!("in {}", list(&directories)));
+        }
+        phrases.join(" ")
     }
 }
 
 /// A part of a set.
 #[derive(Debug, Clone)]
 pub struct Part {
-    /// What it backs up.
+    /// The part of the cluster that the archive backs up.
     pub kind: PartKind,
-    /// Whether it can be restored.
+    /// Whether the part can be restored.
     pub status: PartStatus,
-    /// Its archive, as an index of the records. `None` if it is missing.
+    /// The record index of the archive, or `None` if the part is missing.
     pub archive: Option<usize>,
 }
 
@@ -317,7 +342,7 @@ pub enum PartStatus {
 }
 
 impl PartStatus {
-    /// Its name in every output.
+    /// Returns the name used in text and JSON reports.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Present => "present",
@@ -329,39 +354,36 @@ impl PartStatus {
     }
 }
 
-/// Judges the archives of one or several clusters.
+/// Audits the archives of one or several clusters.
 pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
     let (mut clusters, mut unassigned) = crate::clusters::clusters(records, options);
-    let is_named = |cluster: &Cluster, names: &[String]| {
-        let records = || cluster.archives.iter().filter_map(|index| records.get(*index));
-        names.iter().any(|name| {
-            cluster.id.as_ref().is_some_and(|id| id.starts_with(name)) || records().any(|record| record.is_of(name))
-        })
-    };
-    let is_ended = |cluster: &Cluster| {
-        let records = cluster.archives.iter().filter_map(|index| records.get(*index));
-        let mut existing = records.filter(|record| !record.is_deleted).peekable();
-        existing.peek().is_some() && existing.all(|one| one.receipt.as_ref().is_some_and(|receipt| receipt.ended))
-    };
+
     if !options.clusters.is_empty() {
-        clusters.retain(|cluster| is_named(cluster, &options.clusters));
+        clusters.retain(|cluster| cluster.is_named_in(&options.clusters, records));
     }
-    let ignored = clusters.extract_if(.., |cluster| is_named(cluster, &options.ignored) || is_ended(cluster));
+    let ignored =
+        clusters.extract_if(.., |cluster| cluster.is_named_in(&options.ignored, records) || cluster.has_ended(records));
     let ignored = ignored.filter_map(|cluster| cluster.id).collect();
-    let sets: Vec<BackupSet> = clusters.iter().map(|cluster| judge(records, cluster, options)).collect();
-    let known = sets.iter().map(|set| set.verdict).max().unwrap_or(Readiness::Undecided);
+
+    let sets: Vec<BackupSet> = clusters.iter().map(|cluster| check_cluster(records, cluster, options)).collect();
+    let mut verdict = sets.iter().map(|set| set.verdict).max().unwrap_or(Readiness::Undecided);
+
     let mut unidentified = Vec::new();
-    // Otherwise, damage to the only backup of a part would hide that the part exists.
+    // If the parts are inferred, an unrecognisable archive may be the only backup of a part. Ignoring it would hide
+    // that the part exists.
     if options.parts.is_empty() && !sets.iter().all(BackupSet::has_all_parts) {
         let is_unidentified = |index: &mut usize| records.get(*index).is_some_and(ArchiveRecord::is_unidentified);
         unidentified.extend(unassigned.extract_if(.., is_unidentified));
     }
-    let known = if unidentified.is_empty() { known } else { known.max(Readiness::Undecided) };
-    // What is still missing may complete a set, or spoil it.
-    let verdict = match records.iter().filter_map(|record| record.unverified).max() {
-        Some(Unverified::Missing) => Readiness::Undecided,
-        Some(Unverified::Failed) => known.max(Readiness::Undecided),
-        None => known,
-    };
+    if !unidentified.is_empty() {
+        verdict = verdict.max(Readiness::Undecided);
+    }
+
+    match records.iter().filter_map(|record| record.unverified).max() {
+        // A result that is still missing could change the verdict in either direction.
+        Some(Unverified::Missing) => verdict = Readiness::Undecided,
+        Some(Unverified::Failed) => verdict = verdict.max(Readiness::Undecided),
+        None => {}
+    }
     Audit { verdict, sets, unassigned, unidentified, unread: Vec::new(), ignored }
 }

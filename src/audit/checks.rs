@@ -1,4 +1,4 @@
-//! Judges the archives that were selected for one cluster.
+//! Selects the backup set of one cluster, and checks whether the cluster can be restored from it.
 
 use std::collections::BTreeSet;
 
@@ -15,36 +15,31 @@ use crate::record::{AuditedArchive as _, StatedTime};
 use crate::selection::{self, Candidates};
 use crate::{images, registries, restore};
 
-/// With these errors, parts that passed alone do not fit together.
-const MISFITS: [&Code; 4] = [
+/// Errors with these codes mean that parts which passed individually do not fit together.
+const MISMATCH_CODES: [&Code; 4] = [
     &code::AUDIT_OTHER_CLUSTER,
     &code::AUDIT_IMAGES_INCOMPLETE,
     &code::AUDIT_BLOBS_CHANGED,
     &code::AUDIT_IMAGES_DELETED,
 ];
 
-/// Findings of each severity that are repeated for an archive. Its own report has all of them.
+/// The maximum number of an archive's findings per severity that the audit repeats. The archive's own report has all of
+/// them.
 pub(crate) const MAX_REPEATED: usize = 5;
 
-pub(crate) fn judge(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditOptions) -> BackupSet {
+/// Selects the newest backup set of a cluster, checks it, and determines what to restore.
+pub(crate) fn check_cluster(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditOptions) -> BackupSet {
     let candidates = Candidates::new(records, &cluster.archives, options);
     let kinds = expected_parts(records, cluster, options);
     let parts = candidates.newest_set(&kinds);
     let times = selection::times(records, &cluster.archives, options.restore_time);
     let history = History::new(records, &cluster.archives, &times);
     let rehearsed = last_rehearsed(records, &cluster.archives);
+
     let mut checks = SetChecks { history: &history, records, parts: &parts, options, findings: Vec::new() };
     for part in &parts {
         checks.check_status(part);
-        for failure in candidates.newer_failures(part) {
-            let (failed, selected) = (name(failure), checks.name_of(part));
-            let failed = if failed == selected { escaped_short(failure.source.as_bytes()) } else { failed };
-            let (code, state) = match failure.verdict.as_str() {
-                "fail" => (&code::AUDIT_NEWER_DAMAGED, "does not pass"),
-                _ => (&code::AUDIT_NEWER_UNDECIDED, "could not be judged"),
-            };
-            checks.add(code, format!("{failed} is newer than {selected}, but {state}"));
-        }
+        checks.report_newer_failures(part, &candidates);
         checks.repeat_findings(part);
         checks.check_age(part);
         checks.check_version(part);
@@ -53,28 +48,17 @@ pub(crate) fn judge(records: &[ArchiveRecord], cluster: &Cluster, options: &Audi
         }
         checks.check_rehearsal(part, &rehearsed);
     }
-    checks.check_cluster();
+    checks.check_same_cluster();
     checks.check_order();
     checks.check_replica();
     checks.findings.extend(images::check(&parts, records, options));
+
     let apply =
         |finding: Finding| if finding.code.area() == "audit" { options.severities.apply(finding) } else { finding };
     let findings: Vec<Finding> = checks.findings.into_iter().map(apply).collect();
     let verdict = Readiness::of(&findings, options.fail_on_warning);
-    let is_misfit = |finding: &Finding| finding.severity == Severity::Error && MISFITS.contains(&finding.code);
-    let fits = !findings.iter().any(is_misfit);
-    let is_whole = parts.iter().all(|part| part.status == PartStatus::Present);
-    let earlier = if fits && is_whole { None } else { candidates.earlier_set(&kinds) };
-    let earlier = earlier.filter(|parts| of_one_cluster(parts.clone(), records).len() == parts.len());
-    // Backups that are only too old, or have warnings, are still the best ones. One part that is missing does not send the others back in time.
-    let mut to_restore = match &earlier {
-        _ if fits && is_whole => parts.clone(),
-        Some(earlier) if !fits => earlier.clone(),
-        _ => candidates.whatever_passed(&kinds),
-    };
-    if !fits {
-        to_restore = of_one_cluster(to_restore, records);
-    }
+    let (earlier, to_restore) = choose_restore(&parts, &findings, &candidates, &kinds, records);
+
     let mut archives = cluster.archives.clone();
     archives.sort_by_cached_key(|index| times.get(index).copied());
     BackupSet {
@@ -89,16 +73,49 @@ pub(crate) fn judge(records: &[ArchiveRecord], cluster: &Cluster, options: &Audi
     }
 }
 
-/// The parts without those of another cluster than the first: no steps may mix two.
-fn of_one_cluster(mut parts: Vec<Part>, records: &[ArchiveRecord]) -> Vec<Part> {
+/// Returns the earlier set to offer if the newest one cannot be restored, and the parts to restore after a disaster.
+fn choose_restore(
+    parts: &[Part],
+    findings: &[Finding],
+    candidates: &Candidates<'_>,
+    kinds: &[PartKind],
+    records: &[ArchiveRecord],
+) -> (Option<Vec<Part>>, Vec<Part>) {
+    let is_mismatch = |finding: &Finding| finding.severity == Severity::Error && MISMATCH_CODES.contains(&finding.code);
+    let fit_together = !findings.iter().any(is_mismatch);
+    let all_passed = parts.iter().all(|part| part.status == PartStatus::Present);
+    if fit_together && all_passed {
+        // Even if these backups are too old or have warnings, there are no better ones.
+        return (None, parts.to_vec());
+    }
+
+    let is_from_one_cluster = |set: &Vec<Part>| keep_first_cluster(set.clone(), records).len() == set.len();
+    let earlier = candidates.earlier_set(kinds).filter(is_from_one_cluster);
+    let to_restore = if fit_together {
+        // One missing or damaged part is no reason to restore older backups of the other parts.
+        candidates.newest_passing(kinds)
+    } else {
+        let fallback = earlier.clone().unwrap_or_else(|| candidates.newest_passing(kinds));
+        keep_first_cluster(fallback, records)
+    };
+    (earlier, to_restore)
+}
+
+/// Removes the parts that come from a different cluster than the first, because a restore must never mix clusters.
+fn keep_first_cluster(mut parts: Vec<Part>, records: &[ArchiveRecord]) -> Vec<Part> {
     let record = |part: &Part| records.get(part.archive?);
     let first = parts.iter().filter_map(record).find(|record| record.cluster().is_some());
-    parts.retain(|part| !first.zip(record(part)).is_some_and(|(first, other)| is_other_cluster(first, other)));
+    if let Some(first) = first {
+        parts.retain(|part| record(part).is_none_or(|other| !is_other_cluster(first, other)));
+    }
     parts
 }
 
-/// The archive of each part that was rehearsed last, except for the metadata of DTR, which is rehearsed with the images. A rehearsal of an
-/// earlier backup counts, too: it shows whether these backups can be restored, and how long that takes.
+/// Returns the most recently rehearsed archive of each part. The DTR metadata is left out, because it is rehearsed
+/// together with the images.
+///
+/// A rehearsal of an older backup also counts, because it shows whether such backups can be restored and how long that
+/// takes.
 fn last_rehearsed(records: &[ArchiveRecord], archives: &[usize]) -> Vec<usize> {
     let started = |index: &usize| Some(records.get(*index)?.rehearsed.as_ref()?.started);
     let last = |kind| {
@@ -108,8 +125,10 @@ fn last_rehearsed(records: &[ArchiveRecord], archives: &[usize]) -> Vec<usize> {
     PartKind::ALL.into_iter().filter(|kind| *kind != PartKind::Dtr).filter_map(last).copied().collect()
 }
 
-/// The parts that the cluster must have. UCP runs on Swarm, DTR on UCP, and DTR needs its metadata and images. A registry of Docker alone
-/// needs nothing else.
+/// Returns the parts that the cluster must have.
+///
+/// Each part implies those it depends on: UCP runs on Swarm, DTR runs on UCP, and DTR needs both its metadata and its
+/// images. A plain Docker registry depends on nothing else.
 fn expected_parts(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditOptions) -> Vec<PartKind> {
     if cluster.is_registry {
         return vec![PartKind::Images];
@@ -117,6 +136,7 @@ fn expected_parts(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditO
     if !options.parts.is_empty() {
         return PartKind::ALL.into_iter().filter(|kind| options.parts.contains(kind)).collect();
     }
+
     // Deleted archives count: a part does not become optional because its backups are gone.
     let archives = || cluster.archives.iter().filter_map(|index| records.get(*index));
     let known: BTreeSet<PartKind> = archives().filter_map(ArchiveRecord::part).collect();
@@ -124,7 +144,7 @@ fn expected_parts(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditO
     if archives().any(restore::is_successor) {
         return known.into_iter().collect();
     }
-    let has_dtr = archives().any(registries::is_of_dtr);
+    let has_dtr = archives().any(registries::belongs_to_dtr);
     let has_plain_registry = known.contains(&PartKind::Images)
         && !has_dtr
         && !known.contains(&PartKind::Ucp)
@@ -132,18 +152,22 @@ fn expected_parts(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditO
     if has_plain_registry {
         return known.into_iter().collect();
     }
+
+    // `PartKind` is ordered by dependency, so all parts up to the last known one are required.
     let last = known.last().copied();
     let last = if last == Some(PartKind::Dtr) { Some(PartKind::Images) } else { last };
     PartKind::ALL.into_iter().filter(|kind| Some(*kind) <= last).collect()
 }
 
-/// UCP uses the identifier and the certificate authority of its Swarm. One of them is enough: a restored Swarm has a new identifier.
-fn is_other_cluster(one: &ArchiveRecord, other: &ArchiveRecord) -> bool {
+/// Returns whether two archives come from different clusters. UCP shares the identifier and the certificate authority
+/// of its Swarm. A match in either is enough, because a restored Swarm gets a new identifier.
+fn is_other_cluster(first: &ArchiveRecord, other: &ArchiveRecord) -> bool {
     let authority = |record: &ArchiveRecord| record.captured("cluster_ca").map(str::to_owned);
-    let has_other_id = one.cluster().zip(other.cluster()).is_some_and(|(one, other)| one != other);
-    has_other_id && (authority(one).is_none() || authority(one) != authority(other))
+    let has_other_id = first.cluster().zip(other.cluster()).is_some_and(|(first, other)| first != other);
+    has_other_id && (authority(first).is_none() || authority(first) != authority(other))
 }
 
+/// Collects the findings about one backup set.
 struct SetChecks<'a> {
     history: &'a History<'a>,
     records: &'a [ArchiveRecord],
@@ -168,10 +192,13 @@ impl<'a> SetChecks<'a> {
     fn check_status(&mut self, part: &Part) {
         let title = part.kind.title();
         let Some(record) = self.record(part) else {
-            let last = self.history.last(part.kind).and_then(|last| Some((name(last), last.taken()?)));
-            let last = last.map_or_else(String::new, |(name, time)| {
-                format!("; the last one, {name}, was taken on {}", time.strftime("%Y-%m-%d"))
-            });
+            let last = if let Some(last) = self.history.last(part.kind)
+                && let Some(time) = last.taken()
+            {
+                format!("; the last one, {}, was taken on {}", name(last), time.strftime("%Y-%m-%d"))
+            } else {
+                String::new()
+            };
             return self.add(&code::AUDIT_PART_MISSING, format!("{title}: no archive found{last}"));
         };
         let name = name(record);
@@ -180,26 +207,46 @@ impl<'a> SetChecks<'a> {
             PartStatus::Stale => {
                 let newest =
                     self.parts.iter().filter_map(|part| Some(self.record(part)?.stated_time()?.earliest)).max();
-                let older = newest
-                    .zip(record.taken())
-                    .map(|(newest, taken)| human_duration(newest.duration_since(taken).as_secs()));
-                let older = older.unwrap_or_else(|| "an unknown time".to_owned());
+                let older = match (newest, record.taken()) {
+                    (Some(newest), Some(taken)) => human_duration(newest.duration_since(taken).as_secs()),
+                    _ => "an unknown time".to_owned(),
+                };
                 self.add(&code::AUDIT_PART_STALE, format!("{title}: {name} is {older} older than the newest part"));
             }
             PartStatus::Damaged | PartStatus::Undecided if record.error.is_none() && !has_errors(record) => {
                 self.add(&code::AUDIT_PART_DAMAGED, format!("{title}: {name} does not pass"));
             }
+            // `repeat_findings` reports the archive's own errors.
             PartStatus::Damaged | PartStatus::Undecided => {}
         }
     }
 
-    /// Repeats the errors and warnings of the archive.
+    /// Reports archives of a part that are newer than the selected one but did not pass.
+    fn report_newer_failures(&mut self, part: &Part, candidates: &Candidates<'_>) {
+        for failure in candidates.newer_failures(part) {
+            let selected = self.name_of(part);
+            let mut failed = name(failure);
+            if failed == selected {
+                // The file names are equal, so only the full path identifies the archive.
+                failed = escaped_short(failure.source.as_bytes());
+            }
+            let (code, state) = match failure.verdict {
+                Overall::Fail => (&code::AUDIT_NEWER_DAMAGED, "does not pass"),
+                _ => (&code::AUDIT_NEWER_UNDECIDED, "could not be judged"),
+            };
+            self.add(code, format!("{failed} is newer than {selected}, but {state}"));
+        }
+    }
+
+    /// Copies the errors and warnings of the part's archive into the findings of the set.
     fn repeat_findings(&mut self, part: &Part) {
         let Some(record) = self.record(part) else { return };
         let (title, name) = (part.kind.title(), name(record));
         if let Some(error) = &record.error {
             self.add(&code::AUDIT_PART_UNREADABLE, format!("{title}: {error}"));
-            if let Some(finding) = self.findings.last_mut().filter(|_| record.unverified == Some(Unverified::Missing)) {
+            if record.unverified == Some(Unverified::Missing)
+                && let Some(finding) = self.findings.last_mut()
+            {
                 finding.fix = Some(
                     "verify the archives first: run the same command without --merge, or on each machine with --partition N/M instead; if \
                      such a run has not ended, add --wait TIME"
@@ -207,6 +254,7 @@ impl<'a> SetChecks<'a> {
                 );
             }
         }
+
         for severity in [Severity::Error, Severity::Warning] {
             let findings = record.findings.iter().filter(|finding| finding.severity == severity);
             for finding in findings.take(MAX_REPEATED) {
@@ -222,7 +270,7 @@ impl<'a> SetChecks<'a> {
         }
     }
 
-    fn check_cluster(&mut self) {
+    fn check_same_cluster(&mut self) {
         let states_cluster = |record: &&ArchiveRecord| record.cluster().is_some();
         let known: Vec<_> = self.parts.iter().filter_map(|part| self.record(part)).filter(states_cluster).collect();
         let Some((first, others)) = known.split_first() else { return };
@@ -237,12 +285,13 @@ impl<'a> SetChecks<'a> {
     fn check_age(&mut self, part: &Part) {
         let Some(record) = self.record(part) else { return };
         let Some(taken) = record.taken() else {
-            return self
-                .add(&code::AUDIT_TIME_UNKNOWN, format!("{}: no time found for {}", part.kind.title(), name(record)));
+            let message = format!("{}: no time found for {}", part.kind.title(), name(record));
+            return self.add(&code::AUDIT_TIME_UNKNOWN, message);
         };
+
         if taken > self.options.restore_time.saturating_add(CLOCK_TOLERANCE).unwrap_or(Timestamp::MAX) {
             let message = format!("{}: {} is dated in the future", part.kind.title(), name(record));
-            // A wrong date must not pass for a new backup.
+            // A date in the future must not let an old backup satisfy `--max-age`.
             let is_limited = self.options.max_age.is_some();
             self.add(if is_limited { &code::AUDIT_TOO_OLD } else { &code::AUDIT_TIME_UNKNOWN }, message);
             if let Some(finding) = self.findings.last_mut() {
@@ -251,6 +300,7 @@ impl<'a> SetChecks<'a> {
                 finding.fix = Some("check the clocks of this machine and of the one that made it".to_owned());
             }
         }
+
         let latest = record.stated_time().map_or(taken, |time| time.latest);
         let age = self.options.restore_time.duration_since(latest);
         if self.options.max_age.is_some_and(|max_age| age > max_age) {
@@ -259,7 +309,8 @@ impl<'a> SetChecks<'a> {
         }
     }
 
-    /// UCP and DTR restore only backups of the same major and minor version, Swarm those of the same engine.
+    /// Compares the version of a backup with the target version. UCP and DTR restore only backups of the same major and
+    /// minor version, and Swarm needs the same engine version.
     fn check_version(&mut self, part: &Part) {
         let Some(record) = self.record(part) else { return };
         let wanted = self.options.target_versions.iter().find(|(kind, _)| *kind == part.kind).map(|(_, wanted)| wanted);
@@ -274,9 +325,10 @@ impl<'a> SetChecks<'a> {
                 );
                 self.add(&code::AUDIT_WRONG_VERSION, message);
             }
-            // Images do not depend on the version, and a Swarm directory does not state it.
             // Nothing inside a locked or damaged archive could be read.
             (None, _) if part.status == PartStatus::Undecided || part.status == PartStatus::Damaged => {}
+            // Images do not depend on a version. A Swarm directory does not usually state one, which matters only if a
+            // target version is given.
             (None, wanted) if part.kind != PartKind::Images && (wanted.is_some() || part.kind != PartKind::Swarm) => {
                 self.add(&code::AUDIT_VERSION_UNKNOWN, format!("{title}: {} does not state its version", name(record)));
             }
@@ -288,15 +340,15 @@ impl<'a> SetChecks<'a> {
         let title = part.kind.title();
         let of_part = |index: &&usize| self.records.get(**index).and_then(ArchiveRecord::part) == Some(part.kind);
         let last = rehearsed.iter().find(of_part);
-        let Some((record, rehearsal)) = last.and_then(|index| {
-            let record = self.records.get(*index)?;
-            Some((record, record.rehearsed.as_ref()?))
-        }) else {
+        let record = last.and_then(|index| self.records.get(*index));
+        let rehearsal = record.and_then(|record| record.rehearsed.as_ref());
+        let (Some(record), Some(rehearsal)) = (record, rehearsal) else {
             if self.options.max_rehearsal_age.is_some() && part.archive.is_some() && part.kind != PartKind::Dtr {
                 self.add(&code::AUDIT_NOT_REHEARSED, format!("{title}: no backup was restored in a rehearsal"));
             }
             return;
         };
+
         let age = self.options.restore_time.duration_since(rehearsal.started);
         if rehearsal.verdict != Overall::Pass {
             let date = rehearsal.started.strftime("%Y-%m-%d");
@@ -313,11 +365,13 @@ impl<'a> SetChecks<'a> {
         }
     }
 
+    /// Checks that the parts were backed up in the order of [`PartKind`].
     fn check_order(&mut self) {
         let current = || self.parts.iter().filter(|part| part.status != PartStatus::Stale);
         let taken: Vec<(&Part, StatedTime)> =
             current().filter_map(|part| Some((part, self.record(part)?.stated_time()?))).collect();
         for [(before, earlier), (after, later)] in taken.array_windows() {
+            // A time without a zone cannot be compared with one that has a zone.
             if earlier.earliest > later.latest && earlier.has_zone == later.has_zone {
                 let message = format!(
                     "{} was backed up {} after {}",
@@ -330,6 +384,7 @@ impl<'a> SetChecks<'a> {
         }
     }
 
+    /// Checks that the DTR metadata and the images come from the same replica.
     fn check_replica(&mut self) {
         let replica = |kind| {
             let part = self.parts.iter().find(|part| part.kind == kind)?;

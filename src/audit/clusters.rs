@@ -1,4 +1,6 @@
-//! Sorts archives by the cluster that they come from.
+//! Groups archives by the cluster that they come from.
+//!
+//! Some archives state their cluster. The others are assigned by their directory and by the words in their file name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -7,35 +9,58 @@ use veritar_core::last_name_str;
 use veritar_verify::document::ArchiveRecord;
 
 use crate::assessment::{AuditOptions, PartKind};
-use crate::names::{folder_words, words};
+use crate::names::{directory_words, words};
 use crate::record::AuditedArchive as _;
 use crate::registries;
 
 /// The archives of one cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Cluster {
-    /// Its identifier, if an archive states it.
+    /// The identifier of the cluster, if an archive states it.
     pub(crate) id: Option<String>,
-    /// Indexes of the records.
+    /// The record indexes of the cluster's archives.
     pub(crate) archives: Vec<usize>,
-    /// Whether it is only a registry, beside the backups of others.
+    /// Whether this is only a standalone registry whose backups are stored among those of a cluster.
     pub(crate) is_registry: bool,
 }
 
-/// Archives by cluster, and those that are no backup of any part.
+impl Cluster {
+    fn records<'r>(&self, records: &'r [ArchiveRecord]) -> impl Iterator<Item = &'r ArchiveRecord> {
+        self.archives.iter().filter_map(|index| records.get(*index))
+    }
+
+    /// Returns whether one of `names`, as given to `--cluster` or `--ignore`, refers to this cluster.
+    pub(crate) fn is_named_in(&self, names: &[String], records: &[ArchiveRecord]) -> bool {
+        names.iter().any(|name| {
+            self.id.as_ref().is_some_and(|id| id.starts_with(name))
+                || self.records(records).any(|record| record.is_of(name))
+        })
+    }
+
+    /// Returns whether the cluster still has archives, and all of them belong to series that the user has ended.
+    pub(crate) fn has_ended(&self, records: &[ArchiveRecord]) -> bool {
+        let mut existing = self.records(records).filter(|record| !record.is_deleted).peekable();
+        existing.peek().is_some() && existing.all(|record| record.receipt.as_ref().is_some_and(|receipt| receipt.ended))
+    }
+}
+
+/// Returns the clusters, and the record indexes of the archives that back up no part.
 ///
-/// Archives of Swarm and UCP state the cluster. Those of DTR do not, and damaged ones may not: they belong to the cluster in the closest
-/// folder. If there are several, the one whose archives have the most similar names counts. If that has the same part in another folder, a damaged
-/// archive of Swarm or UCP stands for a cluster of its own.
+/// Swarm and UCP archives state their cluster. DTR archives do not, and damaged archives may not. Such an archive joins
+/// the cluster in the closest directory or, if there are several, the one with the most similar file names. A damaged
+/// Swarm or UCP archive forms a cluster of its own if it seems to come from another site (see
+/// [`KnownNames::is_other_site`]).
 ///
-/// Parts that the options do not name only help to find the cluster of the others.
+/// Parts that the options do not list serve only to find the cluster of the other parts.
 ///
-/// A folder with the Swarm of one cluster and the UCP of another is taken for one set, so that the mistake is reported as such.
+/// A directory with the Swarm of one cluster and the UCP of another is treated as one set, so that the mix-up is
+/// reported.
 pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Vec<Cluster>, Vec<usize>) {
     let (parts, mut unassigned): (Vec<usize>, Vec<usize>) =
         (0..records.len()).partition(|index| records.get(*index).is_some_and(|record| record.part().is_some()));
     unassigned
         .retain(|index| records.get(*index).is_some_and(|record| !record.is_deleted && record.unverified.is_none()));
+
     let mut by_id = BTreeMap::<&str, Vec<usize>>::new();
     let mut without_id = Vec::new();
     for (index, record) in parts.iter().filter_map(|index| Some((*index, records.get(*index)?))) {
@@ -45,31 +70,32 @@ pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Ve
         }
     }
     join_complements(&mut by_id, records, options);
-    let own_folders = own_folders(&without_id);
+
+    let separate_directories = separate_directories(&without_id);
     let names: Vec<KnownNames<'_>> =
         by_id.iter().map(|(id, archives)| KnownNames::new(id, archives, records)).collect();
+    // Clusters without an identifier are keyed by their site and, if necessary, by the words in their file names.
     let mut unknown = BTreeMap::<(String, BTreeSet<&str>), Vec<usize>>::new();
     for (index, record) in without_id {
-        let is_known_folder = names.iter().any(|cluster| cluster.folders.contains(record.folder()));
-        if !is_known_folder && own_folders.contains(record.folder()) {
-            unknown.entry((site(record.folder()), BTreeSet::new())).or_default().push(index);
-            continue;
-        }
-        match most_similar(&names, record) {
-            // Its own backups must not hide that another cluster has none that can be read.
-            Some(cluster) if cluster.is_other_site(record) => {
-                unknown.entry((site(record.folder()), BTreeSet::new())).or_default().push(index);
+        let is_known_directory = names.iter().any(|cluster| cluster.directories.contains(record.folder()));
+        let name_words = if !is_known_directory && separate_directories.contains(record.folder()) {
+            BTreeSet::new()
+        } else {
+            match most_similar(&names, record) {
+                // The good backups of this cluster must not hide that another cluster has no readable backup.
+                Some(cluster) if cluster.is_other_site(record) => BTreeSet::new(),
+                Some(cluster) => {
+                    by_id.entry(cluster.id).or_default().push(index);
+                    continue;
+                }
+                // If no cluster is known at all, the archives of a directory belong together.
+                None if names.is_empty() => BTreeSet::new(),
+                None => words(record.file_name()).collect(),
             }
-            Some(KnownNames { id, .. }) => by_id.entry(id).or_default().push(index),
-            // Without any cluster to choose from, all archives of a folder belong together.
-            None if names.is_empty() => {
-                unknown.entry((site(record.folder()), BTreeSet::new())).or_default().push(index)
-            }
-            None => {
-                unknown.entry((site(record.folder()), words(record.file_name()).collect())).or_default().push(index)
-            }
-        }
+        };
+        unknown.entry((site(record.folder()), name_words)).or_default().push(index);
     }
+
     let known = by_id.into_iter().map(|(id, archives)| (Some(id.to_owned()), archives));
     let clusters = known.chain(unknown.into_values().map(|archives| (None, archives)));
     let mut clusters: Vec<Cluster> =
@@ -80,30 +106,31 @@ pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Ve
     (clusters, unassigned)
 }
 
-/// Joins two clusters if each has only parts that the other lacks, and their archives are the only ones in one folder. The result has
-/// the identifier of the one with the earlier parts.
+/// Merges two clusters if they have no part in common and are alone in one directory, which holds all their archives.
+/// The merged cluster keeps the identifier of the one whose parts come first.
 fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[ArchiveRecord], options: &AuditOptions) {
     let wanted = &options.parts;
-    // Otherwise, `--ignore` would also leave out the archives of the other cluster.
+    // An ignored cluster is never merged, because `--ignore` would then also drop the archives of the other one.
     let is_ignored = |id: &&str| options.ignored.iter().any(|ignored| id.starts_with(ignored));
-    let mut by_folder = BTreeMap::<&str, BTreeSet<&str>>::new();
+    let mut by_directory = BTreeMap::<&str, BTreeSet<&str>>::new();
     let mut parts = BTreeMap::<&str, (BTreeSet<PartKind>, BTreeSet<&str>)>::new();
     for (id, archives) in clusters.iter() {
         for record in archives.iter().filter_map(|index| records.get(*index)) {
-            by_folder.entry(record.folder()).or_default().insert(id);
-            let (kinds, folders) = parts.entry(id).or_default();
+            by_directory.entry(record.folder()).or_default().insert(id);
+            let (kinds, directories) = parts.entry(id).or_default();
             kinds.extend(record.part());
-            folders.insert(record.folder());
+            directories.insert(record.folder());
         }
     }
-    for ids in by_folder.values().filter(|ids| ids.len() == 2 && !ids.iter().any(is_ignored)) {
+
+    for ids in by_directory.values().filter(|ids| ids.len() == 2 && !ids.iter().any(is_ignored)) {
         let mut known: Vec<_> = ids.iter().filter_map(|id| Some((parts.get(id)?, *id))).collect();
         known.sort();
-        if let [((one, one_folders), first), ((other, other_folders), second)] = &known[..]
-            && one.is_disjoint(other)
-            && (wanted.is_empty() || one.iter().chain(other).all(|kind| wanted.contains(kind)))
-            && one_folders.len() == 1
-            && other_folders.len() == 1
+        if let [((left, left_directories), first), ((right, right_directories), second)] = &known[..]
+            && left.is_disjoint(right)
+            && (wanted.is_empty() || left.iter().chain(right).all(|kind| wanted.contains(kind)))
+            && left_directories.len() == 1
+            && right_directories.len() == 1
             && let Some(archives) = clusters.remove(second)
         {
             clusters.entry(first).or_default().extend(archives);
@@ -111,10 +138,10 @@ fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[Archiv
     }
 }
 
-/// Folders and words in the names of a cluster's archives.
+/// The directories, parts and file name words of one cluster, which archives without an identifier are compared with.
 struct KnownNames<'a> {
     id: &'a str,
-    folders: BTreeSet<&'a str>,
+    directories: BTreeSet<&'a str>,
     parts: BTreeSet<PartKind>,
     words: BTreeSet<&'a str>,
 }
@@ -124,55 +151,63 @@ impl<'a> KnownNames<'a> {
         let records = || archives.iter().filter_map(|index| records.get(*index));
         Self {
             id,
-            folders: records().map(ArchiveRecord::folder).collect(),
+            directories: records().map(ArchiveRecord::folder).collect(),
             parts: records().filter_map(ArchiveRecord::part).collect(),
             words: records().flat_map(|record| words(record.file_name())).collect(),
         }
     }
-}
 
-impl KnownNames<'_> {
-    /// Whether an archive without an identifier comes from another cluster, although this one has the same part: its name has a word, such as
-    /// a host, that none of this cluster has, or it is in a folder beside theirs. A folder for a day has only digits in its name.
+    /// Returns whether a Swarm or UCP archive without an identifier seems to come from a different cluster.
+    ///
+    /// That is the case if this cluster already has the same part, and the archive either has an unfamiliar word in its
+    /// name, such as another host, or lies in a separate named directory. Directories named after a date do not count.
     fn is_other_site(&self, record: &ArchiveRecord) -> bool {
-        let folder = record.folder();
+        let directory = record.folder();
         let is_inside = |inner: &str, outer: &str| Path::new(inner).starts_with(outer);
-        let is_beside =
-            is_named(folder) && self.folders.iter().all(|known| !is_inside(folder, known) && !is_inside(known, folder));
-        record.part().is_some_and(|part| part <= PartKind::Ucp && self.parts.contains(&part))
-            && (is_beside || !words(record.file_name()).all(|word| self.words.contains(word)))
+        let is_separate_directory = is_named(directory)
+            && self.directories.iter().all(|known| !is_inside(directory, known) && !is_inside(known, directory));
+        let has_same_part = record.part().is_some_and(|part| part <= PartKind::Ucp && self.parts.contains(&part));
+        has_same_part && (is_separate_directory || !words(record.file_name()).all(|word| self.words.contains(word)))
     }
 }
 
-/// Folders with several parts, among them Swarm or UCP without an identifier: those of a cluster whose backups are damaged or locked.
-fn own_folders<'a>(without_id: &[(usize, &'a ArchiveRecord)]) -> BTreeSet<&'a str> {
+/// Returns the named directories that hold several parts without an identifier, including Swarm or UCP. Each probably
+/// belongs to a separate cluster whose backups are damaged or encrypted.
+fn separate_directories<'a>(without_id: &[(usize, &'a ArchiveRecord)]) -> BTreeSet<&'a str> {
     let mut parts = BTreeMap::<&str, BTreeSet<PartKind>>::new();
     for (_, record) in without_id {
         parts.entry(record.folder()).or_default().extend(record.part());
     }
-    let is_own = |parts: &BTreeSet<PartKind>| parts.len() > 1 && parts.first() <= Some(&PartKind::Ucp);
-    parts.into_iter().filter(|(folder, parts)| is_own(parts) && is_named(folder)).map(|(folder, _)| folder).collect()
+    let is_separate = |parts: &BTreeSet<PartKind>| parts.len() > 1 && parts.first() <= Some(&PartKind::Ucp);
+    parts
+        .into_iter()
+        .filter(|(directory, parts)| is_separate(parts) && is_named(directory))
+        .map(|(directory, _)| directory)
+        .collect()
 }
 
-/// Whether the name of a folder says more than what is in it, or when it was written.
-fn is_named(folder: &str) -> bool {
-    folder_words(last_name_str(folder)).next().is_some()
+/// Returns whether the name of a directory identifies a site or host, unlike `backups` or `2026-12-21`.
+fn is_named(directory: &str) -> bool {
+    directory_words(last_name_str(directory)).next().is_some()
 }
 
-/// A folder without the parts of its path that change from day to day.
-fn site(folder: &str) -> String {
-    folder.split('/').flat_map(folder_words).collect::<Vec<_>>().join("/")
+/// Reduces the path of a directory to its identifying words, so that it stays the same from day to day.
+fn site(directory: &str) -> String {
+    directory.split('/').flat_map(directory_words).collect::<Vec<_>>().join("/")
 }
 
-/// The only cluster in the closest folder, or the one there that shares the most words with the name of `record`.
+/// Returns the cluster in the directory closest to `record`. A tie goes to the cluster that shares the most words with
+/// the file name. Returns `None` if there is no single best cluster.
 fn most_similar<'c, 'a>(clusters: &'c [KnownNames<'a>], record: &ArchiveRecord) -> Option<&'c KnownNames<'a>> {
-    let closeness =
-        |cluster: &KnownNames<'_>| cluster.folders.iter().map(|folder| common_folders(folder, record.folder())).max();
+    let closeness = |cluster: &KnownNames<'_>| {
+        cluster.directories.iter().map(|directory| common_components(directory, record.folder())).max()
+    };
     let closest = clusters.iter().map(closeness).max()?;
     let candidates: Vec<&KnownNames<'a>> = clusters.iter().filter(|cluster| closeness(cluster) == closest).collect();
     if let [only] = &candidates[..] {
         return Some(only);
     }
+
     let words: BTreeSet<&str> = words(record.file_name()).collect();
     let shared = |cluster: &KnownNames<'_>| cluster.words.intersection(&words).count();
     let most = candidates.iter().map(|cluster| shared(cluster)).max().filter(|most| *most > 0)?;
@@ -183,8 +218,9 @@ fn most_similar<'c, 'a>(clusters: &'c [KnownNames<'a>], record: &ArchiveRecord) 
     }
 }
 
-/// How many folders two paths have in common, from the start; the same path is closer than any other.
-fn common_folders(one: &str, other: &str) -> usize {
-    let common = one.split('/').zip(other.split('/')).take_while(|(one, other)| one == other).count();
-    common + usize::from(one == other)
+/// Counts the leading components that two paths share. Equal paths get one more, so that they are closer than any
+/// others.
+fn common_components(left: &str, right: &str) -> usize {
+    let common = left.split('/').zip(right.split('/')).take_while(|(left, right)| left == right).count();
+    common + usize::from(left == right)
 }

@@ -1,4 +1,4 @@
-//! `--max-age` for the backups in a folder: the newest of each series counts, however old the others are.
+//! Applies `--max-age` to the backups in a directory. Only the newest archive of each series has to be recent enough.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,12 +16,14 @@ use crate::record::time_in_name;
 pub struct Freshness {
     /// The value of `--max-age` in seconds.
     max_age: i64,
-    /// Archives of which the same series has a newer one.
+    /// The archives whose series has a newer archive.
     superseded: BTreeSet<ArchivePath>,
 }
 
-/// When the backup was taken that a file name dates. A date without a time stands for the whole day: then the time of the file is exact,
-/// unless it was copied later.
+/// Returns the time of a backup according to its file name, in seconds since 1970.
+///
+/// A date without a time stands for the whole day. The file's `modified` time is used if it falls on that day.
+/// Otherwise the file was copied later, and the end of the day is used.
 fn named_time(name: &str, modified: Option<i64>) -> Option<i64> {
     const DAY: i64 = 86_400;
     let start = time_in_name(name)?.as_second();
@@ -30,18 +32,20 @@ fn named_time(name: &str, modified: Option<i64>) -> Option<i64> {
 }
 
 impl Freshness {
-    /// Finds the newest archive of each series among those in folders. An archive that is verified alone is always the newest.
+    /// Determines which `archives` are superseded. Archives that are not in the list count as the newest of their
+    /// series.
     pub fn new(max_age: Duration, archives: &[ArchivePath]) -> Self {
         let max_age = i64::try_from(max_age.as_secs()).unwrap_or(i64::MAX);
-        let older = receipts::in_series(archives, ArchivePath::name).into_iter().flat_map(|mut series| {
+        let mut superseded = BTreeSet::new();
+        for mut series in receipts::in_series(archives, ArchivePath::name) {
+            // The newest archive comes last.
             series.pop();
-            series
-        });
-        let superseded = older.map(|member| member.archive.clone()).collect();
+            superseded.extend(series.iter().map(|older| older.archive.clone()));
+        }
         Self { max_age, superseded }
     }
 
-    /// Judges the age of a verified archive.
+    /// Adds a finding to `outcome` if the archive is the newest of its series and is too old or has no date.
     pub fn judge(&self, path: &ArchivePath, options: &VerifyOptions, outcome: &mut Outcome) {
         if self.superseded.contains(path) {
             return;

@@ -1,4 +1,4 @@
-//! Compares a backup with the earlier ones of the same part.
+//! Compares a backup with earlier backups of the same part, to notice when it has suddenly shrunk.
 
 use std::collections::BTreeMap;
 
@@ -9,25 +9,47 @@ use veritar_verify::document::{ArchiveRecord, Overall};
 use crate::assessment::{Part, PartKind};
 use crate::record::AuditedArchive as _;
 
-/// Earlier archives to compare with.
+/// The maximum number of earlier archives to compare with.
 const MAX_COMPARED: usize = 9;
-/// A backup with less than this part of what is usual lost something.
+/// A backup is reported as shrunk if a measure falls below this percentage of its earlier median.
 const SHRUNK_PERCENT: u64 = 50;
 
-/// The archives of one cluster that passed, also those that were deleted, oldest first.
+/// The passing archives of one cluster, including deleted ones, oldest first.
 pub(crate) struct History<'a> {
     records: &'a [ArchiveRecord],
     passed: Vec<&'a ArchiveRecord>,
 }
 
-/// What is compared, with its name and unit.
-type Measure = (&'static str, fn(&ArchiveRecord) -> Option<u64>, fn(u64) -> String);
+/// A quantity that should not shrink much from one backup to the next.
+struct Measure {
+    name: &'static str,
+    read: fn(&ArchiveRecord) -> Option<u64>,
+    format: fn(u64) -> String,
+}
 
 const MEASURES: [Measure; 3] = [
-    ("size", |record| Some(record.bytes), human_bytes),
-    ("members", |record| Some(record.entries), |number| number.to_string()),
-    ("etcd keys", |record| record.captured("etcd_keys")?.parse().ok(), |number| number.to_string()),
+    Measure { name: "size", read: |record| Some(record.bytes), format: human_bytes },
+    Measure { name: "members", read: |record| Some(record.entries), format: |number| number.to_string() },
+    Measure {
+        name: "etcd keys",
+        read: |record| record.captured("etcd_keys")?.parse().ok(),
+        format: |number| number.to_string(),
+    },
 ];
+
+impl Measure {
+    /// Describes the drop if the value of `record` is far below the median of the `earlier` archives.
+    fn shrinkage(&self, record: &ArchiveRecord, earlier: &[&ArchiveRecord]) -> Option<String> {
+        let mut values: Vec<u64> = earlier.iter().filter_map(|record| (self.read)(record)).collect();
+        values.sort_unstable();
+        let current = (self.read)(record)?;
+        let median = *values.get(values.len() / 2)?;
+        if current.saturating_mul(100) >= median.saturating_mul(SHRUNK_PERCENT) {
+            return None;
+        }
+        Some(format!("{} {}, usually {}", self.name, (self.format)(current), (self.format)(median)))
+    }
+}
 
 impl<'a> History<'a> {
     pub(crate) fn new(
@@ -41,12 +63,12 @@ impl<'a> History<'a> {
         Self { records, passed: passed.filter(|record| record.verdict == Overall::Pass).collect() }
     }
 
-    /// The newest archive of a part, even if it was deleted.
+    /// Returns the newest passing archive of a part, even if it has been deleted.
     pub(crate) fn last(&self, kind: PartKind) -> Option<&'a ArchiveRecord> {
         self.passed.iter().rev().find(|record| record.part() == Some(kind)).copied()
     }
 
-    /// What the archive of `part` has much less of than the earlier ones.
+    /// Returns a message if the archive of `part` is much smaller than earlier ones from the same node.
     pub(crate) fn shrinkage(&self, part: &Part) -> Option<String> {
         let record = self.records.get(part.archive?)?;
         let position = self.passed.iter().position(|passed| std::ptr::eq(*passed, record));
@@ -54,15 +76,12 @@ impl<'a> History<'a> {
         let earlier = before
             .iter()
             .filter(|earlier| earlier.part() == Some(part.kind) && earlier.captured("node") == record.captured("node"));
-        let earlier: Vec<_> = earlier.rev().take(MAX_COMPARED).collect();
-        let shrunk = MEASURES.iter().filter_map(|(name, measure, show)| {
-            let mut usual: Vec<u64> = earlier.iter().filter_map(|record| measure(record)).collect();
-            usual.sort_unstable();
-            let (now, usual) = (measure(record)?, *usual.get(usual.len() / 2)?);
-            (now.saturating_mul(100) < usual.saturating_mul(SHRUNK_PERCENT))
-                .then(|| format!("{name} {}, usually {}", show(now), show(usual)))
-        });
-        let shrunk: Vec<String> = shrunk.collect();
-        (!shrunk.is_empty()).then(|| format!("{}: {}: {}", part.kind.title(), record.file_name(), shrunk.join("; ")))
+        let earlier: Vec<&ArchiveRecord> = earlier.rev().take(MAX_COMPARED).copied().collect();
+
+        let shrunk: Vec<String> = MEASURES.iter().filter_map(|measure| measure.shrinkage(record, &earlier)).collect();
+        if shrunk.is_empty() {
+            return None;
+        }
+        Some(format!("{}: {}: {}", part.kind.title(), record.file_name(), shrunk.join("; ")))
     }
 }

@@ -1,7 +1,10 @@
 //! Compares the images of a registry with its metadata, blob by blob.
 //!
-//! Between the two backups, the registry goes on: images are pushed, and its garbage collection deletes others. Blobs that are missing for
-//! such a reason are only a warning.
+//! A blob is a layer or another file of an image. The metadata lists the blobs, and the image backup stores them. The
+//! *place* of a blob is a number that identifies its path in the storage.
+//!
+//! The registry keeps running between the two backups: images are pushed, and garbage collection deletes others. A blob
+//! that is missing for such a reason is reported with a separate code.
 
 use jiff::Timestamp;
 use veritar_core::code::{self, Code, Severity};
@@ -11,7 +14,7 @@ use veritar_verify::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage};
 use crate::assessment::{AuditOptions, Part, PartKind, PartStatus};
 use crate::record::AuditedArchive as _;
 
-/// Images that a message names.
+/// The maximum number of images that a message names.
 const MAX_NAMED: usize = 3;
 
 /// Compares the images of a set with its metadata, if both passed.
@@ -37,18 +40,22 @@ fn compare(metadata: &ArchiveRecord, images: &ArchiveRecord, options: &AuditOpti
     let mut findings = Vec::new();
 
     let needed =
-        Comparison::new(&storage, listed.images.iter().flat_map(|image| with_image(&image.blobs, Some(image))));
-    let unused = Comparison::new(&storage, with_image(&listed.unused, None));
-    let optional = Comparison::new(&storage, with_image(&listed.optional, None));
+        Comparison::new(&storage, listed.images.iter().flat_map(|image| group_by_digest(&image.blobs, Some(image))));
+    let unused = Comparison::new(&storage, group_by_digest(&listed.unused, None));
+    let optional = Comparison::new(&storage, group_by_digest(&listed.optional, None));
 
-    let order = Order::new(metadata, images, listed, options);
-    // If most blobs are missing, this is another storage.
+    let order = BackupOrder::new(metadata, images, listed, options);
+    // If most blobs are missing, the image backup belongs to a different registry.
     let is_right_storage = needed.missing.len() <= needed.count / 2;
-    let is_collected = !order.is_metadata_newer && unused.missing.len() > unused.count / 2;
-    let (newer, lost): (Vec<Listed<'_>>, Vec<Listed<'_>>) =
+    // If the images were backed up later and most unused blobs are gone, garbage collection ran in between.
+    let was_garbage_collected = !order.is_metadata_newer && unused.missing.len() > unused.count / 2;
+    let (newer, lost): (Vec<ListedBlob<'_>>, Vec<ListedBlob<'_>>) =
         needed.missing.iter().partition(|(_, image)| is_right_storage && order.is_newer(*image));
-    let lost_code =
-        if is_right_storage && is_collected { &code::AUDIT_IMAGES_DELETED } else { &code::AUDIT_IMAGES_INCOMPLETE };
+    let lost_code = if is_right_storage && was_garbage_collected {
+        &code::AUDIT_IMAGES_DELETED
+    } else {
+        &code::AUDIT_IMAGES_INCOMPLETE
+    };
     for (missing, code) in [(lost, lost_code), (newer, &code::AUDIT_IMAGES_OLDER)] {
         if !missing.is_empty() {
             let blobs = describe(&missing);
@@ -66,12 +73,14 @@ fn compare(metadata: &ArchiveRecord, images: &ArchiveRecord, options: &AuditOpti
         }
         findings.push(finding);
     }
+
     let (count, bytes) = storage.unlisted(listed);
     if count > 0 {
         let code = &code::AUDIT_BLOBS_UNLISTED;
         let message = format!("{}: {count} in {images_name}, {}", code.title, human_bytes(bytes));
         let mut finding = finding(code, message);
-        // A few are garbage or new. Most of them mean that the metadata is old, or of another registry.
+        // A few unlisted blobs are just garbage or new. If most are unlisted, the metadata is old or belongs to another
+        // registry.
         if count > stored.stored.len() as u64 / 2 {
             finding.severity = Severity::Warning;
         }
@@ -81,22 +90,24 @@ fn compare(metadata: &ArchiveRecord, images: &ArchiveRecord, options: &AuditOpti
 }
 
 /// A blob in the metadata, and the image that needs it.
-type Listed<'a> = (&'a Blob, Option<&'a TaggedImage>);
+type ListedBlob<'a> = (&'a Blob, Option<&'a TaggedImage>);
 
-/// The different blobs in a list. Each is a slice of its places in the storage.
-fn with_image<'a>(
+/// Groups consecutive blobs with the same digest, and pairs each group with `image`. A group lists all places where the
+/// storage may hold that content.
+fn group_by_digest<'a>(
     blobs: &'a [Blob],
     image: Option<&'a TaggedImage>,
 ) -> impl Iterator<Item = (&'a [Blob], Option<&'a TaggedImage>)> {
-    blobs.chunk_by(|one, other| one.sha256 == other.sha256).map(move |places| (places, image))
+    blobs.chunk_by(|left, right| left.sha256 == right.sha256).map(move |places| (places, image))
 }
 
-/// Which of the listed blobs are missing, and which have another content.
+/// The listed blobs that are missing from the storage, and those whose content differs.
 #[derive(Default)]
 struct Comparison<'a> {
+    /// The number of distinct blobs that were compared.
     count: usize,
-    missing: Vec<Listed<'a>>,
-    changed: Vec<Listed<'a>>,
+    missing: Vec<ListedBlob<'a>>,
+    changed: Vec<ListedBlob<'a>>,
 }
 
 impl<'a> Comparison<'a> {
@@ -116,7 +127,7 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// The blobs in a backup of images, sorted by place. It may contain several storages with the same blobs.
+/// The blobs in an image backup, sorted by place. A place can occur twice if the backup holds several storages.
 struct Storage {
     blobs: Vec<Blob>,
 }
@@ -128,7 +139,8 @@ impl Storage {
         Self { blobs }
     }
 
-    /// The blobs where the registry looks for `listed`: under its ID, or under its digest if it was pushed before IDs were introduced.
+    /// Returns the stored blobs at the places where the registry looks for `listed`. It looks under the blob's ID, or
+    /// under its digest if the blob was pushed before IDs were introduced.
     fn copies(&self, listed: &Blob) -> impl Iterator<Item = &Blob> {
         let at = |place: u64| {
             let start = self.blobs.partition_point(|blob| blob.place < place);
@@ -137,25 +149,26 @@ impl Storage {
         at(listed.place).chain(at(Blob::place_of_digest(&listed.sha256)))
     }
 
-    /// Number and size of the blobs that are not in the metadata.
+    /// Returns the number and total size of the stored blobs that the metadata does not list.
     fn unlisted(&self, listed: &RegistryBlobs) -> (u64, u64) {
-        let of_images = listed.images.iter().flat_map(|image| &image.blobs);
-        let all = of_images.chain(&listed.unused).chain(&listed.optional);
-        let mut places: Vec<u64> = all.flat_map(|blob| [blob.place, Blob::place_of_digest(&blob.sha256)]).collect();
+        let image_blobs = listed.images.iter().flat_map(|image| &image.blobs);
+        let all_blobs = image_blobs.chain(&listed.unused).chain(&listed.optional);
+        let mut places: Vec<u64> =
+            all_blobs.flat_map(|blob| [blob.place, Blob::place_of_digest(&blob.sha256)]).collect();
         places.sort_unstable();
         let unlisted = self.blobs.iter().filter(|blob| places.binary_search(&blob.place).is_err());
         unlisted.fold((0, 0), |(count, bytes), blob| (count + 1, bytes.saturating_add(blob.bytes)))
     }
 }
 
-/// Which of the backups was taken first.
-struct Order {
+/// Says whether the metadata or the images were backed up first.
+struct BackupOrder {
     is_metadata_newer: bool,
-    /// Images that were pushed later may be missing in the backup of the images.
+    /// Images pushed after this time may be missing from the image backup.
     complete_until: Option<Timestamp>,
 }
 
-impl Order {
+impl BackupOrder {
     fn new(metadata: &ArchiveRecord, images: &ArchiveRecord, listed: &RegistryBlobs, options: &AuditOptions) -> Self {
         let last_push = listed.images.iter().filter_map(pushed).max();
         let is_taken_later = match (metadata.stated_time(), images.stated_time()) {
@@ -164,9 +177,11 @@ impl Order {
             // Without a date, or on the same day, the times of the files decide.
             _ => metadata.modified > images.modified,
         };
-        let is_metadata_newer =
-            is_taken_later || last_push.zip(images.newest_member).is_some_and(|(push, newest)| push > newest);
-        // Archiving the images may take hours. What is pushed meanwhile is in the archive or not, whatever its newest file is.
+        let has_later_push = last_push.zip(images.newest_member).is_some_and(|(push, newest)| push > newest);
+        let is_metadata_newer = is_taken_later || has_later_push;
+
+        // Archiving the images may take hours. An image pushed during that time may be missing even if it is older than
+        // the newest member.
         let duration = if is_metadata_newer { options.max_distance } else { jiff::SignedDuration::ZERO };
         let complete_until = images.newest_member.and_then(|newest| newest.checked_sub(duration).ok());
         Self { is_metadata_newer, complete_until }
@@ -185,16 +200,19 @@ fn pushed(image: &TaggedImage) -> Option<Timestamp> {
     Timestamp::from_second(image.pushed?).ok()
 }
 
-/// The number of blobs, and the first few images that need them, each with the first of its blobs.
-fn describe(blobs: &[Listed<'_>]) -> String {
-    let mut named: Vec<&Listed<'_>> = blobs.iter().collect();
-    named.dedup_by(|(_, one), (_, other)| {
-        one.is_some() && one.map(|image| &image.name) == other.map(|image| &image.name)
+/// Describes blobs for a message: their number, and the first few affected images, each with its first blob.
+fn describe(blobs: &[ListedBlob<'_>]) -> String {
+    let mut named: Vec<&ListedBlob<'_>> = blobs.iter().collect();
+    named.dedup_by(|(_, left), (_, right)| {
+        left.is_some() && left.map(|image| &image.name) == right.map(|image| &image.name)
     });
     let more = named.len().saturating_sub(MAX_NAMED);
     let named = named.iter().take(MAX_NAMED).map(|(blob, image)| {
         let digest = format!("sha256:{}…", hex(blob.sha256.get(..6).unwrap_or_default()));
-        image.map_or_else(|| digest.clone(), |image| format!("{} ({digest})", escaped_message(&image.name)))
+        match image {
+            Some(image) => format!("{} ({digest})", escaped_message(&image.name)),
+            None => digest,
+        }
     });
     let named = named.collect::<Vec<_>>().join(", ");
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };

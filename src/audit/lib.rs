@@ -2,13 +2,13 @@
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
-//! [`audit()`] reads the JSON records of verified archives, never the archives themselves. They can therefore be verified in
-//! advance or on other machines. It sorts the records by cluster, selects the newest archive of each [`PartKind`], and returns an
-//! [`Audit`] with one [`BackupSet`] and one [`Readiness`] for each cluster.
+//! [`audit()`] reads the JSON records of verified archives, never the archives themselves. They can therefore be
+//! verified in advance or on other machines. It sorts the records by cluster, selects the newest archive of each
+//! [`PartKind`], and returns an [`Audit`] with one [`BackupSet`] and one [`Readiness`] for each cluster.
 //!
 //! | part | main items | job |
 //! |---|---|---|
-//! | `results` | [`Results`], [`Partition`] | Stores the result for each archive, so that runs can continue and share an audit. |
+//! | `results` | [`Results`], [`Partition`] | Stores results, so that runs can resume and share an audit. |
 //! | `restore` | [`PlannedRestoreStep`] | Derives the commands that restore a backup set. |
 //! | `rehearse` | [`rehearse()`] | Restores backups into isolated engines, and compares what comes back. |
 //! | `render` | [`write_audit`], [`audit_document`] | Writes an audit as text and as JSON. |
@@ -35,10 +35,11 @@
 //!
 //! # Design
 //!
-//! - Runs that share an audit do not talk to each other. Each run writes an entry before it verifies an archive, and adds the
-//!   result afterwards. The other runs can therefore see what is being read, and an archive that always crashes its run is noticed.
-//! - An audit of thousands of archives works on [summaries](summarize). The full records stay compressed in [`PackedRecords`]
-//!   until a report needs them.
+//! - Runs that share an audit do not talk to each other. Each run writes an entry before it verifies an archive, and
+//!   adds the result afterwards. The other runs can therefore see which archives are being read, and can detect an
+//!   archive that crashes every run.
+//! - An audit of thousands of archives works on [summaries](summarize). The full records stay compressed in
+//!   [`PackedRecords`] until a report needs them.
 
 mod assessment;
 mod checks;

@@ -1,4 +1,6 @@
-//! Words in the names of files and folders that tell clusters, hosts and registries apart.
+//! Extracts the words from file and directory names that tell clusters, hosts and registries apart.
+//!
+//! In `swarm-node1-2026-12-21.tar.gz`, the identifying word is `node1`. Dates, versions and generic words are ignored.
 
 use core::net::Ipv4Addr;
 use std::sync::LazyLock;
@@ -7,7 +9,7 @@ use regex::{Captures, Regex, Replacer};
 
 use crate::assessment::PartKind;
 
-/// Words that say what a file is, or when it was written.
+/// Generic words that describe the type or the time of a file, but not where it comes from.
 const COMMON: &[&str] = &[
     "backup",
     "backups",
@@ -74,28 +76,33 @@ const COMMON: &[&str] = &[
     "st",
 ];
 
-/// The words of a file or folder name, without those for parts of a cluster.
+/// Returns the identifying words of a name, leaving out the names of parts such as `swarm`.
 pub(crate) fn words(name: &str) -> impl Iterator<Item = &str> {
     all_words(name).filter(|word| PartKind::of_file_name(word).is_none())
 }
 
-/// What a path has in common with those of the other backups in its series: all but dates and times and, beside a date, versions. Other numbers
-/// may be those of machines or customers.
+/// Returns a key that is equal for all backups of a series.
+///
+/// The key is the path without its archive extension, and with `#` in place of dates, times, and versions next to a
+/// date. Other numbers are kept, because they may identify machines or customers.
 pub(crate) fn series_of(path: &str) -> String {
     static EXTENSION: LazyLock<Option<Regex>> = LazyLock::new(|| {
-        // A number after it counts rotated files.
+        // A number after the extension comes from file rotation, as in `shop.sql.gz.1`.
         let pattern = r"(?i)\.(?:tar|tgz|tzst|txz)\b[^/]*$|(\.(?:sql|dump|gz|xz|zst|bz2))\.[0-9]+$";
         Regex::new(pattern).ok()
     });
-    // An underscore is a part of a word.
-    let path = replace(&replace(&path.replace('_', "-"), &EXTENSION, "$1"), &DATE, "${1}#${2}");
-    let (folders, name) = path.rsplit_once('/').unwrap_or(("", &path));
-    // `daily` and a date say when a backup was taken, `web-1` and `7` say of what.
-    let is_place = |name: &&str| name.len() < 3 && is_number(name) || folder_words(name).next().is_some();
-    folders.split('/').filter(is_place).chain([name]).map(without_version).collect::<Vec<_>>().join("/")
+    // For `\b` in the patterns, an underscore would be part of a word.
+    let path = path.replace('_', "-");
+    let path = replace(&path, &EXTENSION, "$1");
+    let path = replace(&path, &DATE, "${1}#${2}");
+
+    let (directories, name) = path.rsplit_once('/').unwrap_or(("", &path));
+    // Keep the directories that say what was backed up (`web-1`, `7`), and drop those that say when (`daily`, a date).
+    let identifies_source = |name: &&str| (name.len() < 3 && is_number(name)) || directory_words(name).next().is_some();
+    directories.split('/').filter(identifies_source).chain([name]).map(without_version).collect::<Vec<_>>().join("/")
 }
 
-/// Dates and times, the days of a week, and the numbers of rotated backups such as `daily.0`.
+/// Matches dates and times, days of the week, and the names of rotated backups such as `daily.0`.
 static DATE: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let pattern = r"(?ix) (^|[^0-9]) (?: (?: 1[0-9]{9} (?: Z | [+-][01][0-9][0-5][0-9] )?
         | 20[0-9]{2} [/.-]? (?:0[1-9]|1[0-2]) [/.-]? (?:0[1-9]|[12][0-9]|3[01]) (?: [T-]? [0-2][0-9] [:-]? [0-5][0-9] (?: [:-]? [0-5][0-9] )? Z? )?
@@ -114,7 +121,8 @@ fn replace(text: &str, pattern: &LazyLock<Option<Regex>>, with: impl Replacer) -
     }
 }
 
-/// A version beside a date changes with upgrades. An address does not.
+/// Replaces version numbers with `#` in a name that had a date, because versions change with upgrades. IP addresses
+/// look similar, but are kept.
 fn without_version(name: &str) -> String {
     static VERSION: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"[0-9]+(?:\.[0-9]+)+").ok());
     if !name.contains('#') {
@@ -127,23 +135,24 @@ fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// The words of a folder name. A number that is no date, such as that of a site, is one, too.
-pub(crate) fn folder_words(name: &str) -> impl Iterator<Item = &str> {
+/// Returns the identifying words of a directory name. A name that is a number but not a date, such as the site number
+/// `0017`, counts as a word.
+pub(crate) fn directory_words(name: &str) -> impl Iterator<Item = &str> {
     let is_year = |word: &str| word.starts_with("19") || word.starts_with("20");
-    let is_date = is_year(name) && matches!(name.len(), 4 | 6) || DATE.as_ref().is_some_and(|date| date.is_match(name));
-    words_or_site(name, name.len() > 2 && is_number(name) && !is_date)
+    let is_year_or_month = is_year(name) && matches!(name.len(), 4 | 6);
+    let is_date = is_year_or_month || DATE.as_ref().is_some_and(|date| date.is_match(name));
+    let is_site_number = name.len() > 2 && is_number(name) && !is_date;
+    is_site_number.then_some(name).into_iter().chain(all_words(name))
 }
 
-fn words_or_site(name: &str, is_site: bool) -> impl Iterator<Item = &str> {
-    is_site.then_some(name).into_iter().chain(all_words(name))
-}
-
-/// The words of a name that say where its content comes from. Times, versions and counters have no letter in front; an address counts as a word.
+/// Returns the words of a name that say where a backup comes from. A word starts with a letter, which excludes times,
+/// versions and counters. An IPv4 address also counts as a word.
 fn all_words(name: &str) -> impl Iterator<Item = &str> {
     let segments = name.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '.');
     segments.flat_map(|segment| {
         let address = address(segment);
-        let rest = address.map_or(segment, |_| "");
+        let rest = if address.is_some() { "" } else { segment };
+        // In ISO 8601, `T0315` is a time and `W51` is a week.
         let is_time = |word: &str| {
             word.strip_prefix(['T', 'W']).is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit()))
         };
@@ -156,7 +165,7 @@ fn all_words(name: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// The IPv4 address at the start of a text.
+/// Returns the IPv4 address at the start of `text`.
 fn address(text: &str) -> Option<&str> {
     let end = text.match_indices('.').nth(3).map_or(text.len(), |(dot, _)| dot);
     text.get(..end).filter(|text| text.parse::<Ipv4Addr>().is_ok())
@@ -176,10 +185,10 @@ mod tests {
         ] {
             assert_eq!(words(name).collect::<Vec<_>>(), expected, "{name}");
         }
-        for (folder, expected) in
+        for (directory, expected) in
             [("0017", &["0017"][..]), ("2026", &[]), ("20261221", &[]), ("202612", &[]), ("21", &[]), ("tuesday", &[])]
         {
-            assert_eq!(folder_words(folder).collect::<Vec<_>>(), expected, "{folder}");
+            assert_eq!(directory_words(directory).collect::<Vec<_>>(), expected, "{directory}");
         }
     }
 

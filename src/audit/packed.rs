@@ -1,7 +1,9 @@
-//! Keeps the records of thousands of archives in little memory. An audit judges their summaries, and reports unpack one after another.
+//! Keeps the records of thousands of archives in little memory.
 //!
-//! While archives are verified, only one buffer grows. Small allocations that stay would keep the allocator from reusing the large ones
-//! of the decoders between them: that took 30 KB for each archive.
+//! The full records are compressed. The audit works on small summaries, and reports unpack the records one at a time.
+//!
+//! All records go into a single buffer. Small long-lived allocations would fragment the heap between the decoders'
+//! large buffers, which was measured to cost 30 KB per archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -14,21 +16,22 @@ use veritar_verify::document::{ArchiveRecord, Finding, RegistryBlobs, Rule};
 use crate::assessment::Audit;
 use crate::checks::MAX_REPEATED;
 
-/// Longer lists of blobs stay as they are: they do not compress, and the summary needs them anyway.
+/// Longer lists of blobs are not packed, because they do not compress and the summary needs them anyway.
 const MAX_PACKED_BLOBS: usize = 100;
 
-/// Records as compressed JSON.
+/// A collection of records, stored as LZ4-compressed JSON.
 #[derive(Debug, Default)]
 pub struct PackedRecords {
     bytes: Vec<u8>,
-    /// The first record of each rule set. Later ones mostly repeat its text.
+    /// The compression dictionaries. Each is the first record seen for a rule set, whose text later records mostly
+    /// repeat.
     dictionaries: Vec<Vec<u8>>,
-    dictionary_of_rules: BTreeMap<String, usize>,
-    /// In the order of the summaries.
+    dictionary_by_rule_set: BTreeMap<String, usize>,
+    /// The locations of the records, in the order of their summaries.
     listed: Vec<PackedRecord>,
 }
 
-/// Where a record is in its [`PackedRecords`].
+/// The location of one record in a [`PackedRecords`].
 #[derive(Debug)]
 pub struct PackedRecord {
     bytes: Range<usize>,
@@ -37,29 +40,31 @@ pub struct PackedRecord {
 }
 
 impl PackedRecords {
-    /// Packs what a report says about an archive. Its place in the audit is given by [`push`](Self::push).
+    /// Compresses a record. It gets its index in the audit later, from [`push`](Self::push).
     pub fn pack(&mut self, mut record: ArchiveRecord) -> PackedRecord {
         let is_long = |blobs: &mut RegistryBlobs| {
-            let of_images: usize = blobs.images.iter().map(|image| 1 + image.blobs.len()).sum();
-            blobs.stored.len() + of_images + blobs.unused.len() + blobs.optional.len() > MAX_PACKED_BLOBS
+            let image_blobs: usize = blobs.images.iter().map(|image| 1 + image.blobs.len()).sum();
+            blobs.stored.len() + image_blobs + blobs.unused.len() + blobs.optional.len() > MAX_PACKED_BLOBS
         };
         let blobs = record.blobs.take_if(is_long).map(Box::new);
-        // Without its JSON, unpacking it fails.
+
+        // If serialisation fails, the empty text makes unpacking fail, which reports the error.
         let json = serde_json::to_vec(&record).unwrap_or_default();
         let rules = record.rules.first().map(|rules| rules.id.clone()).unwrap_or_default();
-        let dictionary = *self.dictionary_of_rules.entry(rules).or_insert_with(|| {
+        let dictionary = *self.dictionary_by_rule_set.entry(rules).or_insert_with(|| {
             self.dictionaries.push(json.clone());
             self.dictionaries.len() - 1
         });
+
         let start = self.bytes.len();
         self.bytes.extend(compress_prepend_size_with_dict(&json, self.dictionary(dictionary)));
         PackedRecord { bytes: start..self.bytes.len(), dictionary, blobs }
     }
 
-    /// Gives a record the next index, and returns it for its [summary](summarize).
+    /// Assigns the next index to a record, and returns it unpacked so that the caller can [summarize] it.
     ///
     /// # Errors
-    /// It was packed elsewhere.
+    /// Fails if the record was packed by another collection.
     pub fn push(&mut self, mut packed: PackedRecord) -> io::Result<ArchiveRecord> {
         let record = self.unpack(&packed)?;
         let blobs = packed.blobs.take().map(|blobs| *blobs).or(record.blobs);
@@ -67,10 +72,11 @@ impl PackedRecords {
         Ok(ArchiveRecord { blobs, ..record })
     }
 
-    /// The whole record with this index, and with what was added to its `summary`. The lists of blobs are only in the summary.
+    /// Returns the full record at `index`, with the fields that were later added to its `summary`. The lists of blobs
+    /// are left out, because the summary has them.
     ///
     /// # Errors
-    /// No record has this index.
+    /// Fails if no record has this index.
     pub fn whole(&self, index: usize, summary: &ArchiveRecord) -> io::Result<ArchiveRecord> {
         Ok(ArchiveRecord {
             blobs: None,
@@ -81,10 +87,11 @@ impl PackedRecords {
         })
     }
 
-    /// Replaces the summaries of the archives that `audit` has selected by their whole records, which steps and statements need.
+    /// Replaces the summaries of the archives that `audit` selected with their full records, which reports and restore
+    /// steps need.
     ///
     /// # Errors
-    /// `audit` judged other records.
+    /// Fails if `audit` was made from other records.
     pub fn unpack_selected(&self, audit: &Audit, summaries: &mut [ArchiveRecord]) -> io::Result<()> {
         let parts = audit
             .sets
@@ -109,24 +116,34 @@ impl PackedRecords {
     }
 }
 
+/// Keeps the errors and warnings that an audit repeats, and the first error of every code. The codes tell whether the
+/// archive is a backup at all.
+fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
+    let mut errors = 0;
+    let mut warnings = 0;
+    let mut error_codes = BTreeSet::new();
+    findings.retain(|finding| match finding.severity {
+        Severity::Error => {
+            errors += 1;
+            let is_new_code = error_codes.insert(finding.code.clone());
+            errors <= MAX_REPEATED || is_new_code
+        }
+        Severity::Warning => {
+            warnings += 1;
+            warnings <= MAX_REPEATED
+        }
+        Severity::Info => false,
+    });
+    findings
+}
+
 /// Reduces a record to the fields that [`audit()`](super::audit) reads. The restore steps need the whole record.
 #[must_use]
 pub fn summarize(record: ArchiveRecord) -> ArchiveRecord {
-    // The codes of all errors tell whether the archive is a backup at all.
-    let (mut errors, mut warnings, mut codes) = (0, 0, BTreeSet::new());
-    let is_needed = |finding: &Finding| {
-        let (count, is_new) = match finding.severity {
-            Severity::Error => (&mut errors, codes.insert(finding.code.clone())),
-            Severity::Warning => (&mut warnings, false),
-            Severity::Info => return false,
-        };
-        *count += 1;
-        *count <= MAX_REPEATED || is_new
-    };
-    let mut findings: Vec<Finding> = record.findings.into_iter().filter(is_needed).collect();
+    let mut findings = essential_findings(record.findings);
     findings.shrink_to_fit();
-    let short = |Rule { id, product, captures, .. }| Rule { id, product, captures, ..Rule::default() };
-    let mut rules: Vec<Rule> = record.rules.into_iter().map(short).collect();
+    let without_texts = |Rule { id, product, captures, .. }| Rule { id, product, captures, ..Rule::default() };
+    let mut rules: Vec<Rule> = record.rules.into_iter().map(without_texts).collect();
     rules.shrink_to_fit();
     ArchiveRecord {
         findings,

@@ -1,4 +1,6 @@
-//! Reads what the receipts beside archives say about the backups: their series, and the cluster and host they come from.
+//! Reads the receipts of archives, and orders archives into series.
+//!
+//! A receipt is the sidecar file that `veritar backup` writes. It names the series, cluster and host of the backup.
 
 use std::collections::BTreeMap;
 
@@ -13,39 +15,44 @@ use veritar_verify::{RECORD_BYTES, sidecar_receipt};
 use crate::record::time_in_name;
 use crate::series::series;
 
-/// Receipts that are read at the same time: an object store takes its time for each.
+/// The number of receipts to read in parallel, which hides the latency of object stores.
 const PARALLEL_REQUESTS: usize = 16;
 
-/// The receipt of an archive; `None` if it has none that is its own.
+/// Reads the receipt of an archive. Returns `None` if there is none, or if it names a different archive.
 fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
     let mut receipt = sidecar_receipt(archive)?;
-    // Thousands are in memory together, and these take 4 KB in each.
-    (receipt.report, receipt.digests) = (None, BTreeMap::new());
-    (Some(&*receipt.archive) == archive.file_name()).then(|| receipt.without_details())
+    // These fields take 4 KB per receipt, and thousands of receipts are in memory at once.
+    receipt.report = None;
+    receipt.digests = BTreeMap::new();
+    if Some(&*receipt.archive) != archive.file_name() {
+        return None;
+    }
+    Some(receipt.without_details())
 }
 
-/// The receipts of several archives. Their series are those that people have decided on.
+/// Reads the receipt of each archive, and applies the user's decisions about series, such as that one has ended.
 pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
     let receipts = map_in_parallel(archives, PARALLEL_REQUESTS, read_receipt);
-    let mut by_folder = BTreeMap::<String, Vec<(usize, &Receipt)>>::new();
+    let mut by_directory = BTreeMap::<String, Vec<(usize, &Receipt)>>::new();
     for (index, (archive, receipt)) in archives.iter().zip(&receipts).enumerate() {
         let name = archive.name();
-        let folder = parent_path_str(&name);
-        by_folder.entry(folder.to_owned()).or_default().extend(receipt.iter().map(|receipt| (index, receipt)));
+        let directory = parent_path_str(&name);
+        by_directory.entry(directory.to_owned()).or_default().extend(receipt.iter().map(|receipt| (index, receipt)));
     }
+
     let mut summaries = vec![None; archives.len()];
-    for known in by_folder.into_values() {
+    for known in by_directory.into_values() {
         let Some(archive) = known.first().and_then(|(index, _)| archives.get(*index)) else { continue };
-        let decisions = decisions_beside(archive);
+        let decisions = read_decisions(archive);
         let ids = decisions.ids(known.iter().map(|(_, receipt)| *receipt));
         for ((index, receipt), id) in known.iter().zip(&ids) {
             let mut summary = ReceiptSummary::from((*receipt).clone());
             summary.ended = decisions.on(&id.name).ended.is_some_and(|ended| receipt.created <= ended);
             let has_namesake = ids.iter().any(|other| other.name == id.name && other.machine != id.machine);
-            summary.series = match (&id.host, id.machine.as_ref().filter(|_| has_namesake)) {
+            summary.series = match (&id.host, &id.machine) {
                 (Some(host), _) => format!("{} (host {host})", id.name),
-                (None, Some(machine)) => format!("{} (machine {machine})", id.name),
-                (None, None) => id.name.clone(),
+                (None, Some(machine)) if has_namesake => format!("{} (machine {machine})", id.name),
+                (None, _) => id.name.clone(),
             };
             if let Some(place) = summaries.get_mut(*index) {
                 *place = Some(summary);
@@ -55,8 +62,9 @@ pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
     summaries
 }
 
-/// What people have decided about the series in the folder of an archive. `veritar status` reports a damaged file.
-fn decisions_beside(archive: &ArchivePath) -> SeriesDecisions {
+/// Reads the user's decisions about the series in the directory of an archive. A damaged file is ignored here, because
+/// `veritar status` reports it.
+fn read_decisions(archive: &ArchivePath) -> SeriesDecisions {
     let mut decisions: SeriesDecisions = parse_sidecar(archive, SeriesDecisions::FILE).unwrap_or_default();
     decisions.add_acceptances(parse_sidecar(archive, SeriesDecisions::ACCEPTANCES_FILE).unwrap_or_default());
     decisions
@@ -69,40 +77,44 @@ fn parse_sidecar<T: DeserializeOwned>(archive: &ArchivePath, name: &str) -> Opti
     parse_json(&json).ok()
 }
 
-/// An archive in its series.
+/// An archive in a series, with the facts that are known without reading it.
 pub struct SeriesMember<'a> {
     /// The path of the archive.
     pub archive: &'a ArchivePath,
-    /// Whether its size shows it.
+    /// Whether the archive is empty or its size differs from that in its receipt.
     pub is_damaged: bool,
-    /// Whether neither a receipt nor its name says when it was taken. A copy may have a new time.
+    /// Whether neither a receipt nor the file name dates the backup. Only the file time remains, which copying may have
+    /// changed.
     pub is_undated: bool,
 }
 
-/// The archives of each series, the newest last. None of them is read. Without receipts, `name` tells the series apart.
+/// Groups archives into series without reading them, and sorts each series oldest first. Archives without a receipt are
+/// grouped by the path that `name` returns.
 pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String) -> Vec<Vec<SeriesMember<'_>>> {
     let names: Vec<String> = archives.iter().map(name).collect();
     let receipts = read_receipts(archives);
     let known =
         names.iter().zip(&receipts).map(|(name, receipt)| (&**name, receipt.as_ref().map(|receipt| &*receipt.series)));
     let known: Vec<(&str, Option<&str>)> = known.collect();
+
     let mut by_series = BTreeMap::<String, Vec<(SeriesMember<'_>, SeriesPosition<'_>)>>::new();
     for (((series, archive), name), receipt) in series(&known).into_iter().zip(archives).zip(&names).zip(&receipts) {
-        let of_file = || archive.modified().and_then(|time| Timestamp::try_from(time).ok());
-        let of_name = || time_in_name(archive.file_name()?);
+        let file_time = || archive.modified().and_then(|time| Timestamp::try_from(time).ok());
+        let name_time = || time_in_name(archive.file_name()?);
         let position = match receipt {
             Some(receipt) => {
-                let folder = parent_path_str(name);
-                SeriesPosition { numbered: Some((folder, receipt.sequence)), taken: Some(receipt.created) }
+                let directory = parent_path_str(name);
+                SeriesPosition { numbered: Some((directory, receipt.sequence)), taken: Some(receipt.created) }
             }
-            None => SeriesPosition { numbered: None, taken: of_name().or_else(of_file) },
+            None => SeriesPosition { numbered: None, taken: name_time().or_else(file_time) },
         };
         let expected = receipt.as_ref().map(|receipt| receipt.bytes);
         let is_damaged =
             archive.bytes().is_some_and(|bytes| bytes == 0 || expected.is_some_and(|expected| expected != bytes));
-        let is_undated = receipt.is_none() && of_name().is_none();
+        let is_undated = receipt.is_none() && name_time().is_none();
         by_series.entry(series).or_default().push((SeriesMember { archive, is_damaged, is_undated }, position));
     }
+
     let sorted = by_series.into_values().map(|series| {
         let (members, positions): (Vec<SeriesMember<'_>>, Vec<SeriesPosition<'_>>) = series.into_iter().unzip();
         let mut members: Vec<Option<SeriesMember<'_>>> = members.into_iter().map(Some).collect();
@@ -112,25 +124,30 @@ pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String
     sorted.collect()
 }
 
-/// Adds what the receipts say to the records of archives. `found` are those that were found in folders and stores: a store has listed their receipts.
+/// Adds the receipts to the records. `found` holds the paths from the search, which are reused because an object store
+/// has already listed their receipts.
 pub fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
     let found: BTreeMap<String, &ArchivePath> = found.iter().map(|path| (path.name(), path)).collect();
-    let path = |record: &ArchiveRecord| {
-        found.get(&record.source).map_or_else(|| ArchivePath::reported_as(&record.source), |path| (*path).clone())
+    let path = |record: &ArchiveRecord| match found.get(&record.source) {
+        Some(&path) => path.clone(),
+        None => ArchivePath::reported_as(&record.source),
     };
     let paths: Vec<ArchivePath> = records.iter().map(path).collect();
     for (record, receipt) in records.iter_mut().zip(read_receipts(&paths)) {
-        record.receipt = receipt.or(record.receipt.take());
+        if receipt.is_some() {
+            record.receipt = receipt;
+        }
     }
 }
 
-/// Leaves out archives that `veritar backup` has rejected, `NAME.failed`, unless the user named them.
+/// Removes the archives that `veritar backup` rejected (`NAME.failed` or `NAME.failed.N`), unless the user named them.
 pub fn without_rejected(found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
     let is_rejected = |path: &ArchivePath| {
         let name = path.file_name().unwrap_or_default();
-        let name =
-            name.rsplit_once('.').filter(|(_, number)| number.parse::<u32>().is_ok()).map_or(name, |(name, _)| name);
-        name.ends_with(".failed")
+        match name.rsplit_once('.') {
+            Some((stem, number)) if number.parse::<u32>().is_ok() => stem.ends_with(".failed"),
+            _ => name.ends_with(".failed"),
+        }
     };
     found.into_iter().filter(|path| named.contains(path) || !is_rejected(path)).collect()
 }

@@ -1,4 +1,4 @@
-//! What an audit learns from the report on an archive.
+//! Derives from the record of an archive which part of a cluster it backs up, and when it was taken.
 
 use std::sync::LazyLock;
 
@@ -13,40 +13,49 @@ use crate::assessment::PartKind;
 /// A time that is known to the second, the minute or the day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StatedTime {
-    /// The first second that it can mean.
+    /// The first second that the stated time can mean.
     pub earliest: Timestamp,
-    /// The last one.
+    /// The last second that the stated time can mean.
     pub latest: Timestamp,
-    /// Whether the time zone is known. That of a date in a file name is not.
+    /// Whether the time zone is known. A date in a file name has none.
     pub has_zone: bool,
 }
 
 /// Conclusions that an audit draws from the report on an archive.
 pub trait AuditedArchive {
-    /// The part of a cluster that it backs up. The name of a damaged archive may tell it, too.
+    /// Returns the part of a cluster that the archive backs up. For a damaged archive, the receipt or file name
+    /// decides.
     fn part(&self) -> Option<PartKind>;
 
-    /// Whether it may be a backup of any part, because it could not be read, decrypted or recognised.
+    /// Returns whether the archive could back up any part, because it could not be read, decrypted or recognised.
     fn is_unidentified(&self) -> bool;
 
-    /// When the backup was taken: by its own word, by its receipt, by the date in its name, or, for a Swarm, by its newest member.
+    /// Returns the time of the backup from the first source that has one: the archive's content, its receipt, its file
+    /// name or, for a Swarm, its newest member.
     fn stated_time(&self) -> Option<StatedTime>;
 
-    /// The stated time, or that of the file, which is later if the file was copied.
+    /// Returns the stated time or, failing that, the modification time of the file, which copying may have changed.
     fn taken(&self) -> Option<Timestamp>;
 }
 
 impl AuditedArchive for ArchiveRecord {
     fn part(&self) -> Option<PartKind> {
-        let of_rules = self.rules.iter().find_map(|rules| PartKind::of_product(&rules.product));
-        // An intact archive without the layout of a product is none of its backups, whatever its name is.
+        if let Some(part) = self.rules.iter().find_map(|rules| PartKind::of_product(&rules.product)) {
+            return Some(part);
+        }
+
+        // An intact archive that no rule set recognises is not a backup of a part, whatever its name says.
         let mut errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error);
-        let is_other = self.error.is_none() && errors.all(|finding| finding.code == code::RULES_NONE.id);
-        let of_receipt = || PartKind::of_file_name(&self.receipt.as_ref()?.product);
-        of_rules.or_else(|| of_receipt().or_else(|| PartKind::of_file_name(self.file_name())).filter(|_| !is_other))
+        if self.error.is_none() && errors.all(|finding| finding.code == code::RULES_NONE.id) {
+            return None;
+        }
+
+        let from_receipt = self.receipt.as_ref().and_then(|receipt| PartKind::of_file_name(&receipt.product));
+        from_receipt.or_else(|| PartKind::of_file_name(self.file_name()))
     }
 
     fn is_unidentified(&self) -> bool {
+        // These errors only say that the file is something else, not that it is unreadable.
         let is_other =
             |finding: &Finding| [code::RULES_NONE.id, code::SOURCE_OTHER_ARCHIVE.id].contains(&&*finding.code);
         let mut errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error);
@@ -57,10 +66,17 @@ impl AuditedArchive for ArchiveRecord {
     }
 
     fn stated_time(&self) -> Option<StatedTime> {
-        let newest_member = self.newest_member.filter(|_| self.part() == Some(PartKind::Swarm));
-        let exact = |earliest| StatedTime { earliest, latest: earliest, has_zone: true };
-        let recorded = self.made.or_else(|| Some(self.receipt.as_ref()?.created));
-        recorded.map(exact).or_else(|| date_in(self.file_name())).or_else(|| newest_member.map(exact))
+        let exact = |time| StatedTime { earliest: time, latest: time, has_zone: true };
+        if let Some(time) = self.made {
+            return Some(exact(time));
+        }
+        if let Some(receipt) = &self.receipt {
+            return Some(exact(receipt.created));
+        }
+        if let Some(time) = date_in(self.file_name()) {
+            return Some(time);
+        }
+        if self.part() == Some(PartKind::Swarm) { self.newest_member.map(exact) } else { None }
     }
 
     fn taken(&self) -> Option<Timestamp> {
@@ -68,13 +84,13 @@ impl AuditedArchive for ArchiveRecord {
     }
 }
 
-/// The [time in a file name](date_in), at the earliest.
+/// Returns the earliest time that the date in a file name can mean.
 pub fn time_in_name(name: &str) -> Option<Timestamp> {
     date_in(name).map(|time| time.earliest)
 }
 
-/// The time in a file name: seconds since 1970, or a date such as `2026-12-21` or `20261221`, with or without a time such as `T0315`
-/// or `_03-15-00`. Without a time zone it is taken as UTC.
+/// Parses the time in a file name. It is either seconds since 1970, or a date such as `2026-12-21` or `20261221` with
+/// an optional time such as `T0315` or `_03-15-00`. A date is interpreted as UTC.
 fn date_in(name: &str) -> Option<StatedTime> {
     static EPOCH: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"(?:^|[^0-9])(1[0-9]{9})(?:[^0-9]|$)").ok());
     static DATE: LazyLock<Option<Regex>> = LazyLock::new(|| {
@@ -86,12 +102,18 @@ fn date_in(name: &str) -> Option<StatedTime> {
         let time = Timestamp::from_second(found.get(1)?.as_str().parse().ok()?).ok()?;
         return Some(StatedTime { earliest: time, latest: time, has_zone: true });
     }
+
     let found = DATE.as_ref()?.captures(name)?;
     let number = |group| found.get(group).and_then(|digits| digits.as_str().parse::<i8>().ok()).unwrap_or_default();
     let year = found.get(1)?.as_str().parse().ok()?;
-    let (month, day) = (number(2) + number(4), number(3) + number(5));
+    // Month and day are in groups 2 and 3 if the date has separators, and in groups 4 and 5 if not. The other pair is
+    // 0. Groups 6 to 8 hold the hour, minute and second.
+    let month = number(2) + number(4);
+    let day = number(3) + number(5);
     let time = jiff::civil::DateTime::new(year, month, day, number(6), number(7), number(8), 0).ok()?;
     let earliest = time.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
+
+    // A date alone covers a whole day, and a time without seconds covers a whole minute.
     let unknown_seconds = match (found.get(6), found.get(8)) {
         (None, _) => 86_399,
         (Some(_), None) => 59,

@@ -10,10 +10,10 @@ use veritar_verify::document::{ArchiveRecord, LastRehearsal, Overall, RehearsalR
 
 use crate::error::AuditError;
 
-/// Longer histories are read from their end.
+/// Only this many bytes at the end of a history file are read.
 const MAX_BYTES: u64 = 16 << 20;
 
-/// Reads the runs in a history, or the one in a JSON report.
+/// Reads the runs in a history file, which has one JSON report per line, or the single run in a JSON report.
 pub fn read_rehearsals(path: &Path) -> io::Result<Vec<RehearsalReport>> {
     let mut file = File::open(path)?;
     let start = file.metadata()?.len().saturating_sub(MAX_BYTES);
@@ -23,16 +23,18 @@ pub fn read_rehearsals(path: &Path) -> io::Result<Vec<RehearsalReport>> {
     let mut text = Vec::new();
     file.take(MAX_BYTES).read_to_end(&mut text)?;
     let text = decode_text(&text);
+
     if let Ok(report) = serde_json::from_slice(&text) {
         return Ok(vec![report]);
     }
-    // The first line may be the end of one. A full disk can leave an incomplete one anywhere.
+    // Invalid lines are skipped. Reading may have started in the middle of a line, and a full disk can truncate any
+    // line.
     let lines = text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
     let runs: Vec<RehearsalReport> = lines.filter_map(|line| serde_json::from_slice(line).ok()).collect();
     if runs.is_empty() && !text.is_empty() { Err(io::ErrorKind::InvalidData.into()) } else { Ok(runs) }
 }
 
-/// The error of [`read_rehearsals`] for the file that `option` names.
+/// Converts an error of [`read_rehearsals`] into a message about the file that the command-line `option` names.
 pub fn history_error(option: &str, path: &Path, error: &io::Error) -> AuditError {
     let path = escaped_path(path);
     if error.kind() == io::ErrorKind::InvalidData {
@@ -42,7 +44,7 @@ pub fn history_error(option: &str, path: &Path, error: &io::Error) -> AuditError
     }
 }
 
-/// The last rehearsal of each archive that came to a result, by the SHA-256 of the archive.
+/// The most recent rehearsal of each archive that passed or failed, keyed by the SHA-256 of the archive.
 pub struct Rehearsals(HashMap<String, LastRehearsal>);
 
 impl Rehearsals {
@@ -64,7 +66,7 @@ impl Rehearsals {
         Ok(Self(last))
     }
 
-    /// Adds the last rehearsal to the record of an archive, unless that has a newer one.
+    /// Adds the most recent rehearsal to the record of an archive, unless the record already has a newer one.
     pub fn add_to(&self, archive: &mut ArchiveRecord) {
         let Some(last) = archive.digests.get("sha256").and_then(|sha256| self.0.get(sha256)) else { return };
         if archive.rehearsed.as_ref().is_none_or(|known| known.started < last.started) {

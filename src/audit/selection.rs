@@ -12,7 +12,7 @@ use crate::assessment::{AuditOptions, Part, PartKind, PartStatus};
 use crate::images;
 use crate::record::AuditedArchive as _;
 
-/// Archives of one cluster, with the time they were taken.
+/// The existing archives of one cluster, from which backup sets are chosen.
 pub(crate) struct Candidates<'a> {
     records: &'a [ArchiveRecord],
     archives: Vec<Candidate>,
@@ -26,20 +26,26 @@ struct Candidate {
     status: PartStatus,
     /// Archives without a time count as the oldest.
     taken: Timestamp,
-    /// Its number in its series, for backups at the same time.
+    /// The sequence number from the receipt, which orders backups with the same time.
     sequence: Option<u64>,
-    /// Whether the archive states its time. That of the file may be later.
+    /// Whether `taken` is a stated time. Otherwise it is the file time, which copying may have made later.
     is_stated: bool,
-    /// The time of its newest member.
+    /// The modification time of the archive's newest member.
     newest_member: Option<Timestamp>,
 }
 
 impl Candidate {
-    /// The newest archive has the highest. Copies may have new times in any order; their content has not.
+    /// Returns a sort key that is highest for the newest archive.
+    ///
+    /// Copying can change file times in any order, but not the times of members. For a passing archive without a stated
+    /// time, the newest member therefore decides.
     fn order(&self) -> (Timestamp, Option<u64>, Timestamp) {
-        let is_read = self.status == PartStatus::Present;
-        let content = self.newest_member.filter(|time| is_read && !self.is_stated && *time < self.taken);
-        (content.unwrap_or(self.taken), self.sequence, self.taken)
+        let uses_members = self.status == PartStatus::Present && !self.is_stated;
+        let time = match self.newest_member {
+            Some(newest_member) if uses_members => newest_member.min(self.taken),
+            _ => self.taken,
+        };
+        (time, self.sequence, self.taken)
     }
 }
 
@@ -62,13 +68,13 @@ impl<'a> Candidates<'a> {
         Self { records, archives: archives.iter().filter_map(candidate).collect(), options }
     }
 
-    /// The archives to restore from, one for each of `kinds`.
+    /// Returns the newest backup set, with one part for each of `kinds`.
     pub(crate) fn newest_set(&self, kinds: &[PartKind]) -> Vec<Part> {
         self.set_until(Timestamp::MAX, kinds)
     }
 
-    /// For each of `kinds`, the newest archive that passed, whatever its age is. Parts without any are left out.
-    pub(crate) fn whatever_passed(&self, kinds: &[PartKind]) -> Vec<Part> {
+    /// Returns the newest passing archive of each of `kinds`, however old it is. Parts without one are left out.
+    pub(crate) fn newest_passing(&self, kinds: &[PartKind]) -> Vec<Part> {
         let newest = |kind: &PartKind| {
             let of_kind = self.archives.iter().filter(|archive| archive.kind == *kind);
             let passed = of_kind.filter(|archive| archive.status == PartStatus::Present);
@@ -78,13 +84,14 @@ impl<'a> Candidates<'a> {
         kinds.iter().filter_map(newest).collect()
     }
 
-    /// The newest earlier set in which each of `kinds` passed.
+    /// Returns the newest earlier set in which every part passed and no images are missing.
     pub(crate) fn earlier_set(&self, kinds: &[PartKind]) -> Option<Vec<Part>> {
         let mut times: Vec<Timestamp> = self.archives.iter().map(|archive| archive.taken).collect();
-        times.sort_unstable_by(|one, other| other.cmp(one));
+        times.sort_unstable_by_key(|time| Reverse(*time));
         times.dedup();
         let sets = times.into_iter().skip(1).map(|time| self.set_until(time, kinds));
-        // Several sets may have the same metadata and images, which take long to compare.
+
+        // Comparing metadata with images is slow, and several sets may share the same pair, so the results are cached.
         let mut compared = BTreeMap::new();
         let mut has_all_images = |parts: &[Part]| {
             let registry = parts.iter().filter(|part| part.kind >= PartKind::Dtr).map(|part| part.archive);
@@ -97,17 +104,21 @@ impl<'a> Candidates<'a> {
             .find(|parts| parts.iter().all(|part| part.status == PartStatus::Present) && has_all_images(parts))
     }
 
-    /// The newest archives up to a time.
+    /// Returns the backup set as it was at `time`, ignoring all later archives.
     fn set_until(&self, time: Timestamp, kinds: &[PartKind]) -> Vec<Part> {
         let archives = || {
             self.archives.iter().filter(move |archive| archive.taken <= time && kinds.contains(&archive.kind)).copied()
         };
+        // The set covers `max_distance` before its newest archive. Stated times are preferred, because file times may
+        // be too late.
         let stated = archives().filter(|archive| archive.is_stated).map(|archive| archive.taken).max();
         let newest = stated.or_else(|| archives().map(|archive| archive.taken).max()).unwrap_or(time);
         let oldest = newest.saturating_sub(self.options.max_distance).unwrap_or(Timestamp::MIN);
-        // A copied archive without a date is not newer than those with one.
+        // An undated archive that was copied later must not count as newer than the dated ones.
         let archives = || archives().map(move |archive| Candidate { taken: archive.taken.min(newest), ..archive });
-        // Hourly Swarm backups are common: the one closest to the backup of UCP fits it best.
+
+        // Hourly Swarm backups are common, and the one closest to the UCP backup fits best. The parts are therefore
+        // chosen in reverse order, so that UCP comes before Swarm.
         let mut swarm_time = newest;
         let mut parts: Vec<Part> = Vec::with_capacity(kinds.len());
         for kind in kinds.iter().rev().copied() {
@@ -119,12 +130,14 @@ impl<'a> Candidates<'a> {
                     .min_by_key(|archive| (archive.taken.duration_since(swarm_time).abs(), Reverse(archive.sequence))),
                 _ => passed.max_by_key(Candidate::order),
             };
-            // One that could not be opened may be good.
+            // If no archive passed, one that could not be opened is preferred to a damaged one, because it may be
+            // intact.
             let is_undecided = |archive: &Candidate| archive.status == PartStatus::Undecided;
             let chosen = best.or_else(|| in_time().max_by_key(|archive| (is_undecided(archive), archive.order())));
             if kind == PartKind::Ucp {
                 swarm_time = chosen.map_or(newest, |archive| archive.taken);
             }
+
             let stale = of_kind().max_by_key(Candidate::order);
             let (status, archive) = match (chosen, stale) {
                 (Some(archive), _) => (archive.status, Some(archive.index)),
@@ -137,7 +150,7 @@ impl<'a> Candidates<'a> {
         parts
     }
 
-    /// Archives of a part that are newer than the selected one and did not pass.
+    /// Returns the archives of a part that are newer than the selected one and did not pass.
     pub(crate) fn newer_failures(&self, part: &Part) -> Vec<&'a ArchiveRecord> {
         let selected = self.archives.iter().find(|archive| Some(archive.index) == part.archive);
         let is_newer = |archive: &&Candidate| {
@@ -148,7 +161,7 @@ impl<'a> Candidates<'a> {
     }
 }
 
-/// When each archive was taken. Where receipts number the backups, they correct the clocks.
+/// Returns the time of each archive by record index. The sequence numbers in receipts correct times from a wrong clock.
 pub(crate) fn times(
     records: &[ArchiveRecord],
     archives: &[usize],
@@ -168,5 +181,5 @@ pub(crate) fn times(
     in_series.collect()
 }
 
-/// Earlier times that are tried, so that thousands of archives take no noticeable time.
+/// The maximum number of earlier sets to try, so that thousands of archives cause no noticeable delay.
 const MAX_EARLIER_SETS: usize = 1000;

@@ -4,19 +4,26 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::names::series_of;
 
-/// Sorts backups into series. Each has a path and, with a receipt, the series that this names. Backups without receipts belong to the series
-/// whose paths differ only in dates, or form one of their own.
+/// Returns the series of each backup. A backup is given as its path and, if it has a receipt, the series named there.
+///
+/// A backup without a receipt joins the series whose paths differ from its own only in dates. If there is no such
+/// series, or more than one, its path without dates becomes the name of a new series.
 pub(crate) fn series(backups: &[(&str, Option<&str>)]) -> Vec<String> {
     let mut known = BTreeMap::<String, BTreeSet<&str>>::new();
     for (path, series) in backups {
         known.entry(series_of(path)).or_default().extend(*series);
     }
-    let assign = |(path, series): &(&str, Option<&str>)| {
-        let path = series_of(path);
-        let alike = known.get(&path).filter(|known| known.len() == 1).and_then(|known| known.first().copied());
-        series.or(alike).map_or(path, str::to_owned)
-    };
-    backups.iter().map(assign).collect()
+
+    let mut assigned = Vec::with_capacity(backups.len());
+    for (path, named_series) in backups {
+        let undated_path = series_of(path);
+        let similar_series = match known.get(&undated_path) {
+            Some(series) if series.len() == 1 => series.first().copied(),
+            _ => None,
+        };
+        assigned.push(named_series.or(similar_series).map_or(undated_path, str::to_owned));
+    }
+    assigned
 }
 
 #[cfg(test)]

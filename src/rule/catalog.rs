@@ -1,4 +1,4 @@
-//! The built-in rule sets. Each is parsed when it is first used.
+//! The catalogue of built-in rule sets. Their files are embedded in the program, and each is parsed on first use.
 
 use std::sync::{Arc, LazyLock};
 
@@ -14,14 +14,14 @@ pub const RULE_TEMPLATE: &str = include_str!("rules/template.toml");
 /// The JSON Schema of rule files, without the lists of kinds, probes and finding codes.
 pub const RULE_SCHEMA: &str = include_str!("rules/schema.json");
 
-/// The rule set that checks the archive, but not its content.
+/// The identifier of the rule set that checks the structure of an archive but requires no particular members.
 pub const ARCHIVE_ONLY: &str = "none";
 
 macro_rules! files {
     ($($id:literal,)*) => { &[$((concat!($id, ".toml"), include_str!(concat!("rules/", $id, ".toml")))),*] };
 }
 
-/// Name and text of every built-in rule file, in alphabetical order.
+/// The name and text of every built-in rule file, in alphabetical order.
 pub const BUILT_IN_FILES: &[(&str, &str)] = files! {
     "barman", "bbolt", "docker-archive", "docker-save", "dtr-2.0", "dtr-2.1", "dtr-2.10", "dtr-2.2", "dtr-2.9", "dtr-images-id",
     "dtr-images", "dtr", "duplicity", "etcd-backup-restore", "etcd-data", "etcd-snapshot", "gitlab-settings", "gitlab", "harbor-settings", "hashicorp", "home-assistant-partial",
@@ -31,33 +31,33 @@ pub const BUILT_IN_FILES: &[(&str, &str)] = files! {
     "swarm", "ucp-1.1", "ucp-2.0", "ucp-2.1", "ucp-3.0", "ucp-3.2", "ucp-volumes", "ucp", "velero",
 };
 
-/// Every built-in rule set, in alphabetical order.
+/// Returns every built-in rule set, in alphabetical order.
 pub fn built_in_rules() -> &'static [Arc<RuleSet>] {
     static SETS: LazyLock<Vec<Arc<RuleSet>>> =
         LazyLock::new(|| Outline::all().map(RuleSet::built_in).map(Arc::new).collect());
     &SETS
 }
 
-/// The rule sets for files that are read like an archive with one member.
+/// Returns the rule sets for single files, such as SQL dumps. Such a file is treated as an archive with one member.
 pub fn single_file_rules() -> impl Iterator<Item = &'static Arc<RuleSet>> {
     ["bbolt", "etcd-snapshot", "postgres-custom", "sql-dump", "sqlite"].into_iter().filter_map(find_built_in)
 }
 
-/// Whether a built-in rule set is for this product. Parses none of them.
+/// Returns whether a built-in rule set exists for `product`. It searches the text, so no rule file has to be parsed.
 pub fn is_known_product(product: &str) -> bool {
     let line = format!("\nproduct = \"{product}\"\n");
     BUILT_IN_FILES.iter().any(|(_, text)| text.contains(&line))
 }
 
-/// The built-in rule set with this identifier.
+/// Looks up a built-in rule set by its identifier.
 pub fn find_built_in(id: &str) -> Option<&'static Arc<RuleSet>> {
     built_in_rules().iter().find(|set| set.id() == id)
 }
 
-/// The built-in rule set for `extends`.
+/// Looks up the built-in rule set that a rule file names in `extends`.
 ///
 /// # Errors
-/// A lower-case fragment for an unknown identifier.
+/// Returns a message that lists the valid identifiers if `id` is unknown.
 pub fn base_rules(id: &str) -> Result<Arc<RuleSet>, String> {
     let unknown = || format!("unknown built-in rule set `{id}`; use one of {}", ids().collect::<Vec<_>>().join(", "));
     find_built_in(id).cloned().ok_or_else(unknown)
@@ -67,7 +67,7 @@ pub(crate) fn ids() -> impl Iterator<Item = &'static str> {
     BUILT_IN_FILES.iter().filter_map(|(name, _)| name.strip_suffix(".toml"))
 }
 
-/// The content of a built-in rule file. The tests parse each of them.
+/// Parses the built-in rule file `id`. Its problems are discarded, because tests ensure that these files are valid.
 pub(crate) fn parse(id: &str, bases: RuleSetResolver<'_>) -> Option<Arc<RuleSetContent>> {
     let (name, text) = BUILT_IN_FILES.iter().find(|(name, _)| name.strip_suffix(".toml") == Some(id))?;
     check::read(name, text, bases, &Problems::default()).map(Arc::new)

@@ -1,27 +1,28 @@
-//! `when`: the values that captured groups need for a rule to apply.
+//! Parses and evaluates `when`, which makes a rule depend on captured values.
 //!
-//! Versions are compared part by part, numbers by value.
+//! For example, `when.version = ">=3.2, <3.5"` applies a rule only if the captured group `version` is in that range.
+//! Versions are compared part by part, and numeric parts are compared as numbers.
 
 use std::cmp::Ordering;
 
-/// All of these must hold.
+/// The conditions of a rule. The rule applies if all of them hold.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Conditions(pub(crate) Vec<Condition>);
 
 /// How a captured value is compared.
 #[derive(Debug, Clone, Copy)]
 enum Operator {
-    /// Its order to another one, such as [`Ordering::is_ge`].
+    /// The order of the captured and the expected value must pass this test, such as [`Ordering::is_ge`].
     Order(fn(Ordering) -> bool),
-    /// It is a list without this word or, with `*`, without any.
+    /// The captured value is a comma-separated list that must not contain the expected word. `*` stands for any word.
     Lacks,
 }
 
-/// What the value of one captured group must be.
+/// A requirement on the value of one captured group.
 #[derive(Debug, Clone)]
 pub(crate) struct Condition {
     group: String,
-    /// All of these must hold.
+    /// Each operator with its expected value. All comparisons must hold.
     comparisons: Vec<(Operator, String)>,
 }
 
@@ -30,34 +31,37 @@ pub(crate) struct Condition {
 pub(crate) enum ConditionResult<'c> {
     Holds,
     Fails,
-    /// This group has no value, or several.
+    /// The conditions cannot be decided, because the named group has no value or conflicting values.
     Unknown(&'c str),
 }
 
 impl Conditions {
-    /// Whether there are none, so that the rule always applies.
+    /// Returns whether there are no conditions, so that the rule always applies.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The captured groups that they are about.
+    /// Returns the names of the groups that the conditions depend on.
     pub(crate) fn groups(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(|condition| condition.group.as_str())
     }
 
-    /// Whether all conditions hold for these captured values.
+    /// Evaluates the conditions. `captures` holds the name and value of each group.
     pub(crate) fn check(&self, captures: &[(String, String)]) -> ConditionResult<'_> {
         let mut unknown = None;
         for condition in &self.0 {
             match captures.iter().find(|(group, _)| *group == condition.group) {
                 Some((_, value)) if !condition.holds(value) => return ConditionResult::Fails,
                 Some(_) => {}
-                // Programs leave out an empty list.
+                // Programs omit a list that is empty, so a missing list lacks every word.
                 None if condition.comparisons.iter().all(|(operator, _)| matches!(operator, Operator::Lacks)) => {}
                 None => unknown = unknown.or(Some(condition.group.as_str())),
             }
         }
-        unknown.map_or(ConditionResult::Holds, ConditionResult::Unknown)
+        match unknown {
+            Some(group) => ConditionResult::Unknown(group),
+            None => ConditionResult::Holds,
+        }
     }
 }
 
@@ -65,7 +69,7 @@ impl Condition {
     /// Parses comparisons for the value of `group`, separated by commas: `>=3.2, <3.5`.
     ///
     /// # Errors
-    /// A lower-case fragment that describes the problem.
+    /// Returns a message that describes the invalid comparison.
     pub(crate) fn parse(group: &str, text: &str) -> Result<Self, String> {
         let comparisons = text.split(',').map(|part| comparison(part.trim())).collect::<Result<Vec<_>, _>>()?;
         Ok(Self { group: group.to_owned(), comparisons })
@@ -79,6 +83,7 @@ impl Condition {
     }
 }
 
+/// Parses one comparison, such as `>=3.2`. A value without an operator is compared for equality.
 fn comparison(text: &str) -> Result<(Operator, String), String> {
     let operators = [
         (">=", Operator::Order(Ordering::is_ge)),
@@ -117,10 +122,12 @@ fn compare(left: &str, right: &str) -> Ordering {
             return order;
         }
     }
-    let has_more = |longer: &[String], shorter: &[String]| {
-        longer.iter().skip(shorter.len()).any(|part| part.parse::<u64>() != Ok(0))
+
+    // The common parts are equal. The longer version is greater unless its extra parts are all zero.
+    let has_extra_parts = |version: &[String], other: &[String]| {
+        version.iter().skip(other.len()).any(|part| part.parse::<u64>() != Ok(0))
     };
-    has_more(&left, &right).cmp(&has_more(&right, &left))
+    has_extra_parts(&left, &right).cmp(&has_extra_parts(&right, &left))
 }
 
 #[cfg(test)]
@@ -158,6 +165,7 @@ mod tests {
             assert_eq!(conditions.check(&captures), expected, "{text}");
             assert_eq!(conditions.check(&[]), ConditionResult::Unknown("version"), "{text}");
         }
+
         let lacks = |captures: &[(String, String)]| {
             let conditions = Conditions(vec![Condition::parse("skipped", "!~db, !~lfs").unwrap()]);
             conditions.check(captures) == ConditionResult::Holds
@@ -167,6 +175,7 @@ mod tests {
         assert_eq!(lacks_all.check(&[]), ConditionResult::Holds);
         assert_eq!(lacks_all.check(&skipped("db2")), ConditionResult::Fails);
         assert!(lacks(&[]) && lacks(&skipped("uploads,db2")) && !lacks(&skipped("uploads, lfs")));
+
         for invalid in ["", ">=", "1,,2", "==3", ">>3"] {
             assert!(Condition::parse("version", invalid).is_err(), "{invalid}");
         }

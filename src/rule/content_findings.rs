@@ -1,4 +1,7 @@
-//! Turns the faults that the content of members shows without any rule into findings.
+//! Turns the faults found by the automatic content check into findings.
+//!
+//! Members are checked according to their file type even if no rule mentions them. A rule that matches a member claims
+//! it, and can then suppress some of its faults or lower their severity.
 
 use std::collections::HashSet;
 
@@ -9,29 +12,32 @@ use veritar_probe::{ContentFault, FaultyMember};
 use crate::evaluator::Claim;
 use crate::roots::RootId;
 
-/// Returns the findings for `members`. `applied` lists the rule sets that apply, each with its root, and `of_rules` has
-/// their findings.
+/// Returns the findings for `members`. `omitted` counts further faulty members that were not kept. `applied` lists the
+/// selected rule sets, each with its root, and `rule_findings` holds the findings that they have already reported.
 ///
-/// Damage is reported whether or not a rule describes the member. A rule can limit its severity. It also decides what a
-/// complete member is, so only for members without a rule are doubts about completeness reported.
+/// Damage is reported whether or not a rule claims the member, but a rule can limit its severity. Signs that a member
+/// is incomplete are reported only for unclaimed members, because a rule has its own definition of complete.
 pub(crate) fn content_findings(
     members: Vec<FaultyMember<Vec<Claim>>>,
     omitted: u64,
     applied: &[(usize, RootId)],
-    of_rules: &[Finding],
+    rule_findings: &[Finding],
     depth: Depth,
 ) -> Vec<Finding> {
-    let reported: HashSet<(&str, &[u8])> =
-        of_rules.iter().filter_map(|finding| Some((finding.code.id, finding.location.entry.as_deref()?))).collect();
+    let reported: HashSet<(&str, &[u8])> = rule_findings
+        .iter()
+        .filter_map(|finding| Some((finding.code.id, finding.location.entry.as_deref()?)))
+        .collect();
     let mut findings = Vec::new();
     for FaultyMember { tag, path, offset, mut faults, incomplete } in members {
         let is_applied = |claim: &Claim| applied.contains(&(claim.set, claim.root));
         let claims: Vec<Claim> = tag.into_iter().flatten().filter(is_applied).collect();
-        let limit_of_rules = claims.iter().map(|claim| claim.max_severity).max();
+        let max_severity = claims.iter().map(|claim| claim.max_severity).max();
         if claims.is_empty() {
             faults.extend(incomplete);
         } else {
-            faults.retain(|fault| holds_despite(fault, &claims) && !reported.contains(&(fault.code.id, &path[..])));
+            faults
+                .retain(|fault| is_reported_despite(fault, &claims) && !reported.contains(&(fault.code.id, &path[..])));
         }
 
         let location = Location::at(depth, offset).of_entry(&path);
@@ -40,7 +46,7 @@ pub(crate) fn content_findings(
                 Some(offset) => format!("{message} (byte {offset} of its content)"),
                 None => message,
             };
-            let severity = severity.unwrap_or(code.severity).min(limit_of_rules.unwrap_or(Severity::Error));
+            let severity = severity.unwrap_or(code.severity).min(max_severity.unwrap_or(Severity::Error));
             findings.push(Finding::new(code, location.clone(), message).with_severity(severity));
         }
     }
@@ -51,14 +57,15 @@ pub(crate) fn content_findings(
     findings
 }
 
-/// Whether a fault still holds although rules describe the member.
-fn holds_despite(fault: &ContentFault, claims: &[Claim]) -> bool {
+/// Returns whether a fault is reported although rules claim the member.
+fn is_reported_despite(fault: &ContentFault, claims: &[Claim]) -> bool {
     if fault.code == &code::CONTENT_NO_BACKUP {
-        // This fault rests on the name alone. A probe knows better, for example that mydumper writes empty files.
+        // This fault is inferred from the name alone. A probe knows more, for example that mydumper writes empty files.
         return fault.severity == Some(Severity::Error) && !claims.iter().any(|claim| claim.has_probe);
     }
     if fault.code == &code::SQL_SYNTAX {
-        // This fault rests on a guess of the dialect. The routines of mydumper look like a dump, but are not split at `;`.
+        // This fault depends on a guess of the SQL dialect. For example, the routine files of mydumper look like a
+        // dump, but their statements do not end with `;`.
         return false;
     }
     let was_not_checked = [&code::LIMIT_REACHED, &code::CONTENT_NOT_CHECKED].contains(&fault.code);

@@ -5,16 +5,16 @@ use veritar_core::Finding;
 /// How to select the rule sets that apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RuleSelection {
-    /// The most specific set that recognises the layout: that with the highest `priority`, then with the most matching
-    /// `[detect]` patterns, then the first by identifier.
+    /// Selects the most specific set that recognises the layout. The highest `priority` wins, then the most matching
+    /// `[detect]` patterns, then the first identifier in alphabetical order.
     Auto,
-    /// All sets, because the user named them.
+    /// Applies all sets, because the user named them.
     Named,
-    /// Like `Auto`, but the last set judges archives that no other recognises.
+    /// Like `Auto`, but falls back to the last set if no other set recognises the archive.
     AutoOrLast,
 }
 
-/// What is known about the archive as a whole at its end.
+/// Properties of the whole archive, which are known once it has been read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ArchiveFacts {
     /// Whether any layer is encrypted.
@@ -23,43 +23,43 @@ pub struct ArchiveFacts {
     pub entries: u64,
     /// Whether the archive was read to its end. If not, missing members are not reported.
     pub is_complete: bool,
-    /// The end-of-archive marker.
+    /// The state of the end-of-archive marker.
     pub end_marker: EndMarker,
-    /// Bytes after the end-of-archive marker, except for padding with zeros.
+    /// The number of bytes after the end-of-archive marker, not counting zero padding.
     pub trailing_bytes: u64,
-    /// Name of the archive file, without folders.
+    /// The name of the archive file, without its directory.
     pub file_name: Option<String>,
-    /// Size of the archive file.
+    /// The size of the archive file.
     pub bytes: u64,
-    /// Size of the previous backup, to compare with.
+    /// The size of the previous backup, for `min-size-ratio`.
     pub previous_bytes: Option<u64>,
 }
 
-/// The end-of-archive marker.
+/// The state of the marker that ends a tar archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum EndMarker {
-    /// Two zero blocks.
+    /// The archive ends with two zero blocks, as the format requires.
     Complete,
-    /// One zero block.
+    /// The archive ends with only one zero block.
     Short,
-    /// None.
+    /// The archive has no zero block after its last member.
     Missing,
 }
 
 /// The result of the rules for one archive.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Evaluation {
-    /// The rule sets that apply; none if the layout was not recognised.
+    /// The rule sets that apply. The list is empty if the layout was not recognised.
     pub rule_sets: Vec<AppliedRuleSet>,
-    /// [`Finding::rule`] is `set#rule`, or `set#archive.key` for the keys of `[archive]`.
+    /// The findings of the rules. [`Finding::rule`] is `set#rule`, or `set#archive.key` for the keys of `[archive]`.
     pub findings: Vec<Finding>,
-    /// The findings that the content of members shows without any rule, unless a rule has reported them already.
+    /// The findings of the automatic content check, except those that a rule has already reported.
     pub content_findings: Vec<Finding>,
-    /// The number of members that only the probes of these rule sets have checked.
+    /// The number of members whose content was checked only by the probes of the applied rule sets.
     pub probed_members: u64,
     /// Which data of the product the archive contains.
     pub coverage: Vec<Coverage>,
-    /// Modification time of the newest member, in seconds since 1970.
+    /// The modification time of the newest member, in seconds since 1970.
     pub newest_member: Option<i64>,
 }
 
@@ -67,35 +67,36 @@ pub struct Evaluation {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AppliedRuleSet {
-    /// [`RuleSet::id`](crate::RuleSet::id).
+    /// The identifier, as returned by [`RuleSet::id`](crate::RuleSet::id).
     pub id: String,
-    /// [`RuleSet::title`](crate::RuleSet::title).
+    /// The title, as returned by [`RuleSet::title`](crate::RuleSet::title).
     pub title: String,
-    /// [`RuleSet::product`](crate::RuleSet::product).
+    /// The product, as returned by [`RuleSet::product`](crate::RuleSet::product).
     pub product: String,
-    /// SHA-256 of the rule file.
+    /// The SHA-256 digest of the rule file.
     pub sha256: [u8; 32],
-    /// The folder that it judges as one backup, if that may be any folder; empty for the top of the archive.
+    /// The directory that was checked as one backup, or an empty path for the top of the archive. `None` if the rule
+    /// set has no `[root]`.
     pub root: Option<Vec<u8>>,
     /// Names and values of the captured groups, in the order of the file. Values may come from the archive.
     pub captures: Vec<(String, String)>,
-    /// Why it was selected: a lower-case fragment.
+    /// The reason why the rule set was selected, as a lower-case phrase.
     pub why: String,
-    /// Whether all rule sets were candidates, and no other one recognises the archive.
+    /// Whether the rule set was selected automatically, and no other rule set recognises the archive.
     pub is_only_match: bool,
 }
 
-/// Whether the archive contains some data of the product.
+/// A statement of a rule set on whether the archive contains a certain kind of the product's data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Coverage {
     /// The rule set that this line comes from.
     pub set: String,
-    /// The data.
+    /// A description of the data.
     pub data: String,
-    /// Whether the archive contains it.
+    /// Whether the archive contains the data.
     pub status: CoverageStatus,
-    /// The other backup that contains it.
+    /// The other backup that contains the data, if this one does not.
     pub covered_by: Option<String>,
     /// A remark, for example about a contradiction in the manual.
     pub note: Option<String>,
@@ -105,14 +106,14 @@ pub struct Coverage {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum CoverageStatus {
-    /// The archive contains it.
+    /// The archive contains the data.
     Included,
-    /// The backups of this product never contain it.
+    /// Backups of this product never contain the data.
     AbsentByDesign,
 }
 
 impl CoverageStatus {
-    /// The word for it in rule files and outputs.
+    /// Returns the spelling used in rule files and reports.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -122,8 +123,9 @@ impl CoverageStatus {
     }
 }
 
-/// The first items of a list for a message: `a or b`, `a, b, c or 5 more`. What is in any folder has no folder there.
-pub(crate) fn first_of<S: AsRef<str>>(items: &[S], conjunction: &str) -> String {
+/// Formats the first few items of a list for a message: `a or b`, or `a, b, c or 5 more`. The pattern prefix `{,**/}`,
+/// which means "in any directory", is left out for readability.
+pub(crate) fn abbreviated_list<S: AsRef<str>>(items: &[S], conjunction: &str) -> String {
     const MAX_ITEMS: usize = 3;
     let first: Vec<&str> =
         items.iter().take(MAX_ITEMS).map(|item| item.as_ref().trim_start_matches("{,**/}")).collect();

@@ -4,12 +4,12 @@ use regex::bytes::{RegexSet, RegexSetBuilder};
 
 use crate::outline::PathRules;
 
-/// Bytes that the combined expressions may take.
+/// The memory limit for the combined expressions.
 const MAX_BYTES: usize = 16 << 20;
 
 /// The expressions of several rule sets.
 pub(crate) struct ExpressionSet {
-    /// `None` where the expressions are too large to be combined.
+    /// All expressions as one automaton, or `None` if they are too large to be combined.
     combined: Option<RegexSet>,
     /// For each distinct expression, the rules that use it: the index of the rule set, and that of the rule.
     uses: Vec<Vec<(usize, usize)>>,
@@ -22,24 +22,26 @@ impl ExpressionSet {
         for (set_index, set) in sets.iter().enumerate() {
             for (rule, text) in &set.expressions {
                 // Sets that extend the same file share its expressions.
-                let index = texts.iter().position(|known| known == text).unwrap_or_else(|| {
-                    texts.push(text);
-                    uses.push(Vec::new());
-                    texts.len().saturating_sub(1)
-                });
-                uses.get_mut(index).into_iter().for_each(|uses| uses.push((set_index, *rule)));
+                match texts.iter().zip(&mut uses).find(|(known, _)| **known == text.as_str()) {
+                    Some((_, rules)) => rules.push((set_index, *rule)),
+                    None => {
+                        texts.push(text);
+                        uses.push(vec![(set_index, *rule)]);
+                    }
+                }
             }
         }
-        let combined = {
-            let mut builder = RegexSetBuilder::new(&texts);
-            builder.unicode(false).size_limit(MAX_BYTES).dfa_size_limit(MAX_BYTES).build().ok()
-        };
+
+        let combined =
+            RegexSetBuilder::new(&texts).unicode(false).size_limit(MAX_BYTES).dfa_size_limit(MAX_BYTES).build().ok();
         Self { combined, uses }
     }
 
-    /// The uses of the expressions that match `path`, or of all expressions where they could not be combined.
+    /// Returns the set index and rule index of each rule whose expression matches `path`. If the expressions could not
+    /// be combined, it returns all rules, and the caller tests each one.
     pub(crate) fn matches<'s>(&'s self, path: &[u8]) -> impl Iterator<Item = (usize, usize)> + use<'s> {
         let matched = match &self.combined {
+            // `is_match` is faster than `matches`, and rejects most paths.
             Some(combined) if !combined.is_match(path) => Some(Vec::new()),
             Some(combined) => Some(combined.matches(path).into_iter().collect()),
             None => None,

@@ -1,4 +1,4 @@
-//! Rules: what each table such as `[[entry]]` checks.
+//! The parsed form of rules. Each rule comes from one table of a rule file, such as `[[entry]]` or `[[pair]]`.
 
 use std::sync::Arc;
 
@@ -11,27 +11,27 @@ use crate::condition::Conditions;
 use crate::pattern::Pattern;
 use crate::set::{Bounds, FindingOverrides};
 
-/// A table such as `[[entry]]`.
+/// One rule, with the keys that all kinds of rules share.
 #[derive(Debug, Clone)]
 pub(crate) struct Rule {
-    /// The key of the table.
+    /// The key of the rule's table, such as `entry`.
     pub(crate) table: &'static str,
     pub(crate) id: String,
     pub(crate) kind: RuleKind,
     pub(crate) when: Conditions,
-    pub(crate) advice: FindingOverrides,
-    /// How many `extends` are between the file with the rule and this one.
+    pub(crate) overrides: FindingOverrides,
+    /// The number of `extends` steps to the file that defines the rule. It is 0 unless the rule is inherited.
     pub(crate) distance: usize,
 }
 
-/// What a rule checks.
+/// The part of a rule that depends on its kind.
 #[derive(Debug, Clone)]
 pub(crate) enum RuleKind {
     Entry(EntryRule),
-    /// `[[forbidden]]`.
+    /// A `[[forbidden]]` rule, with the patterns that no member may match.
     Forbidden(Vec<Pattern>),
     Capture(Capture),
-    /// `[[group]]`.
+    /// A `[[group]]` rule.
     Sequence(SequenceRule),
     Relation(Relation),
 }
@@ -45,12 +45,12 @@ impl RuleKind {
         if let Self::Relation(relation) = self { Some(relation) } else { None }
     }
 
-    /// The probes that it asks for.
+    /// Returns the probes to run on the members that match the rule.
     pub(crate) fn probes(&self) -> &[Arc<ProbeSpec>] {
         self.entry().map_or(&[], |entry| &entry.probes)
     }
 
-    /// The patterns of `path`.
+    /// Returns the patterns in the rule's `path` key.
     pub(crate) fn paths(&self) -> &[Pattern] {
         match self {
             Self::Entry(EntryRule { paths, .. }) | Self::Forbidden(paths) => paths,
@@ -58,7 +58,6 @@ impl RuleKind {
         }
     }
 
-    /// The same, to change them.
     pub(crate) fn paths_mut(&mut self) -> &mut [Pattern] {
         match self {
             Self::Entry(EntryRule { paths, .. }) | Self::Forbidden(paths) => paths,
@@ -66,7 +65,7 @@ impl RuleKind {
         }
     }
 
-    /// The expression for the path of every entry.
+    /// Returns the regular expression that the rule applies to the path of every member, if it has one.
     pub(crate) fn expression(&self) -> Option<&Expression> {
         match self {
             Self::Capture(Capture { source: CaptureSource::Path(expression), .. })
@@ -75,12 +74,13 @@ impl RuleKind {
         }
     }
 
-    /// Whether it leaves the content of its members to others.
-    pub(crate) fn is_alone(&self) -> bool {
-        matches!(self, Self::Forbidden(_) | Self::Entry(EntryRule { is_alone: true, .. }))
+    /// Returns whether the matching members are outside the backup that the rule set describes, so that the rule has no
+    /// say in how their content is checked.
+    pub(crate) fn is_separate_backup(&self) -> bool {
+        matches!(self, Self::Forbidden(_) | Self::Entry(EntryRule { is_separate_backup: true, .. }))
     }
 
-    /// All `[[entry]]` rules that it names.
+    /// Returns the identifiers of all `[[entry]]` rules that this rule refers to.
     pub(crate) fn named_entries(&self) -> impl Iterator<Item = &str> {
         let facts = match self {
             Self::Capture(Capture { source: CaptureSource::Fact { entries, .. }, .. }) => entries.as_slice(),
@@ -90,24 +90,25 @@ impl RuleKind {
     }
 }
 
-/// `[[entry]]`.
+/// An `[[entry]]` rule, which states requirements on the members that match its patterns.
 #[derive(Debug, Clone)]
 pub(crate) struct EntryRule {
     pub(crate) paths: Vec<Pattern>,
     pub(crate) count: Bounds,
-    /// Empty: any kind.
+    /// The allowed kinds. An empty list allows every kind.
     pub(crate) kinds: Vec<EntryKind>,
     pub(crate) size: Bounds,
     pub(crate) mode_max: Option<u32>,
     pub(crate) probes: Vec<Arc<ProbeSpec>>,
-    /// Whether the members may also lie beside the archive.
-    pub(crate) is_beside: bool,
-    /// Whether the members are backups of their own, which other rule sets judge.
-    pub(crate) is_alone: bool,
+    /// The key `beside`: whether the members may also be sidecar files next to the archive.
+    pub(crate) may_be_sidecar: bool,
+    /// The key `alone`: whether the members are separate backups, which other rule sets check.
+    pub(crate) is_separate_backup: bool,
 }
 
 impl EntryRule {
-    /// The number of components after the directory that `**/` matches at the start of all patterns. `None` if it varies.
+    /// Returns the number of components that follow the leading `**/` in every pattern: 2 for `**/raft/wal`. Returns
+    /// `None` if the patterns differ in this, or if one has no fixed depth.
     pub(crate) fn directory_levels(&self) -> Option<usize> {
         let mut levels = self.paths.iter().map(|path| {
             let rest = path.text.strip_prefix("**/").filter(|rest| !rest.contains("**") && !rest.contains('{'))?;
@@ -118,22 +119,22 @@ impl EntryRule {
     }
 }
 
-/// `[[capture]]`.
+/// A `[[capture]]` rule, which extracts named values for use in conditions and messages.
 #[derive(Debug, Clone)]
 pub(crate) struct Capture {
     pub(crate) source: CaptureSource,
-    /// Names of the captured values; a fact has one.
+    /// The names of the captured values. A captured fact has exactly one.
     pub(crate) groups: Vec<String>,
 }
 
 /// Where a capture takes its values from.
 #[derive(Debug, Clone)]
 pub(crate) enum CaptureSource {
-    /// The path of every entry.
+    /// The expression is applied to the path of every member.
     Path(Expression),
-    /// The name of the archive file.
+    /// The expression is applied to the name of the archive file.
     FileName(Expression),
-    /// A fact that probes report of members of these rules.
+    /// The value is the fact `name`, which probes report about the members that match the rules in `entries`.
     Fact { name: String, entries: Vec<String> },
 }
 
@@ -141,7 +142,7 @@ pub(crate) enum CaptureSource {
 #[derive(Debug, Clone)]
 pub(crate) struct Expression {
     pub(crate) regex: regex::bytes::Regex,
-    /// Indexes of the named groups, in their order.
+    /// The indexes of the named groups, in ascending order.
     pub(crate) groups: Vec<usize>,
 }
 
@@ -152,54 +153,58 @@ impl Expression {
     }
 }
 
-/// `[[group]]`: members that are numbered without gaps.
+/// A `[[group]]` rule, which requires members to be numbered without gaps.
 #[derive(Debug, Clone)]
 pub(crate) struct SequenceRule {
     pub(crate) expression: Expression,
-    /// Index of the group that holds the number.
+    /// The index of the regex group that holds the number.
     pub(crate) number: usize,
-    /// Index of the group that separates sequences.
+    /// The index of the regex group that names the sequence, if the rule covers several sequences.
     pub(crate) by: Option<usize>,
+    /// The number at which each sequence starts.
     pub(crate) first: u64,
-    /// Values of `by` that must exist.
+    /// The names of the sequences that must exist.
     pub(crate) required: Vec<String>,
 }
 
-/// `[[pair]]`, `[[issued]]`, `[[reference]]`, `[[raft]]`, `[[together]]` or `[[checksums]]`: members that must match each other, by the
-/// identifiers of the `[[entry]]` rules that they match.
+/// A rule that compares members with each other. The strings are the identifiers of the `[[entry]]` rules that select
+/// the members, except in `named` and `algorithms`.
 #[derive(Debug, Clone)]
 pub(crate) enum Relation {
-    /// A private key, its certificate, and the certificate of the issuer, in one folder.
+    /// A private key, its certificate and the issuer's certificate must match within each directory.
     Pair { key: Option<String>, certificate: String, issuer: Option<String> },
-    /// Each certificate whose issuer has a name that contains one of `named` must be issued by one of the issuers, in any folder.
-    /// Without names, each certificate must.
+    /// Each certificate must be issued by one of `issuers`, which may be in any directory. If `named` is not empty,
+    /// this applies only to certificates whose issuer name contains one of its strings.
     Issued { certificates: Vec<String>, issuers: Vec<String>, named: Vec<String> },
-    /// Everything that `from` refers to must be defined in `to`. `unconfirmed` is the severity if no reference with the same role
-    /// can be resolved.
+    /// Everything that `from` refers to must be defined in `to`. `unconfirmed` is the severity if no reference with the
+    /// same role can be resolved.
     Reference { from: Vec<String>, to: Vec<String>, unconfirmed: Option<Severity> },
-    /// The Raft log of a Swarm manager or etcd, with what belongs to it.
+    /// The Raft log of a Swarm manager or of etcd must be consistent with its snapshots, key and database.
+    /// `knows_leftovers` is set if the rule has the key `leftover`.
     Raft { files: Vec<String>, knows_leftovers: bool },
     /// The directory of each member of `of` must also have members of all rules in `needs`.
     Together { of: String, needs: Vec<String> },
-    /// All files must have the checksums in `lists`. `with` are inner archives and WAL; `algorithms` are computed of each file.
+    /// All files must match the checksums in `lists`. `with` selects inner archives and write-ahead logs, and
+    /// `algorithms` names the digests to compute for each file.
     Checksums { lists: Vec<String>, with: Vec<String>, algorithms: Vec<String> },
 }
 
 impl Relation {
-    /// All `[[entry]]` rules that it names.
+    /// Returns the identifiers of all `[[entry]]` rules that the relation refers to.
     pub(crate) fn entries(&self) -> impl Iterator<Item = &str> {
-        use std::slice::from_ref as one;
+        use std::slice::from_ref;
         let lists: [&[String]; 4] = match self {
-            Self::Pair { key, certificate, issuer } => [one(certificate), key.as_slice(), issuer.as_slice(), &[]],
+            Self::Pair { key, certificate, issuer } => [from_ref(certificate), key.as_slice(), issuer.as_slice(), &[]],
             Self::Issued { certificates, issuers, .. } => [certificates, issuers, &[], &[]],
             Self::Reference { from, to, .. } => [from, to, &[], &[]],
             Self::Raft { files, .. } => [files, &[], &[], &[]],
-            Self::Together { of, needs } => [one(of), needs, &[], &[]],
+            Self::Together { of, needs } => [from_ref(of), needs, &[], &[]],
             Self::Checksums { lists, with, .. } => [lists, with, &[], &[]],
         };
         lists.into_iter().flatten().map(String::as_str)
     }
 
+    /// Returns whether the relation refers to the `[[entry]]` rule with the identifier `entry`.
     pub(crate) fn names(&self, entry: &str) -> bool {
         self.entries().any(|name| name == entry)
     }

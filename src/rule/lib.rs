@@ -2,13 +2,13 @@
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
-//! [`parse_rules`] turns a rule file into a [`RuleSet`], and [`built_in_rules`] returns those of the directory `rules`. A
-//! [`RuleEvaluator`] sees the members one by one and requests probes for some of them. At the end it returns an [`Evaluation`]
-//! with the findings. Apart from the order of the findings and the extraction check, the result does not depend on the order
-//! of the members.
+//! [`parse_rules`] turns a rule file into a [`RuleSet`], and [`built_in_rules`] returns those of the directory `rules`.
+//! A [`RuleEvaluator`] sees the members one by one and requests probes for some of them. At the end it returns an
+//! [`Evaluation`] with the findings. Apart from the order of the findings and the extraction check, the result does not
+//! depend on the order of the members.
 //!
-//! [`ExtractionCheck`] predicts what extracting the archive would do, such as writing outside the target directory. [`Draft`]
-//! proposes a rule file from healthy archives. This crate never reads an archive itself.
+//! [`ExtractionCheck`] predicts what extracting the archive would do, such as writing outside the target directory.
+//! [`Draft`] proposes a rule file from healthy archives. This crate never reads an archive itself.
 //!
 //! # Example
 //!
@@ -51,26 +51,27 @@
 //!
 //! # Design
 //!
-//! - People restore a directory, not an archive. A rule set with `[root]` therefore keeps a separate state for each such
-//!   directory (`roots.rs`), and the directories in use decide the verdict (`selection.rs`). The matcher reports where the root
-//!   of a match is, so one pass is enough.
-//! - All rule sets watch from the first member on, in one automaton, and the product is recognised at the end.
-//! - A built-in rule file is parsed only when a member matches one of its patterns, which `outline.txt` lists. Parsing all of
-//!   them took longer than the rest of the start-up.
-//! - A link that leads out of the archive is only a warning unless something is written through it, because system backups
-//!   are full of such links.
+//! - People restore a directory, not an archive. A directory that may hold one backup is called a *root*. A rule set
+//!   with `[root]` keeps a separate state for each root (`roots.rs`), and the roots that a restore would use decide the
+//!   verdict (`selection.rs`). The matcher reports the root of each match, so one pass is enough.
+//! - The patterns of all rule sets are matched from the first member on, in one automaton. The product is recognised at
+//!   the end.
+//! - A built-in rule file is parsed only when a member matches one of its patterns, which `outline.txt` lists. Parsing
+//!   all of them took longer than the rest of the start-up.
+//! - A link that leads out of the archive is only a warning unless something is written through it, because system
+//!   backups are full of such links.
 
 mod catalog;
 mod check;
+mod conclusion;
 mod condition;
 mod content_findings;
 mod draft;
+mod directory;
 mod evaluation;
 mod evaluator;
 mod expression_set;
 mod extraction;
-mod folder;
-mod judgement;
 mod kind;
 mod matcher;
 mod outline;
@@ -93,11 +94,11 @@ pub use catalog::{
     ARCHIVE_ONLY, RULE_SCHEMA, RULE_TEMPLATE, base_rules, built_in_rules, find_built_in, is_known_product,
     single_file_rules,
 };
+pub use directory::BackupFolder;
 pub use draft::{Draft, DraftError, DraftInfo, MAX_DRAFT_ARCHIVES, Proposal, expected_minimum};
 pub use evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, CoverageStatus, EndMarker, Evaluation, RuleSelection};
 pub use evaluator::{ProbeRequest, RuleEvaluator};
 pub use extraction::{ExtractionCheck, FindingGroup, FindingTopic, PathWatch};
-pub use folder::BackupFolder;
 pub use parse::{parse_rules, parse_rules_with};
 pub use problem::{Problems, RuleErrors, RuleProblem};
 pub use set::RuleSet;

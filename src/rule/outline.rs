@@ -1,15 +1,19 @@
-//! What is needed of a rule set until a member matches one of its patterns. For the built-in ones, it is in `outline.txt`: most archives concern
-//! few of them, and parsing all files takes longer than reading a small archive.
+//! Reads `outline.txt`, a summary of the built-in rule sets that lets veritar parse their files lazily.
+//!
+//! The outline of a rule set holds its patterns and a few properties, which is all that is needed until a member
+//! matches. Most archives match only a few rule sets, and parsing every rule file would take longer than reading a
+//! small archive.
 
 use std::collections::HashMap;
 
 use crate::pattern::{Pattern, Target};
 use crate::set::RuleSetContent;
 
-/// Made from the rule files by the test below. Each rule set has a paragraph: its identifier and properties, then a line for each pattern.
+/// The outlines, which the test below generates from the rule files. Each rule set has one paragraph. Its first line
+/// holds the identifier and properties, and each further line has the form `KIND INDEX PATTERN`.
 const TEXT: &str = include_str!("outline.txt");
 
-/// A built-in rule set whose file need not be parsed yet.
+/// The summary of one built-in rule set.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Outline {
     pub(crate) id: &'static str,
@@ -19,7 +23,7 @@ pub(crate) struct Outline {
     lines: &'static str,
 }
 
-/// What the paths of members are compared with.
+/// The patterns and regular expressions of one rule set, which member paths are matched against.
 #[derive(Debug)]
 pub(crate) struct PathRules {
     /// Whether the patterns are relative to a root.
@@ -43,7 +47,7 @@ impl PathRules {
 }
 
 impl Outline {
-    /// Those of all built-in rule sets, in the order of their files.
+    /// Returns the outlines of all built-in rule sets, in the order of their files.
     pub(crate) fn all() -> impl Iterator<Item = Self> {
         TEXT.split_terminator("\n\n").map(|paragraph| {
             let (first, lines) = paragraph.split_once('\n').unwrap_or((paragraph, ""));
@@ -54,7 +58,8 @@ impl Outline {
         })
     }
 
-    /// `parsed` has the patterns of the sets before: those that extend the same file share them.
+    /// Parses the patterns of the outline. `parsed` caches them, because rule sets that extend the same file share
+    /// many.
     pub(crate) fn path_rules(self, parsed: &mut HashMap<&'static str, Pattern>) -> PathRules {
         let mut rules = PathRules { has_root: self.has_root, patterns: Vec::new(), expressions: Vec::new() };
         for line in self.lines.lines() {
@@ -65,15 +70,21 @@ impl Outline {
                 "detect" => Target::Detect(index),
                 "root" => Target::Root,
                 "rule" => Target::Rule(index),
+                // The only remaining kind is `expression`.
                 _ => {
                     rules.expressions.push((index, text.to_owned()));
                     continue;
                 }
             };
-            if !parsed.contains_key(text) {
-                parsed.extend(Pattern::parse(text.to_owned()).map(|pattern| (text, pattern)));
+
+            if !parsed.contains_key(text)
+                && let Ok(pattern) = Pattern::parse(text.to_owned())
+            {
+                parsed.insert(text, pattern);
             }
-            rules.patterns.extend(parsed.get(text).map(|pattern| (target, pattern.clone())));
+            if let Some(pattern) = parsed.get(text) {
+                rules.patterns.push((target, pattern.clone()));
+            }
         }
         rules
     }
@@ -109,7 +120,7 @@ mod tests {
         catalog::parse(id, &|id| Ok(Arc::new(RuleSetContent::clone(&parse(id)).into()))).unwrap()
     }
 
-    /// With `VERITAR_WRITE_DOCS` set, writes the file instead.
+    /// If `VERITAR_WRITE_DOCS` is set, this test regenerates `outline.txt` instead of checking it.
     #[test]
     fn outline_has_what_the_rule_files_say() {
         let sets: Vec<_> = catalog::ids().map(parse).collect();

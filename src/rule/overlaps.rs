@@ -1,15 +1,15 @@
 //! Remembers which rule sets describe the same members.
 //!
-//! The rules for Harbor describe the registry inside it, and so do the rules for a plain registry. That is one backup seen in
-//! two ways, whereas a Swarm and a database in one archive are two backups.
+//! The rules for Harbor describe the registry inside it, and so do the rules for a plain registry. That is one backup
+//! seen in two ways, whereas a Swarm and a database in one archive are two backups.
 
 use std::collections::HashSet;
 
-/// Pairs of rule sets, by their indexes.
+/// The pairs of rule sets, identified by index, that have matched the same member.
 #[derive(Debug, Default)]
 pub(crate) struct Overlaps {
     pairs: HashSet<(usize, usize)>,
-    /// The rule sets of the previous member. Neighbours usually have the same ones.
+    /// The rule sets of the previous member. Consecutive members usually have the same ones, which saves work.
     previous: Vec<usize>,
 }
 
@@ -22,13 +22,13 @@ impl Overlaps {
         self.previous = sets.collect();
         let mut distinct = self.previous.clone();
         distinct.dedup();
-        for one in &distinct {
-            self.pairs.extend(distinct.iter().map(|other| (*one, *other)));
+        for first in &distinct {
+            self.pairs.extend(distinct.iter().map(|second| (*first, *second)));
         }
     }
 
     /// Whether some member is described by both rule sets.
-    pub(crate) fn contains(&self, one: usize, other: usize) -> bool {
-        self.pairs.contains(&(one, other))
+    pub(crate) fn contains(&self, first: usize, second: usize) -> bool {
+        self.pairs.contains(&(first, second))
     }
 }

@@ -1,4 +1,4 @@
-//! Parses rule files.
+//! The public functions that parse a rule file. They enforce its size limit, and leave the rest to the `check` module.
 
 use std::sync::Arc;
 
@@ -31,12 +31,12 @@ pub fn parse_rules_with(
     let length = to_u64(text.len());
     if length > limits.rule_file_bytes {
         let max = limits.rule_file_bytes;
-        problems
-            .syntax(0..0, format!("the file has {length} bytes, at most {max} allowed (--limit rule-file-bytes=N)"));
+        let message = format!("the file has {length} bytes, at most {max} allowed (--limit rule-file-bytes=N)");
+        problems.syntax(0..0, message);
         return Err(problems.into_errors(name, text));
     }
     read(name, text, bases, &problems).map(RuleSet::from).ok_or_else(|| problems.into_errors(name, text))
 }
 
-/// Finds the rule set that `extends` names. The error is a lower-case fragment.
+/// Looks up the rule set that `extends` names. The error is a message for the user that begins in lower case.
 pub(crate) type RuleSetResolver<'b> = &'b dyn Fn(&str) -> Result<Arc<RuleSet>, String>;

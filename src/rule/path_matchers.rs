@@ -1,5 +1,7 @@
-//! What the paths of members are compared with. To prepare it takes longer than to read a small archive, and most archives of a run are judged by
-//! the same rule sets: so it serves one after the other.
+//! Builds the matchers for member paths, and reuses them across archives.
+//!
+//! Building them takes longer than reading a small archive, and most archives in a run use the same rule sets. Finished
+//! evaluations therefore return their matchers to a global pool.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,11 +11,12 @@ use crate::matcher::Matcher;
 use crate::outline::PathRules;
 use crate::set::RuleSet;
 
-/// Those that are not in use.
+/// The pool of matchers that are not in use.
 static SPARE: Mutex<Vec<PathMatchers>> = Mutex::new(Vec::new());
-/// More archives are seldom read at the same time.
+/// The size of the pool. veritar seldom reads more archives than this at the same time.
 const MAX_SPARE: usize = 4;
 
+/// The matchers for the patterns and regular expressions of a list of rule sets.
 pub(crate) struct PathMatchers {
     sets: Vec<Arc<RuleSet>>,
     pub(crate) patterns: Matcher,
@@ -21,6 +24,7 @@ pub(crate) struct PathMatchers {
 }
 
 impl PathMatchers {
+    /// Takes matchers for exactly these rule sets from the pool, or builds new ones.
     pub(crate) fn new(sets: &[Arc<RuleSet>]) -> Self {
         let is_same = |known: &Self| {
             known.sets.len() == sets.len() && known.sets.iter().zip(sets).all(|(one, other)| Arc::ptr_eq(one, other))
@@ -35,7 +39,7 @@ impl PathMatchers {
         })
     }
 
-    /// Keeps it for the next archive.
+    /// Returns the matchers to the pool. If the pool is full, its oldest item is dropped.
     pub(crate) fn keep(self) {
         let mut spare = SPARE.lock().unwrap_or_else(PoisonError::into_inner);
         if spare.len() >= MAX_SPARE {

@@ -1,6 +1,6 @@
-//! Problems of a rule file: each has a line, a column and, where one is known, a help text.
+//! Collects and renders the problems of a rule file. Each has a line, a column and possibly a help text.
 //!
-//! A file reports all its problems at once, in the order of its lines.
+//! All problems of a file are reported at once, in the order of its lines.
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -10,7 +10,7 @@ use annotate_snippets::renderer::DecorStyle;
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 use veritar_core::escaped_message;
 
-/// Problems that are listed; a binary file given by mistake has one on every line.
+/// The maximum number of problems listed. A binary file given by mistake has one on every line.
 const MAX_PROBLEMS: usize = 100;
 
 /// Everything that makes a rule file invalid.
@@ -26,15 +26,15 @@ pub struct RuleErrors {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RuleProblem {
-    /// Line, from 1.
+    /// The line number, counted from 1.
     pub line: usize,
-    /// Column in characters, from 1.
+    /// The column in characters, counted from 1.
     pub column: usize,
-    /// The problem: a lower-case fragment.
+    /// A description of the problem that begins in lower case.
     pub message: String,
-    /// How to fix it.
+    /// Advice on how to fix the problem.
     pub help: Option<String>,
-    /// Its bytes in the file.
+    /// The byte range of the problem in the file.
     pub span: Range<usize>,
 }
 
@@ -49,7 +49,7 @@ impl RuleErrors {
         &self.problems
     }
 
-    /// Every problem with its line and a caret, in colour. `Display` does the same without colour.
+    /// Renders every problem in colour, with its source line and a caret. `Display` does the same without colour.
     pub fn styled(&self) -> String {
         self.render(&Renderer::styled().decor_style(DecorStyle::Ascii))
     }
@@ -147,7 +147,7 @@ impl Problems {
         self.collected.borrow().is_empty()
     }
 
-    /// The problems as an error of the file called `name`, which holds `text`.
+    /// Converts the problems into an error. `name` and `text` are the name and content of the file.
     pub fn into_errors(self, name: &str, text: &str) -> RuleErrors {
         if self.is_empty() {
             self.syntax(0..0, "failed to read the rule file");
@@ -156,8 +156,9 @@ impl Problems {
         RuleErrors { name: name.to_owned(), text: text.to_owned(), problems, dropped }
     }
 
-    /// The first problems in the order of the file, and the number of the others. A syntax error hides what may only follow
-    /// from it: missing keys, and other problems on its line.
+    /// Returns the first [`MAX_PROBLEMS`] problems in file order, and the number of those left out.
+    ///
+    /// A syntax error hides the problems that it may have caused: missing keys, and other problems on the same line.
     pub(crate) fn into_list(self, text: &str) -> (Vec<RuleProblem>, usize) {
         let mut problems = self.collected.into_inner();
         if self.has_syntax_error.get() {
@@ -172,6 +173,7 @@ impl Problems {
                 ProblemKind::Invalid => !broken_lines.contains(&line_around(text, problem.span.start)),
             });
         }
+
         problems.sort_by_key(|problem| problem.span.start);
         let dropped = problems.len().saturating_sub(MAX_PROBLEMS);
         problems.truncate(MAX_PROBLEMS);
@@ -187,14 +189,11 @@ impl Problem {
     fn located(self, text: &str) -> RuleProblem {
         let start = text.floor_char_boundary(self.span.start);
         let end = text.floor_char_boundary(self.span.end).max(start);
+        let line_start = line_around(text, start).start;
+        let characters_before = text.get(line_start..start).unwrap_or_default().chars().count();
         RuleProblem {
             line: line_number(text, start),
-            column: text
-                .get(line_around(text, start).start..start)
-                .unwrap_or_default()
-                .chars()
-                .count()
-                .saturating_add(1),
+            column: characters_before.saturating_add(1),
             message: self.message,
             help: self.help,
             span: start..end,
@@ -202,12 +201,12 @@ impl Problem {
     }
 }
 
-/// The number, from 1, of the line with the byte at `offset`.
+/// Returns the number of the line that contains the byte at `offset`, counted from 1.
 pub(crate) fn line_number(text: &str, offset: usize) -> usize {
     text.bytes().take(offset).filter(|byte| *byte == b'\n').count().saturating_add(1)
 }
 
-/// The line with the byte at `offset`, without its line ending.
+/// Returns the byte range of the line that contains `offset`, without the line ending.
 fn line_around(text: &str, offset: usize) -> Range<usize> {
     let offset = text.floor_char_boundary(offset);
     let (before, after) = text.split_at_checked(offset).unwrap_or((text, ""));

@@ -1,16 +1,17 @@
 //! Finds gaps in the numbers of `[[group]]` members.
 //!
-//! Costs one bit per number, and a fixed number of bits in all. The order of the members does not matter.
+//! Each sequence is a bitmap with one bit per number, and all bitmaps share a fixed budget. The order of the members
+//! does not matter.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use veritar_core::{counted, to_u64, to_usize};
 
-/// Bits that a sequence costs at least, for its name and its entry in the map.
+/// The fixed cost of a sequence in bits, which covers its name and its entry in the map.
 const SEQUENCE_BITS: u64 = 4_096;
 const WORD_BITS: u64 = 64;
-/// Gaps that a message lists.
+/// The maximum number of gaps that a message lists.
 const MAX_LISTED_GAPS: usize = 4;
 
 /// The numbers seen in each sequence of a group.
@@ -34,7 +35,8 @@ impl Sequences {
         Self { by_name: BTreeMap::new(), free_bits: max_bits, is_truncated: false }
     }
 
-    /// Adds `number`, counted from the first that is expected.
+    /// Adds a number to the sequence `name`. The caller subtracts the first expected number, so every sequence starts
+    /// at 0.
     pub(crate) fn add(&mut self, name: &[u8], number: u64) {
         let word = to_usize(number / WORD_BITS);
         let (words, new_bits) = match self.by_name.get(name) {
@@ -48,6 +50,7 @@ impl Sequences {
             return;
         };
         self.free_bits = free_bits;
+
         let sequence = self.by_name.entry(name.to_vec()).or_default();
         if sequence.words.len() <= word {
             sequence.words.resize(word.saturating_add(1), 0);
@@ -66,8 +69,8 @@ impl Sequences {
         self.by_name.is_empty()
     }
 
-    /// The names of the sequences with gaps, each with a description of the missing numbers. `first` is the number that
-    /// was added as 0.
+    /// Returns the name of each sequence that has gaps, with a description of the missing numbers. `first` is the
+    /// number that was added as 0.
     pub(crate) fn gaps(&self, first: u64) -> impl Iterator<Item = (&[u8], String)> {
         self.by_name.iter().filter_map(move |(name, sequence)| Some((name.as_slice(), sequence.gaps(first)?)))
     }
@@ -76,12 +79,14 @@ impl Sequences {
 impl Sequence {
     fn gaps(&self, first: u64) -> Option<String> {
         let highest = self.highest?;
-        // Most words are full.
+        // Most words have all bits set, and can be skipped.
         let words = (0_u64..).zip(&self.words).filter(|(_, word)| **word != u64::MAX);
         let numbers = words.flat_map(|(index, word)| {
             let bits = (0..WORD_BITS).filter(move |bit| word >> bit & 1 == 0);
             bits.map(move |bit| index.saturating_mul(WORD_BITS).saturating_add(bit))
         });
+
+        // One gap more than can be listed is collected, to know whether the list is complete.
         let mut missing = 0_u64;
         let mut gaps: Vec<(u64, u64)> = Vec::new();
         for number in numbers.take_while(|number| *number <= highest) {
@@ -95,6 +100,7 @@ impl Sequence {
         if missing == 0 {
             return None;
         }
+
         let numbers = counted(missing, "number");
         let mut text = format!("{numbers} missing from {first} to {}: ", highest.saturating_add(first));
         for (index, (from, to)) in gaps.iter().take(MAX_LISTED_GAPS).enumerate() {

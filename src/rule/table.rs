@@ -35,12 +35,12 @@ impl<T> Spanned<T> {
     }
 }
 
-/// The texts alone.
+/// Strips the positions from a list of strings.
 pub(crate) fn values(texts: Vec<Spanned<String>>) -> Vec<String> {
     texts.into_iter().map(|text| text.value).collect()
 }
 
-/// Reads one table.
+/// Reads one TOML table. It remembers which keys were requested, so that [`Self::finish`] can report the others.
 pub struct TableReader<'t> {
     entries: &'t DeTable<'t>,
     span: Range<usize>,
@@ -51,7 +51,7 @@ pub struct TableReader<'t> {
 }
 
 impl<'t> TableReader<'t> {
-    /// Reads the table `entries` at `span`, which messages call `name`.
+    /// Creates a reader for the table `entries`, which is at `span` in the file. Messages refer to the table as `name`.
     pub fn new(entries: &'t DeTable<'t>, span: Range<usize>, name: &'static str, problems: &'t Problems) -> Self {
         Self { entries, span, name, known: Vec::new(), reserved: &[], problems }
     }
@@ -70,7 +70,7 @@ impl<'t> TableReader<'t> {
         self.entries.contains_key(key)
     }
 
-    /// A string that is only looked at, and still has to be read.
+    /// Peeks at a string without marking its key as read.
     pub(crate) fn text(&self, key: &str) -> Option<&'t str> {
         self.entries.get(key)?.get_ref().as_str()
     }
@@ -106,18 +106,21 @@ impl<'t> TableReader<'t> {
         self.read(key, "true or false", |value| value.as_bool()).map(|value| value.value)
     }
 
-    /// A string or a list of strings.
+    /// Reads an optional string or list of strings.
     pub fn strings(&mut self, key: &'static str) -> Option<Vec<Spanned<String>>> {
         let value = self.take(key)?;
         let text =
             |item: &'t Value<'t>| Some(Spanned { value: item.get_ref().as_str()?.to_owned(), span: item.span() });
         match value.get_ref() {
             DeValue::Array(items) => Some(self.each(key, "a list of strings", items.iter(), text)),
-            _ => Some(self.each(key, "a string or a list of strings", [value], text)).filter(|texts| !texts.is_empty()),
+            _ => {
+                let texts = self.each(key, "a string or a list of strings", [value], text);
+                if texts.is_empty() { None } else { Some(texts) }
+            }
         }
     }
 
-    /// A word as in [`Self::word`], or a table.
+    /// Reads an optional value that is either a word (see [`Self::word`]) or a table.
     pub(crate) fn word_or_table(&mut self, key: &'static str) -> Option<WordOrTable<'t>> {
         let value = self.take(key)?;
         let word = word(value.get_ref()).map(|word| WordOrTable::Word(Spanned { value: word, span: value.span() }));
@@ -129,7 +132,7 @@ impl<'t> TableReader<'t> {
         self.entries.get(key).is_some_and(|value| matches!(value.get_ref(), DeValue::Table(_)))
     }
 
-    /// An integer or a fraction, not negative.
+    /// Reads an optional integer or decimal number that is not negative.
     pub(crate) fn ratio(&mut self, key: &'static str) -> Option<Spanned<f64>> {
         self.read(key, "a number that is not negative", |value| {
             let text = match value {
@@ -141,7 +144,7 @@ impl<'t> TableReader<'t> {
         })
     }
 
-    /// A string, a table, or a list of them. Messages call this `expected`.
+    /// Reads a string, a table, or a list of strings and tables. `expected` describes these forms in error messages.
     pub(crate) fn one_or_more(&mut self, key: &'static str, expected: &str) -> Vec<WordOrTable<'t>> {
         let Some(value) = self.take(key) else { return Vec::new() };
         self.each(key, expected, items(value), |item| match item.get_ref().as_str() {
@@ -150,7 +153,7 @@ impl<'t> TableReader<'t> {
         })
     }
 
-    /// All keys, each with a string. For tables that may have any key.
+    /// Returns all keys with their string values. Use this for tables whose keys are not fixed.
     pub fn into_strings(self) -> Vec<(Spanned<String>, Spanned<String>)> {
         let mut out = Vec::new();
         for (key, value) in self.entries.iter() {
@@ -166,7 +169,8 @@ impl<'t> TableReader<'t> {
         out
     }
 
-    /// All keys that were not read yet, each with one or more strings, integers or booleans as text.
+    /// Returns all keys that have not been read yet. Each has one or more values, with integers and booleans converted
+    /// to text.
     pub fn into_settings(self) -> Vec<(Spanned<String>, Vec<Spanned<String>>)> {
         let mut out = Vec::new();
         for (key, value) in self.entries.iter() {
@@ -189,7 +193,7 @@ impl<'t> TableReader<'t> {
         out
     }
 
-    /// A string, or `true` or `false` as a string.
+    /// Reads an optional word: a string, or a boolean converted to `"true"` or `"false"`.
     pub(crate) fn word(&mut self, key: &'static str) -> Option<Spanned<String>> {
         self.read(key, "a word", word)
     }
@@ -200,13 +204,13 @@ impl<'t> TableReader<'t> {
         self.expect(self.nested(value, key), key, "a table", value)
     }
 
-    /// The table in `value`, which messages call `name`.
+    /// Returns a reader for `value` if it is a table. Messages refer to the table as `name`.
     fn nested(&self, value: &'t Value<'t>, name: &'static str) -> Option<Self> {
         let DeValue::Table(entries) = value.get_ref() else { return None };
         Some(Self::new(entries, value.span(), name, self.problems))
     }
 
-    /// The tables of `[[key]]`, which messages call `name`.
+    /// Reads the array of tables `[[key]]`. Messages refer to each table as `name`.
     pub fn tables(&mut self, key: &'static str, name: &'static str) -> Vec<TableReader<'t>> {
         let Some(value) = self.take(key) else { return Vec::new() };
         let DeValue::Array(items) = value.get_ref() else {
@@ -232,7 +236,7 @@ impl<'t> TableReader<'t> {
         }
     }
 
-    /// What `read` makes of each item. Others are reported, because they are not what is `expected`.
+    /// Converts each item with `read`. An item that `read` rejects is reported as not being what is `expected`.
     fn each<T>(
         &self,
         key: &str,
@@ -254,12 +258,13 @@ impl<'t> TableReader<'t> {
         Some(Spanned { value: read, span: value.span() })
     }
 
+    /// Marks `key` as known, and returns its value.
     fn take(&mut self, key: &'static str) -> Option<&'t Value<'t>> {
         self.known.push(key);
         self.entries.get(key)
     }
 
-    /// What was read of `value`. If nothing, that is reported.
+    /// Passes `read` through, and reports a type mismatch for `value` if it is `None`.
     fn expect<T>(&self, read: Option<T>, key: &str, expected: &str, value: &Value<'_>) -> Option<T> {
         if read.is_none() {
             self.mismatch(key, expected, value);
@@ -278,7 +283,8 @@ pub(crate) enum WordOrTable<'t> {
     Table(TableReader<'t>),
 }
 
-/// A help text: the known name that `written` probably stands for, or all of them after `introduction`.
+/// Returns a help text that suggests the known name closest to `written`. If none is close, it lists all known names
+/// after `introduction`.
 pub(crate) fn suggestion(written: &str, known: &[&str], introduction: &str) -> String {
     match closest(written, known) {
         Some(known) => format!("did you mean `{known}`?"),
@@ -286,17 +292,20 @@ pub(crate) fn suggestion(written: &str, known: &[&str], introduction: &str) -> S
     }
 }
 
-/// The name that `written` is probably a typing error of.
+/// Returns the name of which `written` is probably a misspelling.
 pub fn closest<'n>(written: &str, names: &[&'n str]) -> Option<&'n str> {
-    if written.len() > 64 {
+    // Computing the edit distance takes quadratic time.
+    const MAX_NAME_BYTES: usize = 64;
+    if written.len() > MAX_NAME_BYTES {
         return None;
     }
     let closest = names.iter().min_by_key(|name| levenshtein(written, name))?;
+    // Up to a third of the characters may differ.
     let max_distance = written.chars().count().max(closest.len()).div_ceil(3);
     (levenshtein(written, closest) <= max_distance).then_some(*closest)
 }
 
-/// The items of a list, or the value alone.
+/// Returns the items of a list. Any other value is treated as a list with one item.
 fn items<'t>(value: &'t Value<'t>) -> Vec<&'t Value<'t>> {
     match value.get_ref() {
         DeValue::Array(items) => items.iter().collect(),

@@ -7,9 +7,10 @@ use crate::pattern::Component;
 /// Up to this many components are tested one after the other, which is faster than any look-up.
 const MAX_UNINDEXED: usize = 64;
 
-/// Components are indexed by a text of up to this many bytes that each matching name contains.
+/// The maximum length of an index key. The key of a component is a substring that every matching name must contain.
 const MAX_KEY_BYTES: usize = 4;
 
+/// A set of pattern components with wildcards, such as `*.wal`.
 #[derive(Debug, Default)]
 pub(crate) struct WildcardSet {
     components: Vec<Component>,
@@ -60,6 +61,7 @@ impl WildcardSet {
     }
 }
 
+/// Returns the substrings by which a component could be indexed.
 fn possible_keys(component: &Component) -> impl Iterator<Item = &[u8]> {
     let texts = component.required_texts().into_iter().filter(|text| !text.is_empty());
     texts.flat_map(|text| text.windows(text.len().min(MAX_KEY_BYTES)))

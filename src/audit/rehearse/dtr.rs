@@ -13,14 +13,14 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 
-/// The tables that describe images, as folders with a file for each row.
+/// The database tables that describe images. In the backup, each is a directory with one JSON file per row.
 const TABLES: [&[u8]; 3] = [b"blobs", b"manifests", b"tags"];
 /// The longest name of a repository that registries accept.
 const MAX_REPOSITORY_BYTES: usize = 255;
-/// The same for a tag.
+/// The longest name of a tag that registries accept.
 const MAX_TAG_BYTES: usize = 128;
 
-/// Selects the rows of the tables that describe images.
+/// Selects the members that are rows of [`TABLES`], and returns `TABLE/ROW` as the path to extract them to.
 pub(super) fn select(path: &[u8]) -> Option<Vec<u8>> {
     let parts: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
     match parts[..] {
@@ -29,7 +29,7 @@ pub(super) fn select(path: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-/// Changes the storage of a registry at `storage` to the layout with digests. `metadata` has the tables.
+/// Converts the registry `storage` to the standard layout, which names blobs by digest. `metadata` holds the tables.
 pub(super) fn join(storage: &Path, metadata: &Path) -> io::Result<()> {
     let storage = Storage(storage);
     for_each_row(&metadata.join("blobs"), |row| storage.name_blob(row))?;
@@ -37,7 +37,8 @@ pub(super) fn join(storage: &Path, metadata: &Path) -> io::Result<()> {
     for_each_row(&metadata.join("tags"), |row| storage.add_tag(row))
 }
 
-/// Calls `handle` with each row that exists. Rows without the usual fields are left out: the verification reports them.
+/// Calls `handle` with each row that is not marked as deleted. `handle` returns `None` to skip a row, for example one
+/// with missing fields, which the verification reports.
 fn for_each_row(table: &Path, handle: impl Fn(&Value) -> Option<io::Result<()>>) -> io::Result<()> {
     let rows = match std::fs::read_dir(table) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -52,14 +53,20 @@ fn for_each_row(table: &Path, handle: impl Fn(&Value) -> Option<io::Result<()>>)
     Ok(())
 }
 
+/// The directory `docker/registry/v2` of the extracted registry.
 struct Storage<'a>(&'a Path);
 
 impl Storage<'_> {
     /// Moves a blob from its ID to its digest.
     fn name_blob(&self, row: &Value) -> Option<io::Result<()>> {
-        let (id, sha256) = (row["id"].as_str()?, digits(row["sha256sum"].as_str()?)?);
-        let is_id = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-        let stored = self.0.join("blobs/id").join(id.get(..2).filter(|_| is_id)?).join(id).join("data");
+        let id = row["id"].as_str()?;
+        let sha256 = digits(row["sha256sum"].as_str()?)?;
+        // The ID becomes part of a path, so it must not contain slashes or dots.
+        if !id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
+            return None;
+        }
+
+        let stored = self.0.join("blobs/id").join(id.get(..2)?).join(id).join("data");
         let target = self.blob(sha256);
         // Several IDs can have the same content.
         if !stored.is_file() || target.exists() {
@@ -76,9 +83,12 @@ impl Storage<'_> {
         let layers = row["layers"].as_array().into_iter().flatten();
         let layers = layers.map(|layer| if layer.is_string() { layer } else { &layer["digest"] });
         let blobs = layers.chain([&row["configDigest"]]).filter_map(|digest| digits(digest.as_str()?));
+
         let add = || {
             let stored = self.blob(sha256);
-            if let Some(document) = document.filter(|_| !stored.exists()) {
+            if let Some(document) = document
+                && !stored.exists()
+            {
                 create_parent(&stored)?;
                 std::fs::write(stored, document)?;
             }
@@ -104,30 +114,35 @@ impl Storage<'_> {
         self.0.join("blobs/sha256").join(sha256.get(..2).unwrap_or_default()).join(sha256).join("data")
     }
 
-    /// The folder of the repository, and the digest, in a primary key such as `library/web@sha256:…`.
+    /// Splits a primary key such as `library/web@sha256:…` into the repository's directory and the hexadecimal digest.
     fn manifest<'k>(&self, key: &'k str) -> Option<(PathBuf, &'k str)> {
         let (repository, digest) = key.rsplit_once('@')?;
         let is_valid = repository.len() <= MAX_REPOSITORY_BYTES
             && repository.split('/').all(|part| is_name(part, MAX_REPOSITORY_BYTES));
-        is_valid.then_some((self.0.join("repositories").join(repository), digits(digest)?))
+        if !is_valid {
+            return None;
+        }
+        Some((self.0.join("repositories").join(repository), digits(digest)?))
     }
 }
 
-/// The digits of a digest, which is safe as a file name.
+/// Returns the hexadecimal digits of a valid `sha256:` digest. They are safe to use as a file name.
 fn digits(digest: &str) -> Option<&str> {
     let digits = digest.strip_prefix("sha256:")?;
-    (digits.len() == 64 && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))).then_some(digits)
+    let is_valid = digits.len() == 64 && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+    is_valid.then_some(digits)
 }
 
-/// Whether a registry accepts `name`. Names of its own folders begin with an underscore, and `..` leads out.
+/// Returns whether a registry accepts `name`. This excludes `..`, and the registry's internal directories, which begin
+/// with an underscore.
 fn is_name(name: &str, max_bytes: usize) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
     (1..=max_bytes).contains(&name.len()) && !name.starts_with(['.', '-', '_']) && name.bytes().all(is_allowed)
 }
 
-/// Writes a link as a registry does: a file with the digest.
-fn link(folder: &Path, sha256: &str) -> io::Result<()> {
-    let path = folder.join("link");
+/// Writes a registry link, which is a file named `link` that contains a digest.
+fn link(directory: &Path, sha256: &str) -> io::Result<()> {
+    let path = directory.join("link");
     create_parent(&path)?;
     std::fs::write(path, format!("sha256:{sha256}"))
 }

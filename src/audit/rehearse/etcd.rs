@@ -14,15 +14,16 @@ use veritar_verify::document::Restored;
 
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
 use super::work_dir::WorkDir;
-use super::{Context, Failure, Rehearsal, RehearsalOptions, VerifiedArchive, input_output, not_possible};
+use super::{Failure, Rehearsal, RehearsalContext, RehearsalOptions, VerifiedArchive, input_output, not_possible};
 
-/// The extracted snapshot.
+/// The name of the extracted snapshot in the work directory.
 pub(super) const SNAPSHOT: &str = "snapshot.db";
-/// A snapshot of 8 GiB is copied and read several times.
+/// The timeout allows for a snapshot of 8 GiB, which is copied and read several times.
 const TIMEOUT: Duration = Duration::from_mins(30);
-const PIECE_BYTES: usize = 1 << 20;
+const BUFFER_BYTES: usize = 1 << 20;
 
-/// Restores the snapshot with the program `$2`, serves it, and asks for its figures. Each file says that a step is done.
+/// Restores the snapshot in the directory `$1` with the program `$2`, starts etcd, and queries its revision and key
+/// count. The script creates the files `restored` and `served` to signal its progress.
 const SCRIPT: &str = r#"
 set -eu
 cd "$1"
@@ -39,7 +40,7 @@ etcdctl get "" --from-key --keys-only --limit 1 -w json >keys || :
 wait
 "#;
 
-/// Fails if this machine lacks a program.
+/// Fails if a program that the rehearsal needs is not installed.
 pub(super) fn check_programs() -> Result<(), Failure> {
     let package = "package etcd-server or etcd";
     let missing = missing_for_sandbox(&[("etcd", package), ("etcdctl", "package etcd-client or etcd")]);
@@ -48,13 +49,13 @@ pub(super) fn check_programs() -> Result<(), Failure> {
 
 pub(super) fn rehearse(
     archive: VerifiedArchive<'_>,
-    context: &mut Context<'_>,
+    context: &mut RehearsalContext<'_>,
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
     check_programs()?;
     let work = context.options.work_dir()?;
     // A bare snapshot is read like an archive with one member.
-    let select = |path: &[u8]| Ok((!path.contains(&b'/')).then(|| SNAPSHOT.into()));
+    let select = |path: &[u8]| Ok(if path.contains(&b'/') { None } else { Some(SNAPSHOT.into()) });
     rehearsal.step("extract", || context.extract(archive, &work, "data", select))?;
     restore(&work.path().join("data").join(SNAPSHOT), &work, context.options, rehearsal)
 }
@@ -71,33 +72,39 @@ pub(super) fn restore(
     serve(work, &options.stop, &expected, rehearsal)
 }
 
-/// What a snapshot contains.
+/// The revision and the number of keys in a snapshot, which the restored etcd must report as well.
 struct Figures {
     revision: Option<u64>,
     keys: Option<u64>,
 }
 
-/// Reads the figures with veritar's own reader of the database.
+/// Reads the figures with veritar's `etcd-snapshot` probe, independently of etcd.
 fn read_figures(path: &Path, limits: &Limits) -> Result<Figures, Failure> {
     let mut file = File::open(path).map_err(input_output)?;
     let size = file.metadata().map_err(input_output)?.len();
-    // Keys are only counted if there must be some.
+    // The probe counts keys only if a minimum is set.
     let settings = ProbeSettings::from([("min-keys".to_owned(), vec!["1".to_owned()])]);
     let input = ProbeInput { path: SNAPSHOT.as_bytes(), size, settings: &settings, limits, restore_time: None };
     let kind = find_probe("etcd-snapshot").ok_or_else(|| input_output(std::io::ErrorKind::Unsupported.into()))?;
     let mut probe = (kind.start)(&input);
-    let mut piece = vec![0; PIECE_BYTES];
+
+    let mut buffer = vec![0; BUFFER_BYTES];
     loop {
-        match file.read(&mut piece).map_err(input_output)? {
+        match file.read(&mut buffer).map_err(input_output)? {
             0 => break,
-            read => probe.update(piece.get(..read).unwrap_or_default()),
+            read => probe.update(buffer.get(..read).unwrap_or_default()),
         }
     }
+
     let result = probe.finish();
-    let fact = |name: &str| result.facts().iter().find(|(known, _)| *known == name)?.1.parse().ok();
+    let fact = |name: &str| {
+        let (_, value) = result.facts().iter().find(|(known, _)| *known == name)?;
+        value.parse().ok()
+    };
     Ok(Figures { revision: fact("revision"), keys: fact("live-keys") })
 }
 
+/// Runs [`SCRIPT`] in a sandbox, and compares what etcd reports with the `expected` figures.
 fn serve(work: &WorkDir, stop: &AtomicBool, expected: &Figures, rehearsal: &mut Rehearsal) -> Result<(), Failure> {
     // Since etcd 3.6, `etcdctl` cannot restore.
     let restorer = if find_program("etcdutl").is_some() { "etcdutl" } else { "etcdctl" };
@@ -106,6 +113,7 @@ fn serve(work: &WorkDir, stop: &AtomicBool, expected: &Figures, rehearsal: &mut 
     let shell = find_program("sh").unwrap_or_else(|| "/bin/sh".into());
     let arguments: [OsString; 5] = ["-c".into(), SCRIPT.into(), "etcd".into(), work.path().into(), restorer.into()];
     let sandbox = Sandbox::start(work, &shell, &arguments, &tools).map_err(not_possible)?;
+
     let wait_for = |name: &str| {
         let path = work.path().join(name);
         let done = sandbox.wait(TIMEOUT, stop, || path.exists().then_some(()));
@@ -113,6 +121,11 @@ fn serve(work: &WorkDir, stop: &AtomicBool, expected: &Figures, rehearsal: &mut 
     };
     rehearsal.step("restore the snapshot", || wait_for("restored"))?;
     rehearsal.step("start etcd", || wait_for("served"))?;
+    compare_figures(work, expected, rehearsal)
+}
+
+/// Compares the answers of etcd, which the script saved in the work directory, with the `expected` figures.
+fn compare_figures(work: &WorkDir, expected: &Figures, rehearsal: &mut Rehearsal) -> Result<(), Failure> {
     let read = |name: &str| -> Value {
         let answer = std::fs::read(work.path().join(name)).unwrap_or_default();
         serde_json::from_slice(&answer).unwrap_or_default()
@@ -121,6 +134,7 @@ fn serve(work: &WorkDir, stop: &AtomicBool, expected: &Figures, rehearsal: &mut 
     if let Some(version) = status.pointer("/0/Status/version").and_then(Value::as_str) {
         rehearsal.engine = Some(format!("etcd {version}"));
     }
+
     let revision = status.pointer("/0/Status/header/revision").and_then(Value::as_u64);
     if revision != expected.revision {
         let show =
@@ -128,7 +142,8 @@ fn serve(work: &WorkDir, stop: &AtomicBool, expected: &Figures, rehearsal: &mut 
         let message = format!("revision is {} instead of {}", show(revision), show(expected.revision));
         rehearsal.add(&code::REHEARSE_DIFFERENT, message);
     }
-    // With access control, etcd does not list keys without a user.
+
+    // If authentication is enabled, etcd does not list its keys to an anonymous client.
     let keys = read("keys").get("count").and_then(Value::as_u64);
     let Some((keys, expected)) = keys.zip(expected.keys) else {
         let message = "etcd does not list its keys, or the snapshot has too many to compare";

@@ -1,8 +1,8 @@
-//! Extracts members of an archive into a new directory, without trust in their names.
+//! Extracts members of an archive into a new directory, without trusting their names.
 //!
-//! Only directories, regular files and hard links between these are written, for the owner alone. Each component of a path is
-//! opened relative to its parent, and no link is followed, so nothing outside the directory can be reached. What cannot be
-//! written in this way is an error, and so is everything above a limit. After an error, nothing is left.
+//! Only directories, regular files and hard links to those files are written, and only the owner can access them. Each
+//! path component is opened relative to its parent without following links, so nothing outside the directory can be
+//! reached. Any other member is an error, as is exceeding a limit. After an error, the directory is removed.
 
 use std::fs::{DirBuilder, File};
 use std::io;
@@ -21,26 +21,26 @@ use veritar_verify::{Archive, Digests, Error, ReadOptions, walk};
 
 /// Deeper directories could not be removed with the usual limit of open files.
 const MAX_DEPTH: usize = 64;
-/// Space that stays free for everyone else.
+/// The amount of disk space that extraction leaves free for other programs.
 const RESERVED_BYTES: u64 = 256 << 20;
-/// Blocks of zeros become holes: the Raft log of a Swarm is mostly zeros.
+/// Blocks of this size that contain only zeros are written as holes, because the Raft log of a Swarm is mostly zeros.
 const BLOCK_BYTES: usize = 4096;
 static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
 
 const DIRECTORY_FLAGS: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
 
-/// Why an archive was not extracted.
+/// The reason why an archive could not be extracted.
 #[derive(Debug, thiserror::Error)]
 pub enum ExtractError {
     /// A member that no backup of the product has, or that would change files elsewhere.
     #[error("{member} is not extracted: {reason}")]
     Unsafe {
-        /// Its path, escaped.
+        /// The escaped path of the member.
         member: String,
-        /// A lower-case fragment.
+        /// The reason, as a lower-case phrase.
         reason: String,
     },
-    /// More members or bytes than allowed, or than there is space for.
+    /// The archive exceeds a limit on members or bytes, or the free disk space.
     #[error("{0}")]
     Limit(String),
     /// Writing failed.
@@ -63,27 +63,28 @@ pub enum ExtractError {
     Read(#[from] Error),
 }
 
-/// What was extracted.
+/// The result of a successful extraction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Extracted {
-    /// Number of files, hard links included.
+    /// The number of files, including hard links.
     pub files: u64,
-    /// Size of their content.
+    /// The total size of the files.
     pub bytes: u64,
-    /// Digests of the archive file, which prove that it is the one that was verified.
+    /// The digests of the archive file, which let the caller confirm that it is the archive that was verified.
     pub archive: Digests,
 }
 
-/// Selects the members to extract: returns the path below the target, `None` to leave a member out, or why the archive cannot be
-/// extracted.
+/// A function that selects the members to extract. Given the path of a member, it returns the path to write below the
+/// target, `None` to skip the member, or an error message to abort.
 pub trait Select: FnMut(&[u8]) -> Result<Option<Vec<u8>>, String> {}
 
 impl<F: FnMut(&[u8]) -> Result<Option<Vec<u8>>, String>> Select for F {}
 
-/// Extracts the members that `select` names into `target`, which must not exist yet, until `stop` is set. `select` gets normalized paths.
+/// Extracts the members that `select` chooses into `target`, which must not exist yet. `select` receives normalised
+/// paths. Setting `stop` cancels the extraction.
 ///
 /// # Errors
-/// See [`ExtractError`]. Then `target` does not exist.
+/// See [`ExtractError`]. Anything that was already extracted is removed.
 pub fn extract_archive(
     archive: Archive,
     options: &ReadOptions,
@@ -94,9 +95,10 @@ pub fn extract_archive(
 ) -> Result<Extracted, ExtractError> {
     let target_error = |error| ExtractError::Write { member: "the target directory".to_owned(), error };
     DirBuilder::new().mode(0o700).create(target).map_err(target_error)?;
+
     let write = || {
         let root = openat(CWD, target, DIRECTORY_FLAGS, Mode::empty()).map_err(|error| target_error(error.into()))?;
-        // Outside the extractor, because a walk that was stopped returns no sink.
+        // The error is stored outside the extractor, because a walk that was stopped does not return its sink.
         let mut error = None;
         let extractor = Extractor::new(root, select, &options.limits, stop, &mut error);
         let (outcome, extractor) = walk(archive, extractor, options, secrets)?.settle().into_parts();
@@ -114,14 +116,15 @@ pub fn extract_archive(
     written
 }
 
+/// The sink that writes the selected members below `root`.
 struct Extractor<'a, S> {
     root: OwnedFd,
     select: S,
     limits: &'a Limits,
     stop: &'a AtomicBool,
-    /// The directories above the last member, which usually has its neighbours next to it, each with its name.
+    /// The names and handles of the directories leading to the previous member. The next member usually shares them.
     directories: Vec<(Vec<u8>, OwnedFd)>,
-    /// Space that was free when it was last checked, without that of the members since then.
+    /// The free disk space at the last check, minus the size of the members extracted since.
     free_bytes: u64,
     file: Option<OpenFile>,
     members: u64,
@@ -157,18 +160,21 @@ impl<'a, S: Select> Extractor<'a, S> {
         }
     }
 
+    /// Creates the directory, link or empty file for a member, and says whether its content is needed.
     fn begin(&mut self, entry: &Entry<'_>) -> Result<MemberAction, ExtractError> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(ExtractError::Cancelled);
         }
-        // Readers stop at the end of the first archive.
+        // Tar programs stop at the end of the first archive in a concatenation.
         if entry.archive > 0 {
             return Ok(MemberAction::Skip);
         }
+
         let refused = |reason: &str| refused(entry.path, reason);
         let selected = (self.select)(&normalized(entry.path)).map_err(|reason| refused(&reason))?;
         let Some(path) = selected.filter(|path| !path.is_empty()) else { return Ok(MemberAction::Skip) };
         self.check_limits(entry, &path)?;
+
         match entry.kind {
             EntryKind::Directory => {
                 self.directory(&path).map_err(|error| failed(entry.path, error))?;
@@ -183,6 +189,7 @@ impl<'a, S: Select> Extractor<'a, S> {
             EntryKind::Symlink => return Err(refused("it is a symbolic link")),
             _ => return Err(refused("it is a special file")),
         }
+
         let file = self.create(&path).map_err(|error| failed(entry.path, error))?;
         self.extracted.files += 1;
         self.file = Some(OpenFile { path: entry.path.to_vec(), file, bytes: 0 });
@@ -197,18 +204,23 @@ impl<'a, S: Select> Extractor<'a, S> {
         if path.split(|byte| *byte == b'/').count() > MAX_DEPTH {
             return Err(refused(entry.path, &format!("it is more than {MAX_DEPTH} directories deep")));
         }
+
         self.members += 1;
         if self.members > self.limits.extracted_members {
             let limit = self.limits.extracted_members;
             let message = format!("more than {limit} members to extract; raise --limit extracted-members=N");
             return Err(ExtractError::Limit(message));
         }
-        // Holes need no space.
-        let (bytes, limit) = (entry.stored_size, self.limits.extracted_bytes);
+
+        // Only the stored bytes need disk space, because holes are not written.
+        let bytes = entry.stored_size;
+        let limit = self.limits.extracted_bytes;
         if limit > 0 && self.extracted.bytes.saturating_add(entry.size.max(bytes)) > limit {
             let message = format!("more than {limit} bytes to extract; raise --limit extracted-bytes=N");
             return Err(ExtractError::Limit(message));
         }
+
+        // The file system is asked again only when the estimate runs low.
         if self.free_bytes < bytes.saturating_add(RESERVED_BYTES) {
             let space = fstatvfs(&self.root).map_err(|error| failed(entry.path, error))?;
             self.free_bytes = space.f_bavail.saturating_mul(space.f_frsize);
@@ -227,7 +239,7 @@ impl<'a, S: Select> Extractor<'a, S> {
         Ok(())
     }
 
-    /// Makes the directory `path` and those above it, as far as they are missing.
+    /// Creates the directory `path` and any missing parents, and returns its handle.
     fn directory(&mut self, path: &[u8]) -> Result<&OwnedFd, Errno> {
         let mut depth = 0;
         for name in path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()) {
@@ -262,7 +274,7 @@ impl<'a, S: Select> Extractor<'a, S> {
         }
     }
 
-    /// Links a file that was extracted before.
+    /// Creates a hard link to a file that was extracted earlier.
     fn link(&mut self, entry: &Entry<'_>, path: &[u8]) -> Result<(), ExtractError> {
         let refused = |reason: &str| refused(entry.path, reason);
         let target = (self.select)(&normalized(entry.link)).map_err(|reason| refused(&reason))?;
@@ -270,12 +282,12 @@ impl<'a, S: Select> Extractor<'a, S> {
         if target.split(|byte| *byte == b'/').any(|name| matches!(name, b"" | b"." | b"..")) {
             return Err(refused("it is a hard link that leads out of the directory"));
         }
+
         let (target_parent, target_name) = split_path(&target);
         let mut link = || {
             let from = self.directory(target_parent)?.try_clone().map_err(|_| Errno::MFILE)?;
-            if FileType::from_raw_mode(statat(&from, target_name, AtFlags::SYMLINK_NOFOLLOW)?.st_mode)
-                != FileType::RegularFile
-            {
+            let target_status = statat(&from, target_name, AtFlags::SYMLINK_NOFOLLOW)?;
+            if FileType::from_raw_mode(target_status.st_mode) != FileType::RegularFile {
                 return Err(Errno::INVAL);
             }
             if target == path {
@@ -292,6 +304,7 @@ impl<'a, S: Select> Extractor<'a, S> {
         }
     }
 
+    /// Stores an error, and tells the walk to stop.
     fn check(&mut self, result: Result<(), ExtractError>) -> ControlFlow<()> {
         match result {
             Ok(()) => ControlFlow::Continue(()),

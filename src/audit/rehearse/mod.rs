@@ -1,11 +1,12 @@
-//! Restores backups into temporary engines on this machine, and compares what comes back with what the archives contain.
+//! Restores backups into temporary engines on this machine, and compares what comes back with what the archives
+//! contain.
 //!
 //! ```text
 //! verified archive ──► extract ──► work_dir ──► engine in a sandbox ──► what it lists ─┐
 //!                                     └──────► what the files say ─────────────────────┴─► findings, times ──► report
 //! ```
-//! Each product has a module that restores it: `swarm`, `ucp`, `etcd`, `registry`. The engine cannot reach anyone, and nothing of the restored
-//! workload runs.
+//! Each product has a module that restores it: `swarm`, `ucp`, `etcd` and `registry`. The engine, which is the server
+//! program that reads the restored data, has no network access and runs none of the restored workload.
 
 mod dtr;
 mod etcd;
@@ -33,16 +34,16 @@ use veritar_verify::{Archive, Digests, Outcome, ReadOptions, Verdict};
 use extract::{ExtractError, Extracted, Select, extract_archive};
 use work_dir::WorkDir;
 
-/// How to rehearse.
+/// The settings that all rehearsals of a run share.
 #[derive(Debug, Clone)]
 pub struct RehearsalOptions {
-    /// Where the work directory is created.
+    /// The directory in which work directories are created.
     pub work_parent: PathBuf,
-    /// The engines for Swarm backups; none for those that are installed.
+    /// The `dockerd` programs to choose from for Swarm backups. If the list is empty, the installed ones are used.
     pub dockerd: Vec<PathBuf>,
     /// Whether to run UCP's own restore, with its images on this machine.
     pub with_ucp: bool,
-    /// How to read the archives.
+    /// The options for reading the archives.
     pub read: ReadOptions,
     /// Cancels the rehearsal when it is set.
     pub stop: Arc<AtomicBool>,
@@ -50,12 +51,12 @@ pub struct RehearsalOptions {
 
 /// A step of the restore, and how long it took.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Step {
-    /// What was done.
+pub struct TimedStep {
+    /// The name of the step in reports.
     pub name: &'static str,
-    /// How long it took.
+    /// The time that the step took.
     pub duration: Duration,
-    /// Whether a real restore has this step, too.
+    /// Whether a real restore also needs this step, so that it counts towards the recovery time.
     pub is_restore: bool,
 }
 
@@ -64,23 +65,23 @@ pub struct Step {
 pub struct Rehearsal {
     /// The archive's name.
     pub source: String,
-    /// What it backs up, such as `swarm`.
+    /// The product that the archive backs up, such as `swarm`.
     pub product: String,
-    /// Digests of the archive file.
+    /// The digests of the archive file.
     pub digests: Digests,
-    /// Program and version that it was restored with.
+    /// The program and version that restored the archive.
     pub engine: Option<String>,
     /// The steps so far, in order.
-    pub steps: Vec<Step>,
-    /// What came back.
+    pub steps: Vec<TimedStep>,
+    /// The expected and the restored number of objects of each kind.
     pub restored: Vec<Restored>,
     /// Findings about the archive and its restore.
     pub findings: Vec<Finding>,
-    /// Why the archive could not be read.
+    /// The input or output error that ended the rehearsal, if any.
     pub error: Option<String>,
 }
 
-/// Why a rehearsal ended early.
+/// The reason why a rehearsal ended early.
 #[derive(Debug)]
 pub(crate) enum Failure {
     Finding(&'static Code, String),
@@ -102,34 +103,31 @@ impl From<ExtractError> for Failure {
 }
 
 impl Rehearsal {
-    /// A rehearsal of which nothing is known yet.
+    /// Creates a rehearsal without any results.
     pub fn new(source: &str, product: &str) -> Self {
         Self { source: source.to_owned(), product: product.to_owned(), ..Self::default() }
     }
 
-    /// The verdict. Only a restore that brought something back, and all of it, passes.
+    /// Returns the verdict. A rehearsal passes only if it restored something and nothing is missing.
     pub fn verdict(&self) -> Overall {
         if self.error.is_some() {
             return Overall::Error;
         }
+        let has_restored = self.restored.iter().any(|kind| kind.restored > 0);
+        let is_complete = self.restored.iter().all(|kind| kind.restored == kind.expected);
         match Verdict::of(&self.findings, false) {
             Verdict::Fail => Overall::Fail,
-            Verdict::Pass
-                if self.restored.iter().any(|kind| kind.restored > 0)
-                    && self.restored.iter().all(|kind| kind.restored == kind.expected) =>
-            {
-                Overall::Pass
-            }
+            Verdict::Pass if has_restored && is_complete => Overall::Pass,
             Verdict::Pass | Verdict::Inconclusive => Overall::Inconclusive,
         }
     }
 
-    /// How long a restore takes: without the verification and the comparison.
+    /// Returns the time that the restore took, not counting the verification and the comparison.
     pub fn recovery_time(&self) -> Duration {
         self.steps.iter().filter(|step| step.is_restore).map(|step| step.duration).sum()
     }
 
-    /// What a successful rehearsal of this product does not show. `None` if nothing was restored.
+    /// Describes what a rehearsal of this product does not test. Returns `None` if nothing was restored.
     pub fn not_tried(&self) -> Option<&'static str> {
         let not_tried = match self.product.as_str() {
             "swarm" => "containers of the services, and other nodes that join again",
@@ -154,18 +152,19 @@ impl Rehearsal {
         }
     }
 
+    /// Runs and times a step that a real restore also needs.
     fn step<T, E>(&mut self, name: &'static str, run: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
         let start = Instant::now();
         let result = run();
-        self.steps.push(Step { name, duration: start.elapsed(), is_restore: true });
+        self.steps.push(TimedStep { name, duration: start.elapsed(), is_restore: true });
         result
     }
 
-    /// A step that only a rehearsal has.
+    /// Runs and times a step that only a rehearsal needs.
     fn check_step<T>(&mut self, name: &'static str, run: impl FnOnce() -> T) -> T {
         let start = Instant::now();
         let result = run();
-        self.steps.push(Step { name, duration: start.elapsed(), is_restore: false });
+        self.steps.push(TimedStep { name, duration: start.elapsed(), is_restore: false });
         result
     }
 }
@@ -173,7 +172,7 @@ impl Rehearsal {
 /// An archive that was verified.
 #[derive(Clone, Copy)]
 pub struct VerifiedArchive<'a> {
-    /// The result.
+    /// The result of the verification.
     pub outcome: &'a Outcome,
     /// How long the verification took.
     pub duration: Duration,
@@ -182,13 +181,13 @@ pub struct VerifiedArchive<'a> {
 }
 
 impl VerifiedArchive<'_> {
-    /// The product whose rules it was verified with.
+    /// Returns the product of the first rule set that applied, or `unknown`.
     pub fn product(&self) -> &str {
         self.outcome.rules.first().map_or("unknown", |rules| &rules.product)
     }
 }
 
-/// Rehearses the restore of an archive. If it has the images of DTR, `metadata` is the backup of its metadata.
+/// Rehearses the restore of an archive. For the images of DTR, `metadata` must be the backup of the DTR metadata.
 pub fn rehearse(
     archive: VerifiedArchive<'_>,
     metadata: Option<VerifiedArchive<'_>>,
@@ -198,14 +197,15 @@ pub fn rehearse(
     let (outcome, product) = (archive.outcome, archive.product());
     let mut rehearsal = Rehearsal::new(&outcome.source, product);
     rehearsal.digests = outcome.digests;
-    rehearsal.steps.push(Step { name: "verify", duration: archive.duration, is_restore: false });
+    rehearsal.steps.push(TimedStep { name: "verify", duration: archive.duration, is_restore: false });
     if outcome.verdict != Verdict::Pass {
-        // A restore of a damaged backup proves nothing, whatever comes up.
+        // Restoring a damaged backup would prove nothing, even if the engine started.
         rehearsal.findings =
             outcome.findings.iter().filter(|finding| finding.severity == Severity::Error).cloned().collect();
         return rehearsal;
     }
-    let mut context = Context { options, secrets };
+
+    let mut context = RehearsalContext { options, secrets };
     let started = Instant::now();
     let restored = match product {
         "swarm" => swarm::rehearse(archive, &mut context, &mut rehearsal),
@@ -221,20 +221,22 @@ pub fn rehearse(
     if let Err(failure) = restored {
         rehearsal.fail(failure);
     }
-    // Thousands of small files take longer to remove than to restore.
+
+    // The remaining time is reported as its own step, because removing thousands of small files takes longer than
+    // restoring them. The first step, the verification, ran before `started`.
     let in_steps: Duration = rehearsal.steps.iter().skip(1).map(|step| step.duration).sum();
     let duration = started.elapsed().saturating_sub(in_steps);
-    rehearsal.steps.push(Step { name: "compare and clean up", duration, is_restore: false });
+    rehearsal.steps.push(TimedStep { name: "compare and clean up", duration, is_restore: false });
     rehearsal
 }
 
 const WITHOUT_IMAGES: &str = "the metadata of DTR is only restored together with the images; name their backup, too";
 
-/// The rehearsal of the metadata that was used to restore `images`.
+/// Returns the rehearsal to report for the DTR metadata that was used to restore `images`.
 pub fn rehearsed_with_images(metadata: VerifiedArchive<'_>, images: &Rehearsal) -> Rehearsal {
     let mut rehearsal = Rehearsal::new(&metadata.outcome.source, metadata.product());
     rehearsal.digests = metadata.outcome.digests;
-    rehearsal.steps.push(Step { name: "verify", duration: metadata.duration, is_restore: false });
+    rehearsal.steps.push(TimedStep { name: "verify", duration: metadata.duration, is_restore: false });
     rehearsal.restored = images.restored.iter().filter(|restored| restored.what == registry::TAG).cloned().collect();
     if rehearsal.restored.is_empty() {
         rehearsal.add(&code::REHEARSE_UNSUPPORTED, WITHOUT_IMAGES);
@@ -242,14 +244,15 @@ pub fn rehearsed_with_images(metadata: VerifiedArchive<'_>, images: &Rehearsal) 
     rehearsal
 }
 
-/// What all rehearsals of a run have in common.
-struct Context<'a> {
+/// The options and secrets that the product modules need.
+struct RehearsalContext<'a> {
     options: &'a RehearsalOptions,
     secrets: &'a mut dyn SecretProvider,
 }
 
-impl Context<'_> {
-    /// Extracts the members of `archive` that `select` names into the folder `name` of the work directory.
+impl RehearsalContext<'_> {
+    /// Extracts the members that `select` chooses into the subdirectory `name` of the work directory. Fails if the
+    /// archive has changed since it was verified.
     fn extract(
         &mut self,
         archive: VerifiedArchive<'_>,
@@ -261,15 +264,17 @@ impl Context<'_> {
         read.archive_hashes.sha256 = true;
         let target = work.path().join(name);
         let extracted = extract_archive((archive.open)(), &read, self.secrets, &target, &self.options.stop, select)?;
-        let sha256 = |digests: Digests| digests.sha256;
-        if sha256(archive.outcome.digests).is_some_and(|verified| sha256(extracted.archive) != Some(verified)) {
+
+        if let Some(verified) = archive.outcome.digests.sha256
+            && extracted.archive.sha256 != Some(verified)
+        {
             return Err(Failure::InputOutput("the archive changed after its verification; run it again".to_owned()));
         }
         Ok(extracted)
     }
 }
 
-/// This machine cannot restore the backup, which says nothing about it.
+/// Returns the failure for a restore that this machine cannot perform. It says nothing about the backup itself.
 fn not_possible(message: impl Into<String>) -> Failure {
     Failure::Finding(&code::REHEARSE_NOT_POSSIBLE, message.into())
 }
@@ -280,22 +285,23 @@ fn input_output(error: std::io::Error) -> Failure {
 
 /// Longer paths leave no room for the name of a socket.
 const MAX_WORK_PARENT_BYTES: usize = 60;
-/// The sandbox has folders of its own in these places.
-const HIDDEN_FOLDERS: [&str; 4] = ["/dev", "/etc", "/proc", "/run"];
+/// The sandbox replaces these directories, so a work directory inside them would be invisible.
+const HIDDEN_DIRECTORIES: [&str; 4] = ["/dev", "/etc", "/proc", "/run"];
 
 impl RehearsalOptions {
+    /// Creates a work directory, after checking that an engine can use its path.
     fn work_dir(&self) -> Result<WorkDir, Failure> {
         let path = self.work_parent.canonicalize().unwrap_or_else(|_| self.work_parent.clone());
         let bytes = path.as_os_str().as_encoded_bytes();
         let is_plain = bytes.iter().all(|byte| byte.is_ascii_graphic() && *byte != b'\\');
         if !is_plain
             || bytes.len() > MAX_WORK_PARENT_BYTES
-            || HIDDEN_FOLDERS.iter().any(|folder| path.starts_with(folder))
+            || HIDDEN_DIRECTORIES.iter().any(|directory| path.starts_with(directory))
         {
             let message = format!(
                 "no engine can work in {}; set --work-dir to a folder with a short path without spaces, outside of {}",
                 escaped_path(&path),
-                HIDDEN_FOLDERS.join(", ")
+                HIDDEN_DIRECTORIES.join(", ")
             );
             return Err(not_possible(message));
         }

@@ -1,4 +1,7 @@
-//! Serves the storage of a registry read-only, and pulls every tag: all platforms, each manifest by its digest, and each layer hashed.
+//! Rehearses the restore of a container registry.
+//!
+//! A read-only registry serves the extracted storage, and every tag is pulled for all platforms. Each manifest and
+//! layer is hashed and compared with its digest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -16,21 +19,21 @@ use veritar_verify::document::Restored;
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
 use super::unix_http::Server;
 use super::work_dir::WorkDir;
-use super::{Context, Failure, Rehearsal, VerifiedArchive, dtr, input_output, not_possible};
+use super::{Failure, Rehearsal, RehearsalContext, VerifiedArchive, dtr, input_output, not_possible};
 
-/// How a tag is named among what was restored.
+/// The name for tags in [`Restored::what`].
 pub(super) const TAG: &str = "tag";
-/// Where every registry keeps its images.
+/// The directory in which every registry keeps its images.
 const STORAGE: &str = "docker/registry/v2/";
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// The registry accepts no larger manifest.
 const MAX_MANIFEST_BYTES: u64 = 4 << 20;
-/// An index refers to manifests, which refer to layers.
+/// The maximum nesting of manifests. An index refers to manifests or to further indexes.
 const MAX_DEPTH: u32 = 4;
-const PIECE_BYTES: usize = 256 << 10;
-/// Requests at the same time.
+const BUFFER_BYTES: usize = 256 << 10;
+/// The number of parallel requests.
 const REQUESTS: usize = 16;
-/// Tags in a message, each with the reason.
+/// The maximum number of failed tags that a message lists.
 const MAX_NAMES: usize = 5;
 
 const ACCEPT: &str = "Accept: application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, \
@@ -40,19 +43,24 @@ const ACCEPT: &str = "Accept: application/vnd.oci.image.index.v1+json, applicati
 pub(super) fn rehearse(
     archive: VerifiedArchive<'_>,
     metadata: Option<VerifiedArchive<'_>>,
-    context: &mut Context<'_>,
+    context: &mut RehearsalContext<'_>,
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
     if metadata.is_none() && archive.outcome.rules.iter().any(|set| set.id == "dtr-images-id") {
         let message = "its blobs are stored by ID; name the backup of the metadata of DTR, too";
         return Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned()));
     }
+
     let program = find_program("docker-registry").or_else(|| find_program("registry"));
     let mut missing = missing_for_sandbox(&[]);
-    missing.extend(program.is_none().then(|| "docker-registry is not installed (package docker-registry)".to_owned()));
-    let Some(program) = program.filter(|_| missing.is_empty()) else {
-        return Err(not_possible(missing.join("; ")));
+    if program.is_none() {
+        missing.push("docker-registry is not installed (package docker-registry)".to_owned());
+    }
+    let program = match program {
+        Some(program) if missing.is_empty() => program,
+        _ => return Err(not_possible(missing.join("; "))),
     };
+
     let options = context.options;
     let work = options.work_dir()?;
     let mut root = None;
@@ -64,18 +72,21 @@ pub(super) fn rehearse(
             dtr::join(&storage, &work.path().join("metadata")).map_err(input_output)
         })?;
     }
+
     let repositories = storage.join("repositories");
     let mut tags = Vec::new();
     if repositories.exists() {
         find_tags(&repositories, &repositories, &mut tags).map_err(input_output)?;
     }
     tags.sort();
+
     let (sandbox, server) = rehearsal.step("start the registry", || start(&work, &program, &options.stop))?;
     rehearsal.engine = Some("docker-registry".to_owned());
     let client = Client { server, stop: &options.stop };
     let pulled = rehearsal.check_step("pull every tag", || client.pull_all(&tags));
     let Pulled { failed, blobs } = pulled.map_err(Failure::InputOutput)?;
     drop(sandbox);
+
     let expected = tags.len() as u64;
     if !failed.is_empty() {
         let more = failed.len().saturating_sub(MAX_NAMES);
@@ -89,7 +100,8 @@ pub(super) fn rehearse(
     Ok(())
 }
 
-/// Selects everything below `docker/registry/v2`, wherever that is in the archive.
+/// Selects everything below `docker/registry/v2`, except unfinished uploads. `root` remembers the path before that
+/// directory, to detect a second registry.
 fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, String> {
     let Some(start) = memchr::memmem::find(path, STORAGE.as_bytes()) else { return Ok(None) };
     let (before, rest) = path.split_at_checked(start).unwrap_or_default();
@@ -106,14 +118,14 @@ fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, St
 struct Tag {
     repository: String,
     name: String,
-    /// As the file behind the tag states it.
+    /// The digest in the tag's `link` file.
     digest: String,
 }
 
 /// Adds the tags in and below `folder`.
-fn find_tags(root: &Path, folder: &Path, tags: &mut Vec<Tag>) -> io::Result<()> {
+fn find_tags(root: &Path, directory: &Path, tags: &mut Vec<Tag>) -> io::Result<()> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
-    for entry in std::fs::read_dir(folder)? {
+    for entry in std::fs::read_dir(directory)? {
         let entry = entry?;
         if !entry.file_type()?.is_dir() {
             continue;
@@ -124,7 +136,7 @@ fn find_tags(root: &Path, folder: &Path, tags: &mut Vec<Tag>) -> io::Result<()> 
                 for name in names {
                     let name = name?;
                     let digest = std::fs::read_to_string(name.path().join("current/link")).unwrap_or_default();
-                    let repository = text(folder.strip_prefix(root).unwrap_or(folder));
+                    let repository = text(directory.strip_prefix(root).unwrap_or(directory));
                     tags.push(Tag {
                         repository,
                         name: text(Path::new(&name.file_name())),
@@ -132,6 +144,7 @@ fn find_tags(root: &Path, folder: &Path, tags: &mut Vec<Tag>) -> io::Result<()> 
                     });
                 }
             }
+            // Other names with an underscore, such as `_layers`, are internal directories and not repositories.
             [b'_', ..] => {}
             _ => find_tags(root, &entry.path(), tags)?,
         }
@@ -139,9 +152,10 @@ fn find_tags(root: &Path, folder: &Path, tags: &mut Vec<Tag>) -> io::Result<()> 
     Ok(())
 }
 
+/// Starts a read-only registry in a sandbox, and waits until it answers.
 fn start<'a>(work: &'a WorkDir, program: &Path, stop: &AtomicBool) -> Result<(Sandbox<'a>, Server), Failure> {
     let (socket, config) = (work.path().join("registry.sock"), work.path().join("config.yml"));
-    // JSON is YAML, too.
+    // The registry expects YAML, of which JSON is a subset.
     let settings = serde_json::json!({
         "version": "0.1",
         "log": { "level": "error" },
@@ -152,6 +166,7 @@ fn start<'a>(work: &'a WorkDir, program: &Path, stop: &AtomicBool) -> Result<(Sa
         "http": { "net": "unix", "addr": socket },
     });
     std::fs::write(&config, settings.to_string()).map_err(input_output)?;
+
     let arguments: [OsString; 2] = ["serve".into(), config.into()];
     let sandbox = Sandbox::start(work, program, &arguments, &[]).map_err(not_possible)?;
     let server = Server(socket);
@@ -160,7 +175,7 @@ fn start<'a>(work: &'a WorkDir, program: &Path, stop: &AtomicBool) -> Result<(Sa
     Ok((sandbox, server))
 }
 
-/// Pulls images like an engine, but keeps nothing.
+/// Pulls images like a container engine, but discards their content.
 struct Client<'a> {
     server: Server,
     stop: &'a AtomicBool,
@@ -169,20 +184,22 @@ struct Client<'a> {
 struct Pulled {
     /// The tags that cannot be pulled, each with the reason.
     failed: Vec<String>,
-    /// Number of intact blobs besides manifests.
+    /// The number of intact blobs, not counting manifests.
     blobs: u64,
 }
 
-/// The blobs that a tag needs besides manifests, or why these cannot be pulled.
+/// The digests of the layers and configurations that a tag needs, or the reason why its manifests cannot be pulled.
 type Needed = Result<BTreeSet<String>, String>;
 
 impl Client<'_> {
-    /// Pulls all manifests, then each blob once. Several requests run at the same time, because each waits for the registry.
+    /// Pulls all manifests, then each blob once. Several requests run at the same time, because each waits for the
+    /// registry.
     fn pull_all(&self, tags: &[Tag]) -> Result<Pulled, String> {
         let threads =
             rayon::ThreadPoolBuilder::new().num_threads(REQUESTS).build().map_err(|error| error.to_string())?;
         let needed: Vec<Needed> = threads.install(|| tags.par_iter().map(|tag| self.manifests(tag)).collect());
-        // Blobs are shared, but a repository must also permit to pull them.
+
+        // Repositories share blobs, but each repository must grant access separately.
         let mut repositories: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for (tag, blobs) in tags.iter().zip(&needed) {
             for digest in blobs.iter().flatten() {
@@ -190,18 +207,23 @@ impl Client<'_> {
             }
         }
         let repositories: Vec<(&str, BTreeSet<&str>)> = repositories.into_iter().collect();
-        let check = |(digest, repositories): &(&str, BTreeSet<&str>)| {
-            Some((digest.to_string(), self.blob(digest, repositories).err()?))
+        let find_damage = |(digest, repositories): &(&str, BTreeSet<&str>)| match self.blob(digest, repositories) {
+            Ok(()) => None,
+            Err(reason) => Some((digest.to_string(), reason)),
         };
-        let damaged: BTreeMap<String, String> = threads.install(|| repositories.par_iter().filter_map(check).collect());
+        let damaged: BTreeMap<String, String> =
+            threads.install(|| repositories.par_iter().filter_map(find_damage).collect());
+
         let mut failed = Vec::new();
         for (tag, blobs) in tags.iter().zip(&needed) {
             let reason = match blobs {
                 Ok(blobs) => blobs.iter().find_map(|digest| damaged.get(digest)),
                 Err(reason) => Some(reason),
             };
-            let name = format!("{}:{}", tag.repository, tag.name);
-            failed.extend(reason.map(|reason| format!("{} ({reason})", escaped_short(name.as_bytes()))));
+            if let Some(reason) = reason {
+                let name = format!("{}:{}", tag.repository, tag.name);
+                failed.push(format!("{} ({reason})", escaped_short(name.as_bytes())));
+            }
         }
         Ok(Pulled { failed, blobs: (repositories.len() - damaged.len()) as u64 })
     }
@@ -218,6 +240,8 @@ impl Client<'_> {
         Ok(blobs)
     }
 
+    /// Pulls a manifest and those it refers to, and adds their blobs to `blobs`. `depth` is the remaining nesting
+    /// limit.
     fn manifest(&self, repository: &str, digest: &str, depth: u32, blobs: &mut BTreeSet<String>) -> Result<(), String> {
         let depth = depth.checked_sub(1).ok_or("too many indexes inside each other")?;
         let shown = escaped_short(digest.as_bytes());
@@ -225,20 +249,21 @@ impl Client<'_> {
         if digest_of(&manifest) != digest {
             return Err(format!("manifest {shown} is changed"));
         }
+
         let manifest: Value = serde_json::from_slice(&manifest).map_err(|_| format!("manifest {shown} is no JSON"))?;
         let list = |name: &str| manifest.get(name).and_then(Value::as_array).into_iter().flatten();
         let digest_in = |object: &Value, name: &str| object.get(name).and_then(Value::as_str).map(str::to_owned);
         for platform in list("manifests").filter_map(|platform| digest_in(platform, "digest")) {
             self.manifest(repository, &platform, depth, blobs)?;
         }
-        // Layers with URLs are downloaded from there.
+        // Layers with URLs are downloaded from those URLs, so the registry need not have them.
         let layers = list("layers").filter(|layer| layer.get("urls").is_none());
         blobs.extend(manifest.get("config").into_iter().chain(layers).filter_map(|blob| digest_in(blob, "digest")));
         blobs.extend(list("fsLayers").filter_map(|layer| digest_in(layer, "blobSum")));
         Ok(())
     }
 
-    /// Pulls a blob from the first repository, and asks the others for it.
+    /// Downloads and hashes a blob from the first repository, and checks with `HEAD` that the others offer it.
     fn blob(&self, digest: &str, repositories: &BTreeSet<&str>) -> Result<(), String> {
         let shown = escaped_short(digest.as_bytes());
         let failed = |error: io::Error| format!("layer {shown}: {error}");
@@ -252,14 +277,15 @@ impl Client<'_> {
             if index > 0 {
                 continue;
             }
-            let (mut hasher, mut piece) = (Sha256::new(), vec![0; PIECE_BYTES]);
+
+            let (mut hasher, mut buffer) = (Sha256::new(), vec![0; BUFFER_BYTES]);
             loop {
                 if self.stop.load(Ordering::Relaxed) {
                     return Err("cancelled".to_owned());
                 }
-                match body.read(&mut piece).map_err(failed)? {
+                match body.read(&mut buffer).map_err(failed)? {
                     0 => break,
-                    read => hasher.update(piece.get(..read).unwrap_or_default()),
+                    read => hasher.update(buffer.get(..read).unwrap_or_default()),
                 }
             }
             if format!("sha256:{}", hex(&hasher.finalize())) != digest {

@@ -13,25 +13,26 @@ use super::Rehearsal;
 /// A run of `veritar rehearse`.
 #[derive(Debug)]
 pub struct RehearsalRun {
-    /// One for each archive, in the order of the restore.
+    /// The rehearsal of each archive, in restore order.
     pub rehearsals: Vec<Rehearsal>,
-    /// When it started.
+    /// The time at which the run started.
     pub started: jiff::Timestamp,
     /// Recovery times of earlier runs on the same archives or series, the newest last.
     pub earlier: Vec<Duration>,
 }
 
 impl RehearsalRun {
-    /// The verdict on all archives. Without any, nothing was restored.
+    /// Returns the worst verdict of all archives. A run without archives is inconclusive.
     pub fn verdict(&self) -> Overall {
-        let verdicts = || self.rehearsals.iter().map(Rehearsal::verdict);
-        let worst = [Overall::Fail, Overall::Error, Overall::Inconclusive]
-            .into_iter()
-            .find(|one| verdicts().any(|v| v == *one));
-        worst.unwrap_or(if self.rehearsals.is_empty() { Overall::Inconclusive } else { Overall::Pass })
+        for verdict in [Overall::Fail, Overall::Error, Overall::Inconclusive] {
+            if self.rehearsals.iter().any(|rehearsal| rehearsal.verdict() == verdict) {
+                return verdict;
+            }
+        }
+        if self.rehearsals.is_empty() { Overall::Inconclusive } else { Overall::Pass }
     }
 
-    /// How long the restore of all archives took.
+    /// Returns the total time that restoring all archives took.
     pub fn recovery_time(&self) -> Duration {
         self.rehearsals.iter().map(Rehearsal::recovery_time).sum()
     }
@@ -40,7 +41,7 @@ impl RehearsalRun {
         self.rehearsals.iter().flat_map(|rehearsal| &rehearsal.restored).any(|kind| kind.restored > 0)
     }
 
-    /// Whether everything was restored, but not in the time that is allowed.
+    /// Returns whether the only failure is that the restore exceeded the allowed time.
     fn is_only_slow(&self) -> bool {
         let findings = self.rehearsals.iter().flat_map(|rehearsal| &rehearsal.findings);
         let is_failure =
@@ -49,7 +50,7 @@ impl RehearsalRun {
             && self.rehearsals.iter().all(|rehearsal| rehearsal.error.is_none())
     }
 
-    /// Writes the run as text. It contains styles, which the caller strips if the output is no terminal.
+    /// Writes the run as text with colour codes, which the caller strips if the output is not a terminal.
     ///
     /// # Errors
     /// The output could not be written.
@@ -60,6 +61,7 @@ impl RehearsalRun {
             Overall::Fail if self.is_only_slow() => {
                 format!("restored in {}, which is too slow", seconds(self.recovery_time()))
             }
+            // A rehearsal with a single step did not get past the verification.
             Overall::Fail if self.rehearsals.iter().all(|rehearsal| rehearsal.steps.len() == 1) => {
                 "nothing was restored, because the verification failed".to_owned()
             }
@@ -69,6 +71,7 @@ impl RehearsalRun {
             Overall::Error => "the rehearsal ended with an error".to_owned(),
         };
         let line = format!("{} rehearsal: {summary}", styled_verdict(verdict));
+
         writeln!(out, "{line}\n")?;
         for rehearsal in &self.rehearsals {
             write_rehearsal(out, rehearsal)?;
@@ -92,7 +95,7 @@ impl RehearsalRun {
         out.flush()
     }
 
-    /// Writes the same document on one line.
+    /// Writes the JSON document on a single line, as a history file stores it.
     ///
     /// # Errors
     /// The output could not be written.
@@ -135,8 +138,13 @@ fn write_rehearsal(out: &mut dyn Write, rehearsal: &Rehearsal) -> io::Result<()>
     for finding in rehearsal.findings.iter().filter(|finding| finding.severity > Severity::Info) {
         let (severity, code) = (finding.severity.as_str(), finding.code);
         writeln!(out, "  {severity}: {}: {}", code.id, escaped_message(&finding.message))?;
-        writeln!(out, "    {}", finding.fix.as_deref().map_or_else(|| code.fix.to_owned(), escaped_message))?;
+        let fix = match &finding.fix {
+            Some(fix) => escaped_message(fix),
+            None => code.fix.to_owned(),
+        };
+        writeln!(out, "    {fix}")?;
     }
+
     if let Some(engine) = &rehearsal.engine {
         let verb = if rehearsal.restored.is_empty() { "tried" } else { "restored" };
         writeln!(out, "  {verb} with {}", escaped_message(engine))?;
@@ -146,19 +154,23 @@ fn write_rehearsal(out: &mut dyn Write, rehearsal: &Rehearsal) -> io::Result<()>
         let state = if kind.restored == kind.expected { "as in the backup" } else { "INCOMPLETE" };
         writeln!(out, "  {:>6} of {expected}: {state}", kind.restored)?;
     }
+
     let steps: Vec<String> =
         rehearsal.steps.iter().map(|step| format!("{} {}", step.name, seconds(step.duration))).collect();
     if !steps.is_empty() {
         writeln!(out, "  time: {}", steps.join(", "))?;
     }
-    rehearsal.not_tried().map_or(Ok(()), |data| writeln!(out, "  not tried: {data}"))
+    if let Some(data) = rehearsal.not_tried() {
+        writeln!(out, "  not tried: {data}")?;
+    }
+    Ok(())
 }
 
 fn seconds(duration: Duration) -> String {
     format!("{:.1} s", duration.as_secs_f64())
 }
 
-/// Rounded to milliseconds.
+/// Converts a duration to seconds, rounded to milliseconds.
 fn rounded(duration: Duration) -> f64 {
     (duration.as_secs_f64() * 1000.0).round() / 1000.0
 }

@@ -1,12 +1,12 @@
-//! Runs a server in namespaces of its own: without a network, without access to the machine's services, and on a read-only file
-//! system except for its work directory.
+//! Runs a server in namespaces of its own: without a network, without access to the machine's services, and on a
+//! read-only file system except for its work directory.
 //!
 //! ```text
 //! veritar ── pipe ──► unshare ──► sandbox.sh (first process of the namespaces) ──► server
 //!    └────────────────── socket in the work directory ──────────────────────────────┘
 //! ```
-//! When the pipe closes, the first process ends, and the kernel ends all others and removes their mounts and interfaces. That also
-//! happens if veritar is killed.
+//! When the pipe closes, the first process ends, and the kernel ends all others and removes their mounts and
+//! interfaces. That also happens if veritar is killed.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -23,30 +23,35 @@ use veritar_core::escaped_short;
 use super::work_dir::WorkDir;
 
 const SCRIPT: &str = include_str!("sandbox.sh");
-/// Programs that the script uses.
+/// The programs that `sandbox.sh` uses.
 const PROGRAMS: [&str; 4] = ["sh", "unshare", "mount", "ip"];
-/// Users without root often lack these in `PATH`.
-const SYSTEM_FOLDERS: [&str; 4] = ["/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/bin"];
+/// These directories are searched in addition to `PATH`, which often lacks them for users other than root.
+const SYSTEM_DIRECTORIES: [&str; 4] = ["/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/bin"];
+/// The loopback device, and the tunnel devices that a kernel may create by itself.
+const HARMLESS_INTERFACES: [&str; 10] =
+    ["lo", "tunl0", "sit0", "gre0", "gretap0", "erspan0", "ip6tnl0", "ip_vti0", "ip6_vti0", "ip6gre0"];
 const SETUP_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// The last part of a log, which has the reason of a failure.
+/// This many bytes at the end of a log are searched for the cause of a failure.
 const LOG_BYTES: usize = 64 << 10;
-/// Lines of a log in a message.
+/// The number of log lines that a message quotes.
 const LOG_LINES: usize = 3;
 
-/// A program in `PATH` or in a folder of the system.
+/// Finds a program in `PATH` or in the system directories.
 pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
     find_programs(name).next()
 }
 
-/// All programs with this name there. A program with several links occurs several times.
+/// Like [`find_program`], but returns all matches. The same program can occur under several paths.
 pub(super) fn find_programs(name: &str) -> impl Iterator<Item = PathBuf> {
-    let folders = std::env::var_os("PATH").unwrap_or_default();
-    let folders: Vec<PathBuf> = std::env::split_paths(&folders).chain(SYSTEM_FOLDERS.map(PathBuf::from)).collect();
-    folders.into_iter().map(move |folder| folder.join(name)).filter(|path| path.is_file())
+    let directories = std::env::var_os("PATH").unwrap_or_default();
+    let directories: Vec<PathBuf> =
+        std::env::split_paths(&directories).chain(SYSTEM_DIRECTORIES.map(PathBuf::from)).collect();
+    directories.into_iter().map(move |directory| directory.join(name)).filter(|path| path.is_file())
 }
 
-/// What this machine lacks to run `programs` in a sandbox, each with what to do.
+/// Lists what this machine lacks to run `programs` in a sandbox, each item with advice. Each program is given as its
+/// name and a hint about its package.
 pub fn missing_for_sandbox(programs: &[(&str, &str)]) -> Vec<String> {
     let mut missing = Vec::new();
     for (name, package) in programs {
@@ -57,6 +62,7 @@ pub fn missing_for_sandbox(programs: &[(&str, &str)]) -> Vec<String> {
     for name in PROGRAMS.into_iter().filter(|name| find_program(name).is_none()) {
         missing.push(format!("{name} is not installed (packages util-linux, mount and iproute2)"));
     }
+
     let effective = capabilities(None).map(|sets| sets.effective).unwrap_or(CapabilitySet::empty());
     let needed = [(CapabilitySet::SYS_ADMIN, "CAP_SYS_ADMIN"), (CapabilitySet::NET_ADMIN, "CAP_NET_ADMIN")];
     let lacking: Vec<&str> =
@@ -80,10 +86,11 @@ pub(crate) struct Sandbox<'a> {
 }
 
 impl<'a> Sandbox<'a> {
-    /// Starts `program` with `arguments`. It finds no other programs than `tools`, each with the name it looks for.
+    /// Starts `program` with `arguments` in a new sandbox. The only other programs it can find are `tools`, each given
+    /// as a name and the path that this name links to.
     ///
     /// # Errors
-    /// The sandbox is not complete; the message says why. Nothing was started in it.
+    /// Returns a message if the sandbox could not be set up. In that case, `program` was not started.
     pub(crate) fn start(
         work: &'a WorkDir,
         program: &Path,
@@ -111,6 +118,8 @@ impl<'a> Sandbox<'a> {
         let mut process = prepare().map_err(|error| format!("the sandbox could not be started: {error}"))?;
         let control = process.stdin.take();
         let mut sandbox = Self { work, process, control };
+
+        // The script starts the server only on request, after the isolation has been checked.
         sandbox.wait_for_isolation()?;
         let started = sandbox.control.as_mut().is_some_and(|control| control.write_all(b"start\n").is_ok());
         if started { Ok(sandbox) } else { Err("the sandbox ended early".to_owned()) }
@@ -130,18 +139,18 @@ impl<'a> Sandbox<'a> {
             }
             std::thread::sleep(POLL_INTERVAL);
         };
+
+        // The first line names the sandbox's network namespace, and the others list its interfaces.
         let mut lines = isolation.lines();
-        let own = std::fs::read_link("/proc/self/ns/net").map(|name| name.to_string_lossy().into_owned());
-        if own.ok().as_deref() == lines.next() {
+        let own_namespace = std::fs::read_link("/proc/self/ns/net").map(|name| name.to_string_lossy().into_owned());
+        if own_namespace.ok().as_deref() == lines.next() {
             return Err("the sandbox has the network of this machine".to_owned());
         }
-        // Some kernels make tunnel devices in each namespace. They are down, and there is no route.
+
+        // Some kernels create tunnel devices in every namespace. They are harmless, because they are down and have no
+        // route.
         let interfaces: Vec<&str> = lines.filter_map(|line| line.split(':').next()).map(str::trim).collect();
-        let is_harmless = |name: &&str| {
-            ["lo", "tunl0", "sit0", "gre0", "gretap0", "erspan0", "ip6tnl0"].contains(name)
-                || ["ip_vti0", "ip6_vti0", "ip6gre0"].contains(name)
-        };
-        match interfaces.iter().find(|name| !is_harmless(name)) {
+        match interfaces.iter().find(|name| !HARMLESS_INTERFACES.contains(name)) {
             None => Ok(()),
             Some(name) => Err(format!("the sandbox has the network interface {}", escaped_short(name.as_bytes()))),
         }
@@ -150,7 +159,7 @@ impl<'a> Sandbox<'a> {
     /// Waits until `is_ready` returns a value.
     ///
     /// # Errors
-    /// The server ended, the time is over, or `stop` was set.
+    /// Fails if the server exits, the timeout expires, or `stop` is set.
     pub(crate) fn wait<T>(
         &self,
         timeout: Duration,
@@ -175,7 +184,7 @@ impl<'a> Sandbox<'a> {
         }
     }
 
-    /// The last errors in the log of the server, on one line.
+    /// Returns the last errors in the server's log on one line, or its last lines if it has no errors.
     pub(crate) fn errors(&self) -> String {
         let marks =
             ["level=error", "level=fatal", "failed to start", "\"level\":\"fatal\"", "\"level\":\"error\"", "panic"];
@@ -192,7 +201,7 @@ impl Drop for Sandbox<'_> {
         let start = Instant::now();
         while matches!(self.process.try_wait(), Ok(None)) {
             if start.elapsed() > SETUP_TIMEOUT {
-                // The script hangs before it reads from the pipe. Killing `unshare` kills it, too.
+                // The script is stuck before reading from the pipe. Killing `unshare` also kills the script.
                 let _ = self.process.kill();
                 let _ = self.process.wait();
                 return;
@@ -202,6 +211,8 @@ impl Drop for Sandbox<'_> {
     }
 }
 
+/// Returns the last lines of a log that satisfy `is_wanted`, joined for a message. An unreadable log gives an empty
+/// string.
 fn last_lines(path: &Path, is_wanted: impl Fn(&str) -> bool) -> String {
     let mut log = Vec::new();
     let read = File::open(path).and_then(|mut file| {
@@ -209,8 +220,12 @@ fn last_lines(path: &Path, is_wanted: impl Fn(&str) -> bool) -> String {
         io::Seek::seek(&mut file, io::SeekFrom::Start(length.saturating_sub(LOG_BYTES as u64)))?;
         file.take(LOG_BYTES as u64).read_to_end(&mut log)
     });
+    if read.is_err() {
+        return String::new();
+    }
+
     let log = String::from_utf8_lossy(&log);
     let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty() && is_wanted(line)).collect();
     let last = lines.get(lines.len().saturating_sub(LOG_LINES)..).unwrap_or_default();
-    if read.is_err() { String::new() } else { escaped_short(last.join(" | ").as_bytes()) }
+    escaped_short(last.join(" | ").as_bytes())
 }

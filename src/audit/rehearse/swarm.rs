@@ -1,7 +1,8 @@
 //! Restores the directory of a Swarm manager into an engine that can start no container.
 //!
-//! The only runtime is `/bin/false`, and the engine has no images: each alone keeps the restored services from running. The engine also has
-//! no network, so it reaches nobody. All three are checked before the engine reads the Swarm.
+//! The engine's only container runtime is `/bin/false`, and it has no images. Either fact alone keeps the restored
+//! services from running. The engine also has no network. All three conditions are checked before the Swarm is
+//! restored.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ffi::OsString;
@@ -21,7 +22,7 @@ use zeroize::Zeroizing;
 use super::sandbox::{Sandbox, find_program, find_programs, missing_for_sandbox};
 use super::unix_http::Server;
 use super::work_dir::WorkDir;
-use super::{Context, Failure, Rehearsal, RehearsalOptions, VerifiedArchive, input_output, not_possible};
+use super::{Failure, Rehearsal, RehearsalContext, RehearsalOptions, VerifiedArchive, input_output, not_possible};
 
 /// The name of the runtime that starts nothing.
 const RUNTIME: &str = "veritar-none";
@@ -31,12 +32,12 @@ const RESTORE_TIMEOUT: Duration = Duration::from_secs(120);
 /// In the sandbox, every port is free.
 const ADDRESS: &str = "127.0.0.1:2377";
 const KEY_FILE: &str = "certificates/swarm-node.key";
-/// Names in a message.
+/// The maximum number of objects that a message names.
 const MAX_NAMES: usize = 5;
 
 pub(super) fn rehearse(
     archive: VerifiedArchive<'_>,
-    context: &mut Context<'_>,
+    context: &mut RehearsalContext<'_>,
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
     let options = context.options;
@@ -78,34 +79,34 @@ pub(super) fn rehearse(
     engine.check_nothing_ran()
 }
 
-/// The program and version of the engine that fits the backup best: the one that wrote it, one of the same major and minor version, or the
-/// first.
+/// Returns the path and version of the engine that best fits the backup. It prefers the version that wrote the backup,
+/// then the same major and minor version, and then the first engine found.
 fn find_engine(options: &RehearsalOptions, written_by: Option<&str>) -> Result<(PathBuf, String), Failure> {
     let package = "package docker.io, docker-ce or moby-engine";
     let mut needed = vec![("containerd", "package containerd or containerd.io")];
-    needed.extend(options.dockerd.is_empty().then_some(("dockerd", package)));
+    if options.dockerd.is_empty() {
+        needed.push(("dockerd", package));
+    }
     let missing = missing_for_sandbox(&needed);
     if !missing.is_empty() {
         return Err(not_possible(missing.join("; ")));
     }
+
     let mut programs = options.dockerd.clone();
     if programs.is_empty() {
         programs.extend(find_programs("dockerd").filter_map(|path| path.canonicalize().ok()));
         let mut known = HashSet::new();
         programs.retain(|path| known.insert(path.clone()));
     }
-    let fit = |version: &str| {
-        let Some(backup) = written_by else { return 0 };
-        let minor = |version: &str| release(version).split('.').take(2).map(str::to_owned).collect::<Vec<_>>();
-        u8::from(minor(version) == minor(backup)) + u8::from(release(version) == release(backup))
-    };
+
     let mut best: Result<(PathBuf, String), Failure> = Err(not_possible("dockerd cannot be read"));
     for program in programs {
-        // One that does not run is no reason to leave out the others.
+        // An engine that fails to run is skipped. Its error is returned only if no engine runs.
         let found = engine_version(&program, options).map(|version| (program, version));
         let is_better = match (&best, &found) {
-            (Ok((_, known)), Ok((_, version))) => fit(version) > fit(known),
-            (best, _) => best.is_err(),
+            (Ok((_, known)), Ok((_, version))) => version_fit(version, written_by) > version_fit(known, written_by),
+            (Ok(_), Err(_)) => false,
+            (Err(_), _) => true,
         };
         if is_better {
             best = found;
@@ -114,7 +115,27 @@ fn find_engine(options: &RehearsalOptions, written_by: Option<&str>) -> Result<(
     best
 }
 
-/// The version that `dockerd --version` states.
+/// How well the version of an engine fits a backup, from worst to best.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum VersionFit {
+    Different,
+    SameMinor,
+    SameRelease,
+}
+
+fn version_fit(version: &str, written_by: Option<&str>) -> VersionFit {
+    let Some(backup) = written_by else { return VersionFit::Different };
+    let (version, backup) = (release(version), release(backup));
+    if version == backup {
+        VersionFit::SameRelease
+    } else if version.split('.').take(2).eq(backup.split('.').take(2)) {
+        VersionFit::SameMinor
+    } else {
+        VersionFit::Different
+    }
+}
+
+/// Returns the version that `dockerd --version` prints.
 fn engine_version(dockerd: &Path, options: &RehearsalOptions) -> Result<String, Failure> {
     let command = Command::new(dockerd).arg("--version").stall_timeout(START_TIMEOUT);
     let mut output = Vec::new();
@@ -125,23 +146,25 @@ fn engine_version(dockerd: &Path, options: &RehearsalOptions) -> Result<String, 
     version.ok_or_else(|| not_possible(format!("`{}` states no version", command.describe())))
 }
 
-/// A version without what distributions append.
+/// Strips the suffix that distributions append to a version: `20.10.24+dfsg1` becomes `20.10.24`.
 fn release(version: &str) -> &str {
     version.split(['+', '~', '-']).next().unwrap_or_default()
 }
 
-/// Selects the certificates and the Raft log of a manager, wherever its directory is in the archive. With the other files, the engine
-/// would look for its old cluster.
+/// Selects the certificates and the Raft log of a manager, wherever its directory is in the archive. The other files
+/// are skipped, because they would make the engine look for its old cluster. `root` remembers the manager's directory,
+/// to detect a second one.
 fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, String> {
-    let starts = std::iter::once(0).chain(path.iter().enumerate().filter(|(_, b)| **b == b'/').map(|(at, _)| at + 1));
-    for start in starts {
+    // Try every component of the path as the start of the manager's files.
+    let after_slashes = memchr::memchr_iter(b'/', path).map(|slash| slash + 1);
+    for start in std::iter::once(0).chain(after_slashes) {
         let (before, rest) = path.split_at_checked(start).unwrap_or_default();
         let parts: Vec<&[u8]> = rest.split(|byte| *byte == b'/').collect();
         let is_needed = match parts[..] {
             [b"certificates", name] => name.starts_with(b"swarm-"),
-            [b"raft", folder, name] => {
-                folder.starts_with(b"wal") && name.ends_with(b".wal")
-                    || folder.starts_with(b"snap") && name.ends_with(b".snap")
+            [b"raft", subdirectory, name] => {
+                (subdirectory.starts_with(b"wal") && name.ends_with(b".wal"))
+                    || (subdirectory.starts_with(b"snap") && name.ends_with(b".snap"))
             }
             _ => false,
         };
@@ -160,12 +183,13 @@ fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, St
     Ok(None)
 }
 
-/// Takes the autolock off. Docker's own commands cannot restore a locked manager that had others.
+/// Decrypts the key file of an autolocked manager in place. Docker's own commands cannot restore a locked manager from
+/// a cluster with several managers.
 fn unlock(directory: &Path, keys: &[UnlockKey]) -> Result<(), Failure> {
     let content = read(directory, KEY_FILE)?;
     match unlock_key_file(&content, keys) {
         Ok(None) => Ok(()),
-        // The file exists, and only its owner can read it.
+        // Overwriting the existing file keeps its mode, so only the owner can read the key.
         Ok(Some(unlocked)) => std::fs::write(directory.join(KEY_FILE), unlocked.reveal()).map_err(input_output),
         Err(_) => {
             let message = "the Swarm is autolocked, and no given unlock key fits; set --unlock-key-file";
@@ -193,7 +217,7 @@ fn not_restored(message: impl Into<String>) -> Failure {
     Failure::Finding(&code::REHEARSE_NOT_RESTORED, message.into())
 }
 
-/// The objects in the Raft log of an extracted manager.
+/// Reads the objects, such as services and secrets, from the Raft log of an extracted manager.
 fn read_objects(directory: &Path, limits: &Limits) -> Result<SwarmObjects, Failure> {
     let mut store = SwarmStore::new(&read(directory, KEY_FILE)?)
         .ok_or_else(|| not_restored("the key file has no key of the Raft log"))?;
@@ -207,7 +231,8 @@ fn read_objects(directory: &Path, limits: &Limits) -> Result<SwarmObjects, Failu
     store.finish().map_err(in_log)
 }
 
-/// The sorted files in the newest folder of this kind: `wal-v3-encrypted` is newer than `wal`.
+/// Returns the sorted files in the newest subdirectory of `raft` whose name starts with `kind`. For example,
+/// `wal-v3-encrypted` is newer than `wal`.
 fn raft_files(directory: &Path, kind: &str) -> Result<Vec<PathBuf>, Failure> {
     let list = |directory: &Path| -> std::io::Result<Vec<PathBuf>> {
         let entries = std::fs::read_dir(directory)?.map(|entry| Ok(entry?.path()));
@@ -215,22 +240,29 @@ fn raft_files(directory: &Path, kind: &str) -> Result<Vec<PathBuf>, Failure> {
         paths.sort();
         Ok(paths)
     };
-    let folders = list(&directory.join("raft")).map_err(|_| not_restored("the archive has no Raft log"))?;
-    let is_kind =
-        |folder: &&PathBuf| folder.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(kind.as_bytes()));
-    folders.iter().rfind(is_kind).map_or_else(|| Ok(Vec::new()), |folder| list(folder).map_err(input_output))
+    let subdirectories = list(&directory.join("raft")).map_err(|_| not_restored("the archive has no Raft log"))?;
+    let is_kind = |subdirectory: &&PathBuf| {
+        subdirectory.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(kind.as_bytes()))
+    };
+    match subdirectories.iter().rfind(is_kind) {
+        Some(subdirectory) => list(subdirectory).map_err(input_output),
+        None => Ok(Vec::new()),
+    }
 }
 
+/// A Docker engine that runs in a sandbox.
 struct Engine<'a> {
     sandbox: Sandbox<'a>,
     api: Server,
 }
 
 impl<'a> Engine<'a> {
+    /// Starts the engine, and checks that it cannot run containers.
     fn start(work: &'a WorkDir, dockerd: &Path, version: &str, options: &RehearsalOptions) -> Result<Self, Failure> {
         let path = |name: &str| work.path().join(name).into_os_string();
         std::fs::write(path("daemon.json"), "{}").map_err(input_output)?;
         let socket = path("docker.sock");
+
         let mut host = OsString::from("unix://");
         host.push(&socket);
         let mut arguments: Vec<OsString> = vec!["--config-file".into(), path("daemon.json")];
@@ -239,20 +271,25 @@ impl<'a> Engine<'a> {
         arguments.extend(["--bridge=none", "--iptables=false", "--storage-driver=vfs"].map(OsString::from));
         let runtime = format!("{RUNTIME}=/bin/false");
         arguments.extend(["--add-runtime", &runtime, "--default-runtime", RUNTIME].map(OsString::from));
-        // Older engines do not know the option.
+        // Engines before version 20 do not know `--ip6tables`.
         let major = version.split('.').next().and_then(|major| major.parse::<u32>().ok());
-        arguments.extend(major.is_some_and(|major| major >= 20).then(|| OsString::from("--ip6tables=false")));
-        // The engine does not start without the program `runc`, but never needs it.
-        // Archives of Docker have the right `containerd` beside `dockerd`.
-        let own = dockerd.with_file_name("containerd");
-        let containerd = if own.is_file() { Some(own) } else { find_program("containerd") };
+        if major.is_some_and(|major| major >= 20) {
+            arguments.push("--ip6tables=false".into());
+        }
+
+        // Docker's binary releases ship a matching `containerd` next to `dockerd`.
+        let bundled = dockerd.with_file_name("containerd");
+        let containerd = if bundled.is_file() { Some(bundled) } else { find_program("containerd") };
+        // The engine does not start without a program named `runc`, but never runs it.
         let tools = [("containerd", containerd), ("runc", find_program("false"))];
         let tools: Vec<_> = tools.into_iter().filter_map(|(name, tool)| Some((name, tool?))).collect();
+
         let sandbox = Sandbox::start(work, dockerd, &arguments, &tools).map_err(not_possible)?;
         let api = Server(socket.into());
         let started = sandbox.wait(START_TIMEOUT, &options.stop, || api.get("/info").ok());
         let info =
             started.map_err(|reason| not_possible(format!("dockerd does not start in the sandbox: {reason}")))?;
+
         let engine = Self { sandbox, api };
         if info.get("DefaultRuntime").and_then(Value::as_str) != Some(RUNTIME) {
             return Err(not_possible("the engine did not accept a runtime that starts nothing".to_owned()));
@@ -268,12 +305,14 @@ impl<'a> Engine<'a> {
         let request = serde_json::json!({
             "ListenAddr": ADDRESS, "AdvertiseAddr": ADDRESS, "ForceNewCluster": true,
         });
-        let answer = self.api.request("POST /swarm/init", &request.to_string());
-        answer.map_err(|reason| match reason.contains("(status ") {
-            true => not_restored(reason),
-            // The engine crashed.
-            false => not_restored(format!("{reason}; its log ends with {}", self.sandbox.errors())),
-        })?;
+        if let Err(reason) = self.api.request("POST /swarm/init", &request.to_string()) {
+            // An error without an HTTP status means that the engine crashed, and only its log says why.
+            let has_answered = reason.contains("(status ");
+            let message =
+                if has_answered { reason } else { format!("{reason}; its log ends with {}", self.sandbox.errors()) };
+            return Err(not_restored(message));
+        }
+
         let node = self.sandbox.wait(RESTORE_TIMEOUT, &options.stop, || {
             self.api.get("/nodes").ok()?;
             let info = self.api.get("/info").ok()?;
@@ -306,15 +345,19 @@ impl<'a> Engine<'a> {
     }
 }
 
-/// An object as the engine lists it. `None` for networks of this node alone.
+/// Converts an object from the engine's JSON. Returns `None` for node-local networks, which are not part of the Swarm.
 fn listed_object(kind: SwarmObjectKind, object: &Value) -> Option<((SwarmObjectKind, String), SwarmObject)> {
     let text = |path: &str| object.pointer(path).and_then(Value::as_str);
     if kind == SwarmObjectKind::Network && text("/Scope") != Some("swarm") {
         return None;
     }
     let id = text("/ID").or_else(|| text("/Id"))?;
-    let data = (kind == SwarmObjectKind::Config)
-        .then(|| Sha256::digest(STANDARD.decode(text("/Spec/Data").unwrap_or_default()).unwrap_or_default()).into());
+    let data = if kind == SwarmObjectKind::Config {
+        let content = STANDARD.decode(text("/Spec/Data").unwrap_or_default()).unwrap_or_default();
+        Some(Sha256::digest(content).into())
+    } else {
+        None
+    };
     let name = text("/Spec/Name").or_else(|| text("/Name")).unwrap_or_default().to_owned();
     let version = object.pointer("/Version/Index").and_then(Value::as_u64).unwrap_or_default();
     Some(((kind, id.to_owned()), SwarmObject { name, version, data }))
@@ -323,24 +366,27 @@ fn listed_object(kind: SwarmObjectKind, object: &Value) -> Option<((SwarmObjectK
 /// Compares the objects of the archive with those of the engine.
 pub fn compare_swarm(expected: &SwarmObjects, listed: &SwarmObjects, rehearsal: &mut Rehearsal) {
     for kind in SwarmObjectKind::ALL {
-        let of_kind = |objects: &'_ SwarmObjects| -> Vec<((SwarmObjectKind, String), SwarmObject)> {
-            let objects = objects.iter().filter(|((found, _), _)| *found == kind);
-            objects.map(|(key, object)| (key.clone(), object.clone())).collect()
-        };
-        let (mut missing, mut different, mut total) = (Vec::new(), Vec::new(), 0);
-        for (key, object) in of_kind(expected) {
+        let mut missing = Vec::new();
+        let mut different = Vec::new();
+        let mut total = 0;
+        for (key, object) in expected.iter().filter(|((found, _), _)| *found == kind) {
+            let (_, id) = key;
             total += 1;
-            match listed.get(&key) {
-                None => missing.push(describe(&key.1, &object)),
-                Some(found) if !is_same(kind, &object, found) => different.push(describe(&key.1, &object)),
+            match listed.get(key) {
+                None => missing.push(describe(id, object)),
+                Some(found) if !is_same(kind, object, found) => different.push(describe(id, object)),
                 Some(_) => {}
             }
         }
-        let added: Vec<String> = of_kind(listed)
-            .into_iter()
-            .filter(|(key, _)| !expected.contains_key(key))
-            .map(|((_, id), object)| describe(&id, &object))
-            .collect();
+
+        let mut added = Vec::new();
+        for (key, object) in listed {
+            let (found, id) = key;
+            if *found == kind && !expected.contains_key(key) {
+                added.push(describe(id, object));
+            }
+        }
+
         let what = kind.as_str();
         if !missing.is_empty() {
             let message = format!("{} of {total} {what}s are missing: {}", missing.len(), names(&missing));
@@ -360,7 +406,8 @@ pub fn compare_swarm(expected: &SwarmObjects, listed: &SwarmObjects, rehearsal: 
     }
 }
 
-/// A restored manager updates the state of services and nodes, which increases their version. Networks are listed without one.
+/// Returns whether a restored object equals the one in the backup. Services and nodes may have a higher version,
+/// because the restored manager updates their state. The engine lists networks without a version.
 fn is_same(kind: SwarmObjectKind, expected: &SwarmObject, found: &SwarmObject) -> bool {
     let has_version = match kind {
         SwarmObjectKind::Secret | SwarmObjectKind::Config => found.version == expected.version,
@@ -371,7 +418,8 @@ fn is_same(kind: SwarmObjectKind, expected: &SwarmObject, found: &SwarmObject) -
 }
 
 fn describe(id: &str, object: &SwarmObject) -> String {
-    escaped_short(if object.name.is_empty() { id } else { &object.name }.as_bytes())
+    let label = if object.name.is_empty() { id } else { &object.name };
+    escaped_short(label.as_bytes())
 }
 
 fn names(names: &[String]) -> String {

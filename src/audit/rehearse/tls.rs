@@ -1,4 +1,5 @@
-//! Serves a certificate of a backup with its private key, to a client that trusts only the authority beside it.
+//! Tests a certificate from a backup in a TLS handshake. The server uses the certificate and its private key, and the
+//! client trusts only the certificate authority from the same backup.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use veritar_probe::Certificate;
 /// Completes a TLS handshake in memory. All arguments are PEM.
 ///
 /// # Errors
-/// Client or server reject something. The error says what.
+/// Returns the reason if the input cannot be parsed, or if the client or server rejects it.
 pub(super) fn handshake(certificate: &[u8], key: &[u8], authority: &[u8]) -> Result<(), String> {
     let name = server_name(certificate).ok_or("it has no name that clients accept")?;
     let chain = certificates(certificate)?;
@@ -45,7 +46,7 @@ fn exchange(
     Ok(())
 }
 
-/// Passes on what `from` has to say.
+/// Delivers the pending TLS records of `from` to `to`.
 fn send(from: &mut Connection, to: &mut Connection) -> Result<(), rustls::Error> {
     let failed = |error: std::io::Error| rustls::Error::General(error.to_string());
     let mut bytes = Vec::new();
@@ -60,10 +61,11 @@ fn send(from: &mut Connection, to: &mut Connection) -> Result<(), rustls::Error>
     Ok(())
 }
 
-/// A name that the certificate is for.
+/// Returns a server name that the certificate is valid for. A wildcard is replaced with an arbitrary label.
 fn server_name(certificate: &[u8]) -> Option<ServerName<'static>> {
     let certificate = Certificate::from_pem(certificate)?;
     certificate.alt_names().iter().find_map(|name| {
+        // Each name has a type prefix, as in `DNS:example.com`.
         let (_, name) = name.split_once(':')?;
         ServerName::try_from(name.replacen('*', "any", 1)).ok()
     })

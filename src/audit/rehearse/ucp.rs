@@ -1,6 +1,6 @@
-//! Restores the database of UCP, and serves its certificate.
+//! Rehearses a UCP backup: restores its etcd database, and tests its server certificate in a TLS handshake.
 //!
-//! UCP itself needs images of its vendor (`ucp_restore`).
+//! Running UCP itself needs the vendor's images. The module `ucp_restore` does that on request.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -9,9 +9,9 @@ use veritar_core::{code, escaped_message};
 use veritar_verify::document::Restored;
 use zeroize::Zeroizing;
 
-use super::{Context, Failure, Rehearsal, VerifiedArchive, etcd, tls, ucp_restore};
+use super::{Failure, Rehearsal, RehearsalContext, VerifiedArchive, etcd, tls, ucp_restore};
 
-/// The folder of the certificate that browsers, nodes and client bundles see.
+/// The directory of the certificate that browsers, nodes and client bundles see.
 const CERTIFICATES: &[u8] = b"ucp-controller-server-certs";
 const KEY: &str = "key.pem";
 const CERTIFICATE: &str = "cert.pem";
@@ -20,12 +20,14 @@ const AUTHORITY: &str = "ca.pem";
 
 pub(super) fn rehearse(
     archive: VerifiedArchive<'_>,
-    context: &mut Context<'_>,
+    context: &mut RehearsalContext<'_>,
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
     etcd::check_programs()?;
     let work = context.options.work_dir()?;
-    let (mut snapshots, mut containers) = (0, BTreeSet::new());
+
+    let mut snapshots = 0;
+    let mut containers = BTreeSet::new();
     let select = |path: &[u8]| {
         let parts: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
         let is_wanted = |name: &[u8]| [KEY, CERTIFICATE, AUTHORITY].iter().any(|wanted| wanted.as_bytes() == name);
@@ -44,6 +46,7 @@ pub(super) fn rehearse(
         })
     };
     rehearsal.step("extract", || context.extract(archive, &work, "data", select))?;
+
     let data = work.path().join("data");
     if let Some(accepted) = rehearsal.check_step("serve the certificate", || serve_certificate(&data)) {
         rehearsal.restored.push(Restored {
@@ -56,6 +59,7 @@ pub(super) fn rehearse(
             rehearsal.add(&code::REHEARSE_CERTIFICATE, message);
         }
     }
+
     match snapshots {
         1 => etcd::restore(&data.join(etcd::SNAPSHOT), &work, context.options, rehearsal)?,
         0 => {
@@ -67,19 +71,22 @@ pub(super) fn rehearse(
             return Err(Failure::Finding(&code::REHEARSE_NOT_RESTORED, message));
         }
     }
+
     drop(work);
     if context.options.with_ucp { ucp_restore::rehearse(archive, &containers, context, rehearsal) } else { Ok(()) }
 }
 
-/// The container that an inspect dump describes; `None` for those of Swarm services, which get new names.
+/// Returns the container that a `docker inspect` dump such as `ucp-proxy.json` describes. Containers of Swarm services,
+/// whose names contain dots, are left out because a restore gives them new names.
 fn container(member: &[u8]) -> Option<String> {
     let name = std::str::from_utf8(member).ok()?.strip_suffix(".json")?;
     (name.starts_with("ucp-") && !name.contains('.')).then(|| name.to_owned())
 }
 
-/// Whether a client accepts the certificate; `None` if the archive lacks it, its key or its authority.
-fn serve_certificate(folder: &Path) -> Option<Result<(), String>> {
-    let read = |name: &str| std::fs::read(folder.join(name)).ok().filter(|content| !content.is_empty());
+/// Tests whether a client accepts the certificate. Returns `None` if the certificate, its key or its authority is
+/// missing.
+fn serve_certificate(directory: &Path) -> Option<Result<(), String>> {
+    let read = |name: &str| std::fs::read(directory.join(name)).ok().filter(|content| !content.is_empty());
     let key = Zeroizing::new(read(KEY)?);
     Some(tls::handshake(&read(CERTIFICATE)?, &key, &read(AUTHORITY)?))
 }

@@ -1,6 +1,7 @@
 //! Runs UCP's own restore in a temporary Swarm, with the images of UCP on this machine.
 //!
-//! Unlike elsewhere, containers run here: those of UCP, as root, but without a network and on a read-only file system.
+//! This is the only rehearsal that runs containers. They are UCP's own, and they run as root, but without a network and
+//! on a read-only file system.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -15,16 +16,17 @@ use veritar_verify::document::Restored;
 use veritar_verify::{ArchiveReader, Error};
 
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
-use super::{Context, Failure, Rehearsal, RehearsalOptions, VerifiedArchive, input_output, not_possible};
+use super::{Failure, Rehearsal, RehearsalContext, RehearsalOptions, VerifiedArchive, input_output, not_possible};
 
-/// Repositories of the image, by the names that the vendors gave it.
+/// The names under which the vendors have published the UCP image.
 const REPOSITORIES: [&str; 2] = ["mirantis/ucp", "docker/ucp"];
-/// How a container is named among what was restored.
+/// The name for containers in [`Restored::what`].
 pub(super) const CONTAINER: &str = "container";
 /// UCP starts a dozen containers, one after another.
 const TIMEOUT: Duration = Duration::from_mins(30);
 
-/// Starts an engine with the saved images, and runs the restore with image `$2` as the manual says. Each file says that a step is done.
+/// Starts an engine with the saved images in the directory `$1`, and runs the restore with the image `$2` as the manual
+/// describes. The script creates the files `started` and `restored` to signal its progress.
 const SCRIPT: &str = r#"
 set -eu
 cd "$1"
@@ -44,11 +46,11 @@ docker ps --format '{{.Names}}' >containers
 wait
 "#;
 
-/// Runs the restore, and looks for `containers`, which the archive describes.
+/// Runs the restore, and checks that the `containers` described in the archive are running afterwards.
 pub(super) fn rehearse(
     archive: VerifiedArchive<'_>,
     containers: &BTreeSet<String>,
-    context: &mut Context<'_>,
+    context: &mut RehearsalContext<'_>,
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
     let options = context.options;
@@ -59,7 +61,8 @@ pub(super) fn rehearse(
     }
     let mut captures = archive.outcome.rules.iter().flat_map(|set| &set.captures);
     let version = captures.find(|(name, _)| name == "version").map_or("latest", |(_, version)| version.as_str());
-    // Its name is also that of the cgroup of the containers, which is removed with it.
+
+    // The containers use a cgroup named after the work directory, so dropping the directory also removes the cgroup.
     let work = options.work_dir()?;
     let image = rehearsal.check_step("copy the images", || save_images(version, work.path(), options))?;
     rehearsal.step("decrypt", || copy_tar(archive, &work.path().join("backup.tar"), context))?;
@@ -94,7 +97,8 @@ pub(super) fn rehearse(
     Ok(())
 }
 
-/// Saves the images of this version in `work`, and returns the name of the one that restores.
+/// Saves the UCP images of `version` to `images.tar` in `work`, and returns the name of the image that runs the
+/// restore.
 fn save_images(version: &str, work: &Path, options: &RehearsalOptions) -> Result<String, Failure> {
     let docker = |arguments: &[&str]| {
         let mut output = Vec::new();
@@ -102,14 +106,16 @@ fn save_images(version: &str, work: &Path, options: &RehearsalOptions) -> Result
         run_command(&command, &mut output, &options.stop, &mut |_| ()).map_err(|error| error.to_string())?;
         Ok::<_, String>(String::from_utf8_lossy(&output).into_owned())
     };
-    let is_here = |image: &str| docker(&["image", "inspect", "--format", "{{.Id}}", "--", image]).is_ok();
+    let is_installed = |image: &str| docker(&["image", "inspect", "--format", "{{.Id}}", "--", image]).is_ok();
+
     let names = REPOSITORIES.map(|repository| format!("{repository}:{version}"));
-    let image = names.iter().find(|image| is_here(image));
+    let image = names.iter().find(|image| is_installed(image));
     let image = image.ok_or_else(|| not_possible(format!("this machine has no image {}", names.join(" or "))))?;
-    // The image lists those of the other containers.
+
+    // This image can list the images of all other UCP containers.
     let listed = docker(&["run", "--rm", "--network", "none", image, "images", "--list"]).map_err(not_possible)?;
     let images: BTreeSet<&str> =
-        listed.split_whitespace().chain([image.as_str()]).filter(|image| is_here(image)).collect();
+        listed.split_whitespace().chain([image.as_str()]).filter(|image| is_installed(image)).collect();
     let target = work.join("images.tar");
     let save: Vec<&str> =
         ["save", "--output", target.to_str().unwrap_or_default(), "--"].into_iter().chain(images).collect();
@@ -118,7 +124,7 @@ fn save_images(version: &str, work: &Path, options: &RehearsalOptions) -> Result
 }
 
 /// Writes the archive without its compression and encryption.
-fn copy_tar(archive: VerifiedArchive<'_>, target: &Path, context: &mut Context<'_>) -> Result<(), Failure> {
+fn copy_tar(archive: VerifiedArchive<'_>, target: &Path, context: &mut RehearsalContext<'_>) -> Result<(), Failure> {
     let failed = |error: Error| Failure::InputOutput(error.to_string());
     let reader = ArchiveReader::open((archive.open)(), &context.options.read, context.secrets).map_err(failed)?;
     let mut file = File::create_new(target).map_err(input_output)?;

@@ -1,7 +1,8 @@
-//! The directory of one rehearsal, and the removal of those that killed runs left.
+//! Manages the work directory of a rehearsal, and removes those that killed runs left behind.
 //!
-//! A directory is removed only if it is certainly one of veritar's: it has the name, the owner and the mode, and a marker in it
-//! states the number of the directory itself and is locked by no process.
+//! A leftover directory is removed only if it certainly belongs to veritar. It must have the expected name, owner and
+//! mode. It must also contain a marker file that states the directory's own inode number, and that no process has
+//! locked.
 
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Write as _};
@@ -11,17 +12,19 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const PREFIX: &str = "veritar-rehearse-";
 const MARKER: &str = "marker";
-/// Containers have a cgroup with the name of the directory: here, or, in the older version of cgroups, in each folder here.
+/// The containers of a rehearsal have a cgroup named after its work directory. With cgroups v2 it is directly in this
+/// directory, and with v1 it is in each subdirectory.
 const CGROUPS: &str = "/sys/fs/cgroup";
-/// Longer markers are not ours.
+/// veritar never writes a longer marker.
 const MAX_MARKER_BYTES: u64 = 256;
+/// The number of attempts to remove a directory.
 const ATTEMPTS: u32 = 20;
 
 /// A directory for everything that a rehearsal writes. Dropping it removes it.
 #[derive(Debug)]
 pub struct WorkDir {
     path: PathBuf,
-    /// Locked while this process lives.
+    /// The marker file. Its lock tells other runs that the directory is in use.
     _marker: File,
 }
 
@@ -29,7 +32,7 @@ impl WorkDir {
     /// Creates a directory in `parent`, readable by its owner alone.
     ///
     /// # Errors
-    /// It could not be created.
+    /// Fails if the directory or its marker cannot be created.
     pub fn create(parent: &Path) -> io::Result<Self> {
         let parent = parent.canonicalize()?;
         let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -37,7 +40,7 @@ impl WorkDir {
         DirBuilder::new().mode(0o700).create(&path)?;
         let mark = || {
             let mut marker = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path.join(MARKER))?;
-            // Without support for locks, another run must not take the directory for abandoned.
+            // Fail if locks are not supported, because another run could then mistake the directory for abandoned.
             marker.try_lock().map_err(io::Error::from)?;
             marker.write_all(marker_text(&path)?.as_bytes())?;
             Ok(marker)
@@ -51,15 +54,15 @@ impl WorkDir {
         }
     }
 
-    /// Its path, without links.
+    /// Returns the canonical path of the directory.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Removes the directories in `parent` that runs left which were killed. Returns their paths.
+    /// Removes the work directories that killed runs left in `parent`, and returns their paths.
     ///
     /// # Errors
-    /// One could not be removed.
+    /// Fails if `parent` cannot be listed, or if a directory cannot be removed.
     pub fn remove_abandoned(parent: &Path) -> io::Result<Vec<PathBuf>> {
         let mut removed = Vec::new();
         for entry in std::fs::read_dir(parent)?.flatten() {
@@ -82,19 +85,22 @@ impl Drop for WorkDir {
     }
 }
 
-/// Says which directory the marker belongs to, so that a copy or a restored backup of it proves nothing.
+/// Returns the content of the marker. It includes the device and inode number, so a copy of the directory is never
+/// removed.
 fn marker_text(directory: &Path) -> io::Result<String> {
     let metadata = directory.symlink_metadata()?;
     Ok(format!("rehearsal of veritar in directory {}:{}\n", metadata.dev(), metadata.ino()))
 }
 
-/// The locked marker of a directory that a killed run left. `None` if it is in use, or not certainly ours.
+/// If a killed run left this directory, locks and returns its marker. Returns `None` if the directory is in use or may
+/// not belong to veritar.
 fn abandoned(path: &Path) -> Option<File> {
     let user = rustix::process::geteuid().as_raw();
     let directory = path.symlink_metadata().ok()?;
     if !directory.is_dir() || directory.uid() != user || directory.mode() & 0o7777 != 0o700 {
         return None;
     }
+
     let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
     let mut marker = OpenOptions::new().read(true).custom_flags(flags).open(path.join(MARKER)).ok()?;
     let metadata = marker.metadata().ok()?;
@@ -105,13 +111,14 @@ fn abandoned(path: &Path) -> Option<File> {
         Ok(()) => {}
         Err(TryLockError::WouldBlock | TryLockError::Error(_)) => return None,
     }
+
     let mut text = String::new();
     (&mut marker).take(MAX_MARKER_BYTES).read_to_string(&mut text).ok()?;
     (text == marker_text(path).ok()?).then_some(marker)
 }
 
-/// Removes a directory. The last processes of a killed engine can still write to it for a moment. The marker goes last, so that the
-/// next run can prove that the rest is ours.
+/// Removes a work directory. It retries, because the processes of a killed engine can keep writing for a moment. The
+/// marker is removed last, so that a later run can still identify the directory if this fails.
 fn remove(path: &Path) -> io::Result<()> {
     let mut attempt = 0;
     loop {
@@ -126,13 +133,13 @@ fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Removes the empty cgroups of a directory.
+/// Removes the cgroups named after a work directory. They must no longer contain processes.
 fn remove_cgroups(path: &Path) -> io::Result<()> {
     let Some(name) = path.file_name() else { return Ok(()) };
     let hierarchies = std::fs::read_dir(CGROUPS).into_iter().flatten().flatten().map(|entry| entry.path());
-    for cgroup in hierarchies.chain([CGROUPS.into()]).map(|hierarchy| hierarchy.join(name)).filter(|path| path.is_dir())
-    {
-        // Their files cannot be removed, and need not be.
+    let cgroups = hierarchies.chain([CGROUPS.into()]).map(|hierarchy| hierarchy.join(name));
+    for cgroup in cgroups.filter(|path| path.is_dir()) {
+        // A cgroup is removed with `rmdir`. The control files in it cannot be removed, and need not be.
         for container in std::fs::read_dir(&cgroup)?.flatten().filter(|entry| entry.path().is_dir()) {
             std::fs::remove_dir(container.path())?;
         }
@@ -141,14 +148,18 @@ fn remove_cgroups(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Removes everything in a work directory except the marker.
 fn remove_content(path: &Path) -> io::Result<()> {
     for entry in std::fs::read_dir(path)? {
         let entry = entry?;
         if entry.file_name() == MARKER {
             continue;
         }
-        let is_directory = entry.file_type()?.is_dir();
-        if is_directory { std::fs::remove_dir_all(entry.path()) } else { std::fs::remove_file(entry.path()) }?;
+        if entry.file_type()?.is_dir() {
+            std::fs::remove_dir_all(entry.path())?;
+        } else {
+            std::fs::remove_file(entry.path())?;
+        }
     }
     Ok(())
 }

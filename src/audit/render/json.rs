@@ -1,4 +1,6 @@
-//! An audit as a JSON document.
+//! Writes an audit as a JSON document.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schema.
 
 use schemars::JsonSchema;
 use serde::ser::{Error as _, SerializeSeq as _};
@@ -42,7 +44,7 @@ pub struct AuditDocument<'a> {
 }
 
 impl<'a> AuditDocument<'a> {
-    /// For an audit that judged the summaries of `packed`.
+    /// Makes the document list the full records from `packed`, for an audit that worked on their summaries.
     #[must_use]
     pub fn with_whole_records(mut self, packed: &'a PackedRecords) -> Self {
         self.archives.packed = Some(packed);
@@ -50,7 +52,7 @@ impl<'a> AuditDocument<'a> {
     }
 }
 
-/// The archives that exist. Each is unpacked when it is written.
+/// Serialises the archives that still exist. It unpacks one record at a time to save memory.
 #[derive(Debug)]
 struct Archives<'a> {
     records: &'a [ArchiveRecord],
@@ -63,15 +65,20 @@ impl Serialize for Archives<'_> {
         let existing = || self.records.iter().enumerate().filter(|(_, record)| !record.is_deleted);
         let mut list = serializer.serialize_seq(Some(existing().count()))?;
         for (index, record) in existing() {
-            let whole = self.packed.map_or_else(|| Ok(record.clone()), |packed| packed.whole(index, record));
-            let blobs = record.blobs.as_ref().filter(|_| self.has_blobs).cloned();
-            list.serialize_element(&ArchiveRecord { blobs, ..whole.map_err(S::Error::custom)? })?;
+            let full = match self.packed {
+                Some(packed) => packed.whole(index, record).map_err(S::Error::custom)?,
+                None => record.clone(),
+            };
+            let blobs = if self.has_blobs { record.blobs.clone() } else { None };
+            list.serialize_element(&ArchiveRecord { blobs, ..full })?;
         }
         list.end()
     }
 }
 
-/// The document on `audit`, which judged `records`. The lists of blobs take megabytes, and only another audit needs them.
+/// Builds the JSON document for an `audit` of `records`.
+///
+/// `has_blobs` includes the lists of blobs. They take megabytes, and only another audit needs them.
 pub fn audit_document<'a>(audit: &'a Audit, records: &'a [ArchiveRecord], has_blobs: bool) -> AuditDocument<'a> {
     let unverified = |state| {
         let records = records.iter().filter(move |record| record.unverified == Some(state));

@@ -13,7 +13,7 @@ pub(crate) use json::AuditDocument;
 pub use json::{RestoreStep, audit_document};
 pub use text::{write_audit, write_audited_archives, write_restore_losses, write_restore_step};
 
-/// The JSON Schema of the report of an audit.
+/// Returns the JSON Schema of the audit report.
 pub fn audit_schema() -> Value {
     schema_of::<AuditDocument<'static>>()
 }

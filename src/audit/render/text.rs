@@ -1,10 +1,10 @@
-//! An audit as text for people.
+//! Writes an audit as text: the verdict, the parts and findings of each cluster, and the restore steps.
 
 use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::code::Severity;
-use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, human_bytes};
+use veritar_core::{counted, counted_as, escaped, escaped_message, human_bytes};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 use veritar_verify::document::{ArchiveRecord, Unverified};
 
@@ -12,15 +12,15 @@ use crate::assessment::{Audit, BackupSet, Part, PartStatus, Readiness};
 use crate::record::AuditedArchive as _;
 use crate::render::RestoreStep;
 
-/// Archives without a verdict that are named.
+/// The maximum number of failed, and of missing, archives that the report names.
 const MAX_UNVERIFIED: usize = 20;
 
-/// The explanations that are in the report already. Those of one cluster are often true for the others.
+/// The `why` and `fix` texts that the report has already printed. Clusters often share them, so each is printed once.
 type Explained<'a> = BTreeSet<(&'a str, &'a str)>;
 
 const TIME_FORMAT: &str = "%Y-%m-%d %H:%M UTC";
 
-/// Writes `audit`, which judged `records`.
+/// Writes the report for an `audit` of `records`.
 ///
 /// # Errors
 /// The output could not be written.
@@ -28,6 +28,7 @@ pub fn write_audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRe
     let total = total_line(audit, records);
     out.headline("", &total)?;
     writeln!(out)?;
+
     let mut explained = Explained::new();
     match &audit.sets[..] {
         [] => {}
@@ -39,7 +40,7 @@ pub fn write_audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRe
             writeln!(out)?;
         }
         sets => {
-            // With dozens of clusters, only those that need attention have more than a line.
+            // There can be dozens of clusters, so those that are ready get only one line.
             for set in sets {
                 if set.verdict == Readiness::Ready {
                     write_header(out, set, records)?;
@@ -54,6 +55,7 @@ pub fn write_audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRe
             writeln!(out)?;
         }
     }
+
     for unread in &audit.unread {
         writeln!(out, "  failed to read {}; its archives are unknown", escaped_message(unread))?;
     }
@@ -83,28 +85,31 @@ fn write_unidentified(out: &mut dyn TextWriter, audit: &Audit, records: &[Archiv
     Ok(())
 }
 
-/// Writes which archives have no verdict, and why. If no run has verified any, there can be thousands.
+/// Writes which archives have no verdict, and why. The list is capped, because it can have thousands of items.
 fn write_unverified(out: &mut dyn TextWriter, records: &[ArchiveRecord]) -> io::Result<()> {
-    let of = |state| records.iter().filter(move |record| record.unverified == Some(state));
-    let (failed, missing) = (of(Unverified::Failed).count(), of(Unverified::Missing).count());
+    let in_state = |state| records.iter().filter(move |record| record.unverified == Some(state));
+    let (failed, missing) = (in_state(Unverified::Failed).count(), in_state(Unverified::Missing).count());
     if failed + missing == 0 {
         return Ok(());
     }
+
     for (state, word) in [(Unverified::Failed, "failed"), (Unverified::Missing, "missing")] {
-        for record in of(state).take(MAX_UNVERIFIED) {
+        for record in in_state(state).take(MAX_UNVERIFIED) {
             let reason = escaped_message(record.error.as_deref().unwrap_or_default());
             out.headline(&format!("  {word} {}: ", escaped(record.source.as_bytes())), &reason)?;
         }
-        let more = of(state).skip(MAX_UNVERIFIED).count();
+        let more = in_state(state).skip(MAX_UNVERIFIED).count();
         if more > 0 {
             writeln!(out, "  {word} {more} more; --format json lists all")?;
         }
     }
+
     let planned = records.iter().filter(|record| !record.is_deleted).count();
     let done = planned - failed - missing;
     writeln!(out, "  {planned} archives: {done} verified, {failed} failed, {missing} missing\n")
 }
 
+/// Returns the summary line that opens and closes the report.
 fn total_line(audit: &Audit, records: &[ArchiveRecord]) -> String {
     let count = |verdict| audit.sets.iter().filter(|set| set.verdict == verdict).count();
     let counts: Vec<String> = [Readiness::Ready, Readiness::NotReady, Readiness::Undecided]
@@ -118,33 +123,34 @@ fn total_line(audit: &Audit, records: &[ArchiveRecord]) -> String {
     format!("{} {clusters}: {counts}{reason}", styled(audit.verdict))
 }
 
-/// Why the verdict is undecided although that on each cluster is known.
+/// Explains an overall verdict that is undecided although the worst cluster's verdict is not.
 fn why_undecided(audit: &Audit, records: &[ArchiveRecord]) -> Option<String> {
     let worst = audit.sets.iter().map(|set| set.verdict).max()?;
     if audit.verdict != Readiness::Undecided || worst == Readiness::Undecided {
         return None;
     }
-    let of = |state| records.iter().filter(move |record| record.unverified == Some(state)).count();
+    let in_state = |state| records.iter().filter(move |record| record.unverified == Some(state)).count();
     let counts = [
-        (of(Unverified::Missing), "archive has no result yet", "archives have no result yet"),
-        (of(Unverified::Failed), "archive could not be verified", "archives could not be verified"),
+        (in_state(Unverified::Missing), "archive has no result yet", "archives have no result yet"),
+        (in_state(Unverified::Failed), "archive could not be verified", "archives could not be verified"),
         (audit.unread.len(), "file or folder could not be read", "files or folders could not be read"),
         (audit.unidentified.len(), "archive could not be recognised", "archives could not be recognised"),
     ];
-    let (count, one, several) = counts.into_iter().find(|(count, ..)| *count > 0)?;
-    Some(counted_as(count, one, several))
+    let (count, singular, plural) = counts.into_iter().find(|(count, ..)| *count > 0)?;
+    Some(counted_as(count, singular, plural))
 }
 
-/// Writes a line for each archive, also for those that no set contains.
+/// Writes a line for each archive, including those that belong to no set.
 ///
 /// # Errors
 /// The output could not be written.
 pub fn write_audited_archives(out: &mut dyn TextWriter, records: &[ArchiveRecord]) -> io::Result<()> {
     writeln!(out, "\narchives")?;
-    records.iter().filter(|record| !record.is_deleted).try_for_each(|record| {
+    for record in records.iter().filter(|record| !record.is_deleted) {
         let verdict = record.verdict.as_str();
-        writeln!(out, "  {verdict:<12} {:>10}  {}", human_bytes(record.bytes), escaped(record.source.as_bytes()))
-    })
+        writeln!(out, "  {verdict:<12} {:>10}  {}", human_bytes(record.bytes), escaped(record.source.as_bytes()))?;
+    }
+    Ok(())
 }
 
 fn word(verdict: Readiness) -> &'static str {
@@ -164,16 +170,18 @@ fn styled(verdict: Readiness) -> String {
     format!("{style}{}{style:#}", word(verdict).to_uppercase())
 }
 
-/// The verdict, the cluster and the time of its newest archive.
+/// Writes one line with the verdict, the cluster and the time of its newest archive.
 fn write_header(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
-    let cluster = set
-        .cluster
-        .as_deref()
-        .map_or_else(|| "cluster without identifier".to_owned(), |id| format!("cluster {}", escaped(id.as_bytes())));
+    let cluster = match &set.cluster {
+        Some(id) => format!("cluster {}", escaped(id.as_bytes())),
+        None => "cluster without identifier".to_owned(),
+    };
     let origin = set.origin(records);
     let cluster = if origin.is_empty() { cluster } else { format!("{cluster} {origin}") };
-    let newest =
-        set.period(records).1.map_or_else(String::new, |time| format!(", backed up {}", time.strftime(TIME_FORMAT)));
+    let newest = match set.period(records) {
+        (_, Some(time)) => format!(", backed up {}", time.strftime(TIME_FORMAT)),
+        (_, None) => String::new(),
+    };
     writeln!(out, "{} {cluster}{newest}", styled(set.verdict))
 }
 
@@ -200,15 +208,17 @@ fn write_findings<'a>(
     severity: Severity,
     explained: &mut Explained<'a>,
 ) -> io::Result<()> {
-    let mut findings = set.findings.iter().filter(|finding| finding.severity == severity);
-    findings.try_for_each(|finding: &Finding| {
+    for finding in set.findings.iter().filter(|finding| finding.severity == severity) {
         write_message(out, finding)?;
         let is_new = explained.insert((finding.why(), finding.fix()));
-        if is_new { explain_finding(out, finding, "") } else { Ok(()) }
-    })
+        if is_new {
+            explain_finding(out, finding, "")?;
+        }
+    }
+    Ok(())
 }
 
-/// What to do after a disaster.
+/// Writes the steps that restore the cluster after a disaster.
 fn write_steps(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
     let steps = set.lossy_steps(records);
     if steps.is_empty() {
@@ -222,7 +232,7 @@ fn write_steps(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveReco
     writeln!(out)
 }
 
-/// Writes what a restore does not bring back.
+/// Writes the list of data that a restore would lose.
 ///
 /// # Errors
 /// The output could not be written.
@@ -255,7 +265,7 @@ pub fn write_restore_step(out: &mut dyn TextWriter, number: usize, step: &Restor
     Ok(())
 }
 
-/// How long the last restore of each part took.
+/// Writes the result of the last rehearsal of each part.
 fn write_rehearsals(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
     let describe = |index: &usize| {
         let record = records.get(*index)?;
@@ -274,8 +284,10 @@ fn write_part(out: &mut dyn TextWriter, part: &Part, records: &[ArchiveRecord]) 
     let style = if part.status == PartStatus::Present { GREEN } else { RED };
     write!(out, "  {:<12} {style}{:<9}{style:#}", part.kind.title(), part.status.as_str())?;
     if let Some(record) = part.archive.and_then(|index| records.get(index)) {
-        let taken =
-            record.taken().map_or_else(|| "time unknown".to_owned(), |time| time.strftime(TIME_FORMAT).to_string());
+        let taken = match record.taken() {
+            Some(time) => time.strftime(TIME_FORMAT).to_string(),
+            None => "time unknown".to_owned(),
+        };
         let origin = if record.stated_time().is_none() { " (time of the file)" } else { "" };
         write!(out, " {taken}{origin}  {}", escaped(record.source.as_bytes()))?;
         if let Some(version) = record.version() {

@@ -1,4 +1,4 @@
-//! Shell commands that decrypt, decompress and unpack an archive.
+//! Builds the shell commands that decrypt, decompress and unpack an archive.
 
 use std::fmt;
 
@@ -7,29 +7,34 @@ use veritar_verify::document::{ArchiveRecord, Layer};
 
 use super::download;
 
+/// Returns whether the archive is encrypted with a passphrase, which OpenPGP calls a string-to-key (`s2k`) setting.
 pub(super) fn needs_passphrase(archive: &ArchiveRecord) -> bool {
     archive.layers.iter().any(|layer| layer.details.contains_key("s2k"))
 }
 
-/// Whether the archive is encrypted to certificates alone.
+/// Returns whether a layer is encrypted only to public keys, so that no passphrase opens it.
 pub(super) fn needs_secret_key(archive: &ArchiveRecord) -> bool {
     let is_sealed = |layer: &Layer| layer.details.contains_key("recipients") && !layer.details.contains_key("s2k");
     archive.layers.iter().any(is_sealed)
 }
 
-/// A pipeline that passes the tar in `archive` to the standard input of `consumer`.
+/// Returns a pipeline that passes the decoded tar in `archive` to the standard input of `consumer`.
 ///
-/// The shell opens the file: tar takes a name with a colon for another host, and a name can begin with a dash.
+/// The file is opened by redirection, because tar would treat a name with a colon as a remote host, and a name with a
+/// leading dash as an option.
 pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     let file = shell_quoted(&download::local_path(archive));
-    let own = archive.opened_with.as_ref().map(|options| format!("veritar cat - {}", options.decrypt));
-    let readers: Vec<&str> = match &own {
-        Some(own) if needs_passphrase(archive) || needs_secret_key(archive) => vec![own],
-        _ if archive.layers.iter().any(is_beyond_gpg) => vec![if needs_passphrase(archive) {
-            "veritar cat - --passphrase-file passphrase"
-        } else {
-            "veritar cat - --secret-key secret-key"
-        }],
+    // If the audit knows the options that opened the archive, the restore uses the same ones.
+    let veritar_cat = archive.opened_with.as_ref().map(|options| format!("veritar cat - {}", options.decrypt));
+    let readers: Vec<&str> = match &veritar_cat {
+        Some(veritar_cat) if needs_passphrase(archive) || needs_secret_key(archive) => vec![veritar_cat],
+        _ if archive.layers.iter().any(is_unsupported_by_gpg) => {
+            if needs_passphrase(archive) {
+                vec!["veritar cat - --passphrase-file passphrase"]
+            } else {
+                vec!["veritar cat - --secret-key secret-key"]
+            }
+        }
         _ => archive.layers.iter().filter_map(reader).collect(),
     };
     match &readers[..] {
@@ -39,18 +44,18 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     }
 }
 
-/// Whether gpg 2.2 cannot decrypt a layer: it does not know this packet, and drops every carriage return from content that is marked
-/// as text, as UCP marked it before 2020.
-fn is_beyond_gpg(layer: &Layer) -> bool {
+/// Returns whether gpg 2.2 cannot decrypt a layer correctly. It does not support SEIPD v2 packets. It also drops every
+/// carriage return from content marked as text, and UCP marked its backups that way before 2020.
+fn is_unsupported_by_gpg(layer: &Layer) -> bool {
     let has = |name: &str, value: &str| layer.details.get(name).is_some_and(|known| known == value);
     has("packet", "SEIPD v2") || has("mode", "t")
 }
 
-/// The command that removes a layer.
+/// Returns the command that decodes a layer.
 fn reader(layer: &Layer) -> Option<&'static str> {
     let is_unprotected = layer.details.get("packet").is_some_and(|packet| packet == "SED");
     let command = match &*layer.format {
-        // gpg writes everything, and then fails without this option.
+        // A SED packet has no integrity protection. Without `--ignore-mdc-error`, gpg decrypts it but then fails.
         "openpgp" if is_unprotected && layer.details.contains_key("s2k") => {
             "gpg --batch --pinentry-mode loopback --passphrase-file passphrase --ignore-mdc-error --decrypt"
         }
@@ -69,61 +74,63 @@ fn reader(layer: &Layer) -> Option<&'static str> {
     Some(command)
 }
 
-/// A folder on the machine that is restored.
+/// A path on the machine that is being restored.
 #[derive(Debug, Clone)]
-pub(super) struct Place {
+pub(super) struct RestorePath {
+    /// Whether `path` is relative to Docker's data root, which is only known when the commands run.
     is_in_engine: bool,
     path: String,
 }
 
-impl Place {
+impl RestorePath {
     pub(super) fn at(path: &str) -> Self {
         Self { is_in_engine: false, path: path.to_owned() }
     }
 
-    /// A path below the data-root of the engine, which [`FIND_ROOT`] finds. It begins with a slash.
+    /// Creates a path below Docker's data root, which [`FIND_ROOT`] looks up. `path` must begin with a slash.
     pub(super) fn in_engine(path: &str) -> Self {
         Self { is_in_engine: true, path: path.to_owned() }
     }
 
-    /// The place whose path has `more` at its end.
-    pub(super) fn with(&self, more: &str) -> Self {
-        Self { path: format!("{}{more}", self.path), ..self.clone() }
+    /// Returns this path with `suffix` appended. No slash is inserted.
+    pub(super) fn with(&self, suffix: &str) -> Self {
+        Self { path: format!("{}{suffix}", self.path), ..self.clone() }
     }
 
-    /// Commands that make the place known to those after them.
+    /// Returns the commands that must run before this path can be used.
     pub(super) fn find(&self) -> Vec<String> {
         if self.is_in_engine { FIND_ROOT.map(str::to_owned).to_vec() } else { Vec::new() }
     }
 }
 
-/// One word for bash.
-impl fmt::Display for Place {
+/// Formats the path as one quoted word for bash.
+impl fmt::Display for RestorePath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}", if self.is_in_engine { "\"$root\"" } else { "" }, shell_quoted(&self.path))
     }
 }
 
-/// Asks the engine for its data-root. With another one than assumed, it would start without what was restored.
+/// Asks Docker for its data root, and stores it in `$root`. If the commands assumed the default and it differed, Docker
+/// would start without the restored data.
 pub(super) const FIND_ROOT: [&str; 2] = ["root=$(docker info --format '{{.DockerRootDir}}')", r#"test -d "$root""#];
 
-/// Commands that unpack an archive into a new `folder`. They remove what an earlier try left there.
-pub(super) fn extract(archive: &ArchiveRecord, folder: &Place) -> [String; 3] {
+/// Returns the commands that unpack an archive into a fresh `directory`, removing what an earlier attempt left there.
+pub(super) fn extract(archive: &ArchiveRecord, directory: &RestorePath) -> [String; 3] {
     [
-        format!("rm -rf {folder}"),
-        format!("mkdir -p {folder}"),
-        pipe(archive, &format!("tar -xpf - --numeric-owner -C {folder}")),
+        format!("rm -rf {directory}"),
+        format!("mkdir -p {directory}"),
+        pipe(archive, &format!("tar -xpf - --numeric-owner -C {directory}")),
     ]
 }
 
-/// Commands that put the folder `member` of an archive at `target`, which must not exist. Whatever else the archive contains is left
-/// out, so that it overwrites nothing.
-pub(super) fn unpack(archive: &ArchiveRecord, member: &str, target: &Place) -> Vec<String> {
-    let beside = target.with(".new");
+/// Returns the commands that move the directory `member` of an archive to `target`, which must not exist. The rest of
+/// the archive is discarded, so it cannot overwrite anything.
+pub(super) fn unpack(archive: &ArchiveRecord, member: &str, target: &RestorePath) -> Vec<String> {
+    let staging = target.with(".new");
     let mut commands = target.find();
     commands.push(format!("if test -e {target}; then echo {target} exists already >&2; exit 1; fi"));
-    commands.extend(extract(archive, &beside));
-    commands.push(format!("mv -T {} {target}", beside.with(&format!("/{member}"))));
-    commands.push(format!("rm -rf {beside}"));
+    commands.extend(extract(archive, &staging));
+    commands.push(format!("mv -T {} {target}", staging.with(&format!("/{member}"))));
+    commands.push(format!("rm -rf {staging}"));
     commands
 }

@@ -1,4 +1,4 @@
-//! Copies archives from object stores and web servers to the machine that restores them.
+//! Builds the commands that download archives from object stores and web servers to the machine being restored.
 
 use veritar_core::{human_bytes, shell_quoted};
 use veritar_io::ObjectUrl;
@@ -7,17 +7,17 @@ use veritar_verify::document::ArchiveRecord;
 use super::{PlannedRestoreStep, RestoreSet};
 use crate::record::AuditedArchive as _;
 
-/// Whether the archive is not in the file system.
+/// Returns whether the archive is in an object store or on a web server.
 pub(super) fn is_remote(archive: &ArchiveRecord) -> bool {
     ObjectUrl::parse(&archive.source).is_some()
 }
 
-/// Where the commands find the archive: its path, or that of its copy.
+/// Returns the path at which the restore commands read the archive. For a remote archive, this is its downloaded copy.
 pub(super) fn local_path(archive: &ArchiveRecord) -> String {
     if !is_remote(archive) {
-        // No option of a command.
-        let folder = if archive.source.starts_with('-') { "./" } else { "" };
-        return format!("{folder}{}", archive.source);
+        // A leading dash would be mistaken for an option.
+        let prefix = if archive.source.starts_with('-') { "./" } else { "" };
+        return format!("{prefix}{}", archive.source);
     }
     // Archives of two parts can have the same name.
     let part = archive.part().map_or("other", |part| part.as_str());
@@ -28,9 +28,13 @@ pub(super) fn local_path(archive: &ArchiveRecord) -> String {
     format!("archives/{part}/{name}")
 }
 
-/// Downloads the archives of a set; `None` if all of them are in the file system.
+/// Returns the step that downloads the remote archives of a set, or `None` if all are local.
 pub(super) fn step(set: RestoreSet<'_>) -> Option<PlannedRestoreStep> {
     let remote: Vec<&ArchiveRecord> = set.archives().filter(|archive| is_remote(archive)).collect();
+    if remote.is_empty() {
+        return None;
+    }
+
     let bytes = remote.iter().map(|archive| archive.bytes).sum();
     let mut needs = vec![format!("{} of free space in the current folder", human_bytes(bytes))];
     if remote.iter().any(|archive| !is_web(&archive.source)) {
@@ -39,7 +43,7 @@ pub(super) fn step(set: RestoreSet<'_>) -> Option<PlannedRestoreStep> {
     if remote.iter().any(|archive| is_web(&archive.source)) {
         needs.push("the complete URLs: a password or signature in them is not shown here".to_owned());
     }
-    (!remote.is_empty()).then(|| PlannedRestoreStep {
+    Some(PlannedRestoreStep {
         action: "Download the archives".to_owned(),
         needs,
         commands: remote.into_iter().flat_map(download).collect(),
@@ -53,7 +57,7 @@ fn is_web(url: &str) -> bool {
 
 fn download(archive: &ArchiveRecord) -> [String; 2] {
     let file = local_path(archive);
-    let folder = file.rsplit_once('/').map_or(".", |(folder, _)| folder);
+    let directory = file.rsplit_once('/').map_or(".", |(directory, _)| directory);
     let (url, target) = (shell_quoted(&archive.source), shell_quoted(&file));
     let (scheme, path) = archive.source.split_once("://").unwrap_or_default();
     let copy = match scheme {
@@ -69,5 +73,5 @@ fn download(archive: &ArchiveRecord) -> [String; 2] {
         }
         _ => format!("curl --fail --location --globoff --output {target} {url}"),
     };
-    [format!("mkdir -p {}", shell_quoted(folder)), copy]
+    [format!("mkdir -p {}", shell_quoted(directory)), copy]
 }

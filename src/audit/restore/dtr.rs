@@ -1,27 +1,27 @@
-//! Restores DTR or MSR 2: its images first, then its metadata.
+//! Plans the restore of DTR or MSR 2: first the images, then the metadata.
 
 use veritar_core::{human_bytes, human_duration, shell_quoted};
 use veritar_verify::document::ArchiveRecord;
 
-use super::archive::{self, Place};
+use super::archive::{self, RestorePath};
 use super::{PlannedRestoreStep, RestoreSet, release};
 
-/// Where the images are stored.
+/// The kind of storage that holds the images.
 enum Storage<'a> {
-    /// A volume of this replica.
+    /// A Docker volume that belongs to the replica with this ID.
     Replica(&'a str),
-    /// A share that all replicas use.
+    /// An NFS share that all replicas use.
     Nfs,
 }
 
 impl<'a> Storage<'a> {
     fn of(set: RestoreSet<'a>) -> Self {
-        let folder = set.images.and_then(|images| images.captured("storage")).unwrap_or_default();
-        let replica = [set.images, set.dtr].into_iter().flatten().find_map(|archive| archive.captured("replica"));
-        match replica {
-            _ if ["dtr-nfs-registry-", "dtr-registry-nfs-"].iter().any(|volume| folder.contains(volume)) => Self::Nfs,
-            replica => Self::Replica(replica.unwrap_or("REPLICA_ID")),
+        let directory = set.images.and_then(|images| images.captured("storage")).unwrap_or_default();
+        if ["dtr-nfs-registry-", "dtr-registry-nfs-"].iter().any(|volume| directory.contains(volume)) {
+            return Self::Nfs;
         }
+        let replica = [set.images, set.dtr].into_iter().flatten().find_map(|archive| archive.captured("replica"));
+        Self::Replica(replica.unwrap_or("REPLICA_ID"))
     }
 }
 
@@ -30,15 +30,16 @@ pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
     let removal = set.dtr.map(|dtr| remove(dtr, set));
     let images = set.images.map(|images| match &storage {
         Storage::Replica(id) => {
-            let volume = Place::in_engine(&format!("/volumes/dtr-registry-{id}"));
-            // With the whole volume, its directories keep their owners.
+            let volume = RestorePath::in_engine(&format!("/volumes/dtr-registry-{id}"));
+            // If the archive has the whole volume, it is restored as a whole, so that its directories keep their
+            // owners.
             match member(images).strip_suffix("/_data/docker") {
                 Some(member) => unpack_images(images, member, &volume),
                 None => unpack_images(images, member(images), &volume.with("/_data/docker")),
             }
         }
         Storage::Nfs => {
-            let mut step = unpack_images(images, member(images), &Place::at("/mnt/docker"));
+            let mut step = unpack_images(images, member(images), &RestorePath::at("/mnt/docker"));
             step.action = "Unpack the images onto their share, if it no longer has them".to_owned();
             step.commands.insert(0, "mount -t nfs NFS_SERVER:/NFS_PATH /mnt".to_owned());
             step.commands.push("umount /mnt".to_owned());
@@ -49,6 +50,7 @@ pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
     removal.into_iter().chain(images).chain(metadata).collect()
 }
 
+/// Returns the quoted name of the DTR image. Its repository has changed twice over the releases.
 fn image(dtr: &ArchiveRecord) -> String {
     let version = dtr.version();
     let repository = match release(version) {
@@ -73,18 +75,22 @@ fn remove(dtr: &ArchiveRecord, set: RestoreSet<'_>) -> PlannedRestoreStep {
     }
 }
 
-/// The folder in the archive that has the images.
+/// Returns the directory in the archive that holds the images.
 pub(super) fn member(images: &ArchiveRecord) -> &str {
     images.captured("storage").unwrap_or("docker")
 }
 
-/// Puts the folder `member` of the archive at `target`. The manual restores the images first: DTR finds them in its volume when it starts.
-pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &Place) -> PlannedRestoreStep {
+/// Returns the step that unpacks the directory `member` of the archive to `target`. The images come before the
+/// metadata, as in the manual, so that DTR finds them when it starts.
+pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &RestorePath) -> PlannedRestoreStep {
+    /// Below this size, neither the disk space nor the time is worth mentioning.
+    const LARGE_BYTES: u64 = 10_000_000_000;
+    const BYTES_PER_SECOND: u64 = 200_000_000;
+
     let bytes = images.inventory.map_or(0, |inventory| inventory.content_bytes);
     let mut needs = Vec::new();
-    // Below this, neither the space nor the time matters.
-    if bytes >= 10_000_000_000 {
-        let seconds = i64::try_from(bytes / 200_000_000).unwrap_or(i64::MAX);
+    if bytes >= LARGE_BYTES {
+        let seconds = i64::try_from(bytes / BYTES_PER_SECOND).unwrap_or(i64::MAX);
         needs.push(format!(
             "{} of free disk space; at 200 MB/s, unpacking takes {}",
             human_bytes(bytes),
@@ -103,7 +109,8 @@ fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> P
     let (release, image) = (release(dtr.version()), image(dtr));
     let mut volume = None;
     let storage = match storage {
-        // Before 2.6, these options do not exist, and DTR uses a volume of the replica unless it gets a share.
+        // Before 2.6, DTR has neither `--dtr-storage-volume` nor `--dtr-use-default-storage`. It uses the replica's
+        // volume unless it is given an NFS URL.
         Storage::Nfs if release < (2, 6) => "--nfs-storage-url nfs://NFS_SERVER/NFS_PATH".to_owned(),
         Storage::Nfs => {
             volume = Some(
@@ -121,7 +128,9 @@ fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> P
     {storage}"#,
         set.ucp_url()
     );
-    // As one block, bash reads all commands before it asks for the values.
+
+    // The commands form one block, so bash reads all of them before `read` prompts. Pasted lines are then not taken as
+    // answers.
     let mut commands: Vec<String> = volume.map(str::to_owned).into_iter().collect();
     commands.extend(
         [

@@ -1,7 +1,8 @@
-//! The way back: how to restore a cluster from the archives of a set, in the order of the manuals, with commands for a root shell.
+//! Plans the restore of a cluster from a backup set, as steps with commands for a root shell. The steps follow the
+//! order of the vendors' manuals.
 //!
-//! `download` has the commands that fetch an archive, `archive` those that unpack it, the other files those of each product. File names
-//! and values from archives are quoted wherever they appear in a command.
+//! The module `download` builds the commands that fetch an archive, and `archive` those that unpack it. Each other
+//! module handles one product. File names and values from archives are always quoted in commands.
 
 mod archive;
 mod download;
@@ -19,34 +20,36 @@ use veritar_verify::document::ArchiveRecord;
 
 use crate::assessment::{Part, PartKind};
 use crate::record::AuditedArchive as _;
-use crate::registries::is_of_dtr;
+use crate::registries::belongs_to_dtr;
 
 /// A step of a restore.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PlannedRestoreStep {
-    /// What to do.
+    /// A short instruction that names the step.
     pub action: String,
-    /// What the commands delete, stop or start.
+    /// A warning about what the commands delete, stop or start.
     pub warning: Option<&'static str>,
-    /// What must be there before.
+    /// The prerequisites of the step.
     pub needs: Vec<String>,
     /// Commands for bash, run by root. File names and values in them are quoted.
     pub commands: Vec<String>,
-    /// How to see that it worked.
+    /// A way to confirm that the step worked.
     pub check: Option<String>,
     /// Whether the commands only read.
     pub is_read_only: bool,
 }
 
 impl PlannedRestoreStep {
-    /// Words in the commands that stand for values that no archive states, each with its meaning.
+    /// Returns the placeholders in the commands that the user must replace, each with its meaning.
     pub fn placeholders(&self) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
         let commands = self.commands.concat();
         PLACEHOLDERS.into_iter().filter(move |(name, _)| commands.contains(name))
     }
 
-    /// The commands as lines for a terminal; `None` without any. Several are one block, which ends at the first that fails: the next
-    /// ones could delete what is still needed.
+    /// Returns the commands as a script for a terminal, or `None` if there are none.
+    ///
+    /// Several commands become one block that stops at the first failure, because later commands could delete data that
+    /// is still needed.
     pub fn script(&self) -> Option<String> {
         match &self.commands[..] {
             [] => None,
@@ -60,7 +63,7 @@ impl PlannedRestoreStep {
     }
 }
 
-/// Words in commands that stand for values that no archive states.
+/// The placeholders for values that no archive states, each with its meaning.
 const PLACEHOLDERS: [(&str, &str); 8] = [
     ("DTR_VERSION", "the version of DTR that wrote the backup"),
     ("IMAGE_VOLUME", "the directory of the PersistentVolume for images"),
@@ -81,12 +84,12 @@ struct RestoreSet<'a> {
     images: Option<&'a ArchiveRecord>,
 }
 
-/// The address that the first manager must have: the Swarm keeps it.
+/// Returns the address that the first manager must have, because the restored Swarm keeps its old address.
 pub(crate) fn manager_address<'a>(parts: &[Part], records: &'a [ArchiveRecord]) -> Option<&'a str> {
     RestoreSet::new(parts, records).address()
 }
 
-/// How to restore `parts`.
+/// Returns the steps that restore `parts`.
 pub(crate) fn steps(parts: &[Part], records: &[ArchiveRecord]) -> Vec<PlannedRestoreStep> {
     let set = RestoreSet::new(parts, records);
     let mut steps: Vec<PlannedRestoreStep> = download::step(set).into_iter().chain([set.verification()]).collect();
@@ -95,23 +98,27 @@ pub(crate) fn steps(parts: &[Part], records: &[ArchiveRecord]) -> Vec<PlannedRes
         steps.extend(set.not_archived());
         return steps;
     }
+
     steps.extend(set.swarm.into_iter().flat_map(swarm::steps));
     steps.extend(set.ucp.into_iter().flat_map(|ucp| ucp::steps(ucp, set)));
-    if let Some(step) = steps.iter_mut().find(|step| !step.is_read_only && (set.swarm.is_some() || set.ucp.is_some())) {
-        let address = set.address().unwrap_or("which no archive states");
-        let add = format!("`ip addr add {address}/32 dev INTERFACE` gives it to another one");
-        step.needs.insert(0, format!("a machine with the address of the old manager, {address}: {add}"));
-    }
     if set.swarm.is_some() || set.ucp.is_some() {
+        // The first step that changes the machine already needs the old manager's address.
+        if let Some(step) = steps.iter_mut().find(|step| !step.is_read_only) {
+            let address = set.address().unwrap_or("which no archive states");
+            let add = format!("`ip addr add {address}/32 dev INTERFACE` gives it to another one");
+            step.needs.insert(0, format!("a machine with the address of the old manager, {address}: {add}"));
+        }
         steps.push(join_nodes());
     }
+
     steps.extend(match (set.dtr, set.images) {
         (Some(dtr), _) if msr::is_on_kubernetes(dtr) => msr::steps(set),
-        (None, Some(images)) if !is_of_dtr(images) => registry::steps(images),
+        (None, Some(images)) if !belongs_to_dtr(images) => registry::steps(images),
         _ => dtr::steps(set),
     });
     steps.extend(set.not_archived());
     steps.extend(set.swarm.map(swarm::clean_up));
+
     for step in &mut steps {
         let needs: Vec<String> =
             step.placeholders().map(|(name, meaning)| format!("{meaning}, in place of {name}")).collect();
@@ -120,7 +127,7 @@ pub(crate) fn steps(parts: &[Part], records: &[ArchiveRecord]) -> Vec<PlannedRes
     steps
 }
 
-/// Other managers and workers can join only while UCP is installed.
+/// Returns the step that lets the other nodes join. It comes after the restore of UCP, which must be installed first.
 fn join_nodes() -> PlannedRestoreStep {
     PlannedRestoreStep {
         action: "Let the other nodes join".to_owned(),
@@ -167,41 +174,18 @@ impl<'a> RestoreSet<'a> {
         shell_quoted(&format!("https://{}", self.address().unwrap_or("UCP_ADDRESS")))
     }
 
-    /// Verifies the archives again where they are restored: with damaged ones, a restore deletes more than it brings back.
+    /// Returns the step that verifies the archives again on the target machine. A restore from a damaged archive would
+    /// delete more than it brings back.
     fn verification(self) -> PlannedRestoreStep {
         let mut command = "veritar verify".to_owned();
         let mut needs = Vec::new();
         if !self.archives().all(download::is_remote) {
             needs.push("the archives on this machine; if their paths differ, run `veritar audit` there".to_owned());
         }
-        let passphrase = self.archives().any(archive::needs_passphrase);
-        let own = self.archives().find_map(|archive| archive.opened_with.as_ref());
-        let (decrypt, unlock) = own.map_or(("--passphrase-file passphrase", "--unlock-key-file unlock-key"), |own| {
-            (&*own.decrypt, &*own.unlock)
-        });
-        let secret_key = self.archives().any(archive::needs_secret_key);
-        let unlock_key = self.swarm.is_some_and(swarm::is_locked);
-        for (is_needed, option, content) in [
-            (
-                passphrase,
-                decrypt,
-                match own {
-                    Some(_) => "the files that this command names, with the passphrases and keys of the archives",
-                    None => "file `passphrase` with the passphrase of the archives",
-                },
-            ),
-            (
-                secret_key && !(passphrase && own.is_some()),
-                if own.is_some() { decrypt } else { "--secret-key secret-key" },
-                "file `secret-key` with the OpenPGP key, also imported into gpg",
-            ),
-            (unlock_key, unlock, "file `unlock-key` with the Swarm's unlock key at the time of the backup"),
-        ] {
-            if is_needed {
-                command += " ";
-                command += option;
-                needs.push(format!("{content}, in the current folder, with mode 0600"));
-            }
+        for (option, file) in self.secrets() {
+            command += " ";
+            command += option;
+            needs.push(format!("{file}, in the current folder, with mode 0600"));
         }
         for archive in self.archives() {
             command += " ";
@@ -217,13 +201,47 @@ impl<'a> RestoreSet<'a> {
         }
     }
 
-    /// Data that none of the archives contains.
+    /// Returns the options that pass the necessary secrets to `veritar verify`, each with a description of its file.
+    fn secrets(self) -> Vec<(&'a str, &'static str)> {
+        const SECRET_KEY_FILE: &str = "file `secret-key` with the OpenPGP key, also imported into gpg";
+        const UNLOCK_KEY_FILE: &str = "file `unlock-key` with the Swarm's unlock key at the time of the backup";
+
+        // If the audit knows the options that opened the archives, the restore uses the same ones.
+        let known_options = self.archives().find_map(|archive| archive.opened_with.as_ref());
+        let needs_passphrase = self.archives().any(archive::needs_passphrase);
+        let mut secrets = Vec::new();
+
+        if needs_passphrase {
+            secrets.push(match known_options {
+                Some(options) => (
+                    &*options.decrypt,
+                    "the files that this command names, with the passphrases and keys of the archives",
+                ),
+                None => ("--passphrase-file passphrase", "file `passphrase` with the passphrase of the archives"),
+            });
+        }
+        if self.archives().any(archive::needs_secret_key) {
+            match known_options {
+                // The same options were already added for the passphrase.
+                Some(_) if needs_passphrase => {}
+                Some(options) => secrets.push((&*options.decrypt, SECRET_KEY_FILE)),
+                None => secrets.push(("--secret-key secret-key", SECRET_KEY_FILE)),
+            }
+        }
+        if self.swarm.is_some_and(swarm::is_locked) {
+            let option = known_options.map_or("--unlock-key-file unlock-key", |options| &*options.unlock);
+            secrets.push((option, UNLOCK_KEY_FILE));
+        }
+        secrets
+    }
+
+    /// Returns a step that lists the data which none of the archives contains, or `None` if there is no such data.
     fn not_archived(self) -> Option<PlannedRestoreStep> {
         let mut needs = Vec::new();
-        // The steps of Swarm ask for the unlock key, the only thing that its backup lacks.
-        let has_more =
+        // A Swarm backup lacks only the unlock key, and the Swarm steps already ask for that.
+        let may_lack_data =
             |archive: &&ArchiveRecord| archive.part() != Some(PartKind::Swarm) && !registry::is_plain(archive);
-        let others = self.archives().filter(has_more);
+        let others = self.archives().filter(may_lack_data);
         for line in others.flat_map(|archive| &archive.coverage).filter(|line| line.status == "absent-by-design") {
             let other = line.covered_by.as_deref().and_then(PartKind::of_file_name);
             let source = match (other, &line.note) {
@@ -234,7 +252,10 @@ impl<'a> RestoreSet<'a> {
             };
             needs.push(format!("{}: {source}", line.data));
         }
-        (!needs.is_empty()).then(|| PlannedRestoreStep {
+        if needs.is_empty() {
+            return None;
+        }
+        Some(PlannedRestoreStep {
             action: "Bring back what these archives do not contain".to_owned(),
             needs,
             ..PlannedRestoreStep::default()
@@ -242,7 +263,7 @@ impl<'a> RestoreSet<'a> {
     }
 }
 
-/// Major and minor version. Unknown ones count as the newest.
+/// Parses the major and minor version. An unknown number becomes `u32::MAX`, so that it compares as the newest release.
 fn release(version: Option<&str>) -> (u32, u32) {
     let mut numbers = version.unwrap_or_default().split('.').map(|number| number.parse().unwrap_or(u32::MAX));
     (numbers.next().unwrap_or(u32::MAX), numbers.next().unwrap_or(u32::MAX))

@@ -1,12 +1,13 @@
-//! Restores MSR 3 in a Kubernetes cluster.
+//! Plans the restore of MSR 3, which runs in a Kubernetes cluster.
 
 use veritar_verify::document::ArchiveRecord;
 
-use super::archive::{self, Place};
+use super::archive::{self, RestorePath};
 use super::{PlannedRestoreStep, RestoreSet, dtr, release};
 
 pub(super) fn is_on_kubernetes(archive: &ArchiveRecord) -> bool {
-    archive.version().is_some() && release(archive.version()).0 == 3
+    let (major, _) = release(archive.version());
+    major == 3
 }
 
 pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
@@ -16,9 +17,9 @@ pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
         action: format!("Install MSR {version} in the Kubernetes cluster, with the name `msr`"),
         ..PlannedRestoreStep::default()
     }];
-    steps.extend(
-        set.images.map(|images| dtr::unpack_images(images, dtr::member(images), &Place::at("IMAGE_VOLUME/docker"))),
-    );
+    if let Some(images) = set.images {
+        steps.push(dtr::unpack_images(images, dtr::member(images), &RestorePath::at("IMAGE_VOLUME/docker")));
+    }
     steps.push(PlannedRestoreStep {
         action: "Restore the metadata of MSR".to_owned(),
         warning: Some("replaces all repositories, users and settings of this MSR"),

@@ -1,42 +1,48 @@
-//! Restores a registry without the metadata of DTR, such as Docker's own.
+//! Plans the restore of a registry without DTR metadata, such as Docker's own registry.
 
 use veritar_core::last_name_str;
 use veritar_verify::document::ArchiveRecord;
 
-use super::archive::Place;
+use super::archive::RestorePath;
 use super::{PlannedRestoreStep, dtr};
 use crate::assessment::PartKind;
 use crate::record::AuditedArchive as _;
-use crate::registries::is_of_dtr;
+use crate::registries::belongs_to_dtr;
 
-/// Whether these are the images of a registry that is not DTR, which names its blobs by ID.
+/// Returns whether the archive holds the images of a plain registry, as opposed to DTR, which names its blobs by ID.
 pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {
     let has_ids = archive.rules.iter().any(|rules| rules.id == "dtr-images-id");
-    archive.part() == Some(PartKind::Images) && !is_of_dtr(archive) && !has_ids
+    archive.part() == Some(PartKind::Images) && !belongs_to_dtr(archive) && !has_ids
 }
 
 pub(super) fn steps(images: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
     let storage = storage(images);
     let mut steps = vec![dtr::unpack_images(images, dtr::member(images), &storage.with("/docker"))];
-    steps.extend(is_plain(images).then(|| check(&storage)));
+    if is_plain(images) {
+        steps.push(check(&storage));
+    }
     steps
 }
 
-/// The folder that the images come from.
-fn storage(images: &ArchiveRecord) -> Place {
+/// Returns the directory that the images were backed up from.
+fn storage(images: &ArchiveRecord) -> RestorePath {
+    // A new Kubernetes volume claim gets a different directory, so the user has to supply it.
+    if images.recorded("claim").is_some() {
+        return RestorePath::at("IMAGE_VOLUME");
+    }
+
     let volume = dtr::member(images).strip_suffix("/_data/docker").map(last_name_str);
-    // A path with escapes is for people only.
+    // A recorded path with backslashes has been escaped for display, and cannot be used in a command.
     let directory = images.recorded("directory").filter(|path| path.starts_with('/') && !path.contains('\\'));
     match (volume, directory) {
-        // A new claim has another folder.
-        _ if images.recorded("claim").is_some() => Place::at("IMAGE_VOLUME"),
-        (Some(volume), _) => Place::in_engine(&format!("/volumes/{volume}/_data")),
-        (None, directory) => Place::at(directory.unwrap_or("/var/lib/registry")),
+        (Some(volume), _) => RestorePath::in_engine(&format!("/volumes/{volume}/_data")),
+        (None, directory) => RestorePath::at(directory.unwrap_or("/var/lib/registry")),
     }
 }
 
-/// Asks the registry for each repository in its folder: it may use another one.
-fn check(storage: &Place) -> PlannedRestoreStep {
+/// Returns the step that asks the registry for every restored repository, in case it is configured to use another
+/// directory.
+fn check(storage: &RestorePath) -> PlannedRestoreStep {
     let mut commands = storage.find();
     commands.push(format!("cd {}", storage.with("/docker/registry/v2/repositories")));
     commands.push(

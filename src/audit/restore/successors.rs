@@ -1,11 +1,11 @@
-//! Restores MKE 4 and MSR 4. Each needs only its own backup.
+//! Plans the restore of MKE 4 and MSR 4, the successors of UCP and DTR. Each needs only its own backup.
 
 use veritar_core::shell_quoted;
 use veritar_verify::document::ArchiveRecord;
 
 use super::{PlannedRestoreStep, archive, download};
 
-/// The rule sets for their backups.
+// These are the identifiers of the rule sets for the two products.
 const MKE: &str = "mke-4";
 const MSR: &str = "msr-4";
 const MSR_ON_KUBERNETES: &str = "msr-4-velero";
@@ -19,43 +19,67 @@ pub(crate) fn is_successor(record: &ArchiveRecord) -> bool {
 }
 
 pub(super) fn steps(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
-    let decoded = "mke-4-backup.tar";
-    let (decode, file) = match record.layers.is_empty() {
-        true => (None, shell_quoted(&download::local_path(record))),
-        false => (Some(archive::pipe(record, &format!("cat > {decoded}"))), decoded.to_owned()),
-    };
-    match record {
-        _ if has_rules(record, MKE) => vec![PlannedRestoreStep {
-            action: "Restore MKE 4 on one machine, and let the others join".to_owned(),
-            warning: Some("replaces the cluster on the machines in hosts.yaml"),
-            needs: vec![
-                "the same build of mkectl that made the backup".to_owned(),
-                "machines without MKE or k0s, and hosts.yaml with one of them, in the role controller+worker".to_owned(),
-            ],
-            commands: decode.into_iter().chain([format!("mkectl restore --name {file} --hosts-path hosts.yaml")]).collect(),
-            check: Some("`kubectl get nodes` shows the machine as Ready; then add the others to the configuration, and run `mkectl apply`".to_owned()),
-            ..PlannedRestoreStep::default()
-        }],
-        _ if has_rules(record, MSR_ON_KUBERNETES) => vec![PlannedRestoreStep {
-            action: "Restore MSR 4 with Velero".to_owned(),
-            needs: vec!["a cluster with Velero, which uses the same bucket, and without the namespace of MSR".to_owned()],
-            commands: vec![format!("velero restore create --from-backup {}", shell_quoted(velero_name(record)))],
-            check: Some("an image can be pulled; if MSR is still read-only, as it was for the backup, turn that off".to_owned()),
-            ..PlannedRestoreStep::default()
-        }],
-        _ if has_rules(record, MSR) => harbor(record),
-        _ => Vec::new(),
+    if has_rules(record, MKE) {
+        mke(record)
+    } else if has_rules(record, MSR_ON_KUBERNETES) {
+        velero(record)
+    } else if has_rules(record, MSR) {
+        harbor(record)
+    } else {
+        Vec::new()
     }
 }
 
-/// The name of a backup by Velero, which its archive has.
+fn mke(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
+    // A compressed or encrypted backup is first decoded into a plain tar file.
+    let mut commands = Vec::new();
+    let file = if record.layers.is_empty() {
+        shell_quoted(&download::local_path(record))
+    } else {
+        let decoded = "mke-4-backup.tar";
+        commands.push(archive::pipe(record, &format!("cat > {decoded}")));
+        decoded.to_owned()
+    };
+    commands.push(format!("mkectl restore --name {file} --hosts-path hosts.yaml"));
+
+    let check = "`kubectl get nodes` shows the machine as Ready; then add the others to the configuration, and run \
+                 `mkectl apply`";
+    vec![PlannedRestoreStep {
+        action: "Restore MKE 4 on one machine, and let the others join".to_owned(),
+        warning: Some("replaces the cluster on the machines in hosts.yaml"),
+        needs: vec![
+            "the same build of mkectl that made the backup".to_owned(),
+            "machines without MKE or k0s, and hosts.yaml with one of them, in the role controller+worker".to_owned(),
+        ],
+        commands,
+        check: Some(check.to_owned()),
+        ..PlannedRestoreStep::default()
+    }]
+}
+
+fn velero(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
+    vec![PlannedRestoreStep {
+        action: "Restore MSR 4 with Velero".to_owned(),
+        needs: vec!["a cluster with Velero, which uses the same bucket, and without the namespace of MSR".to_owned()],
+        commands: vec![format!("velero restore create --from-backup {}", shell_quoted(velero_name(record)))],
+        check: Some(
+            "an image can be pulled; if MSR is still read-only, as it was for the backup, turn that off".to_owned(),
+        ),
+        ..PlannedRestoreStep::default()
+    }]
+}
+
+/// Returns the name of a Velero backup, which is the file name of its archive without the extension.
 fn velero_name(record: &ArchiveRecord) -> &str {
     record.file_name().split(".tar").next().unwrap_or_default()
 }
 
-/// Harbor with Docker Compose. The folder of a database that was running is no backup of it: a dump into it would mix both.
+/// Plans the restore of MSR 4, which is based on Harbor, with Docker Compose.
+///
+/// If the database was running during the backup, its directory is not a usable copy. It is moved aside, because
+/// loading the dump into it would mix the two states.
 fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
-    let mut unpack = archive::extract(record, &archive::Place::at("/data.new")).to_vec();
+    let mut unpack = archive::extract(record, &archive::RestorePath::at("/data.new")).to_vec();
     unpack.push("data=$(find /data.new -path '*/secret/keys/secretkey' -printf '%h\\n')".to_owned());
     unpack.push(r#"mv -T "${data%/secret/keys}" /data"#.to_owned());
     let mut steps = vec![
@@ -72,6 +96,7 @@ fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
             ..PlannedRestoreStep::default()
         },
     ];
+
     if record.captured("state") != Some("shut-down") {
         steps.push(PlannedRestoreStep {
             action: "Restore the database from its dump".to_owned(),

@@ -1,14 +1,14 @@
-//! Restores a Swarm as `docs/restore.md` describes.
+//! Plans the restore of a Swarm, as `docs/restore.md` describes it.
 
 use veritar_core::shell_quoted;
 use veritar_verify::document::ArchiveRecord;
 
 use super::PlannedRestoreStep;
-use super::archive::{self, FIND_ROOT, Place};
+use super::archive::{self, FIND_ROOT, RestorePath};
 
-/// The directory of a node.
-fn directory() -> Place {
-    Place::in_engine("/swarm")
+/// Returns the directory in which a node keeps its Swarm state.
+fn directory() -> RestorePath {
+    RestorePath::in_engine("/swarm")
 }
 
 /// Whether the key file needs an unlock key.
@@ -16,15 +16,16 @@ pub(super) fn is_locked(archive: &ArchiveRecord) -> bool {
     archive.captured("locked") == Some("yes")
 }
 
-/// Writes the output of `command`, which has secrets, into a file in the home directory instead of logs, and names the file. An earlier
-/// one stays beside it: old backups need old keys.
+/// Wraps a `command` that prints secrets, so that its output goes to a private file in the home directory instead of
+/// into logs. An existing file is kept as a numbered backup, because old backups need the old keys.
 pub(super) fn keep_private(command: &str, file: &str) -> String {
     format!("{command} | install --backup=numbered -m 600 /dev/stdin ~/{file}\necho 'written to' ~/{file}")
 }
 
-/// The address of the manager, without the port.
+/// Returns the address of the manager, without the port.
 pub(super) fn address(archive: &ArchiveRecord) -> Option<&str> {
-    Some(archive.captured("address")?.rsplit_once(':')?.0)
+    let (host, _port) = archive.captured("address")?.rsplit_once(':')?;
+    Some(host)
 }
 
 pub(super) fn steps(archive: &ArchiveRecord) -> [PlannedRestoreStep; 2] {
@@ -34,25 +35,29 @@ pub(super) fn steps(archive: &ArchiveRecord) -> [PlannedRestoreStep; 2] {
 fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
     let certificates = archive.captured("certificates").unwrap_or("var/lib/docker/swarm/certificates");
     let member = certificates.strip_suffix("certificates").unwrap_or_default().trim_end_matches('/');
-    let (directory, old, new) = (directory(), directory().with(".old"), directory().with(".new"));
-    let folder = new.with(&format!("/{member}"));
-    // Whatever can fail comes before the engine stops and the old directory is moved.
-    // An earlier try may have stopped the engine.
+    let directory = directory();
+    let old = directory.with(".old");
+    let new = directory.with(".new");
+    let unpacked = new.with(&format!("/{member}"));
+
+    // Every command that can fail runs before Docker is stopped and the old directory is moved. Docker is started
+    // first, because an earlier attempt may have stopped it.
     let mut commands = vec!["systemctl start docker".to_owned()];
     commands.extend(directory.find());
     commands.extend(archive::extract(archive, &new));
-    // With these files, the engine looks for the old managers and tasks.
-    commands.push(format!("rm -rf {folder}/{{docker-state.json,state.json,worker}}"));
+    // These files would make the engine look for the old managers and tasks.
+    commands.push(format!("rm -rf {unpacked}/{{docker-state.json,state.json,worker}}"));
     if is_locked(archive) {
         let keys = archive.opened_with.as_ref().map_or("--unlock-key-file unlock-key", |options| &options.unlock);
-        commands.push(format!("veritar unlock-swarm {folder} {keys}"));
+        commands.push(format!("veritar unlock-swarm {unpacked} {keys}"));
     }
     commands.extend([
         "systemctl stop docker.socket docker".to_owned(),
         format!("if test -e {directory}; then mv -T --backup=numbered {directory} {old}; fi"),
-        format!("mv -T {folder} {directory}"),
+        format!("mv -T {unpacked} {directory}"),
         format!("rm -rf {new}"),
     ]);
+
     let version = archive.captured("engine").unwrap_or("of the same version");
     PlannedRestoreStep {
         action: "Unpack the Swarm backup".to_owned(),
@@ -70,8 +75,9 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
             init += &format!(" {option} {}", shell_quoted(value));
         }
     }
-    // It prints a join token.
+    // The output is discarded because it contains a join token.
     init += " > /dev/null";
+
     let mut commands = vec!["systemctl start docker".to_owned()];
     commands.extend(FIND_ROOT.map(str::to_owned));
     // Without the backup in its data-root, `swarm init` would create a new, empty cluster.
@@ -80,9 +86,10 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
         directory().with(".new"),
         directory().with("/certificates/swarm-node.key"),
     ));
+
     let node = archive.captured("node");
     match node {
-        // After an interruption, the Swarm may be there already.
+        // If an earlier attempt was interrupted, the Swarm may already be restored.
         Some(node) => {
             let is_restored =
                 format!("test \"$(docker info --format '{{{{.Swarm.NodeID}}}}')\" = {}", shell_quoted(node));
@@ -106,13 +113,13 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
     }
 }
 
-/// The last step of the whole restore.
+/// Returns the last step of the whole restore, which removes the old Swarm directory and turns autolock back on.
 pub(super) fn clean_up(archive: &ArchiveRecord) -> PlannedRestoreStep {
     let (old, locked_key) = (directory().with(".old"), directory().with("/certificates/swarm-node.key.locked"));
     let mut commands = directory().find();
     commands.push(format!("rm -rf {old} {old}.~* {locked_key}"));
     if is_locked(archive) {
-        // It prints the key.
+        // The output is discarded because it contains the unlock key.
         commands.push("docker swarm update --autolock=true > /dev/null".to_owned());
         commands.push(keep_private("docker swarm unlock-key --quiet", "swarm-unlock-key"));
     }

@@ -1,11 +1,12 @@
-//! Restores UCP or MKE with its own command.
+//! Plans the restore of UCP or MKE, which uses the `restore` command of the product's image.
 
 use veritar_core::shell_quoted;
 use veritar_verify::document::ArchiveRecord;
 
 use super::{PlannedRestoreStep, RestoreSet, archive, release};
 
-/// SELinux denies the container the socket unless its label is disabled; other systems ignore the option.
+/// The options for running the UCP image. SELinux blocks access to the Docker socket unless labelling is disabled, and
+/// other systems ignore that option.
 const RUN: &str = "--name ucp --security-opt label=disable -v /var/run/docker.sock:/var/run/docker.sock";
 
 pub(super) fn steps(ucp: &ArchiveRecord, set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {

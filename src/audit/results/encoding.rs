@@ -13,11 +13,11 @@ use veritar_verify::{
     HashAlgorithms, PathFilter, ReadOptions, RecordedDigest, RuleSelection, TrustPolicy, VerifyOptions,
 };
 
-/// The progress has no effect on a verdict, so it is always written like this.
+/// The progress has no effect on a verdict, so this constant text always stands in for it.
 const NO_PROGRESS: &str = "Progress { archive: OnceLock(<uninit>), total_bytes: OnceLock(<uninit>), members: 0, \
     is_walking: false, is_watched: false, member: Mutex { data: [], poisoned: false, .. } }";
 
-/// The options that a verdict depends on. The caller hashes the rules and the certificates separately.
+/// Encodes the options that a verdict depends on. The caller hashes the rules and the certificates separately.
 pub(super) fn verify_options(options: &VerifyOptions) -> String {
     let VerifyOptions { read, rules: _, selection, fail_on_warning, severities, previous_bytes, judged_content } =
         options;
@@ -26,7 +26,9 @@ pub(super) fn verify_options(options: &VerifyOptions) -> String {
         RuleSelection::Named => "Named",
         RuleSelection::AutoOrLast => "AutoOrLast",
     };
-    let severities = list(severities.settings().iter().map(|(of, to)| format!("({}, {})", code(of), severity(*to))));
+    let overrides = severities.settings().iter();
+    let severities =
+        list(overrides.map(|(finding_code, level)| format!("({}, {})", code(finding_code), severity(*level))));
     format!(
         "VerifyOptions {{ read: {read}, rules: [], selection: {selection}, fail_on_warning: {fail_on_warning}, \
          severities: SeverityOverrides({severities}), previous_bytes: {previous_bytes}, judged_content: {filter} }}",
@@ -36,12 +38,12 @@ pub(super) fn verify_options(options: &VerifyOptions) -> String {
     )
 }
 
-/// What a store says about an object, if the object exists.
+/// Encodes the version of an object in a store. `info` is `None` if the object does not exist.
 pub(super) fn object_info(info: Option<&ObjectInfo>) -> String {
     optional(info.map(ObjectInfo::version_text))
 }
 
-/// What a checksum file says about an archive, and why the file cannot be read, if so.
+/// Encodes the digests that a checksum file lists for an archive, and the reason if the file is unreadable.
 pub(super) fn checksum_record(digests: &[RecordedDigest], unreadable_reason: Option<&str>) -> String {
     format!("{} {}", list(digests.iter().map(recorded_digest)), optional(unreadable_reason.map(quoted)))
 }
@@ -72,7 +74,7 @@ fn read_options(options: &ReadOptions) -> String {
     )
 }
 
-/// The names come from those that `--limit` takes, which are released and so do not change.
+/// Encodes the limits under their `--limit` names, which are released and therefore stable.
 fn all_limits(limits: &Limits) -> String {
     let fields: Vec<String> =
         limits.values().map(|(name, value)| format!("{}: {value}", name.replace('-', "_"))).collect();
@@ -132,7 +134,7 @@ fn list(items: impl IntoIterator<Item: Display>) -> String {
     format!("[{}]", items.join(", "))
 }
 
-/// Quotes and escapes a text like a string literal of Rust.
+/// Quotes and escapes a text like a Rust string literal.
 fn quoted(text: &str) -> String {
     format!("{text:?}")
 }

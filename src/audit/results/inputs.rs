@@ -1,4 +1,7 @@
-//! What a result depends on: the archive with the records beside it, and the settings of the run. It counts as long as both are the same.
+//! Computes the two digests that decide whether a stored result is still valid.
+//!
+//! The *version* covers the archive and its sidecar files, and the *settings* cover the options of the run. A result is
+//! reused only while both are unchanged.
 
 use std::io;
 use std::path::PathBuf;
@@ -9,7 +12,7 @@ use veritar_verify::{FolderChecksums, VerifyOptions, records_in_shared_lists, si
 
 use super::encoding;
 
-/// Where the containers of a job find their files.
+/// The directory in which the containers of a distributed audit job receive their secret files.
 pub const JOB_FILES: &str = "/run/secrets/veritar";
 
 /// The settings outside of [`VerifyOptions`] that a verdict depends on.
@@ -29,10 +32,11 @@ pub struct ReadSettings<'a> {
     pub has_changing_secret: bool,
 }
 
-/// Changes whenever the archive is written or replaced, or what the records beside it say. All machines that share a folder see the same.
+/// Returns a digest that changes whenever the archive or its sidecar files change. It is the same on all machines that
+/// share a directory.
 ///
-/// That of a listed object is from the time of the list. So if it is replaced before it is read, its result does not count: the next list
-/// shows another version.
+/// For an object in a store, the version dates from when the store was listed. If the object is replaced before it is
+/// read, the next listing gives a different version, so the result is not reused.
 pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io::Result<String> {
     let mut hasher = Hasher::new();
     match archive {
@@ -43,11 +47,13 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
                 return Err(io::Error::other("a pipe or device has no results"));
             }
             add_times(&mut hasher, path, &file)?;
-            let records: Vec<ArchivePath> = sidecar_paths(archive, checksums).collect();
-            records.iter().filter_map(ArchivePath::file).for_each(|record| add_times_if_there(&mut hasher, record));
+            let sidecars: Vec<ArchivePath> = sidecar_paths(archive, checksums).collect();
+            for sidecar in sidecars.iter().filter_map(ArchivePath::file) {
+                add_times_if_there(&mut hasher, sidecar);
+            }
         }
-        ArchivePath::Object(folder) if folder.url.is_folder() => {
-            for (path, object) in folder.below()? {
+        ArchivePath::Object(directory) if directory.url.is_folder() => {
+            for (path, object) in directory.below()? {
                 hasher.update(format!("{path} {} ", encoding::object_info(object.info.as_ref())).as_bytes());
             }
         }
@@ -57,30 +63,36 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
                 return Err(io::Error::other("its server does not say when it changes, so it has no result"));
             }
             hasher.update(info.version_text().as_bytes());
-            for record in sidecar_paths(archive, checksums) {
-                let info = if let ArchivePath::Object(record) = record { record.find() } else { None };
+            for sidecar in sidecar_paths(archive, checksums) {
+                let info = if let ArchivePath::Object(sidecar) = sidecar { sidecar.find() } else { None };
                 hasher.update(format!(" {}", encoding::object_info(info.as_ref())).as_bytes());
             }
         }
     }
-    // A new line about another archive changes nothing.
+
+    // Of a checksum list shared by several archives, only the lines about this archive count.
     for list in records_in_shared_lists(archive, checksums) {
         hasher.update(format!(" {}", encoding::checksum_record(list.digests(), list.unreadable_reason())).as_bytes());
     }
     Ok(hasher.finalize().to_string())
 }
 
-/// A digest of everything besides the archive that its verdict depends on. Of secrets, it covers only the names and times of their files:
-/// a digest of a passphrase would help to guess it.
+/// Returns a digest of everything besides the archive that a verdict depends on.
+///
+/// Secrets contribute only the names and times of their files, because a digest of a passphrase would help to guess it.
 pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> String {
     let mut hasher = Hasher::new();
+    // Lengths and counts are hashed as well, so that different settings cannot produce the same byte sequence.
     let mut add = |bytes: &[u8]| {
         hasher.update(&bytes.len().to_le_bytes()).update(bytes);
     };
     let mut add_all = |name: &str, values: &[&[u8]]| {
         add(format!("{name} {}", values.len()).as_bytes());
-        values.iter().for_each(|value| add(value));
+        for value in values {
+            add(value);
+        }
     };
+
     add_all("version", &[env!("CARGO_PKG_VERSION").as_bytes()]);
     add_all("rules", &options.rules.iter().flat_map(|rules| rules.texts()).map(str::as_bytes).collect::<Vec<_>>());
     add_all("options", &[encoding::verify_options(options).as_bytes()]);
@@ -91,7 +103,8 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> S
         ("unlock keys", reading.unlock_key_files),
         ("secret keys", reading.secret_key_files),
     ] {
-        // The files of a job are written whenever a container starts. Their names change with the files that they were made from.
+        // The files of a job are rewritten whenever a container starts, so their times mean nothing. Their names change
+        // whenever the original files do.
         let version = |path: &PathBuf| {
             if path.starts_with(JOB_FILES) { path.to_string_lossy().into_owned() } else { file_version(path) }
         };

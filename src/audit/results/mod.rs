@@ -1,10 +1,11 @@
-//! The results of audits, one for each archive. Several machines can share them.
+//! Stores the result of each verified archive in a file, called an entry, that several machines can share.
 //!
 //! ```text
 //!   start ──► entry without a report ──► verification ──► store ──► entry with the report
 //! ```
-//! So an interrupted audit continues, archives that have not changed are not read again, and what many machines found is judged together.
-//! If an entry stays without a report, the verification ended the process, for example because memory ran out.
+//! This lets an interrupted audit continue, avoids reading unchanged archives again, and lets one run merge what many
+//! machines found. An entry that never gets its report means that the verification crashed the process, for example
+//! because memory ran out.
 
 mod encoding;
 mod inputs;
@@ -30,29 +31,31 @@ use storage::{Presence, ResultStorage};
 pub use inputs::{JOB_FILES, ReadSettings};
 pub use partition::Partition;
 
-/// After this time, an archive is read again: bits rot, and certificates expire.
+/// After this time, an archive is verified again, because storage can decay and certificates expire.
 const MAX_AGE: SignedDuration = SignedDuration::from_hours(7 * 24);
 
-/// Runs that share an audit end within this time. Until then, an archive that did not pass is not read again by each of them.
+/// The runs that share an audit are assumed to finish within this time. During it, they reuse each other's failures
+/// instead of each reading a failed archive again.
 const MAX_RUN: SignedDuration = SignedDuration::from_hours(12);
 
-/// An archive whose verification ended the process so many times is given up. The first time, another one may have been the cause.
+/// An archive is given up after its verification has crashed this many times. The first crash may have been caused by
+/// another archive that was being verified in parallel.
 const MAX_ATTEMPTS: u32 = 3;
 
-/// Results that are read at the same time: an object store takes its time for each.
+/// The number of results to read in parallel, which hides the latency of object stores.
 const PARALLEL_REQUESTS: usize = 16;
 
-/// Results that are in memory at the same time, with about 10 KB each.
+/// The number of results held in memory at once. Each takes about 10 KB.
 const REPORTS_AT_A_TIME: usize = 32 * PARALLEL_REQUESTS;
 
-/// What a run does for an audit.
+/// The share of an audit's work that one run does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
-    /// Verifies all archives, and judges them.
+    /// The run verifies all archives and audits them.
     Alone,
-    /// Verifies a share of them.
+    /// The run verifies one partition of the archives, and only stores the results.
     Share(Partition),
-    /// Judges what others have verified.
+    /// The run audits the results that other runs have stored.
     Merge,
 }
 
@@ -62,57 +65,59 @@ pub struct Results {
     /// Identifies this run in its entries.
     run: String,
     checksums: Arc<FolderChecksums>,
+    /// The digest of this run's settings.
     settings: String,
     /// The patterns of files that are left out of directories.
     exclude: Vec<String>,
-    /// Whether a command or credential gives the passphrase, which may be another one each time.
+    /// Whether the passphrase comes from a source such as a command, and so may differ between runs.
     has_changing_secret: bool,
     role: Role,
     /// The archives that this run is verifying.
-    started: Mutex<BTreeMap<ArchivePath, Entry>>,
+    started: Mutex<BTreeMap<ArchivePath, ResultEntry>>,
+    /// The first error that occurred while reading or writing a result.
     error: Mutex<Option<io::Error>>,
 }
 
-/// The content of a file.
+/// The content of the result file for one archive.
 #[derive(Serialize, Deserialize)]
-struct Entry {
-    /// Absolute path or URL of the archive.
+struct ResultEntry {
+    /// The absolute path or URL of the archive.
     path: String,
-    /// Changes with the archive, and with the receipt, checksum files and signatures beside it.
+    /// A digest that changes when the archive or its sidecar files change.
     version: String,
-    /// Digest of the settings that the verdict depends on.
+    /// The digest of the settings that the verdict depends on.
     settings: String,
     /// When the verification ended or, without a report, when it started.
     time: Timestamp,
-    /// How often it started without an end.
+    /// The number of verifications that started but did not finish.
     attempts: u32,
-    /// The run that started it.
+    /// The run that started the verification.
     run: String,
-    /// Its partition.
+    /// The partition of that run.
     #[serde(skip_serializing_if = "Option::is_none")]
     partition: Option<usize>,
-    /// The archive as in the report of `verify`.
+    /// The report on the archive, as `verify` writes it. It is absent until the verification has finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     archive: Option<ArchiveRecord>,
 }
 
-/// What is stored for an archive.
+/// The state of the stored entry for an archive.
 enum Stored {
     Nothing,
     /// An entry that no longer applies, with the reason.
     Outdated(&'static str),
-    Current(Box<Entry>),
+    Current(Box<ResultEntry>),
 }
 
-/// What to do with an archive.
+/// Tells the caller of [`Results::start`] what to do with an archive.
 pub enum Start {
-    /// Nothing: this is the report on it.
+    /// Use this stored report instead of verifying the archive.
     Known(Box<ArchiveRecord>),
-    /// Nothing: another run is verifying it.
+    /// Skip the archive, because another run is verifying it.
     Elsewhere,
-    /// Start it again when this run verifies nothing else: its verification ended a process so many times.
+    /// Try again when this run is verifying nothing else, because the archive has crashed a run this many times.
     Later(u32),
-    /// Verify it now.
+    /// Verify the archive now.
     Now,
 }
 
@@ -144,7 +149,8 @@ impl Results {
         })
     }
 
-    /// Decides whether this run verifies an archive now. `is_alone` if it verifies no other at the same time.
+    /// Decides whether this run should verify an archive now and, if so, claims it. `is_alone` says that the run is
+    /// verifying no other archive at the moment.
     pub fn start(&self, archive: &ArchivePath, is_alone: bool) -> Start {
         self.try_start(archive, is_alone).unwrap_or_else(|error| {
             self.fail(error);
@@ -156,19 +162,23 @@ impl Results {
         // A pipe has no version, and no result.
         let Ok(version) = self.version(archive) else { return Ok(Start::Now) };
         let stored = match self.storage.presence(&name(archive))? {
-            // The other run lists the archives again before it ends, so that it does not miss one that is replaced now.
+            // Another run has just claimed the archive. That run lists the archives again before it ends, so it will
+            // notice if this one has been replaced.
             Presence::New if self.partition().is_some() => return Ok(Start::Elsewhere),
             Presence::Missing => Stored::Nothing,
             Presence::New | Presence::Unknown => self.stored(archive, &version)?,
         };
+
         let is_new = matches!(stored, Stored::Nothing);
         let mut attempts = 0;
         if let Stored::Current(entry) = stored {
             if self.is_settled(&entry) {
-                return Ok(entry
-                    .into_report(archive)
-                    .map_or(Start::Elsewhere, |report| Start::Known(Box::new(report))));
+                return Ok(match entry.into_report(archive) {
+                    Some(report) => Start::Known(Box::new(report)),
+                    None => Start::Elsewhere,
+                });
             }
+            // An earlier verification started, and is either still running or has crashed.
             if entry.archive.is_none() && entry.attempts > 0 {
                 if self.is_elsewhere(&entry) {
                     return Ok(Start::Elsewhere);
@@ -179,7 +189,8 @@ impl Results {
                 attempts = entry.attempts;
             }
         }
-        let entry = Entry {
+
+        let entry = ResultEntry {
             path: archive.absolute_name(),
             version,
             settings: self.settings.clone(),
@@ -190,16 +201,19 @@ impl Results {
             archive: None,
         };
         let bytes = serde_json::to_vec(&entry)?;
-        if !is_new {
+        if is_new {
+            let has_claimed = self.storage.create(&name(archive), &bytes)?;
+            if !has_claimed && self.partition().is_some() {
+                return Ok(Start::Elsewhere);
+            }
+        } else {
             self.storage.replace(&name(archive), &bytes)?;
-        } else if !self.storage.create(&name(archive), &bytes)? && self.partition().is_some() {
-            return Ok(Start::Elsewhere);
         }
         self.started().insert(archive.clone(), entry);
         Ok(Start::Now)
     }
 
-    /// Stores the report on an archive, unless it changed meanwhile.
+    /// Stores the report on an archive, unless the archive changed during its verification.
     pub fn store(&self, archive: &ArchivePath, report: &ArchiveRecord) {
         let Some(mut entry) = self.started().remove(archive) else { return };
         entry.attempts -= 1;
@@ -210,7 +224,7 @@ impl Results {
         self.write(archive, &entry);
     }
 
-    /// Takes back what this run has started and not ended, because the user or the system stops it.
+    /// Withdraws this run's unfinished claims when it is interrupted, so that they do not count as crashes.
     pub fn release(&self) {
         let started = std::mem::take(&mut *self.started());
         for (archive, mut entry) in started {
@@ -219,33 +233,36 @@ impl Results {
         }
     }
 
-    fn write(&self, archive: &ArchivePath, entry: &Entry) {
+    fn write(&self, archive: &ArchivePath, entry: &ResultEntry) {
         let written = serde_json::to_vec(entry)
             .map_err(Into::into)
             .and_then(|bytes| self.storage.replace(&name(archive), &bytes));
-        written.unwrap_or_else(|error| self.fail(error));
+        if let Err(error) = written {
+            self.fail(error);
+        }
     }
 
-    /// Notices what other runs have stored since the last call. To be called before the archives are listed.
+    /// Discards the cached listing, so that results from other runs become visible. Call this before listing the
+    /// archives.
     pub fn refresh(&self) {
         self.storage.refresh();
     }
 
-    /// The lists of checksums that the versions of archives depend on.
+    /// Returns the cache of checksum lists that the versions of archives depend on.
     pub fn checksums(&self) -> Arc<FolderChecksums> {
         Arc::clone(&self.checksums)
     }
 
     fn version(&self, archive: &ArchivePath) -> io::Result<String> {
         let version = inputs::version(archive, &self.checksums)?;
-        // With other exclusions, a directory has other content.
+        // The content of a directory depends on which files are excluded.
         if archive.is_folder() && !self.exclude.is_empty() {
             return Ok(format!("{version} without {:?}", self.exclude));
         }
         Ok(version)
     }
 
-    /// The report on each archive as far as any run has verified it.
+    /// Returns the stored report on each archive. An archive without a valid result gets a record that says why.
     pub fn reports(&self, archives: &[ArchivePath]) -> impl Iterator<Item = ArchiveRecord> {
         self.refresh();
         archives.chunks(REPORTS_AT_A_TIME).flat_map(|archives| self.read_reports(archives))
@@ -276,23 +293,24 @@ impl Results {
         unverified(archive, Unverified::Missing, reason)
     }
 
-    /// Whether the archive need not be verified now.
-    fn is_settled(&self, entry: &Entry) -> bool {
+    /// Returns whether an entry is final, so that its archive need not be verified again now.
+    fn is_settled(&self, entry: &ResultEntry) -> bool {
         let Some(archive) = &entry.archive else { return entry.attempts >= MAX_ATTEMPTS };
         let is_encrypted = archive.secrets.as_ref().is_some_and(|secrets| secrets.encrypted);
         let is_of_this_audit = self.role != Role::Alone && entry.age() < MAX_RUN;
         match archive.verdict {
             Overall::Pass => is_of_this_audit || !(is_encrypted && self.has_changing_secret),
-            // Another machine may be able to read it.
+            // Another machine may be able to read the archive, so only the merging run accepts a read error.
             Overall::Error => is_of_this_audit && self.role == Role::Merge,
             Overall::Fail | Overall::Inconclusive => is_of_this_audit,
         }
     }
 
-    /// Whether a run with another partition is verifying the archive. After a crash, the same partition starts again.
-    fn is_elsewhere(&self, entry: &Entry) -> bool {
-        let is_other = |own: Partition| entry.partition.is_some_and(|other| other != own.index && other < own.count);
-        self.partition().is_some_and(is_other) && entry.age() < MAX_RUN
+    /// Returns whether a run with a different partition is verifying the archive. An unfinished entry of this run's own
+    /// partition must be left over from a crash.
+    fn is_elsewhere(&self, entry: &ResultEntry) -> bool {
+        let (Some(own_partition), Some(other)) = (self.partition(), entry.partition) else { return false };
+        other != own_partition.index && other < own_partition.count && entry.age() < MAX_RUN
     }
 
     fn partition(&self) -> Option<Partition> {
@@ -304,7 +322,7 @@ impl Results {
 
     fn stored(&self, archive: &ArchivePath, version: &str) -> io::Result<Stored> {
         let Some(bytes) = self.storage.read(&name(archive))? else { return Ok(Stored::Nothing) };
-        Ok(match serde_json::from_slice::<Entry>(&bytes) {
+        Ok(match serde_json::from_slice::<ResultEntry>(&bytes) {
             Err(_) => Stored::Outdated("its result is damaged"),
             Ok(entry) if entry.version != version => Stored::Outdated("it has changed since it was verified"),
             Ok(entry) if entry.settings != self.settings => Stored::Outdated(
@@ -315,22 +333,26 @@ impl Results {
         })
     }
 
-    /// The reports on archives below `paths` that are no longer there.
+    /// Returns the stored reports on archives below `paths` that no longer exist.
     pub fn of_deleted(&self, paths: &[ArchivePath], found: &FoundArchives) -> impl Iterator<Item = ArchiveRecord> {
-        let [audited, excluded] =
-            [paths, &found.excluded].map(|paths| paths.iter().map(ArchivePath::absolute_name).collect::<Vec<_>>());
+        let audited: Vec<String> = paths.iter().map(ArchivePath::absolute_name).collect();
+        let excluded: Vec<String> = found.excluded.iter().map(ArchivePath::absolute_name).collect();
         let is_in = |paths: &[String], archive: &str| paths.iter().any(|path| Path::new(archive).starts_with(path));
         let existing: BTreeSet<String> = found.paths.iter().map(name).collect();
         let names = self.storage.names().unwrap_or_default();
+
         names.into_iter().filter(move |name| !existing.contains(name)).filter_map(move |name| {
-            let entry: Entry = serde_json::from_slice(&self.storage.read(&name).ok()??).ok()?;
-            let is_audited = is_in(&audited, &entry.path) && !is_in(&excluded, &entry.path);
+            let bytes = self.storage.read(&name).ok().flatten()?;
+            let entry: ResultEntry = serde_json::from_slice(&bytes).ok()?;
+            if !is_in(&audited, &entry.path) || is_in(&excluded, &entry.path) {
+                return None;
+            }
             // The lists of blobs are long, and only needed for a restore.
-            Some(ArchiveRecord { blobs: None, is_deleted: true, ..entry.archive.filter(|_| is_audited)? })
+            Some(ArchiveRecord { blobs: None, is_deleted: true, ..entry.archive? })
         })
     }
 
-    fn started(&self) -> MutexGuard<'_, BTreeMap<ArchivePath, Entry>> {
+    fn started(&self) -> MutexGuard<'_, BTreeMap<ArchivePath, ResultEntry>> {
         self.started.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -338,26 +360,30 @@ impl Results {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
     }
 
-    /// Whether to stop after an error, because nothing but the results is left of this run.
+    /// Returns whether the run should stop because results cannot be stored. A run that verifies a partition has no
+    /// other output.
     pub fn must_stop(&self) -> bool {
         self.partition().is_some() && self.error.lock().unwrap_or_else(PoisonError::into_inner).is_some()
     }
 
-    /// The first error of reading or writing a result.
+    /// Takes the first error that occurred while reading or writing a result.
     pub fn take_error(&self) -> Option<io::Error> {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 }
 
-impl Entry {
-    /// The clocks of two machines may differ.
+impl ResultEntry {
+    /// Returns the age of the entry. It is an absolute value, because the clocks of two machines may differ.
     fn age(&self) -> SignedDuration {
         Timestamp::now().duration_since(self.time).abs()
     }
 
-    /// The report on `archive`; `None` if its verification may still end.
+    /// Returns the report on `archive`, or `None` if its verification may still finish.
     fn into_report(self, archive: &ArchivePath) -> Option<ArchiveRecord> {
         let Some(report) = self.archive else {
+            if self.attempts < MAX_ATTEMPTS {
+                return None;
+            }
             let reason = format!(
                 "its verification ended the process {} times, the last one started at {}; give it more memory, or see what \
                  `veritar verify` says, then delete {}",
@@ -365,26 +391,26 @@ impl Entry {
                 self.time,
                 name(archive)
             );
-            return (self.attempts >= MAX_ATTEMPTS).then(|| unverified(archive, Unverified::Failed, reason));
+            return Some(unverified(archive, Unverified::Failed, reason));
         };
         Some(ArchiveRecord { source: archive.name(), verified: Some(self.time), ..report })
     }
 }
 
-/// The record of an archive that has no verdict, with the reason.
+/// Returns the record for an archive that has no verdict.
 fn unverified(archive: &ArchivePath, state: Unverified, reason: String) -> ArchiveRecord {
     ArchiveRecord { source: archive.name(), error: Some(reason), unverified: Some(state), ..ArchiveRecord::default() }
 }
 
-/// The name of the file for an archive: its own name with a digest of its path.
+/// Returns the name of the result file for an archive: the start of its file name, followed by a digest of its path.
 fn name(archive: &ArchivePath) -> String {
     let path = archive.file().and_then(|path| std::path::absolute(path).ok());
     let digest = match path {
-        // Names that are not UTF-8 differ, too.
+        // The raw bytes are hashed, so that paths that are not valid UTF-8 also get distinct names.
         Some(path) => blake3::hash(path.as_os_str().as_encoded_bytes()),
         None => blake3::hash(archive.absolute_name().as_bytes()),
     };
-    let own = archive.file_name().unwrap_or_default().trim_start_matches('.');
-    let short: String = own.chars().filter(|letter| !letter.is_control()).take(40).collect();
+    let file_name = archive.file_name().unwrap_or_default().trim_start_matches('.');
+    let short: String = file_name.chars().filter(|letter| !letter.is_control()).take(40).collect();
     format!("{short}-{}.json", hex(digest.as_bytes().get(..16).unwrap_or_default()))
 }

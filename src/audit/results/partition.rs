@@ -1,29 +1,30 @@
-//! Shares the archives of an audit among several machines.
+//! Divides the archives of an audit among several runs, which may be on different machines.
 
 use std::str::FromStr;
 
 /// One of several runs that verify the same archives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Partition {
-    /// The number of this run, from 0.
+    /// The index of this run, counted from 0.
     pub index: usize,
-    /// The number of all runs.
+    /// The total number of runs.
     pub count: usize,
 }
 
 /// Opening an archive takes about as long as reading this many bytes.
 const BYTES_TO_OPEN: u64 = 1 << 20;
 
-/// Docker Swarm counts the tasks of a job from 0, but gives the identifier of the node in place of 0. It has this length.
+/// The length of a Swarm node ID. Swarm numbers the tasks of a job from 0, but substitutes the node ID for the number
+/// 0.
 const NODE_ID_CHARACTERS: usize = 25;
 
-/// More machines than any cluster has.
+/// The maximum number of runs. No real cluster has this many machines.
 const MAX_RUNS: usize = 100_000;
 
 impl FromStr for Partition {
     type Err = String;
 
-    /// Both 0/3, 1/3, 2/3 and 1/3, 2/3, 3/3 are all partitions.
+    /// Parses `N/M`. Runs may count from 0 or from 1, because `M/M` means the same as `0/M`.
     fn from_str(typed: &str) -> Result<Self, String> {
         let parse = || {
             let (index, count) = typed.split_once('/')?;
@@ -38,21 +39,27 @@ impl FromStr for Partition {
 }
 
 impl Partition {
-    /// The order in which this run reads archives, given with their sizes: first its own share, from the largest to the smallest, then those
-    /// of the others, the next one first, from the smallest to the largest. So the runs meet late, and none ends before all is done.
+    /// Returns the order in which this run reads `archives`, each of which is given with its size.
+    ///
+    /// The run reads its own share first, largest archive first. It then helps with the other shares, beginning with
+    /// that of the next run, smallest archive first. Two runs therefore reach the same archive as late as possible, and
+    /// no run ends before all work is done.
     pub fn order<P: Ord>(self, mut archives: Vec<(u64, P)>) -> Vec<P> {
         archives.sort_unstable_by(|(bytes, path), (other_bytes, other)| {
             other_bytes.cmp(bytes).then_with(|| path.cmp(other))
         });
+
         // Each archive goes to the run with the least to read so far.
         let mut loads = vec![0_u64; self.count];
-        let share = |(position, (bytes, path)): (i64, (u64, P))| {
-            let (index, load) = loads.iter_mut().enumerate().min_by_key(|(_, load)| **load)?;
+        let mut shared = Vec::with_capacity(archives.len());
+        for (position, (bytes, path)) in (0_i64..).zip(archives) {
+            let Some((owner, load)) = loads.iter_mut().enumerate().min_by_key(|(_, load)| **load) else { continue };
             *load = load.saturating_add(bytes).saturating_add(BYTES_TO_OPEN);
-            let distance = (index + self.count - self.index) % self.count;
-            Some(((distance, if distance == 0 { position } else { -position }), path))
-        };
-        let mut shared: Vec<_> = (0..).zip(archives).filter_map(share).collect();
+
+            let runs_ahead = (owner + self.count - self.index) % self.count;
+            let rank_in_share = if runs_ahead == 0 { position } else { -position };
+            shared.push(((runs_ahead, rank_in_share), path));
+        }
         shared.sort_unstable();
         shared.into_iter().map(|(_, path)| path).collect()
     }
@@ -75,7 +82,7 @@ mod tests {
         }
     }
 
-    /// The orders of eight runs, each of which finds 500 archives listed in another way.
+    /// Returns the reading orders of eight runs, each of which lists the same 500 archives in a different order.
     fn orders(size: impl Fn(usize) -> u64) -> Vec<Vec<usize>> {
         let order = |index: usize| {
             let mut listed: Vec<(u64, usize)> = (0..500).map(|number| (size(number), number)).collect();

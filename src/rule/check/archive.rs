@@ -1,15 +1,27 @@
-//! `[archive]`, and `[severity]`, which can override the severity of its policies.
+//! Reads the tables `[archive]` and `[severity]` of a rule file.
+//!
+//! `[archive]` holds requirements on the archive as a whole. Most are policies: keys such as `encryption`, whose value
+//! is a word that selects a severity. `[severity]` overrides the severity of individual finding codes.
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{DURATION_HELP, parse_duration};
 
-use super::Checker;
+use super::{Checker, Explanation};
 use crate::set::{FindingOverrides, MaxAge, MinEntries};
 use crate::table::{Spanned, TableReader, WordOrTable};
 
-/// The severity for each word of a policy. `None` switches the check off.
+/// The words that a policy accepts, each with the severity that it selects. `None` switches the check off.
 type PolicyWords = &'static [(&'static str, Option<Severity>)];
 
+/// A limit in `[archive]`, such as `max-age`.
+struct ArchiveLimit<T> {
+    limit: Spanned<T>,
+    /// The captured group that holds the time of the backup. Only `max-age` can have one.
+    time: Option<String>,
+    overrides: FindingOverrides,
+}
+
+/// Returns the words that the policy `key` accepts.
 fn policy_words(key: &str) -> PolicyWords {
     const ERROR: Option<Severity> = Some(Severity::Error);
     const WARNING: Option<Severity> = Some(Severity::Warning);
@@ -18,11 +30,12 @@ fn policy_words(key: &str) -> PolicyWords {
         "end-marker" => &[("required", ERROR), ("recommended", WARNING)],
         "trailing-data" => &[("forbidden", ERROR), ("reported", None)],
         "unique" => &[("true", ERROR), ("warn", WARNING), ("false", None)],
+        // The only remaining policy is `paths`.
         _ => &[("safe", ERROR), ("warn", WARNING), ("any", None)],
     }
 }
 
-/// The policies without which findings of `code` are never reported.
+/// Returns the policies that produce findings of `code`. If all of them are off, the code is never reported.
 fn policy_keys(code: &'static Code) -> &'static [&'static str] {
     match code.id {
         "rule/not-encrypted" => &["encryption"],
@@ -33,15 +46,19 @@ fn policy_keys(code: &'static Code) -> &'static [&'static str] {
     }
 }
 
-/// Whether rules report findings of `code`. Others come from reading the archive, before any rule applies.
+/// Returns whether rules report findings of `code`. The other codes arise while the archive is read, before any rule
+/// applies, so a rule file cannot change their severity.
 fn is_reported_by_rules(code: &'static Code) -> bool {
-    // Some programs pad their archives with zeros, and their rules know that.
-    code.id == "tar/zeros-at-end"
-        || !code.is_fixed() && !matches!(code.id, "nested/container" | "nested/member-missing" | "nested/member-twice")
+    match code.id {
+        // Some programs pad their archives with zeros, so their rule files may declare that harmless.
+        "tar/zeros-at-end" => true,
+        "nested/container" | "nested/member-missing" | "nested/member-twice" => false,
+        _ => !code.is_fixed(),
+    }
 }
 
 impl Checker<'_> {
-    /// `[severity]`, after `[archive]`.
+    /// Reads `[severity]`. `[archive]` must be read first, because this checks which policies are on.
     pub(super) fn severities(&mut self, table: &mut TableReader<'_>) {
         for (id, word) in table.table("severity").map(TableReader::into_strings).unwrap_or_default() {
             let severity = self.severity(&word);
@@ -56,59 +73,86 @@ impl Checker<'_> {
                 };
                 self.problems.invalid_with_help(&id.span, message, help);
             }
+
             let keys = policy_keys(code);
             let is_off = !keys.is_empty() && keys.iter().all(|key| self.set.archive.policy(key).is_none());
-            if is_off && !self.lacks_base {
+            if is_off && !self.is_base_invalid {
                 let keys: Vec<String> = keys.iter().map(|key| format!("`archive.{key}`")).collect();
                 let message = format!("`{}` is never reported, because {} is off", code.id, keys.join(" or "));
                 self.problems.invalid(&id.span, message);
             }
-            self.set.severities.extend(severity.map(|severity| (code, severity)));
+
+            if let Some(severity) = severity {
+                self.set.severities.push((code, severity));
+            }
         }
     }
 
-    /// `[archive]`. Its keys replace inherited ones.
+    /// Reads `[archive]`. Each key replaces the value inherited from the extended file.
     pub(super) fn archive(&mut self, table: &mut TableReader<'_>) {
         let Some(table) = table.table("archive") else { return };
         let mut table = table.reserve(&["when"]);
-        if let Some(mut entries) = table.table("entries") {
-            entries.require("min");
-            let (min, when) = (entries.number("min"), self.conditions(&mut entries));
-            let advice = self.advice(&mut entries, true);
-            entries.finish();
-            if let Some(min) = min.as_ref().filter(|min| min.value == 0) {
-                self.problems.invalid(&min.span, "a minimum of 0 checks nothing");
-            }
-            self.set.archive.min_entries = min.map(|min| MinEntries { min: min.value, when, advice });
-        }
-        for key in ["encryption", "end-marker", "trailing-data", "unique", "paths"] {
-            if let Some((word, advice)) = self.policy(&mut table, key) {
-                if let Some(severity) = self.word(&word, "policy", policy_words(key).iter().copied()) {
-                    let policy = severity.map(|severity| FindingOverrides { severity: Some(severity), ..advice });
-                    self.set.archive.policies.insert(key, policy);
-                }
-                self.set.severities.retain(|(code, _)| !policy_keys(code).contains(&key));
-            }
-        }
-        if let Some((limit, time, advice)) = self.bound(&mut table, "max-age", TableReader::string) {
-            let seconds = parse_duration(&limit.value).and_then(|duration| i64::try_from(duration.as_secs()).ok());
-            if seconds.is_none() {
-                let problem = format!("invalid duration `{}`", limit.value);
-                self.problems.invalid_with_help(&limit.span, problem, DURATION_HELP);
-            }
-            self.set.archive.max_age = seconds.map(|seconds| MaxAge { seconds, time, advice });
-        }
-        if let Some((limit, _, advice)) = self.bound(&mut table, "min-size-ratio", TableReader::ratio) {
-            if limit.value <= 0.0 || limit.value > 1.0 {
-                self.problems
-                    .invalid(&limit.span, "the ratio must be above 0 and at most 1; 0.5 is half the previous size");
-            }
-            self.set.archive.min_size_ratio = Some((limit.value, advice));
-        }
+        self.min_entries(&mut table);
+        self.policies(&mut table);
+        self.max_age(&mut table);
+        self.min_size_ratio(&mut table);
         table.finish();
     }
 
-    /// A policy as a word, or as `policy` in a table with `why` and `fix`. The word determines the severity.
+    fn min_entries(&mut self, archive: &mut TableReader<'_>) {
+        let Some(mut entries) = archive.table("entries") else { return };
+        entries.require("min");
+        let min = entries.number("min");
+        let when = self.conditions(&mut entries);
+        let overrides = self.overrides(&mut entries, Explanation::Required);
+        entries.finish();
+
+        if let Some(min) = &min
+            && min.value == 0
+        {
+            self.problems.invalid(&min.span, "a minimum of 0 checks nothing");
+        }
+        self.set.archive.min_entries = min.map(|min| MinEntries { min: min.value, when, overrides });
+    }
+
+    fn policies(&mut self, archive: &mut TableReader<'_>) {
+        for key in ["encryption", "end-marker", "trailing-data", "unique", "paths"] {
+            let Some((word, overrides)) = self.policy(archive, key) else { continue };
+            if let Some(severity) = self.word(&word, "policy", policy_words(key).iter().copied()) {
+                let policy = severity.map(|severity| FindingOverrides { severity: Some(severity), ..overrides });
+                self.set.archive.policies.insert(key, policy);
+            }
+            // The new policy also replaces inherited `[severity]` settings for its codes.
+            self.set.severities.retain(|(code, _)| !policy_keys(code).contains(&key));
+        }
+    }
+
+    fn max_age(&mut self, archive: &mut TableReader<'_>) {
+        let Some(ArchiveLimit { limit, time, overrides }) = self.limit(archive, "max-age", TableReader::string) else {
+            return;
+        };
+        let seconds = parse_duration(&limit.value).and_then(|duration| i64::try_from(duration.as_secs()).ok());
+        if seconds.is_none() {
+            let problem = format!("invalid duration `{}`", limit.value);
+            self.problems.invalid_with_help(&limit.span, problem, DURATION_HELP);
+        }
+        self.set.archive.max_age = seconds.map(|seconds| MaxAge { seconds, time, overrides });
+    }
+
+    fn min_size_ratio(&mut self, archive: &mut TableReader<'_>) {
+        let Some(ArchiveLimit { limit, overrides, .. }) = self.limit(archive, "min-size-ratio", TableReader::ratio)
+        else {
+            return;
+        };
+        if limit.value <= 0.0 || limit.value > 1.0 {
+            let message = "the ratio must be above 0 and at most 1; 0.5 is half the previous size";
+            self.problems.invalid(&limit.span, message);
+        }
+        self.set.archive.min_size_ratio = Some((limit.value, overrides));
+    }
+
+    /// Reads a policy, which is written either as a word or as a table with `policy`, `why` and `fix`. The table has no
+    /// `severity`, because the word determines it.
     fn policy(&self, table: &mut TableReader<'_>, key: &'static str) -> Option<(Spanned<String>, FindingOverrides)> {
         match table.word_or_table(key)? {
             WordOrTable::Word(word) => Some((word, FindingOverrides::default())),
@@ -122,16 +166,16 @@ impl Checker<'_> {
         }
     }
 
-    /// A bound as a value, or as `limit` in a table with `severity`, `why` and `fix`; that of an age may also have `time`, a group. It
-    /// needs no `why`.
-    fn bound<'t, T>(
+    /// Reads a limit, which is written either as a plain value or as a table with `limit` and the optional keys
+    /// `severity`, `why` and `fix`. The table of `max-age` may also name a captured group in `time`.
+    fn limit<'t, T>(
         &self,
         table: &mut TableReader<'t>,
         key: &'static str,
         read: fn(&mut TableReader<'t>, &'static str) -> Option<Spanned<T>>,
-    ) -> Option<(Spanned<T>, Option<String>, FindingOverrides)> {
+    ) -> Option<ArchiveLimit<T>> {
         if !table.is_table(key) {
-            return Some((read(table, key)?, None, FindingOverrides::default()));
+            return Some(ArchiveLimit { limit: read(table, key)?, time: None, overrides: FindingOverrides::default() });
         }
         let mut table = table.table(key)?;
         table.require("limit");
@@ -140,8 +184,8 @@ impl Checker<'_> {
         if let Some(time) = &time {
             self.check_group(&time.value, &time.span);
         }
-        let advice = self.optional_advice(&mut table);
+        let overrides = self.optional_overrides(&mut table);
         table.finish();
-        Some((limit?, time.map(|time| time.value), advice))
+        Some(ArchiveLimit { limit: limit?, time: time.map(|time| time.value), overrides })
     }
 }

@@ -1,17 +1,22 @@
-//! `[[capture]]` and `[[group]]`: rules with regular expressions, and captured facts.
+//! Reads the tables `[[capture]]` and `[[group]]` of a rule file.
+//!
+//! A capture extracts named values, such as a version, which conditions and messages can then use. These values are
+//! called groups. They come from the named groups of a regular expression, or from a fact that a probe reports about a
+//! member. The unrelated table `[[group]]` describes members that must be numbered without gaps.
 
 use regex::bytes::RegexBuilder;
 
-use super::Checker;
+use super::{Checker, UniqueName};
 use crate::kind::{Capture, CaptureSource, Expression, RuleKind, SequenceRule};
 use crate::set::is_group_name;
 use crate::table::{Spanned, TableReader, values};
 
-/// Size limit of a compiled regular expression, a tenth of the crate's default. Captures are one line of text.
+/// The size limit of a compiled regular expression. A tenth of the `regex` default is plenty for one-line expressions.
 const MAX_REGEX_BYTES: usize = 1 << 20;
 
 impl Checker<'_> {
-    /// The identifier and the source of a capture. The rest of its table is read once all groups are known.
+    /// Reads the identifier and the source of a capture. It also returns the table, whose remaining keys can only be
+    /// read once all groups are known.
     pub(super) fn capture<'t>(&mut self, table: TableReader<'t>) -> (String, Option<RuleKind>, TableReader<'t>) {
         let mut table = table.reserve(&["when"]);
         let id = self.rule_id(&mut table);
@@ -50,14 +55,16 @@ impl Checker<'_> {
         (id, capture.map(RuleKind::Capture), table)
     }
 
-    /// A capture of the groups of an expression, which must be new.
+    /// Builds a capture from a regular expression. Its named groups must not be defined elsewhere.
     fn groups(&mut self, text: &Spanned<String>, source: fn(Expression) -> CaptureSource) -> Option<Capture> {
         let (expression, groups) = self.expression(text)?;
-        groups.iter().for_each(|name| self.new_group(name, text));
+        for name in &groups {
+            self.new_group(name, text);
+        }
         Some(Capture { source: source(expression), groups })
     }
 
-    /// A captured fact. Whether the probes of `entries` report it is checked later.
+    /// Builds a capture from a fact. [`Self::check_facts`] later checks that the probes of `entries` report the fact.
     fn fact(&mut self, fact: Spanned<String>, entries: Vec<Spanned<String>>, name: Option<Spanned<String>>) -> Capture {
         let name = name.unwrap_or_else(|| fact.clone().map(|fact| fact.replace('-', "_")));
         if !is_group_name(&name.value) {
@@ -70,13 +77,13 @@ impl Checker<'_> {
         Capture { source: CaptureSource::Fact { name: fact.value, entries }, groups: vec![name.value] }
     }
 
-    /// Reports a group that another capture defines already.
+    /// Registers a group, and reports a problem if another capture already defines it.
     fn new_group(&mut self, name: &str, definition: &Spanned<String>) {
         if self.set.groups().any(|known| known == name) {
             let message = format!("the extended file already captures the group `{name}`");
             self.problems.invalid(&definition.span, message);
         }
-        self.check_unique(format!("<{name}>"), &definition.span, format!("duplicate group `{name}`"));
+        self.check_unique(UniqueName::Group(name.to_owned()), &definition.span, format!("duplicate group `{name}`"));
     }
 
     /// Reports captured facts that no probe of the named rules reports.
@@ -85,11 +92,13 @@ impl Checker<'_> {
             let Some(rule) = self.entry_rule(entry) else { continue };
             let known: Vec<&str> =
                 rule.probes.iter().flat_map(|spec| spec.kind.facts.iter().map(|(name, _)| *name)).collect();
-            let names = ["facts", "schemes"];
-            let settings =
-                rule.probes.iter().flat_map(|spec| names.map(|name| spec.settings.get(name))).flatten().flatten();
-            let is_set = settings.filter_map(|text| text.split_once('=')).any(|(name, _)| name == fact.value);
-            if !known.contains(&fact.value.as_str()) && !is_set {
+            // Some probes take definitions of further facts as settings of the form `name=value`.
+            let setting_keys = ["facts", "schemes"];
+            let settings = rule.probes.iter().flat_map(|spec| setting_keys.map(|key| spec.settings.get(key)));
+            let definitions = settings.flatten().flatten();
+            let is_configured = definitions.filter_map(|text| text.split_once('=')).any(|(name, _)| name == fact.value);
+
+            if !known.contains(&fact.value.as_str()) && !is_configured {
                 let message = format!("no probe of `{}` reports the fact `{}`", entry.value, fact.value);
                 let help = if known.is_empty() {
                     "its probes report no facts".to_owned()
@@ -101,13 +110,15 @@ impl Checker<'_> {
         }
     }
 
-    /// `[[group]]`.
+    /// Reads a `[[group]]` table.
     pub(super) fn sequence(&self, table: &mut TableReader<'_>) -> Option<RuleKind> {
-        ["path", "number"].into_iter().for_each(|key| table.require(key));
+        table.require("path");
+        table.require("number");
         let [path, number, by] = ["path", "number", "by"].map(|key| table.string(key));
         let first = table.number("first").map_or(0, |first| first.value);
         let required = table.strings("required").unwrap_or_default();
         let (expression, groups) = path.as_ref().and_then(|path| self.expression(path))?;
+
         let group_index = |name: &Spanned<String>| {
             let position = groups.iter().position(|group| *group == name.value);
             if position.is_none() {
@@ -120,12 +131,12 @@ impl Checker<'_> {
         if let (Some(first), None) = (required.first(), &by) {
             self.problems.invalid(&first.span, "`required` needs `by`");
         }
-        let (number, by) = (number?, by.flatten());
-        let required = values(required);
-        Some(RuleKind::Sequence(SequenceRule { expression, number, by, first, required }))
+
+        let rule = SequenceRule { expression, number: number?, by: by.flatten(), first, required: values(required) };
+        Some(RuleKind::Sequence(rule))
     }
 
-    /// A regular expression and the names of its groups.
+    /// Compiles a regular expression, and returns it with the names of its groups.
     fn expression(&self, text: &Spanned<String>) -> Option<(Expression, Vec<String>)> {
         // Paths are bytes, as in patterns. Unicode classes would also take several times longer to compile.
         let mut builder = RegexBuilder::new(&text.value);
@@ -147,7 +158,7 @@ impl Checker<'_> {
     }
 }
 
-/// The last line of a regex error. Those before it draw the expression.
+/// Returns the last line of a regex error, which states the problem. The earlier lines only quote the expression.
 fn last_line(message: &str) -> &str {
     let line = message.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or(message).trim();
     line.strip_prefix("error: ").unwrap_or(line)

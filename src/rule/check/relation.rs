@@ -1,4 +1,7 @@
-//! `[[pair]]`, `[[issued]]`, `[[reference]]`, `[[raft]]`, `[[together]]` and `[[checksums]]`: relations between `[[entry]]` rules.
+//! Reads the relations of a rule file: `[[pair]]`, `[[issued]]`, `[[reference]]`, `[[raft]]`, `[[together]]` and
+//! `[[checksums]]`.
+//!
+//! A relation compares members with each other. It selects them by naming the `[[entry]]` rules that they match.
 
 use veritar_probe::member_probe;
 
@@ -7,6 +10,7 @@ use crate::kind::{EntryRule, Relation, RuleKind};
 use crate::table::{Spanned, TableReader, values};
 
 impl Checker<'_> {
+    /// Reads a relation. `kind` is the key of its table, such as `pair`.
     pub(super) fn relation(&self, kind: &'static str, table: &mut TableReader<'_>) -> Option<RuleKind> {
         let relation = match kind {
             "pair" => {
@@ -45,6 +49,7 @@ impl Checker<'_> {
                 }
                 Relation::Checksums { lists, with, algorithms }
             }
+            // The only remaining relation is `raft`.
             _ => {
                 table.require("wal");
                 let named =
@@ -56,7 +61,7 @@ impl Checker<'_> {
         Some(RuleKind::Relation(relation))
     }
 
-    /// The `[[entry]]` rule that a relation names under `key`.
+    /// Like [`Self::named_entries`], for a key that takes a single rule.
     fn named_entry(&self, relation: &str, table: &mut TableReader<'_>, key: &'static str) -> Option<String> {
         let names = self.named_entries(relation, table, key);
         if let Some(second) = names.get(1) {
@@ -65,18 +70,20 @@ impl Checker<'_> {
         values(names).into_iter().next()
     }
 
+    /// Like [`Self::named_entries`], for a key that must be present.
     fn required_entries(&self, relation: &str, table: &mut TableReader<'_>, key: &'static str) -> Vec<String> {
         table.require(key);
         values(self.named_entries(relation, table, key))
     }
 
-    /// The `[[entry]]` rules that a relation names under `key`. They need the right probe.
+    /// Reads the identifiers of `[[entry]]` rules in `key`, and checks that each rule has the probe that the relation
+    /// needs.
     fn named_entries(&self, relation: &str, table: &mut TableReader<'_>, key: &'static str) -> Vec<Spanned<String>> {
         let names = table.strings(key).unwrap_or_default();
         for name in &names {
             let Some(rule) = self.entry_rule(name) else { continue };
             self.check_probe(rule, name, relation, key);
-            // The patterns tell which directory a member belongs to.
+            // `[[together]]` derives the directory of a member from the patterns of its rule.
             if relation == "together" && rule.directory_levels().is_none() {
                 let need = "needs patterns of one depth that start with `**/` for [[together]]";
                 self.problems.invalid(&name.span, format!("`{}` {need}", name.value));
@@ -85,7 +92,7 @@ impl Checker<'_> {
         names
     }
 
-    /// Reports a rule without the probe that a relation needs under `key`.
+    /// Reports a problem if `rule` lacks the probe that `relation` needs for the rules in `key`.
     fn check_probe(&self, rule: &EntryRule, name: &Spanned<String>, relation: &str, key: &str) {
         let needed = match (relation, key) {
             ("pair", "key") => "private-key",
@@ -107,10 +114,11 @@ impl Checker<'_> {
         }
     }
 
-    /// The `[[entry]]` rule with this identifier.
+    /// Looks up an `[[entry]]` rule, and reports an unknown identifier.
     pub(super) fn entry_rule(&self, id: &Spanned<String>) -> Option<&EntryRule> {
         let entries = self.set.entries().map(|(_, rule, entry)| (rule.id.as_str(), entry));
-        if self.lacks_base {
+        if self.is_base_invalid {
+            // The rule may be defined in the invalid base, so its absence is not reported.
             return entries.into_iter().find(|(known, _)| *known == id.value).map(|(_, entry)| entry);
         }
         self.word(id, "[[entry]]", entries)

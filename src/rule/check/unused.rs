@@ -1,104 +1,155 @@
 //! Warns about probes whose results no other rule uses.
 //!
-//! Only a `[[reference]]` resolves references, only a `[[pair]]` compares keys and certificates, only a `[[raft]]` checks the
-//! files of a Raft log together, only a `[[checksums]]` compares files with a list, and only a `[[capture]]` keeps facts.
+//! Only a `[[reference]]` resolves references, only a `[[pair]]` compares keys and certificates, only a `[[raft]]`
+//! checks the files of a Raft log together, only a `[[checksums]]` compares files with a list, and only a `[[capture]]`
+//! keeps facts.
 
 use std::collections::HashMap;
 use std::ops::Range;
 
-use crate::evaluation::first_of;
+use crate::evaluation::abbreviated_list;
 use crate::kind::{CaptureSource, Rule, RuleKind};
 use crate::problem::Problems;
 use crate::set::RuleSetContent;
 
-/// Tables, the probes and the settings whose results they use, a warning and its help.
-type Use<'u> = (&'u [&'u str], &'u [&'u str], &'u [&'u str], &'u str, &'u str);
+/// Describes one kind of probe result, the tables that consume it, and the warning to give if none does.
+struct Consumer {
+    /// The keys of the tables that consume the result.
+    tables: &'static [&'static str],
+    /// A rule produces the result if it has one of these probes.
+    probes: &'static [&'static str],
+    /// A rule also produces the result if any of its probes has one of these settings.
+    settings: &'static [&'static str],
+    /// The start of the warning. The identifiers of the rules follow.
+    message: &'static str,
+    help: &'static str,
+}
 
-/// Warnings for the rules of the file itself, whose first probes are at `probe_spans`. `removed` has the tables of the rules
-/// that `without` removes: the author does not want them.
+/// Returns the warnings about the file's own rules, which are those in `probe_spans`.
+///
+/// `removed` lists the table keys of the rules that `without` removes. The author evidently does not want such tables,
+/// so no warning suggests one.
 pub(super) fn warnings(
     set: &RuleSetContent,
     probe_spans: &HashMap<String, Range<usize>>,
     removed: &[&str],
 ) -> Problems {
-    let is_probed = |name: &str| set.rules.iter().any(|rule| has_probe(rule, &[name]));
-    // The digests of blobs that are stored by id are in another backup.
-    let blobs: &[&str] = if is_probed("registry-id-blob") { &[] } else { &["registry-blob", "registry-link"] };
-    let logs: &[&str] = if is_probed("raft-log") { &["raft-log", "raft-snapshot", "swarm-key"] } else { &[] };
     let warnings = Problems::default();
-    // For each table the probes and settings whose results it uses.
-    let uses: [Use<'_>; 6] = [
-        (
-            &["reference"],
-            blobs,
-            &["refers"],
-            "no [[reference]] resolves the references of",
-            "name these rules in `from` of a [[reference]]",
-        ),
-        (
-            &["reference"],
-            &[],
-            &["defines", "unique"],
-            "no [[reference]] uses the definitions of",
-            "name these rules in `to` of a [[reference]]",
-        ),
-        (
-            &["pair", "issued"],
-            &["private-key", "certificate"],
-            &[],
-            "no [[pair]] compares the keys and certificates of",
-            "add a [[pair]] for each key or issuer with its certificate",
-        ),
-        (
-            &["raft"],
-            logs,
-            &[],
-            "no [[raft]] checks the files of the Raft log together:",
-            "name these rules in a [[raft]]",
-        ),
-        (
-            &["checksums"],
-            &["checksums", "postgres-toc"],
-            &["into"],
-            "no [[checksums]] compares the files of",
-            "name these rules in `list` or `with` of a [[checksums]]",
-        ),
-        (
-            &["capture"],
-            &[],
-            &["facts", "schemes"],
-            "no [[capture]] uses the `facts` of",
-            "add a [[capture]] with `fact`",
-        ),
-    ];
-    for (tables, probes, settings, message, help) in uses {
-        let is_used = |rule: &Rule| {
-            let is_user =
-                |other: &&Rule| tables.contains(&other.table) || tables.contains(&"pair") && compares_keys(other);
-            let mut users = set.rules.iter().filter(is_user);
-            users.any(|other| other.kind.named_entries().any(|name| name == rule.id))
-        };
-        let has_result = |rule: &Rule| {
-            let mut specs = rule.kind.probes().iter();
-            has_probe(rule, probes) || specs.any(|spec| settings.iter().any(|name| spec.settings.contains_key(*name)))
-        };
-        let unused: Vec<&Rule> = set.rules.iter().filter(|rule| has_result(rule) && !is_used(rule)).collect();
-        // A single certificate has nothing to be compared with, and neither has a key without any certificate.
-        let has_key = unused.len() > 1 || unused.iter().any(|rule| has_probe(rule, &["private-key"]));
-        let is_alone = tables.contains(&"pair") && !(has_key && is_probed("certificate"));
-        let own = unused.iter().filter_map(|rule| Some((format!("`{}`", rule.id), probe_spans.get(&rule.id)?)));
-        let (ids, spans): (Vec<String>, Vec<&Range<usize>>) = own.unzip();
-        if let Some(span) = spans.first().filter(|_| !is_alone && !tables.iter().any(|table| removed.contains(table))) {
-            warnings.invalid_with_help(span, format!("{message} {}", first_of(&ids, "and")), help);
+    for consumer in consumers(set) {
+        if consumer.tables.iter().any(|table| removed.contains(table)) {
+            continue;
+        }
+        let is_unused = |rule: &&Rule| consumer.has_input_from(rule) && !consumer.is_applied_to(rule, set);
+        let unused: Vec<&Rule> = set.rules.iter().filter(is_unused).collect();
+        if consumer.is_pair() && !can_be_paired(&unused, set) {
+            continue;
+        }
+
+        let mut ids = Vec::new();
+        let mut first_span = None;
+        for rule in unused {
+            if let Some(span) = probe_spans.get(&rule.id) {
+                ids.push(format!("`{}`", rule.id));
+                first_span = first_span.or(Some(span));
+            }
+        }
+        if let Some(span) = first_span {
+            warnings.invalid_with_help(
+                span,
+                format!("{} {}", consumer.message, abbreviated_list(&ids, "and")),
+                consumer.help,
+            );
         }
     }
     warnings
 }
 
-/// Whether a rule captures the public keys of members, which must then be the same in any folder.
+fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
+    // If a registry stores its blobs by identifier, their digests are in another backup and cannot be resolved here.
+    let blobs: &[&str] = if uses_probe(set, "registry-id-blob") { &[] } else { &["registry-blob", "registry-link"] };
+    let logs: &[&str] = if uses_probe(set, "raft-log") { &["raft-log", "raft-snapshot", "swarm-key"] } else { &[] };
+    [
+        Consumer {
+            tables: &["reference"],
+            probes: blobs,
+            settings: &["refers"],
+            message: "no [[reference]] resolves the references of",
+            help: "name these rules in `from` of a [[reference]]",
+        },
+        Consumer {
+            tables: &["reference"],
+            probes: &[],
+            settings: &["defines", "unique"],
+            message: "no [[reference]] uses the definitions of",
+            help: "name these rules in `to` of a [[reference]]",
+        },
+        Consumer {
+            tables: &["pair", "issued"],
+            probes: &["private-key", "certificate"],
+            settings: &[],
+            message: "no [[pair]] compares the keys and certificates of",
+            help: "add a [[pair]] for each key or issuer with its certificate",
+        },
+        Consumer {
+            tables: &["raft"],
+            probes: logs,
+            settings: &[],
+            message: "no [[raft]] checks the files of the Raft log together:",
+            help: "name these rules in a [[raft]]",
+        },
+        Consumer {
+            tables: &["checksums"],
+            probes: &["checksums", "postgres-toc"],
+            settings: &["into"],
+            message: "no [[checksums]] compares the files of",
+            help: "name these rules in `list` or `with` of a [[checksums]]",
+        },
+        Consumer {
+            tables: &["capture"],
+            probes: &[],
+            settings: &["facts", "schemes"],
+            message: "no [[capture]] uses the `facts` of",
+            help: "add a [[capture]] with `fact`",
+        },
+    ]
+}
+
+impl Consumer {
+    fn is_pair(&self) -> bool {
+        self.tables.contains(&"pair")
+    }
+
+    /// Returns whether the probes of `rule` produce this kind of result.
+    fn has_input_from(&self, rule: &Rule) -> bool {
+        let mut specs = rule.kind.probes().iter();
+        has_probe(rule, self.probes)
+            || specs.any(|spec| self.settings.iter().any(|name| spec.settings.contains_key(*name)))
+    }
+
+    /// Returns whether one of the consuming tables in `set` names `rule`.
+    fn is_applied_to(&self, rule: &Rule, set: &RuleSetContent) -> bool {
+        set.rules.iter().any(|other| {
+            let is_consumer = self.tables.contains(&other.table) || (self.is_pair() && compares_keys(other));
+            is_consumer && other.kind.named_entries().any(|name| name == rule.id)
+        })
+    }
+}
+
+/// Returns whether a `[[pair]]` would have anything to compare. It would not for a single certificate, or for keys in a
+/// rule set without certificates.
+fn can_be_paired(unused: &[&Rule], set: &RuleSetContent) -> bool {
+    let has_counterpart = unused.len() > 1 || unused.iter().any(|rule| has_probe(rule, &["private-key"]));
+    has_counterpart && uses_probe(set, "certificate")
+}
+
+/// Returns whether a rule captures public keys. That also compares them, because a group must have a single value.
 fn compares_keys(rule: &Rule) -> bool {
     let RuleKind::Capture(capture) = &rule.kind else { return false };
     matches!(&capture.source, CaptureSource::Fact { name, .. } if name == "public-key")
+}
+
+fn uses_probe(set: &RuleSetContent, name: &str) -> bool {
+    set.rules.iter().any(|rule| has_probe(rule, &[name]))
 }
 
 fn has_probe(rule: &Rule, names: &[&str]) -> bool {

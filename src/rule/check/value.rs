@@ -1,18 +1,25 @@
-//! Single values: words, identifiers, texts, modes and bounds.
+//! Reads and validates the individual values of a rule file: keywords, identifiers, texts, file modes and bounds.
 
 use std::ops::Range;
 
 use veritar_core::code::Severity;
 
-use super::Checker;
+use super::{Checker, UniqueName};
 use crate::condition::{Condition, Conditions};
 use crate::problem::line_number;
 use crate::set::{Bounds, FindingOverrides, placeholders};
 use crate::table::{Spanned, TableReader, closest, suggestion};
 
+/// Distinguishes the identifiers of rule sets, which may contain dots as in `ucp-3.2`, from those of rules.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum IdentifierKind {
+    RuleSet,
+    Rule,
+}
+
 impl Checker<'_> {
     /// Reads `severity`, `why` and `fix`.
-    pub(super) fn optional_advice(&self, table: &mut TableReader<'_>) -> FindingOverrides {
+    pub(super) fn optional_overrides(&self, table: &mut TableReader<'_>) -> FindingOverrides {
         let severity = table.string("severity").and_then(|word| self.severity(&word));
         FindingOverrides { severity, why: self.text(table, "why"), fix: self.text(table, "fix") }
     }
@@ -20,11 +27,13 @@ impl Checker<'_> {
     /// Reads a text for the user, which may name captured groups.
     pub(super) fn text(&self, table: &mut TableReader<'_>, key: &'static str) -> Option<String> {
         let text = table.string(key)?;
-        placeholders(&text.value).for_each(|(_, name)| self.check_group(name, &text.span));
+        for (_, name) in placeholders(&text.value) {
+            self.check_group(name, &text.span);
+        }
         Some(self.not_empty(text))
     }
 
-    /// The text, which must not be empty.
+    /// Unwraps a text, and reports a problem if it is empty.
     pub(super) fn not_empty(&self, text: Spanned<String>) -> String {
         if text.value.trim().is_empty() {
             self.problems.invalid(&text.span, "the text is empty");
@@ -47,9 +56,13 @@ impl Checker<'_> {
 
     /// Reports a group that no capture defines.
     pub(super) fn check_group(&self, name: &str, span: &Range<usize>) {
-        let own = self.first_uses.keys().filter_map(|key| key.strip_prefix('<')?.strip_suffix('>'));
-        let groups: Vec<&str> = own.chain(self.set.groups()).collect();
-        if self.has_invalid_capture || self.lacks_base || groups.contains(&name) {
+        // A capture of this file defines its groups before it is added to `self.set`.
+        let defined_here = self.first_uses.keys().filter_map(|key| match key {
+            UniqueName::Group(group) => Some(group.as_str()),
+            _ => None,
+        });
+        let groups: Vec<&str> = defined_here.chain(self.set.groups()).collect();
+        if self.has_invalid_capture || self.is_base_invalid || groups.contains(&name) {
             return;
         }
         let message = format!("no capture defines `{name}`");
@@ -59,7 +72,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Reads `min` and `max`. Without `min`, it is `default_min`; where that is not 0, 0 is no maximum either.
+    /// Reads `min`, which defaults to `default_min`, and `max`. If `default_min` is positive, `max = 0` is rejected.
     pub(super) fn bounds(&self, mut table: TableReader<'_>, default_min: u64) -> Bounds {
         if !table.has("min") && !table.has("max") {
             self.problems.missing(table.span(), "`min` or `max` is required");
@@ -83,14 +96,14 @@ impl Checker<'_> {
         self.word(word, "severity", Severity::ALL.map(|severity| (severity.as_str(), severity)))
     }
 
-    /// Reads `max`, which has the permissions in octal digits.
+    /// Reads `mode.max`, which holds permission bits as a string of octal digits.
     pub(super) fn mode(&self, mut table: TableReader<'_>) -> Option<u32> {
         table.require("max");
         let mode = table.string("max");
         table.finish();
         let mode = mode?;
         let digits = mode.value.strip_prefix("0o").unwrap_or(&mode.value);
-        // The parser alone would accept a sign.
+        // `from_str_radix` would also accept a leading `+`.
         let is_octal = digits.bytes().all(|byte| (b'0'..=b'7').contains(&byte));
         let bits = u32::from_str_radix(digits, 8).ok().filter(|bits| is_octal && *bits <= 0o7777);
         if bits.is_none() {
@@ -100,18 +113,19 @@ impl Checker<'_> {
         bits
     }
 
-    /// The identifier of a rule, which must be unique in the file.
+    /// Reads the identifier of a rule, which must be unique in the file.
     pub(super) fn rule_id(&mut self, table: &mut TableReader<'_>) -> String {
         table.require("id");
         let Some(Spanned { value, span }) = table.string("id") else { return String::new() };
-        if self.check_identifier(&value, &span, false) {
-            self.check_unique(value.clone(), &span, format!("duplicate identifier `{value}`"));
+        if self.check_identifier(&value, &span, IdentifierKind::Rule) {
+            self.check_unique(UniqueName::Rule(value.clone()), &span, format!("duplicate identifier `{value}`"));
         }
         value
     }
 
-    /// Reports an invalid identifier. That of a rule set may have dots.
-    pub(super) fn check_identifier(&self, id: &str, span: &Range<usize>, allows_dots: bool) -> bool {
+    /// Returns whether an identifier is valid, and reports a problem if it is not.
+    pub(super) fn check_identifier(&self, id: &str, span: &Range<usize>, kind: IdentifierKind) -> bool {
+        let allows_dots = kind == IdentifierKind::RuleSet;
         let is_allowed = |byte: u8| {
             byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-' || (allows_dots && byte == b'.')
         };
@@ -126,8 +140,8 @@ impl Checker<'_> {
         is_valid
     }
 
-    /// Reports `key` with `message` if it was used before.
-    pub(super) fn check_unique(&mut self, key: String, span: &Range<usize>, message: String) {
+    /// Registers the definition of `key`, and reports `message` if it was already defined.
+    pub(super) fn check_unique(&mut self, key: UniqueName, span: &Range<usize>, message: String) {
         match self.first_uses.get(&key) {
             Some(first) => {
                 let line = line_number(self.file_text, first.start);
@@ -139,7 +153,7 @@ impl Checker<'_> {
         }
     }
 
-    /// The value of a word, which must be one of `known`.
+    /// Looks up `word` in `known`, and returns its value. An unknown word is reported as "unknown `meaning`".
     pub(super) fn word<'k, T>(
         &self,
         word: &Spanned<String>,

@@ -6,56 +6,64 @@ use std::sync::LazyLock;
 use regex::bytes::Regex;
 use veritar_core::is_plain;
 
-use super::Member;
+use super::DraftMember;
 
-/// Patterns of a draft, after which whole folders become one pattern.
+/// If a draft has more patterns than this, whole directories are collapsed into one pattern each.
 const MAX_PATTERNS: usize = 300;
-/// Names in a folder, after which there is one pattern for each file extension.
+/// If a directory has more names than this, it gets one pattern per file extension.
 const MAX_NAMES: usize = 50;
-/// Components and bytes of a pattern, after which `**` replaces the rest.
+/// Once a pattern has this many components, or more than [`MAX_PATTERN_BYTES`], `**` replaces the rest of the path.
 const MAX_DEPTH: usize = 24;
 const MAX_PATTERN_BYTES: usize = 512;
-/// Longer names become `*`.
+/// A name longer than this becomes `*`.
 const MAX_NAME_BYTES: usize = 120;
-/// Shorter numbers after letters are part of a name, as in `sha256`.
+/// After letters, a number shorter than this is taken as part of the name, as in `sha256`.
 const MIN_NUMBER_BYTES: usize = 6;
-/// Shorter words of digits and the letters a to f may be names. Commits have seven.
+/// A hexadecimal word of at least this length is taken as an identifier. Abbreviated Git commits have seven digits.
 const MIN_HEX_BYTES: usize = 7;
-/// Identifiers of Swarm nodes, services and tasks.
+/// The length of the identifiers of Swarm nodes, services and tasks.
 const SWARM_ID_BYTES: usize = 25;
-/// Digests, which many programs sort into folders by their first two digits.
+/// The minimum length of a digest. Many programs store digests in directories named after their first two digits.
 const MIN_DIGEST_BYTES: usize = 32;
-/// What joins the numbers of a date or a version.
+/// The characters that join the numbers of a date or a version.
 const SEPARATORS: [char; 6] = ['-', '_', '.', ':', '+', ' '];
 
-/// UUIDs, versions and other words.
+/// Splits a name into words. A word is a UUID, a version such as `v2.9.4`, or a run of letters and digits.
 static WORDS: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(r"(?-u)[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}|v[0-9]+(\.[0-9]+)+|[0-9A-Za-z]+").ok()
 });
 
-/// Patterns that match all members.
-pub(super) fn patterns(members: &[&Member]) -> BTreeSet<String> {
-    let usual = |member: &Member| pattern(&member.path, MIN_NUMBER_BYTES);
-    let mut patterns = with_archives(members, usual);
-    let all = patterns.values().fold(0, |all, archives| all | archives);
-    if patterns.values().any(|archives| *archives != all) {
-        // Where archives differ, any number may be the difference.
-        let without_numbers = |member: &Member| pattern(&member.path, 1);
-        let differing = members.iter().filter(|member| patterns.get(&usual(member)) != Some(&all));
+/// A set of archives, with one bit for each archive.
+type ArchiveSet = u64;
+
+/// Returns patterns that together match all members.
+pub(super) fn patterns(members: &[&DraftMember]) -> BTreeSet<String> {
+    let usual_pattern = |member: &DraftMember| pattern(&member.path, MIN_NUMBER_BYTES);
+    let mut patterns = with_archives(members, usual_pattern);
+    let all_archives = patterns.values().fold(0, |union, archives| union | archives);
+
+    if patterns.values().any(|archives| *archives != all_archives) {
+        // Some patterns occur only in some archives. Even a short number may be the cause, so all numbers in those
+        // paths become `*`.
+        let without_numbers = |member: &DraftMember| pattern(&member.path, 1);
+        let differing = members.iter().filter(|member| patterns.get(&usual_pattern(member)) != Some(&all_archives));
         let differing: HashSet<String> = differing.map(|member| without_numbers(member)).collect();
         patterns = with_archives(members, |member| {
             let pattern = without_numbers(member);
-            if differing.contains(&pattern) { pattern } else { usual(member) }
+            if differing.contains(&pattern) { pattern } else { usual_pattern(member) }
         });
+
         for depth in 0..MAX_DEPTH {
-            patterns = without_own_names(&patterns, depth, all).unwrap_or(patterns);
+            if let Some(merged) = merge_varying_names(&patterns, depth, all_archives) {
+                patterns = merged;
+            }
         }
     }
-    limited(patterns.into_keys().collect())
+    limit_count(patterns.into_keys().collect())
 }
 
-/// The patterns of the members, each with a bit for every archive that has it.
-fn with_archives(members: &[&Member], pattern: impl Fn(&Member) -> String) -> BTreeMap<String, u64> {
+/// Maps the pattern of each member to the archives in which that pattern occurs.
+fn with_archives(members: &[&DraftMember], pattern: impl Fn(&DraftMember) -> String) -> BTreeMap<String, ArchiveSet> {
     let mut patterns = BTreeMap::new();
     for member in members {
         *patterns.entry(pattern(member)).or_default() |= 1_u64.checked_shl(member.archive).unwrap_or_default();
@@ -63,7 +71,8 @@ fn with_archives(members: &[&Member], pattern: impl Fn(&Member) -> String) -> BT
     patterns
 }
 
-/// The pattern for a path: parts that change from backup to backup become `*`, bytes that are not readable text `?`.
+/// Returns the pattern for a path. Parts that change from backup to backup become `*`, and unprintable bytes become
+/// `?`. `min_number` is the length from which a number after letters is assumed to change.
 fn pattern(path: &[u8], min_number: usize) -> String {
     let mut out = String::with_capacity(path.len());
     let mut names = path.split(|byte| *byte == b'/').peekable();
@@ -87,13 +96,16 @@ fn pattern(path: &[u8], min_number: usize) -> String {
     out
 }
 
-/// Adds the pattern for one component.
+/// Appends the pattern for one path component to `out`.
 fn push_name(name: &[u8], min_number: usize, out: &mut String) {
-    let (mut at, mut last_star) = (0, None);
+    let mut at = 0;
+    // The position in `out` just after the most recent `*`.
+    let mut last_star = None;
     for word in WORDS.iter().flat_map(|words| words.find_iter(name)) {
         let Some(constant) = constant_bytes(word.as_bytes(), min_number) else { continue };
         push_literal(name.get(at..word.start().saturating_add(constant)).unwrap_or_default(), out);
-        // A date is one `*`, although it has several numbers.
+        // If only separators follow the previous `*`, that `*` covers this word as well. A date thus becomes a single
+        // `*`.
         let is_separator = |character| SEPARATORS.contains(&character);
         match last_star.filter(|end| out.get(*end..).is_some_and(|text| text.chars().all(is_separator))) {
             Some(end) => out.truncate(end),
@@ -105,7 +117,8 @@ fn push_name(name: &[u8], min_number: usize, out: &mut String) {
     push_literal(name.get(at..).unwrap_or_default(), out);
 }
 
-/// How many bytes of a word stay if the others change from backup to backup.
+/// Returns the length of the constant prefix of a word that changes from backup to backup, such as 6 for
+/// `backup1631549510`. Returns `None` if the whole word is constant.
 fn constant_bytes(word: &[u8], min_number: usize) -> Option<usize> {
     let letters = word.iter().position(u8::is_ascii_digit)?;
     let is_identifier = word.len() == SWARM_ID_BYTES || word.len() >= MIN_HEX_BYTES && is_hex(word);
@@ -116,81 +129,101 @@ fn constant_bytes(word: &[u8], min_number: usize) -> Option<usize> {
     is_variable.then_some(letters)
 }
 
-/// Whether this is a hexadecimal number or a UUID.
+/// Returns whether `word` is a hexadecimal number or a UUID.
 fn is_hex(word: &[u8]) -> bool {
     word.iter().all(|byte| byte.is_ascii_hexdigit() || *byte == b'-')
 }
 
-/// Adds the pattern that matches `name` literally.
+/// Appends a pattern that matches `name` literally.
 fn push_literal(name: &[u8], out: &mut String) {
     for chunk in name.utf8_chunks() {
         for character in chunk.valid().chars() {
             match character {
                 '\\' | '*' | '?' | '[' | ']' | '{' | '}' => out.extend(['\\', character]),
-                // A soft hyphen is invisible, too.
+                // `is_plain` accepts the soft hyphen, but it is invisible.
                 _ if character == '\u{AD}' || !is_plain(character) => {
-                    (0..character.len_utf8()).for_each(|_| out.push('?'));
+                    out.extend(std::iter::repeat_n('?', character.len_utf8()));
                 }
                 _ => out.push(character),
             }
         }
-        chunk.invalid().iter().for_each(|_| out.push('?'));
+        out.extend(std::iter::repeat_n('?', chunk.invalid().len()));
     }
 }
 
-/// Merges names of which each archive has exactly one in a folder at this depth, such as that of its host.
-fn without_own_names(patterns: &BTreeMap<String, u64>, depth: usize, all: u64) -> Option<BTreeMap<String, u64>> {
-    let mut folders: HashMap<&str, BTreeMap<&str, u64>> = HashMap::new();
+/// Replaces names at `depth` that vary between the archives, such as host names, with `*`.
+///
+/// This applies to a directory if, apart from the names that all archives share, each archive has exactly one name in
+/// it. Returns `None` if there is no such directory.
+fn merge_varying_names(
+    patterns: &BTreeMap<String, ArchiveSet>,
+    depth: usize,
+    all_archives: ArchiveSet,
+) -> Option<BTreeMap<String, ArchiveSet>> {
+    let mut directories: HashMap<&str, BTreeMap<&str, ArchiveSet>> = HashMap::new();
     for (pattern, archives) in patterns {
-        if let Some((folder, name, _)) = split(pattern, depth) {
-            *folders.entry(folder).or_default().entry(name).or_default() |= archives;
+        if let Some((directory, name, _)) = split(pattern, depth) {
+            *directories.entry(directory).or_default().entry(name).or_default() |= archives;
         }
     }
-    folders.retain(|_, names| {
-        names.retain(|_, archives| *archives != all);
-        let number = names.values().map(|archives| archives.count_ones()).fold(0, u32::saturating_add);
-        names.values().fold(0, |having, archives| having | archives) == all && number == all.count_ones()
+
+    directories.retain(|_, names| {
+        names.retain(|_, archives| *archives != all_archives);
+        let occurrences = names.values().map(|archives| archives.count_ones()).fold(0, u32::saturating_add);
+        let covered_archives = names.values().fold(0, |union, archives| union | archives);
+        covered_archives == all_archives && occurrences == all_archives.count_ones()
     });
-    let mut merged = BTreeMap::new();
-    for (pattern, archives) in patterns.iter().filter(|_| !folders.is_empty()) {
-        let own = split(pattern, depth)
-            .filter(|(folder, name, _)| folders.get(folder).is_some_and(|names| names.contains_key(name)));
-        let renamed = own.map(|(folder, name, below)| format!("{folder}{}{below}", any_name(name)));
-        *merged.entry(renamed.unwrap_or_else(|| pattern.clone())).or_default() |= archives;
+    if directories.is_empty() {
+        return None;
     }
-    Some(merged).filter(|merged| !merged.is_empty())
+
+    let is_varying =
+        |directory: &str, name: &str| directories.get(directory).is_some_and(|names| names.contains_key(name));
+    let mut merged = BTreeMap::new();
+    for (pattern, archives) in patterns {
+        let replacement = match split(pattern, depth) {
+            Some((directory, name, below)) if is_varying(directory, name) => {
+                format!("{directory}{}{below}", any_name(name))
+            }
+            _ => pattern.clone(),
+        };
+        *merged.entry(replacement).or_default() |= archives;
+    }
+    Some(merged)
 }
 
-/// `*`, with the file extension of this name.
+/// Returns a pattern for all names with the same file extension as `name`, such as `*.json`.
 fn any_name(name: &str) -> String {
-    let extension = name.rsplit_once('.').map(|(_, extension)| extension);
-    let is_plain = |text: &&str| text.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    extension.filter(is_plain).map_or_else(|| "*".to_owned(), |extension| format!("*.{extension}"))
+    match name.rsplit_once('.') {
+        Some((_, extension)) if extension.bytes().all(|byte| byte.is_ascii_alphanumeric()) => format!("*.{extension}"),
+        _ => "*".to_owned(),
+    }
 }
 
-/// The component at this depth, and what is before and after it.
+/// Splits a pattern around its component at `depth`: `a/b/c` at depth 1 gives `a/`, `b` and `/c`. Returns `None` if
+/// that component is missing or is `**`.
 fn split(pattern: &str, depth: usize) -> Option<(&str, &str, &str)> {
     let start = match depth.checked_sub(1) {
         Some(slash) => pattern.match_indices('/').nth(slash)?.0.saturating_add(1),
         None => 0,
     };
-    let (folder, rest) = pattern.split_at_checked(start)?;
+    let (directory, rest) = pattern.split_at_checked(start)?;
     let (name, below) = rest.split_at_checked(rest.find('/').unwrap_or(rest.len()))?;
-    (name != "**").then_some((folder, name, below))
+    (name != "**").then_some((directory, name, below))
 }
 
-/// Replaces patterns in folders that have very many. The deepest folders come first, and of those the largest.
-fn limited(patterns: BTreeSet<String>) -> BTreeSet<String> {
-    let mut patterns = folded(&patterns, MAX_NAMES, |pattern| {
-        let (folder, name, _) = split(pattern, pattern.matches('/').count())?;
-        Some((folder, format!("{folder}{}", any_name(name))))
+/// Reduces the number of patterns by collapsing crowded directories, starting with the deepest and largest ones.
+fn limit_count(patterns: BTreeSet<String>) -> BTreeSet<String> {
+    let mut patterns = collapse(&patterns, MAX_NAMES, |pattern| {
+        let (directory, name, _) = split(pattern, pattern.matches('/').count())?;
+        Some((directory, format!("{directory}{}", any_name(name))))
     });
     for depth in (0..=MAX_DEPTH).rev() {
         for max in [MAX_NAMES, 10, 1] {
             if patterns.len() > MAX_PATTERNS {
-                patterns = folded(&patterns, max, |pattern| {
-                    let (folder, ..) = split(pattern, depth)?;
-                    Some((folder, format!("{folder}**")))
+                patterns = collapse(&patterns, max, |pattern| {
+                    let (directory, ..) = split(pattern, depth)?;
+                    Some((directory, format!("{directory}**")))
                 });
             }
         }
@@ -198,16 +231,21 @@ fn limited(patterns: BTreeSet<String>) -> BTreeSet<String> {
     patterns
 }
 
-/// Replaces the patterns in folders with more than `max`. `parts` returns a pattern's folder and replacement.
-fn folded(patterns: &BTreeSet<String>, max: usize, parts: impl Fn(&str) -> Option<(&str, String)>) -> BTreeSet<String> {
+/// Collapses every directory that has more than `max` patterns. For each pattern, `parts` returns its directory and the
+/// wider pattern that replaces it.
+fn collapse(
+    patterns: &BTreeSet<String>,
+    max: usize,
+    parts: impl Fn(&str) -> Option<(&str, String)>,
+) -> BTreeSet<String> {
     let mut counts: HashMap<&str, usize> = HashMap::new();
-    for (folder, _) in patterns.iter().filter_map(|pattern| parts(pattern)) {
-        let count = counts.entry(folder).or_default();
+    for (directory, _) in patterns.iter().filter_map(|pattern| parts(pattern)) {
+        let count = counts.entry(directory).or_default();
         *count = count.saturating_add(1);
     }
-    let replaced = |pattern: &String| {
-        let full = parts(pattern).filter(|(folder, _)| counts.get(folder).is_some_and(|count| *count > max));
-        full.map_or_else(|| pattern.clone(), |(_, replacement)| replacement)
+    let replaced = |pattern: &String| match parts(pattern) {
+        Some((directory, replacement)) if counts.get(directory).is_some_and(|count| *count > max) => replacement,
+        _ => pattern.clone(),
     };
     patterns.iter().map(replaced).collect()
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::{DraftInfo, Proposal, Rule, expected_minimum};
+use super::{DraftInfo, DraftRule, Proposal, expected_minimum};
 
-/// The rule file. `detect` has the patterns for `[detect]`.
-pub(super) fn text(info: &DraftInfo, archives: usize, detect: &[String], rules: &[Rule]) -> String {
+/// Returns the text of the rule file. `archives` is the number of archives that the draft is based on.
+pub(super) fn text(info: &DraftInfo, archives: usize, detect: &[String], rules: &[DraftRule]) -> String {
     let mut out = String::new();
     write_head(&mut out, info, archives);
     write_detect(&mut out, detect);
@@ -16,7 +16,9 @@ pub(super) fn text(info: &DraftInfo, archives: usize, detect: &[String], rules: 
          # too wide hides a missing member, one that is too narrow fails the next backup.\n",
     );
     let mut ids = BTreeSet::new();
-    rules.iter().for_each(|rule| write_rule(&mut out, rule, &mut ids));
+    for rule in rules {
+        write_rule(&mut out, rule, &mut ids);
+    }
     out
 }
 
@@ -79,7 +81,8 @@ fn write_archive(out: &mut String, info: &DraftInfo) {
     let entries = info.entries.max(1);
     let _ = write!(out, "\n[archive]\nentries.min = {entries}   # with directories, as in `tar --list`\n");
     out.push_str("entries.why = \"good backups have at least this many\"\n");
-    for (holds, strict, open) in [
+    // Each policy is strict if the archives satisfy it, and lenient otherwise.
+    for (is_satisfied, strict, lenient) in [
         (info.encrypted, r#"encryption = "required""#, r#"encryption = "recommended"   # or "not-needed""#),
         (
             info.has_end_marker,
@@ -90,11 +93,11 @@ fn write_archive(out: &mut String, info: &DraftInfo) {
         (info.unique_paths, "unique = true", "unique = false   # some paths occur twice; find out why"),
         (info.safe_paths, r#"paths = "safe""#, r#"paths = "warn"   # absolute paths, `..` or the like; find out why"#),
     ] {
-        let _ = writeln!(out, "{}", if holds { strict } else { open });
+        let _ = writeln!(out, "{}", if is_satisfied { strict } else { lenient });
     }
 }
 
-fn write_rule(out: &mut String, rule: &Rule, ids: &mut BTreeSet<String>) {
+fn write_rule(out: &mut String, rule: &DraftRule, ids: &mut BTreeSet<String>) {
     let _ = writeln!(out, "\n[[entry]]\nid = {}", quoted(&identifier(&rule.pattern, ids)));
     if rule.pattern.ends_with("**") {
         out.push_str("# Too many different names for a rule each. Add rules for those that matter.\n");
@@ -110,7 +113,9 @@ fn write_rule(out: &mut String, rule: &Rule, ids: &mut BTreeSet<String>) {
     if let Some(min) = rule.min_size() {
         let _ = writeln!(out, "size.min = {min}");
     }
-    if rule.probe.is_some_and(|probe| probe.kind == "private-key") && rule.mode & !0o600 == 0 {
+    let is_private_key = rule.probe.is_some_and(|probe| probe.kind == "private-key");
+    let is_owner_only = rule.mode & !0o600 == 0;
+    if is_private_key && is_owner_only {
         out.push_str("mode.max = \"0600\"\n");
     }
     let _ = match rule.probe {
@@ -123,7 +128,7 @@ fn write_rule(out: &mut String, rule: &Rule, ids: &mut BTreeSet<String>) {
     let _ = writeln!(out, "why = {}", quoted(&reason(&rule.counts)));
 }
 
-/// How many members the archives have.
+/// Returns the `why` of a rule, which states how many such members the archives have.
 fn reason(counts: &[u64]) -> String {
     let (min, max) = (counts.iter().min().copied(), counts.iter().max().copied());
     match (min.unwrap_or_default(), max.unwrap_or_default()) {
@@ -134,25 +139,27 @@ fn reason(counts: &[u64]) -> String {
     }
 }
 
-/// A new identifier from the end of a pattern.
+/// Derives an identifier from the last three components of a pattern, makes it unique, and adds it to `ids`.
 fn identifier(pattern: &str, ids: &mut BTreeSet<String>) -> String {
-    const BYTES: usize = 56;
+    // An identifier may have 64 bytes. This leaves room for a numeric suffix.
+    const MAX_BYTES: usize = 56;
     let start = pattern.rmatch_indices('/').nth(2).map_or(0, |(slash, _)| slash);
     let lower = pattern.get(start..).unwrap_or_default().to_ascii_lowercase();
     let words = lower.split(|character: char| !character.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     let mut id = words.collect::<Vec<_>>().join("-");
-    id.truncate(BYTES);
+    id.truncate(MAX_BYTES);
     id.truncate(id.trim_end_matches('-').len());
     if id.is_empty() {
         "members".clone_into(&mut id);
     }
+
     let numbered = (2_u32..).map(|number| format!("{id}-{number}"));
-    let free = std::iter::once(id.clone()).chain(numbered).find(|id| !ids.contains(id)).unwrap_or_default();
-    ids.insert(free.clone());
-    free
+    let unused_id = std::iter::once(id.clone()).chain(numbered).find(|id| !ids.contains(id)).unwrap_or_default();
+    ids.insert(unused_id.clone());
+    unused_id
 }
 
-/// A TOML string.
+/// Quotes and escapes `text` as a TOML string.
 fn quoted(text: &str) -> String {
     let mut out = String::from("\"");
     for character in text.chars() {

@@ -6,17 +6,19 @@ use veritar_core::{CappedFindings, Depth, Entry, Finding, Location, to_u64};
 /// The rule-set policy that applies to a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FindingTopic {
-    /// The path itself is unsafe: `archive.paths`, and a warning without a rule set.
+    /// The path itself is unsafe. `archive.paths` applies; without a rule set, this is a warning.
     UnsafePath,
-    /// An absolute path, from which nearly all programs remove the slash: `archive.paths`, at most a warning.
+    /// The path is absolute. `archive.paths` applies, but this is at most a warning, because nearly all programs remove
+    /// the leading slash.
     AbsolutePath,
-    /// A member is written to another place than its path says: `archive.paths`.
+    /// A member is written somewhere other than its path says. `archive.paths` applies.
     Destination,
-    /// A link points outside, but nothing is written through it: not reported if `archive.paths` allows any path.
+    /// A link points outside, but nothing is written through it. This is not reported if `archive.paths` allows any
+    /// path.
     LinkTarget,
-    /// A path appears twice: `archive.unique`.
+    /// A path appears twice. `archive.unique` applies.
     Duplicate,
-    /// Everything else: no policy.
+    /// No policy applies.
     Other,
 }
 
@@ -27,17 +29,17 @@ pub struct FindingGroup {
     pub topic: FindingTopic,
     /// The first findings, in the order of the archive.
     pub findings: Vec<Finding>,
-    /// Number of findings past the limit, which were dropped.
+    /// The number of findings that were dropped because of the limit.
     pub dropped: u64,
 }
 
 impl FindingGroup {
-    /// Code and severity of the findings, if there are any.
+    /// Returns the code and severity that the findings share, or `None` if the group is empty.
     pub fn code_and_severity(&self) -> Option<(&'static Code, Severity)> {
         self.findings.first().map(|finding| (finding.code, finding.severity))
     }
 
-    /// The findings, and a note about dropped ones.
+    /// Returns the findings, followed by a note if some were dropped.
     pub fn into_findings(self) -> Vec<Finding> {
         let code_and_severity = self.code_and_severity();
         let mut findings = CappedFindings::new(to_u64(self.findings.len()));
@@ -104,7 +106,7 @@ impl FindingCollector {
         self.groups.iter_mut().find(|group| group.topic == topic && group.code_and_severity() == key)
     }
 
-    /// All groups. `depth` is the layer that the offsets of the entries refer to.
+    /// Returns all groups. `depth` identifies the layer that member offsets refer to.
     pub(super) fn finish(mut self, depth: Depth) -> Vec<FindingGroup> {
         for finding in self.groups.iter_mut().flat_map(|group| &mut group.findings) {
             finding.location.depth = depth;
@@ -113,7 +115,7 @@ impl FindingCollector {
     }
 }
 
-/// Counts members that share a property, for one finding with the first few of them.
+/// Counts the members that share a property, so that a single finding can report them with a few examples.
 #[derive(Debug, Default)]
 pub(super) struct MemberTally {
     count: u64,
@@ -134,25 +136,30 @@ impl MemberTally {
         }
     }
 
-    /// The finding, if any member was counted. `one` or `many` follows their number.
+    /// Returns the finding, or `None` if no member was counted. In its message, the count is followed by `singular` or
+    /// `plural`.
     pub(super) fn into_finding(
         self,
         code: &'static Code,
         severity: Severity,
-        one: &str,
-        many: &str,
+        singular: &str,
+        plural: &str,
     ) -> Option<Finding> {
+        if self.count == 0 {
+            return None;
+        }
+
         let more = match self.count.saturating_sub(to_u64(self.examples.len())) {
             0 => String::new(),
             more => format!(" and {more} more"),
         };
-        let property = if self.count == 1 { one } else { many };
-        let message = || format!("{} {property}: {}{more}", self.count, self.examples.join(", "));
-        (self.count > 0).then(|| Finding::new(code, self.first.clone(), message()).with_severity(severity))
+        let property = if self.count == 1 { singular } else { plural };
+        let message = format!("{} {property}: {}{more}", self.count, self.examples.join(", "));
+        Some(Finding::new(code, self.first, message).with_severity(severity))
     }
 }
 
-/// The location of an entry. [`FindingCollector::finish`] sets the depth.
+/// Returns the location of a member. [`FindingCollector::finish`] fills in the depth later.
 pub(super) fn location(entry: &Entry<'_>) -> Location {
     Location::at(Depth::default(), entry.offset).of_entry(entry.path)
 }

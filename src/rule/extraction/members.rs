@@ -1,4 +1,4 @@
-//! Checks of single members, regardless of all others: type, mode, name and modification time.
+//! Checks the type, mode, name and modification time of each member, independently of all other members.
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Entry, EntryKind, escaped_short};
@@ -13,10 +13,10 @@ const SET_ID: u32 = 0o6000;
 const STICKY: u32 = 0o1000;
 const WORLD_WRITABLE: u32 = 0o002;
 
-/// Members with unusual properties.
+/// Counts the members with each unusual property.
 #[derive(Debug, Default)]
 pub(super) struct MemberChecks {
-    /// Seconds since 1970.
+    /// The current time in seconds since 1970, if it is known.
     now: Option<i64>,
     absolute: MemberTally,
     devices: MemberTally,
@@ -39,21 +39,23 @@ impl MemberChecks {
         self.now = Some(now);
     }
 
-    /// Checks an entry. `name` is the last component of its path.
+    /// Checks a member. `name` is the last component of its path.
     pub(super) fn check(&mut self, entry: &Entry<'_>, name: &[u8]) {
         self.check_name(entry, name);
         let path = || escaped_short(entry.path);
-        // Python stores the top folder as `/` if its name is empty. All programs extract it as `.`.
+        // Python stores the top directory as `/` if its name is empty. All programs extract it as `.`.
         let is_top = entry.kind == EntryKind::Directory && entry.path == b"/";
         if entry.path.starts_with(b"/") && !is_top {
             self.absolute.add(entry, path);
         }
+
         match entry.kind {
             // Overlay file systems mark deleted files with device 0/0.
             EntryKind::Character if entry.device == Some((0, 0)) => self.fifos.add(entry, path),
             EntryKind::Fifo => self.fifos.add(entry, path),
             EntryKind::Character | EntryKind::Block => self.devices.add(entry, path),
-            // A sticky directory lets users delete only their own files, and set-group-ID only passes the group on.
+            // A sticky directory is harmless, because users can delete only their own files in it. So is set-group-ID
+            // on a directory, which only makes new files inherit its group.
             EntryKind::Directory if entry.mode & (WORLD_WRITABLE | STICKY) == WORLD_WRITABLE => {
                 self.world_writable.add(entry, path);
             }
@@ -67,6 +69,7 @@ impl MemberChecks {
             }
             _ => {}
         }
+
         let seconds = entry.mtime.seconds;
         if seconds < 0 {
             self.before_1970.add(entry, path);
@@ -75,7 +78,7 @@ impl MemberChecks {
         }
     }
 
-    /// Checks one component of an entry's path.
+    /// Checks one component of a member's path.
     pub(super) fn check_name(&mut self, entry: &Entry<'_>, name: &[u8]) {
         let tally = match name_issue(name) {
             None => return,
@@ -86,14 +89,15 @@ impl MemberChecks {
         tally.add(entry, || escaped_short(entry.path));
     }
 
+    /// Adds one finding for each property that any member has.
     pub(super) fn finish(self, findings: &mut FindingCollector) {
         let (warning, info) = (Severity::Warning, Severity::Info);
-        let (one, many) =
+        let (singular, plural) =
             ("absolute path, extracted without its first slash", "absolute paths, extracted without their first slash");
-        if let Some(finding) = self.absolute.into_finding(&code::ENTRY_UNSAFE_PATH, warning, one, many) {
+        if let Some(finding) = self.absolute.into_finding(&code::ENTRY_UNSAFE_PATH, warning, singular, plural) {
             findings.add_finding(FindingTopic::AbsolutePath, finding);
         }
-        for (tally, code, severity, one, many) in [
+        for (tally, code, severity, singular, plural) in [
             (self.devices, &code::ENTRY_SPECIAL, warning, "device", "devices"),
             (self.fifos, &code::ENTRY_SPECIAL, info, "FIFO or whiteout", "FIFOs or whiteouts"),
             (
@@ -134,7 +138,7 @@ impl MemberChecks {
             ),
             (self.before_1970, &code::ENTRY_TIME, info, "member modified before 1970", "members modified before 1970"),
         ] {
-            if let Some(finding) = tally.into_finding(code, severity, one, many) {
+            if let Some(finding) = tally.into_finding(code, severity, singular, plural) {
                 findings.add_finding(FindingTopic::Other, finding);
             }
         }

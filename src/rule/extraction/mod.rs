@@ -1,7 +1,7 @@
 //! Predicts what extracting an archive would do, without extracting it.
 //!
 //! A harmless path may be written through a symbolic link that comes before it, and a unique name may collide with
-//! another one on macOS or Windows. So each entry is compared with all earlier ones:
+//! another one on macOS or Windows. Each member is therefore compared with all earlier ones:
 //!
 //! ```text
 //! entry ──► names, members   its own path, type, mode and time
@@ -9,20 +9,23 @@
 //!       ──► symlinks         where it is written, and where links point       limited memory and time
 //! ```
 //!
-//! If a reader that follows links like the system does can write outside the extraction directory, there is an error.
-//! The directory is assumed to be empty before. Memory is limited by `unique-paths` and `symlink-bytes`; a finding says
-//! where such a limit was reached.
+//! It is an error if an extractor that follows links, as the operating system does, could write outside the extraction
+//! directory. That directory is assumed to start empty. The limits `unique-paths` and `symlink-bytes` bound the memory,
+//! and a finding reports when one is reached.
+//!
+//! In this module, a *place* is a path inside the extraction directory after links have been resolved.
 //!
 //! # Severities
 //! - **Written outside**: error. A member that goes through a link to the outside overwrites foreign files, as in
 //!   CPython before its filters (CVE-2025-4517), in node-tar by hard links, and in GNU tar by two archives
-//!   (CVE-2025-45582). This holds for directories, too: creating one over a link changes the mode of the link's target.
+//!   (CVE-2025-45582). Even a directory is harmful, because creating it over a link changes the target's mode.
 //! - **Symbolic link to the outside**, with nothing written through it: warning. System backups are full of absolute
 //!   links, but a second archive extracted to the same directory would follow them.
-//! - **Hard link** to nothing, to a directory or to a later member: error, because it cannot be created. To a symbolic
-//!   link: warning, because systems disagree whether to follow it, or error if that leads outside.
-//! - **Written over another member** through a link: counts as a duplicate, and as an error if every reader does so, because
-//!   the restored member is not the one that its path shows.
+//! - **Hard link** to a missing member, a directory or a later member: error, because it cannot be created.
+//! - **Hard link to a symbolic link**: warning, because systems disagree on whether to follow it. It is an error if the
+//!   symbolic link leads outside.
+//! - **Written over another member** through a link: a duplicate. It is also an error if every extractor would do so,
+//!   because the restored file is then not the member with that path.
 //! - **Two types at one path**: error for a file and a directory, because no reader extracts both; warning for a link.
 //! - **Collisions**: warning. Where the backup was made, both paths existed, but on macOS and Windows one is lost, or a
 //!   link is taken for a directory (CVE-2026-23950).
@@ -52,9 +55,9 @@ use findings::{FindingCollector, MemberTally, location};
 use members::MemberChecks;
 use names::unsafe_reason;
 use path_index::{Collision, PathIndex, PathKind, Previous};
-use symlinks::{ExtractedPath, SymlinkTable};
+use symlinks::{ExtractedPath, FinalLink, SymlinkTable};
 
-/// Checks the entries of an archive, in their order. [`Self::finish`] returns the findings.
+/// Checks the members of an archive, which must be passed in archive order. [`Self::finish`] returns the findings.
 #[derive(Debug)]
 pub struct ExtractionCheck {
     paths: PathIndex,
@@ -65,10 +68,12 @@ pub struct ExtractionCheck {
     /// The parents of longer or deeper paths are not checked one by one.
     max_path_bytes: u64,
     max_path_depth: u64,
-    /// The directory of the last entry, if no link and no file is on the way. The next entry is probably there, too.
+    /// The directory of the previous member, or as much of its path as is free of links. The next member is probably in
+    /// the same directory, and its parents then need no check.
     plain_directory: ExtractedPath,
-    /// Hard links whose target has not come yet: the hash and the name of the target.
-    unresolved: Vec<(KeyHash, String, Location)>,
+    /// The hard links whose target had not been seen when they were read.
+    unresolved: Vec<UnresolvedLink>,
+    /// The number of further such links that exceeded `max_findings`.
     unresolved_dropped: u64,
     written_through_links: MemberTally,
     links_outside: MemberTally,
@@ -76,8 +81,17 @@ pub struct ExtractionCheck {
     collisions: MemberTally,
 }
 
+/// A hard link whose target is missing or comes later in the archive.
+#[derive(Debug)]
+struct UnresolvedLink {
+    target: KeyHash,
+    target_name: String,
+    location: Location,
+}
+
 impl ExtractionCheck {
-    /// Starts with an empty directory. `now` is in seconds since 1970; without it, no time counts as future.
+    /// Creates a check for an empty extraction directory. `now` is in seconds since 1970. Without it, modification
+    /// times in the future are not reported.
     pub fn new(limits: &Limits, now: Option<i64>) -> Self {
         Self {
             paths: PathIndex::new(limits),
@@ -102,17 +116,18 @@ impl ExtractionCheck {
         self.members.set_now(now);
     }
 
-    /// Checks the next entry.
+    /// Checks the next member.
     pub fn entry(&mut self, entry: &Entry<'_>) {
         self.entry_at(entry, &normalized(entry.path));
     }
 
-    /// Checks the next entry, whose [`normalized`] path is `path`.
+    /// Checks the next member, for callers that have already computed its [`normalized`] path.
     pub fn entry_at(&mut self, entry: &Entry<'_>, path: &[u8]) {
         let unsafe_reason = unsafe_reason(entry.path);
         if let Some(reason) = unsafe_reason {
             self.report(FindingTopic::UnsafePath, &code::ENTRY_UNSAFE_PATH, entry, reason);
         }
+
         let kind = match entry.kind {
             EntryKind::Directory => PathKind::Directory,
             EntryKind::Symlink => PathKind::Symlink,
@@ -122,28 +137,20 @@ impl ExtractionCheck {
         let (parent, name) = split_path(path);
         self.members.check(entry, name);
         let previous = self.paths.add_member(self.paths.hash(path), kind);
-        let earlier = match previous {
-            Previous::Kind(PathKind::LinkedFile) => {
-                Some("an earlier member was written to the same path through a link")
-            }
-            Previous::Kind(previous) if previous.is_member() => Some("an earlier member has the same path"),
-            _ => None,
-        };
-        let is_same_folder = matches!((kind, previous), (PathKind::Directory, Previous::Kind(PathKind::Directory)));
-        if let Some(message) = earlier.filter(|_| !is_same_folder && !entry.is_link_to_itself(path)) {
-            self.report(FindingTopic::Duplicate, &code::ENTRY_DUPLICATE, entry, message);
-        }
+        self.check_duplicate(entry, path, kind, previous);
         if matches!(previous, Previous::Nothing | Previous::Kind(PathKind::LinkedFile)) {
             self.check_collision(entry, path);
         }
         if path.is_empty() {
             return;
         }
+
         let has_plain_parent = unsafe_reason.is_none() && self.check_parents(entry, parent);
-        let follows_links = self.follow(entry, path, name, previous, has_plain_parent);
-        if let (Previous::Kind(previous), false) = (previous, follows_links) {
+        let follows_links = self.trace_destination(entry, path, name, previous, has_plain_parent);
+        if !follows_links && let Previous::Kind(previous) = previous {
             self.check_kind(entry, previous, kind);
         }
+
         if kind != PathKind::Directory {
             self.leave_plain_directory(path);
         } else if has_plain_parent && !follows_links {
@@ -151,11 +158,24 @@ impl ExtractionCheck {
         }
     }
 
-    /// All findings, by topic. `depth` is the layer that the offsets of the entries refer to.
+    /// Reports a member whose path is already taken. Repeated directories and hard links to themselves are harmless.
+    fn check_duplicate(&mut self, entry: &Entry<'_>, path: &[u8], kind: PathKind, previous: Previous) {
+        let message = match previous {
+            Previous::Kind(PathKind::Directory) if kind == PathKind::Directory => return,
+            Previous::Kind(PathKind::LinkedFile) => "an earlier member was written to the same path through a link",
+            Previous::Kind(previous) if previous.is_member() => "an earlier member has the same path",
+            _ => return,
+        };
+        if !entry.is_link_to_itself(path) {
+            self.report(FindingTopic::Duplicate, &code::ENTRY_DUPLICATE, entry, message);
+        }
+    }
+
+    /// Returns all findings, sorted by topic. `depth` identifies the layer that member offsets refer to.
     pub fn finish(mut self, depth: Depth) -> Vec<FindingGroup> {
         self.report_unresolved();
         let Self { mut findings, members, paths, symlinks, .. } = self;
-        for (topic, tally, code, one, many) in [
+        for (topic, tally, code, singular, plural) in [
             (
                 FindingTopic::LinkTarget,
                 self.links_outside,
@@ -185,11 +205,12 @@ impl ExtractionCheck {
                 "paths collide with others on macOS or Windows",
             ),
         ] {
-            if let Some(finding) = tally.into_finding(code, Severity::Warning, one, many) {
+            if let Some(finding) = tally.into_finding(code, Severity::Warning, singular, plural) {
                 findings.add_finding(topic, finding);
             }
         }
         members.finish(&mut findings);
+
         if paths.untracked > 0 {
             let message = format!(
                 "only {} paths were checked for duplicates, {} were not; raise --limit unique-paths",
@@ -206,8 +227,9 @@ impl ExtractionCheck {
             );
             findings.add_finding(FindingTopic::Other, Finding::new(&code::LIMIT_REACHED, Location::whole(), message));
         }
+
         let mut groups = findings.finish(depth);
-        // Within a topic, a limit comes first, because it restricts the others.
+        // Within a topic, a reached limit comes first, because it means that the other findings may be incomplete.
         let is_limit = |group: &FindingGroup| {
             group.code_and_severity().is_some_and(|(code, _)| std::ptr::eq(code, &code::LIMIT_REACHED))
         };
@@ -225,17 +247,19 @@ impl ExtractionCheck {
         self.report(FindingTopic::Destination, &code::ENTRY_WRITTEN_OUTSIDE, entry, message);
     }
 
-    /// Reports a member whose destination is unknown.
-    fn report_endless(&mut self, entry: &Entry<'_>, what: &str) {
-        let message = || format!("{what} a loop or too long a chain of symbolic links; raise --limit symlink-steps");
+    /// Reports a member whose destination cannot be resolved. `subject` is the start of the message.
+    fn report_endless(&mut self, entry: &Entry<'_>, subject: &str) {
+        let message = || format!("{subject} a loop or too long a chain of symbolic links; raise --limit symlink-steps");
         self.findings.add(FindingTopic::Destination, &code::ENTRY_LINK_LOOP, Severity::Error, entry, message);
     }
 
-    /// Whether no link and no file is known on the way to `parent`. Adds those parents that are not members themselves.
+    /// Registers the parent directories of a member, and reports a parent that is a file. Returns whether the path
+    /// `parent` is free of symbolic links.
     fn check_parents(&mut self, entry: &Entry<'_>, parent: &[u8]) -> bool {
         if parent.is_empty() || contains(parent, self.plain_directory.path()) {
             return true;
         }
+
         let mut blocking = None;
         // Hashing each parent takes quadratic time, so only paths within the limits are checked.
         let depth = to_u64(parent.split(|byte| *byte == b'/').count());
@@ -257,16 +281,18 @@ impl ExtractionCheck {
             }
             directory = parent_path(directory);
         }
+
         let is_plain = self.symlinks.move_without_links(&mut self.plain_directory, parent);
-        if let (true, Some(path)) = (is_plain, blocking) {
+        if is_plain && let Some(path) = blocking {
             let message = || format!("parent {} is an earlier member, but not a directory", escaped_short(path));
             self.findings.add(FindingTopic::Other, &code::ENTRY_KIND_CHANGED, Severity::Error, entry, message);
         }
         is_plain
     }
 
-    /// Determines where a member is written. Returns whether that is through a link.
-    fn follow(
+    /// Determines where a member is written, and reports problems with that destination. Returns whether the member is
+    /// written through a link.
+    fn trace_destination(
         &mut self,
         entry: &Entry<'_>,
         path: &[u8],
@@ -275,6 +301,7 @@ impl ExtractionCheck {
         has_plain_parent: bool,
     ) -> bool {
         let is_link = matches!(entry.kind, EntryKind::Symlink | EntryKind::Hardlink);
+        // Most members are neither links nor behind a link, and need no resolution.
         if has_plain_parent && !is_link {
             if self.symlinks.is_empty() {
                 return false;
@@ -284,13 +311,16 @@ impl ExtractionCheck {
                 return false;
             }
         }
-        // Where the member is created. If a link is already there and stays, content and mode go to its target instead.
-        let created = self.symlinks.resolve(&ExtractedPath::default(), path, false);
+
+        // `created` is where the member itself is created. If a link is already there and the extractor keeps it, the
+        // content and mode go to the link's `target` instead.
+        let created = self.symlinks.resolve(&ExtractedPath::default(), path, FinalLink::Keep);
         let is_on_link =
             entry.kind != EntryKind::Symlink && created.inside.iter().any(|place| self.symlinks.is_link(place));
-        let target = is_on_link.then(|| self.symlinks.resolve(&ExtractedPath::default(), path, true));
+        let target = is_on_link.then(|| self.symlinks.resolve(&ExtractedPath::default(), path, FinalLink::Follow));
         let written = target.as_ref().unwrap_or(&created);
         let follows_links = written.follows_links || written.is_endless;
+
         if written.leads_outside && follows_links {
             self.report_outside(entry, "written through a symbolic link that leads outside the extraction directory");
         } else if written.is_endless {
@@ -299,15 +329,19 @@ impl ExtractionCheck {
             let message = || "written through a symbolic link to a directory that no earlier member makes".to_owned();
             self.findings.add(FindingTopic::Other, &code::ENTRY_THROUGH_LINK, Severity::Error, entry, message);
         } else if follows_links {
-            let place = written.inside.first();
-            let place = place.map_or_else(String::new, |place| format!(" to {}", escaped_short(place.path())));
+            let place = match written.inside.first() {
+                Some(place) => format!(" to {}", escaped_short(place.path())),
+                None => String::new(),
+            };
             self.written_through_links.add(entry, || format!("{}{place}", escaped_short(path)));
         }
-        // Unless links or readers leave a choice, the place is certain.
+
+        // The destination is certain if all extractors resolve the path to the same single place.
         let is_certain = target.is_none() && created.follows_links && created.inside.len() == 1;
         let targets = target.iter().flat_map(|target| &target.inside);
         let targets = targets.filter(|place| created.inside.iter().all(|known| known.path() != place.path()));
         self.check_overwritten(entry, path, created.inside.iter().chain(targets), is_certain);
+
         match entry.kind {
             EntryKind::Symlink => self.add_symlink(entry, &created.inside, previous),
             EntryKind::Hardlink => self.add_hard_link(entry, path, &created.inside, previous),
@@ -317,21 +351,24 @@ impl ExtractionCheck {
         follows_links
     }
 
-    /// Whether an earlier member made the directory that a link on the way of `path` to one of `places` points to.
+    /// Returns whether a link in `path` points to a directory that an earlier member created. `places` are the
+    /// resolutions of `path`. If the path index is incomplete, the directory is assumed to exist.
     fn leads_to_directory(&self, path: &[u8], places: &[ExtractedPath]) -> bool {
-        let is_made = |directory: &[u8]| directory.is_empty() || self.paths.kind(self.paths.hash(directory)).is_some();
+        let exists = |directory: &[u8]| directory.is_empty() || self.paths.kind(self.paths.hash(directory)).is_some();
         let target = |place: &ExtractedPath| {
             let (mut path, mut place) = (path, place.path());
-            // The directories below the link are made with the member.
+            // Strip the components after the link, because extraction creates those together with the member.
             while path.contains(&b'/') && last_name(path) == last_name(place) {
-                (path, place) = (parent_path(path), parent_path(place));
+                path = parent_path(path);
+                place = parent_path(place);
             }
             place.to_vec()
         };
-        self.paths.untracked > 0 || places.iter().any(|place| is_made(&target(place)))
+        self.paths.untracked > 0 || places.iter().any(|place| exists(&target(place)))
     }
 
-    /// Reports an earlier member with another path that this one replaces, because `places` lead there, and adds them to the index.
+    /// Adds the `places` that a member reaches through links to the index, and reports an earlier member that it
+    /// overwrites there.
     fn check_overwritten<'p>(
         &mut self,
         entry: &Entry<'_>,
@@ -354,10 +391,11 @@ impl ExtractionCheck {
         self.report(FindingTopic::Duplicate, &code::ENTRY_DUPLICATE, entry, &message);
     }
 
-    /// Adds the place where a member was written through a link, and its parents. Returns whether another member was there.
+    /// Indexes a place that a member reached through a link, and its parents. Returns whether the member replaces
+    /// anything other than a directory there.
     fn add_linked(&mut self, place: &ExtractedPath, kind: EntryKind) -> bool {
         let mut path = place.path();
-        let mut kind = if kind == EntryKind::Directory { PathKind::ImpliedDirectory } else { PathKind::LinkedFile };
+        let kind = if kind == EntryKind::Directory { PathKind::ImpliedDirectory } else { PathKind::LinkedFile };
         let previous = self.paths.add_implied(self.paths.hash(path), kind);
         let is_replaced = matches!(previous, Previous::Kind(previous) if !previous.is_directory());
         // Hashing each parent takes quadratic time, as in `check_parents`.
@@ -365,13 +403,13 @@ impl ExtractionCheck {
         let mut is_new = previous == Previous::Nothing && is_checked;
         while is_new {
             path = parent_path(path);
-            kind = PathKind::ImpliedDirectory;
-            is_new = !path.is_empty() && self.paths.add_implied(self.paths.hash(path), kind) == Previous::Nothing;
+            is_new = !path.is_empty()
+                && self.paths.add_implied(self.paths.hash(path), PathKind::ImpliedDirectory) == Previous::Nothing;
         }
         is_replaced
     }
 
-    /// Forgets the plain directory if it is at or below `path`, where something else is now.
+    /// Forgets the cached plain directory if it is at or below `path`, which is no longer a directory.
     fn leave_plain_directory(&mut self, path: &[u8]) {
         if contains(path, self.plain_directory.path()) {
             self.plain_directory.clear();
@@ -404,28 +442,31 @@ impl ExtractionCheck {
     fn resolve_link(&mut self, place: &ExtractedPath, target: &[u8]) -> symlinks::Resolution {
         let mut directory = place.clone();
         directory.pop();
-        self.symlinks.resolve(&directory, target, true)
+        self.symlinks.resolve(&directory, target, FinalLink::Follow)
     }
 
     /// Checks the target of a hard link.
     fn add_hard_link(&mut self, entry: &Entry<'_>, path: &[u8], places: &[ExtractedPath], previous: Previous) {
-        // In an archive with absolute paths, such a target is another member.
+        // If the member's own path is absolute, an absolute target just names another member.
         let is_absolute = entry.link.starts_with(b"/") && !entry.path.starts_with(b"/");
         if is_absolute || unsafe_reason(entry.link).is_some() {
             let message = "hard link to a target outside the extraction directory";
             self.report(FindingTopic::UnsafePath, &code::ENTRY_UNSAFE_PATH, entry, message);
-            // Readers that remove the slash at the start look for the rest in the archive.
+            // Extractors that remove the leading slash look for the target in the archive, so the check continues for a
+            // target that is merely absolute.
             if !is_absolute || unsafe_reason(entry.link).is_some() {
                 return;
             }
         }
+
         let target = normalized(entry.link);
         if target.is_empty() {
             return self.report(FindingTopic::Other, &code::ENTRY_HARDLINK, entry, "hard link without a target");
         }
+
         let mut target_paths = vec![Cow::Borrowed(&*target)];
         if !self.symlinks.is_empty() {
-            let resolved = self.symlinks.resolve(&ExtractedPath::default(), &target, false);
+            let resolved = self.symlinks.resolve(&ExtractedPath::default(), &target, FinalLink::Keep);
             if resolved.leads_outside {
                 let message = "hard link to a target outside the extraction directory, through a symbolic link";
                 return self.report_outside(entry, message);
@@ -440,17 +481,22 @@ impl ExtractionCheck {
             }
             target_paths.extend(resolved.inside.into_iter().map(|place| Cow::Owned(place.path().to_vec())));
         }
-        // The index already contains the hard link itself.
+
+        // The index already contains this hard link, which must not count as its own target.
         let is_itself = *target == *path && !matches!(previous, Previous::Kind(kind) if kind.is_member());
-        let kinds = target_paths.iter().filter_map(|path| self.paths.kind(self.paths.hash(path)));
-        let kinds: Vec<PathKind> = kinds.filter(|_| !is_itself).collect();
+        let mut kinds: Vec<PathKind> = Vec::new();
+        if !is_itself {
+            kinds.extend(target_paths.iter().filter_map(|path| self.paths.kind(self.paths.hash(path))));
+        }
         let name = || escaped_short(entry.link);
         if kinds.iter().any(|kind| kind.is_directory()) {
             let message = format!("hard link to {}, a directory, which no system allows", name());
             self.report(FindingTopic::Other, &code::ENTRY_HARDLINK, entry, &message);
         } else if kinds.is_empty() && self.paths.untracked == 0 {
             if to_u64(self.unresolved.len()) < self.max_findings {
-                self.unresolved.push((self.paths.hash(&target), name(), location(entry)));
+                let link =
+                    UnresolvedLink { target: self.paths.hash(&target), target_name: name(), location: location(entry) };
+                self.unresolved.push(link);
             } else {
                 self.unresolved_dropped = self.unresolved_dropped.saturating_add(1);
             }
@@ -465,7 +511,8 @@ impl ExtractionCheck {
         symlink_targets: &[Box<[u8]>],
         places: &[ExtractedPath],
     ) {
-        let mut leads_outside = self.symlinks.resolve(&ExtractedPath::default(), target, true).leads_outside;
+        let mut leads_outside =
+            self.symlinks.resolve(&ExtractedPath::default(), target, FinalLink::Follow).leads_outside;
         for place in places {
             for target in symlink_targets {
                 self.symlinks.add(place, target, false);
@@ -485,7 +532,7 @@ impl ExtractionCheck {
     /// Reports hard links whose target did not come before them.
     fn report_unresolved(&mut self) {
         let (topic, code) = (FindingTopic::Other, &code::ENTRY_HARDLINK);
-        for (target, name, location) in std::mem::take(&mut self.unresolved) {
+        for UnresolvedLink { target, target_name: name, location } in std::mem::take(&mut self.unresolved) {
             let message = if self.paths.kind(target).is_some_and(PathKind::is_member) {
                 format!("hard link to {name}, which comes later in the archive")
             } else {
@@ -496,7 +543,7 @@ impl ExtractionCheck {
         self.findings.add_dropped(topic, code, code.severity, self.unresolved_dropped);
     }
 
-    /// Checks whether macOS or Windows take a new path for an earlier one.
+    /// Checks whether macOS or Windows would treat a new path as equal to an earlier one.
     fn check_collision(&mut self, entry: &Entry<'_>, path: &[u8]) {
         if let Some(collision) = self.paths.find_collision(path) {
             self.collisions.add(entry, || match collision {
@@ -518,7 +565,8 @@ impl ExtractionCheck {
             PathKind::Special => "an earlier device or FIFO",
             PathKind::File => "an earlier file",
         };
-        // A directory may replace a link, or stay behind it. Nothing replaces a directory with content.
+        // A directory and a non-directory cannot both be extracted. An earlier link is the exception, because a
+        // directory can replace it or be created at its target.
         let is_conflict = previous.is_directory() != kind.is_directory() && previous != PathKind::Symlink;
         let severity = if is_conflict { Severity::Error } else { Severity::Warning };
         let message = || format!("{} has the path of {previous_name}", entry.kind.as_str());

@@ -1,23 +1,27 @@
-//! Checks of a path by itself: whether it is safe to extract, and what other systems, terminals and shells make of it.
+//! Checks a path in isolation: whether it is safe to extract, and whether other systems, terminals or shells would
+//! misinterpret it.
 //!
-//! Every path of an archive passes through here, so ordinary ones take a single pass without a branch per byte.
+//! Every path of an archive passes through here. The first tests therefore use `fold` with bit operations instead of
+//! `any`, so that the compiler can vectorise them.
 
 use unicase::UniCase;
 use unicode_normalization::UnicodeNormalization as _;
 
-/// Why a path is unsafe to extract, if it is. Nearly all programs extract an absolute path as a relative one.
+/// Returns the reason why a path is unsafe to extract, or `None` if it is safe. An absolute path counts as safe,
+/// because nearly all programs extract it as a relative one.
 pub(super) fn unsafe_reason(path: &[u8]) -> Option<&'static str> {
-    // The compiler vectorises these two; the rest is for the few paths that need it.
+    // These two fast scans rule out nearly all paths.
     let special = path
         .iter()
         .fold(0_u8, |found, byte| found | u8::from(*byte == 0) | u8::from(*byte == b'\\') | u8::from(*byte == b':'));
     let double_dots = path
         .iter()
         .zip(path.iter().skip(1))
-        .fold(0_u8, |found, (one, two)| found | u8::from(*one == b'.') & u8::from(*two == b'.'));
+        .fold(0_u8, |found, (first, second)| found | u8::from(*first == b'.') & u8::from(*second == b'.'));
     if special | double_dots == 0 {
         return None;
     }
+
     if path.split(|byte| *byte == b'/').any(|part| part == b"..") {
         return Some("`..` leads outside the extraction directory");
     }
@@ -47,8 +51,9 @@ pub(super) enum NameIssue {
     ReservedOnWindows,
 }
 
-/// The problem with a component, if it has one.
+/// Returns the problem with one path component, if it has any.
 pub(super) fn name_issue(name: &[u8]) -> Option<NameIssue> {
+    // If the union of all bytes has its high bit set, the name contains non-ASCII bytes.
     let (control, all_bits) = name.iter().fold((0_u8, 0_u8), |(control, all_bits), byte| {
         (control | u8::from(*byte < 0x20) | u8::from(*byte == 0x7F), all_bits | *byte)
     });
@@ -63,7 +68,8 @@ pub(super) fn name_issue(name: &[u8]) -> Option<NameIssue> {
         }
         _ => {}
     }
-    (matches!(name.last(), Some(b'.' | b' ')) && name != b"." && name != b"..").then_some(NameIssue::ReservedOnWindows)
+    let has_dropped_ending = matches!(name.last(), Some(b'.' | b' ')) && name != b"." && name != b"..";
+    has_dropped_ending.then_some(NameIssue::ReservedOnWindows)
 }
 
 /// Whether a name has control characters above ASCII, or marks that change the direction of text.
@@ -73,47 +79,52 @@ fn has_unicode_control(name: &[u8]) -> bool {
         .any(|character| matches!(character, '\u{80}'..='\u{9F}' | '\u{2028}'..='\u{202E}' | '\u{2066}'..='\u{2069}'))
 }
 
-/// Whether Windows takes a name for a device. The extension does not matter.
+/// Returns whether Windows treats a name as a device. Windows ignores the file extension for this purpose.
 fn is_windows_device(name: &[u8]) -> bool {
     let stem = name.split(|byte| *byte == b'.').next().unwrap_or(name);
     let stem = stem.trim_ascii_end();
-    let is = |word: &[u8]| stem.eq_ignore_ascii_case(word);
+    let stem_is = |word: &[u8]| stem.eq_ignore_ascii_case(word);
     match stem.len() {
-        3 => [&b"con"[..], b"prn", b"aux", b"nul"].into_iter().any(is),
+        3 => [&b"con"[..], b"prn", b"aux", b"nul"].into_iter().any(stem_is),
         4 => match stem.split_last() {
             Some((b'0'..=b'9', port)) => port.eq_ignore_ascii_case(b"com") || port.eq_ignore_ascii_case(b"lpt"),
             _ => false,
         },
-        6 => is(b"conin$"),
-        7 => is(b"conout$"),
+        6 => stem_is(b"conin$"),
+        7 => stem_is(b"conout$"),
         _ => false,
     }
 }
 
-/// Whether [`folded`] would certainly return the same path: lower-case ASCII, without dots or spaces before a slash.
+/// Returns true if [`folded`] would certainly leave the path unchanged: it is lower-case ASCII, and no component ends
+/// with a dot or space.
 pub(super) fn is_folded(path: &[u8]) -> bool {
-    let mixed = path.iter().fold(0_u8, |found, byte| found | u8::from(byte.is_ascii_uppercase()) | (*byte & 0x80));
-    let ends = path.iter().zip(path.iter().skip(1)).fold(0_u8, |found, (one, two)| {
-        found | u8::from(*two == b'/') & (u8::from(*one == b'.') | u8::from(*one == b' '))
+    let upper_or_non_ascii =
+        path.iter().fold(0_u8, |found, byte| found | u8::from(byte.is_ascii_uppercase()) | (*byte & 0x80));
+    let trailing_dot_or_space = path.iter().zip(path.iter().skip(1)).fold(0_u8, |found, (first, second)| {
+        found | u8::from(*second == b'/') & (u8::from(*first == b'.') | u8::from(*first == b' '))
     });
-    mixed | ends == 0 && !matches!(path.last(), Some(b'.' | b' '))
+    (upper_or_non_ascii | trailing_dot_or_space) == 0 && !matches!(path.last(), Some(b'.' | b' '))
 }
 
-/// Folds a path so that all paths that macOS or Windows take for the same one are equal: ignores case, Unicode normal
-/// form, and trailing dots and spaces. This is Unicode's canonical caseless matching, with `ß` as `ss`.
+/// Folds a path into a form in which paths that collide on macOS or Windows are equal.
+///
+/// Folding ignores case, the Unicode normal form, and trailing dots and spaces. It follows Unicode's canonical caseless
+/// matching, so `ß` equals `ss`.
 pub(super) fn folded(path: &[u8]) -> Vec<u8> {
-    // Most paths need no more than this.
+    // For most paths, converting ASCII letters to lower case is enough.
     let lower = path.to_ascii_lowercase();
     if is_folded(&lower) {
         return lower;
     }
+
     let mut out = Vec::with_capacity(path.len());
     for (index, part) in path.split(|byte| *byte == b'/').enumerate() {
         if index > 0 {
             out.push(b'/');
         }
         let end = part.iter().rposition(|byte| !matches!(byte, b'.' | b' ')).map_or(0, |last| last.saturating_add(1));
-        // Names of dots only, such as `..`, stay as they are.
+        // A name that consists only of dots and spaces, such as `..`, is not trimmed.
         let part = if end == 0 { part } else { part.get(..end).unwrap_or(part) };
         match std::str::from_utf8(part) {
             Ok(text) if !text.is_ascii() => {
@@ -196,7 +207,7 @@ mod tests {
 
     #[test]
     fn folds_paths_that_collide_elsewhere() {
-        for (one, other) in [
+        for (first, other) in [
             ("A/b", "a/B"),
             ("stra\u{df}e", "STRASSE"),
             ("\u{1e9e}", "ss"),
@@ -208,12 +219,12 @@ mod tests {
             ("\u{3a3}\u{3c2}", "\u{3c3}\u{3c3}"),
             (".g\u{200c}it", ".git"),
         ] {
-            assert_eq!(folded(one.as_bytes()), folded(other.as_bytes()), "{one:?} {other:?}");
+            assert_eq!(folded(first.as_bytes()), folded(other.as_bytes()), "{first:?} {other:?}");
         }
-        for (one, other) in
+        for (first, other) in
             [("a/b", "ab"), ("i", "\u{131}"), ("a", "\u{e4}"), ("..", "."), ("a/../b", "a/b"), (".a", "a")]
         {
-            assert_ne!(folded(one.as_bytes()), folded(other.as_bytes()), "{one:?} {other:?}");
+            assert_ne!(folded(first.as_bytes()), folded(other.as_bytes()), "{first:?} {other:?}");
         }
         assert_eq!(folded(b"\xffA"), b"\xffa");
         for path in ["a/b.c", "..a/b", "x-1/y_2", ""] {

@@ -1,21 +1,22 @@
-//! An index of all paths so far, with the type at each: 15 bytes per path.
+//! An index of all paths seen so far and their file types. It stores hashes, and takes 15 bytes per path.
 //!
-//! Paths that macOS or Windows may take for another one (capitals, non-ASCII letters, trailing dots) cost about 20 bytes
-//! more, for a hash of the folded path and the position of its text. All others are their own folded form, so the first
-//! hash finds them.
+//! The index also finds collisions: different paths that macOS or Windows treat as the same. For that purpose, paths
+//! are folded to a canonical form (see [`folded`]). A path with capitals, non-ASCII letters or trailing dots costs
+//! about 20 more bytes, for the hash of its folded form and the position of its text. Any other path is its own folded
+//! form, so it needs no second hash.
 
 use veritar_core::{HashIndex, KeyHash, Limits, to_usize};
 
 use super::names::{folded, is_folded};
 
-/// Memory for the text of folded paths, to name them in messages.
+/// The memory limit for the path texts that are kept to name collisions in messages.
 const MAX_TEXT_BYTES: usize = 4 << 20;
-/// Text kept of one path; its length is stored in a byte.
+/// The maximum number of bytes kept of one path. The length must fit in one byte.
 const MAX_NAME_BYTES: usize = 160;
-/// Position of a text that was not kept.
+/// The position stored for a path whose text was not kept. A sentinel keeps the index at four bytes per value.
 const NO_TEXT: u32 = u32::MAX;
 
-/// What extraction creates at a path.
+/// The type of file that extraction creates at a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum PathKind {
     /// A directory that is not a member, but contains one.
@@ -41,7 +42,7 @@ impl PathKind {
     }
 }
 
-/// What was at a path before.
+/// The state of a path before the current member was added.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Previous {
     Nothing,
@@ -50,11 +51,11 @@ pub(super) enum Previous {
     Unknown,
 }
 
-/// An earlier path that macOS or Windows take for the same one.
+/// An earlier path that macOS or Windows treat as equal to the new one.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Collision {
     With(Vec<u8>),
-    /// Its text was not kept.
+    /// The text of the earlier path was not kept.
     WithUnnamed,
 }
 
@@ -62,11 +63,11 @@ pub(super) enum Collision {
 pub(super) struct PathIndex {
     kinds: HashIndex<PathKind>,
     max_paths: usize,
-    /// Position in `texts` of the first path with a folded form, by the hash of that form.
+    /// Maps the hash of a folded form to the position in `texts` of the first path with that form.
     folded: HashIndex<[u8; 4]>,
-    /// Paths, each after a byte with its length.
+    /// The texts of paths, each preceded by a length byte.
     texts: Vec<u8>,
-    /// Members that are not in the index because it is full.
+    /// The number of members that were left out because the index is full.
     pub(super) untracked: u64,
 }
 
@@ -118,33 +119,38 @@ impl PathIndex {
         }
     }
 
-    /// Adds the folded form of a new path, and returns an earlier path with the same one.
+    /// Adds the folded form of a new path. Returns an earlier path with the same folded form, if there is one.
     pub(super) fn find_collision(&mut self, path: &[u8]) -> Option<Collision> {
         let is_plain = is_folded(path);
         if is_plain && self.folded.is_empty() {
             return None;
         }
         let form = if is_plain { None } else { Some(folded(path)) };
-        // A path that is its own folded form is only in `kinds`.
-        let plain = form.as_ref().filter(|form| *form != path && self.kind(self.hash(form)).is_some());
-        let plain = plain.map(|form| Collision::With(form.clone()));
+
+        // An earlier path that is its own folded form is stored only in `kinds`.
+        let plain_collision = match &form {
+            Some(form) if form != path && self.kind(self.hash(form)).is_some() => Some(Collision::With(form.clone())),
+            _ => None,
+        };
+
         let hash = self.folded.hash(form.as_deref().unwrap_or(path));
         match self.folded.get(hash) {
             Some(position) => {
                 let position = u32::from_ne_bytes(position);
                 let other = self.text(position).map_or(Collision::WithUnnamed, |text| Collision::With(text.to_vec()));
-                plain.or(Some(other))
+                plain_collision.or(Some(other))
             }
             None => {
                 if !is_plain && self.folded.len() < self.max_paths {
                     let position = self.keep_text(path);
                     self.folded.insert(hash, position.to_ne_bytes());
                 }
-                plain
+                plain_collision
             }
         }
     }
 
+    /// Stores the start of `path`, and returns its position in `texts`, or [`NO_TEXT`] if there is no room.
     fn keep_text(&mut self, path: &[u8]) -> u32 {
         let text = path.get(..MAX_NAME_BYTES).unwrap_or(path);
         let Ok(position) = u32::try_from(self.texts.len()) else { return NO_TEXT };

@@ -1,18 +1,19 @@
 //! Watches one path, to find out whether later members replace the one that was read from it.
 //!
-//! `--inside` reads the first member with a path, but a restore leaves what was written there last, directly or through links.
-//! All doubt counts as replaced, because often nobody signed the archive around a backup.
+//! `--inside` reads the first member with a given path, but a restore ends up with whatever was written there last,
+//! directly or through links. If the outcome is uncertain, the member counts as replaced, because the archive around a
+//! backup is often unsigned.
 
 use veritar_core::{Entry, EntryKind, Limits, normalized};
 
 use super::contains;
-use super::symlinks::{ExtractedPath, Resolution, SymlinkTable};
+use super::symlinks::{ExtractedPath, FinalLink, Resolution, SymlinkTable};
 
-/// A path, and all others that lead to the same file.
+/// Watches a path, and all other paths that lead to the same file.
 #[derive(Debug)]
 pub struct PathWatch {
     symlinks: SymlinkTable,
-    /// The path itself, then where its member was written, and hard links to it.
+    /// The watched path, followed by its aliases: the places where its member was written, and hard links to it.
     paths: Vec<Vec<u8>>,
 }
 
@@ -22,54 +23,65 @@ impl PathWatch {
         Self { symlinks: SymlinkTable::new(limits), paths: vec![path.to_vec()] }
     }
 
-    /// Takes the next entry. Returns whether it may change what is at the path.
+    /// Processes the next member, and returns whether it may change the file at the watched path.
     pub fn entry(&mut self, entry: &Entry<'_>) -> bool {
         let path = normalized(entry.path);
         let is_link = matches!(entry.kind, EntryKind::Symlink | EntryKind::Hardlink);
-        if self.symlinks.is_empty() && !is_link && last_up(&path).is_none() {
+        if self.symlinks.is_empty() && !is_link && after_last_dot_dot(&path).is_none() {
             return self.is_changed_at(&path, entry.kind);
         }
-        let mut places = self.resolve(&path, false);
+
+        let mut places = self.resolve(&path, FinalLink::Keep);
         if entry.kind != EntryKind::Symlink {
-            let written = self.resolve(&path, true);
+            let written = self.resolve(&path, FinalLink::Follow);
             places.is_endless |= written.is_endless;
             places.inside.extend(written.inside);
         }
+
         let is_alias = match entry.kind {
             EntryKind::Symlink => {
-                // Another member may replace the link, or the link another member.
-                places.inside.iter().for_each(|place| self.symlinks.add(place, entry.link, true));
+                // The link may replace an earlier member or be replaced by a later one, so both outcomes are assumed.
+                for place in &places.inside {
+                    self.symlinks.add(place, entry.link, true);
+                }
                 false
             }
             EntryKind::Hardlink => {
-                let targets = self.resolve(&normalized(entry.link), false).inside;
-                // Systems that link to a symbolic link itself create another one.
-                for link in targets.iter().flat_map(|target| self.symlinks.targets(target)).collect::<Vec<_>>() {
-                    places.inside.iter().for_each(|place| self.symlinks.add(place, &link, true));
+                let targets = self.resolve(&normalized(entry.link), FinalLink::Keep).inside;
+                // On some systems, a hard link to a symbolic link becomes another symbolic link.
+                let links: Vec<_> = targets.iter().flat_map(|target| self.symlinks.targets(target)).collect();
+                for link in links {
+                    for place in &places.inside {
+                        self.symlinks.add(place, &link, true);
+                    }
                 }
                 targets.iter().any(|target| self.is_watched(target.path()))
             }
             _ => self.paths.first().is_some_and(|watched| **watched == *path),
         };
+
         let is_changed = places.is_endless
             || self.symlinks.untracked > 0
             || places.inside.iter().any(|place| self.is_changed_at(place.path(), entry.kind));
-        for place in places.inside.iter().filter(|_| is_alias) {
-            if !self.is_watched(place.path()) {
-                self.paths.push(place.path().to_vec());
+        if is_alias {
+            for place in &places.inside {
+                if !self.is_watched(place.path()) {
+                    self.paths.push(place.path().to_vec());
+                }
             }
         }
         is_changed
     }
 
-    /// Where a member with this path may be written; endless also where a link leads outside, perhaps to the same directory.
-    fn resolve(&mut self, path: &[u8], follow_last: bool) -> Resolution {
+    /// Returns the places where a member with this path may be written. A link that leads outside could lead back into
+    /// the extraction directory, so it is marked as unresolvable (`is_endless`).
+    fn resolve(&mut self, path: &[u8], final_link: FinalLink) -> Resolution {
         let base = ExtractedPath::default();
-        let mut places = self.symlinks.resolve(&base, path, follow_last);
+        let mut places = self.symlinks.resolve(&base, path, final_link);
         places.is_endless |= places.leads_outside && places.follows_links;
         // GNU tar removes everything up to the last `..`.
-        if let Some(rest) = last_up(path) {
-            places.inside.extend(self.symlinks.resolve(&base, rest, follow_last).inside);
+        if let Some(rest) = after_last_dot_dot(path) {
+            places.inside.extend(self.symlinks.resolve(&base, rest, final_link).inside);
         }
         places
     }
@@ -78,15 +90,16 @@ impl PathWatch {
         self.paths.iter().any(|watched| **watched == *path)
     }
 
-    /// Whether a member at `place` changes the file. If it is a parent, something else than a directory hides the file.
+    /// Returns whether a member at `place` replaces the watched file, or replaces one of its parents with a
+    /// non-directory.
     fn is_changed_at(&self, place: &[u8], kind: EntryKind) -> bool {
         let is_parent = |watched: &Vec<u8>| kind != EntryKind::Directory && contains(place, watched);
         self.is_watched(place) || self.paths.iter().any(is_parent)
     }
 }
 
-/// What follows the last `..` of a path, if it has one.
-fn last_up(path: &[u8]) -> Option<&[u8]> {
+/// Returns the part of a path after its last `..` component, or `None` if it has no such component.
+fn after_last_dot_dot(path: &[u8]) -> Option<&[u8]> {
     let mut found = None;
     let mut left = Some(path);
     while let Some(path) = left {

@@ -1,12 +1,13 @@
-//! The symbolic links of an archive, and where a path leads through them.
+//! Tracks the symbolic links of an archive, and resolves paths through them.
 //!
 //! A link is stored under the path where extraction creates it, which differs from its own path if that goes through
-//! another link. Extractors disagree on a second member at the same path: GNU tar replaces a link, CPython follows or
-//! keeps it. So a link keeps all targets it was ever given, and one that a directory may have replaced counts as both.
-//! A path therefore resolves to a set of places, and leads outside if one of them does.
+//! another link. Extractors disagree on a second member at the same path: GNU tar replaces a link, whereas CPython
+//! follows or keeps it. A link therefore keeps every target that it was ever given, and a link that a directory may
+//! have replaced is treated both as a link and as a directory. As a result, a path resolves to a set of possible
+//! destinations, called places. It leads outside if any of them does.
 //!
-//! Links, branches and memory are limited, and results say where a limit was reached. The length of a path does not
-//! stop the search at PATH_MAX: checkers that give up there take paths for safe that are not (CVE-2025-4517).
+//! Links, branches and memory are limited, and the result says when a limit was reached. Resolution does not stop at
+//! PATH_MAX, because checkers that give up there accept unsafe paths (CVE-2025-4517).
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -16,28 +17,36 @@ use veritar_core::{Limits, normalized, to_u64, to_usize};
 
 use super::names::has_drive_letter;
 
-/// Places that one path may resolve to.
+/// The maximum number of places that one path may resolve to.
 const MAX_PLACES: usize = 16;
-/// Components read for one path, per link that may be followed.
+/// Multiplied by the limit `symlink-steps`, this gives the number of components that resolving one path may read.
 const COMPONENTS_PER_LINK: u64 = 128;
-/// Branches of one path, per link that may be followed. Links with several targets multiply them.
+/// Multiplied by `symlink-steps`, this gives the number of branches for one path. Each target of a link adds a branch.
 const BRANCHES_PER_LINK: u64 = 4;
-/// Work that every path adds to what all paths together may take, per link that may be followed. Most take less than their own
-/// length, which is not counted.
+/// Multiplied by `symlink-steps`, this gives the work that each path adds to the shared budget, in addition to its own
+/// length. Most paths use less than their length.
 const WORK_PER_LINK: u64 = 2;
-/// Paths that may take as much work as one path can, before the others must save some.
+/// The initial work budget is enough for this many paths of maximum cost.
 const EXPENSIVE_PATHS: u64 = 128;
-/// Bytes copied in the time that one component takes.
+/// Copying this many bytes is charged like reading one component.
 const BYTES_PER_COMPONENT: usize = 32;
 /// PATH_MAX on Linux. No system creates a link with a longer target.
 const MAX_TARGET_BYTES: usize = 4 << 10;
-/// Memory of a link besides its texts.
+/// The estimated memory of a link, not counting its path and target.
 const OVERHEAD_BYTES: usize = 96;
 
-/// A path inside the extraction directory, with the end and the hash of each leading part.
+/// Whether to follow a symbolic link that is the last component of a path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum FinalLink {
+    Follow,
+    Keep,
+}
+
+/// A path inside the extraction directory.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ExtractedPath {
     path: Vec<u8>,
+    /// For each component, its end offset in `path` and the hash of the path up to that offset.
     parts: Vec<(usize, u64)>,
 }
 
@@ -68,19 +77,19 @@ impl ExtractedPath {
 struct Symlink {
     path: Box<[u8]>,
     targets: Vec<Box<[u8]>>,
-    /// Whether something other than a link was there, too.
+    /// Whether a member other than a link also had this path.
     may_be_replaced: bool,
 }
 
-/// Where a path leads.
+/// The result of resolving a path.
 #[derive(Debug, Default)]
 pub(super) struct Resolution {
-    /// Places inside the extraction directory.
+    /// The possible destinations inside the extraction directory.
     pub(super) inside: Vec<ExtractedPath>,
     pub(super) leads_outside: bool,
-    /// Whether it has a loop or reaches a limit.
+    /// Whether resolution was abandoned because of a loop or a limit.
     pub(super) is_endless: bool,
-    /// Whether it goes through any link.
+    /// Whether the path goes through any link.
     pub(super) follows_links: bool,
 }
 
@@ -97,7 +106,7 @@ impl Resolution {
     }
 }
 
-/// All symbolic links so far.
+/// The symbolic links seen so far, indexed by the hash of their path.
 #[derive(Debug)]
 pub(super) struct SymlinkTable {
     hasher: RandomState,
@@ -105,24 +114,24 @@ pub(super) struct SymlinkTable {
     bytes: u64,
     max_bytes: u64,
     max_steps: u64,
-    /// Components that may still be read for all paths together. Without this limit, a small archive with many members behind
-    /// many links takes minutes.
+    /// The work budget that all paths share, counted in components. Without it, a small archive with many members
+    /// behind many links would take minutes.
     work_left: u64,
     max_path_bytes: usize,
-    /// Links that are not in the table because it is full.
+    /// The number of links that were left out because the table is full.
     pub(super) untracked: u64,
 }
 
-/// One way to resolve a path, while it is being followed.
+/// One possible resolution of a path that is still in progress.
 struct Branch<'a> {
     place: ExtractedPath,
-    /// Paths still to follow; the last one first.
+    /// A stack of the path fragments that remain to be followed.
     rest: Vec<&'a [u8]>,
     links_followed: u64,
 }
 
 impl<'a> Branch<'a> {
-    /// The next component, without empty ones and `.`.
+    /// Takes the next component, skipping empty ones and `.`.
     fn next_component(&mut self) -> Option<&'a [u8]> {
         while let Some(path) = self.rest.pop() {
             let end = path.iter().position(|byte| *byte == b'/').unwrap_or(path.len());
@@ -137,7 +146,8 @@ impl<'a> Branch<'a> {
         None
     }
 
-    /// Whether no component is left. Stored targets and the paths of members have no `.` that could follow.
+    /// Returns whether no component is left. Stored targets and member paths are normalised, so `.` can only occur as a
+    /// whole fragment.
     fn is_at_end(&self) -> bool {
         self.rest.iter().all(|path| matches!(path, [] | [b'.']))
     }
@@ -171,7 +181,7 @@ impl SymlinkTable {
         place.parts.push((place.path.len(), hash));
     }
 
-    /// The hash of a path, from that of its parent.
+    /// Computes the hash of a path from the hash of its parent and its last component.
     fn hash(&self, parent: u64, component: &[u8]) -> u64 {
         let mut hasher = self.hasher.build_hasher();
         hasher.write_u64(parent);
@@ -181,12 +191,18 @@ impl SymlinkTable {
 
     /// Whether there may be a link called `name` in the directory that the first `depth` components of `place` form.
     pub(super) fn may_contain(&self, place: &ExtractedPath, depth: usize, name: &[u8]) -> bool {
-        let parent = depth.checked_sub(1).map_or(Some(0), |last| place.parts.get(last).map(|(_, hash)| *hash));
-        parent.is_none_or(|parent| self.links.contains_key(&self.hash(parent, name)))
+        let parent_hash = match depth.checked_sub(1) {
+            None => 0,
+            Some(last) => match place.parts.get(last) {
+                Some((_, hash)) => *hash,
+                None => return true,
+            },
+        };
+        self.links.contains_key(&self.hash(parent_hash, name))
     }
 
-    /// Moves `place` to `path`, which has no `..`. Stops before a component that may be a link,
-    /// and returns false.
+    /// Changes `place` to `path`, which must not contain `..`, and reuses the hashes of their common prefix. If a
+    /// component may be a link, this stops before it and returns false.
     pub(super) fn move_without_links(&self, place: &mut ExtractedPath, path: &[u8]) -> bool {
         let contains_path = |place: &ExtractedPath| {
             path.strip_prefix(place.path()).is_some_and(|rest| rest.starts_with(b"/") || rest.is_empty())
@@ -213,21 +229,22 @@ impl SymlinkTable {
         self.get(place).is_some()
     }
 
-    /// The targets of the link at `place`, if there is one.
+    /// Returns the targets of the link at `place`. The list is empty if there is no link.
     pub(super) fn targets(&self, place: &ExtractedPath) -> Vec<Box<[u8]>> {
         self.get(place).map(|link| link.targets.clone()).unwrap_or_default()
     }
 
     /// Adds a link. `may_be_replaced` means that another member had the path `place` before.
     pub(super) fn add(&mut self, place: &ExtractedPath, target: &[u8], may_be_replaced: bool) {
-        // Systems end the target at a NUL.
+        // Operating systems end the target at the first NUL byte.
         let target = target.split(|byte| *byte == 0).next().unwrap_or_default();
         if target.is_empty() {
             return;
         }
-        // A longer target is cut, and then counts as endless.
+        // An overlong target is truncated. `follow` recognises it by its length, and treats it as unresolvable.
         let target = target.get(..MAX_TARGET_BYTES).unwrap_or(target);
         let target = &*without_dots(target);
+
         let known = self.links.get_mut(&place.hash());
         let known = known.and_then(|links| links.iter_mut().find(|link| *link.path == *place.path()));
         let mut cost = target.len().saturating_add(OVERHEAD_BYTES);
@@ -238,12 +255,14 @@ impl SymlinkTable {
         } else {
             cost = cost.saturating_add(place.path.len());
         }
+
         let bytes = self.bytes.saturating_add(to_u64(cost));
         if bytes > self.max_bytes {
             self.untracked = self.untracked.saturating_add(1);
             return;
         }
         self.bytes = bytes;
+
         if let Some(link) = known {
             link.may_be_replaced |= may_be_replaced;
             link.targets.push(target.into());
@@ -261,31 +280,33 @@ impl SymlinkTable {
         }
     }
 
-    /// Follows `path` from `base`. A link at the very end is only followed if `follow_last` is set.
-    pub(super) fn resolve(&mut self, base: &ExtractedPath, path: &[u8], follow_last: bool) -> Resolution {
+    /// Resolves `path` relative to `base`, and charges the work to the shared budget.
+    pub(super) fn resolve(&mut self, base: &ExtractedPath, path: &[u8], final_link: FinalLink) -> Resolution {
         let own_work = to_u64(path.len());
         let earned = self.max_steps.saturating_mul(WORK_PER_LINK).saturating_add(own_work);
         self.work_left = self.work_left.saturating_add(earned);
+
         let available = self.work_left.min(self.max_steps.saturating_mul(COMPONENTS_PER_LINK));
         let mut left = available;
-        let resolution = self.resolve_within(&mut left, base, path, follow_last);
+        let resolution = self.resolve_within(&mut left, base, path, final_link);
         self.work_left = self.work_left.saturating_sub(available.saturating_sub(left));
         resolution
     }
 
-    /// Reads at most `components_left` components.
+    /// Resolves `path`, and gives up once `components_left` is used up.
     fn resolve_within(
         &self,
         components_left: &mut u64,
         base: &ExtractedPath,
         path: &[u8],
-        follow_last: bool,
+        final_link: FinalLink,
     ) -> Resolution {
         let mut resolution = Resolution::default();
         if is_absolute_anywhere(path) {
             resolution.leads_outside = true;
             return resolution;
         }
+
         let mut branches_left = self.max_steps.saturating_mul(BRANCHES_PER_LINK);
         let mut branches = vec![Branch { place: base.clone(), rest: vec![path], links_followed: 0 }];
         while let Some(mut branch) = branches.pop() {
@@ -300,6 +321,7 @@ impl SymlinkTable {
                     return resolution;
                 }
                 *components_left = components_left.saturating_sub(1);
+
                 if component == b".." {
                     if branch.place.pop() {
                         continue;
@@ -307,9 +329,10 @@ impl SymlinkTable {
                     resolution.leads_outside = true;
                     break;
                 }
+
                 self.push(&mut branch.place, component);
                 let Some(link) = self.get(&branch.place) else { continue };
-                if !follow_last && branch.is_at_end() {
+                if final_link == FinalLink::Keep && branch.is_at_end() {
                     continue;
                 }
                 resolution.follows_links = true;
@@ -320,6 +343,7 @@ impl SymlinkTable {
                     *components_left = components_left.saturating_sub(to_u64(copied));
                     follow(link, &branch, &mut branches, &mut branches_left, &mut resolution);
                 }
+                // If a directory may have replaced the link, this branch also continues as if it had.
                 if !link.may_be_replaced {
                     break;
                 }
@@ -352,7 +376,7 @@ fn follow<'a>(
     }
 }
 
-/// A link target without empty components and `.`, which lead nowhere. `.` itself remains.
+/// Removes empty and `.` components from a link target. If nothing remains, the result is `.`.
 fn without_dots(target: &[u8]) -> Cow<'_, [u8]> {
     if target.len() >= MAX_TARGET_BYTES || is_absolute_anywhere(target) {
         return Cow::Borrowed(target);
@@ -361,7 +385,8 @@ fn without_dots(target: &[u8]) -> Cow<'_, [u8]> {
     if short.is_empty() { Cow::Borrowed(b".") } else { short }
 }
 
-/// Whether a path leads outside from any directory: it is absolute, or it is on Windows, or uses backslashes to go up.
+/// Returns whether a path leads outside regardless of where it starts: it is absolute on Unix or Windows, or it
+/// combines backslashes with `..`.
 fn is_absolute_anywhere(path: &[u8]) -> bool {
     if path.starts_with(b"/") || path.starts_with(b"\\") || has_drive_letter(path) {
         return true;

@@ -1,0 +1,299 @@
+//! Concludes the evaluation after the last member: selects the rule sets that apply, and collects their findings.
+
+use std::sync::Arc;
+
+use sha2::{Digest as _, Sha256};
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{CappedFindings, Finding, Location, escaped_short};
+
+use crate::catalog::ARCHIVE_ONLY;
+use crate::condition::ConditionResult;
+use crate::content_findings::content_findings;
+use crate::evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, Evaluation, RuleSelection};
+use crate::evaluator::RuleEvaluator;
+use crate::extraction::{FindingGroup, FindingTopic};
+use crate::roots::{RootId, Roots};
+use crate::selection::{Applied, Selection, select};
+use crate::set::{FindingOverrides, RuleSet, RuleSeverity, expand};
+use crate::set_findings::{ArchiveContext, SetFindings};
+
+/// The maximum number of errors per code that are listed for a secondary rule set.
+const MAX_ERRORS_PER_CODE: u64 = 8;
+
+impl RuleEvaluator {
+    /// Selects the rule sets that apply, and returns their findings together with those of the extraction check.
+    pub fn finish(mut self, facts: &ArchiveFacts) -> Evaluation {
+        self.add_archive_files(facts);
+
+        let archive = Location { depth: self.depth, offset: None, entry: None };
+        let mut findings = CappedFindings::new(self.limits.findings_per_code);
+        let Selection { in_use, other_products, other_roots, finding } =
+            select(self.selection, &self.sets, &self.roots, &self.overlaps, &self.names, facts, &archive);
+        // The selection only produces a finding if the choice was not clear-cut.
+        let is_only_match = self.selection != RuleSelection::Named && finding.is_none() && other_products.is_empty();
+        findings.extend(finding);
+        for state in self.roots.iter_mut().flatten().flat_map(Roots::states_mut) {
+            state.databases.adopt_logs(self.by_content.databases());
+        }
+
+        let mut conclusion = Conclusion {
+            context: ArchiveContext {
+                facts,
+                restore_time: self.restore_time,
+                backup_time: self.backup_time,
+                newest_member: self.newest_member,
+                unlock_keys: &self.unlock_keys,
+            },
+            archive: &archive,
+            sets: &self.sets,
+            roots: &mut self.roots,
+        };
+        let in_use: Vec<ActiveSet> = in_use.into_iter().filter_map(|applied| conclusion.activate(applied)).collect();
+        for group in self.extraction.finish(self.depth) {
+            add_extraction_findings(group, &in_use, &mut findings);
+        }
+
+        let faulty_members = self.by_content.finish();
+        let is_described = in_use.iter().any(|active| active.set.id() != ARCHIVE_ONLY);
+        if let Some(complete) = self.by_content.complete()
+            && !is_described
+        {
+            let message = format!("{complete} complete; other content is not judged");
+            findings.add(Finding::new(&code::RULES_CONTENT, archive.clone(), message));
+        }
+
+        let mut evaluation = Evaluation { newest_member: self.newest_member, ..Evaluation::default() };
+        for (index, active) in in_use.iter().enumerate() {
+            // A set can apply to several roots, but its archive-wide results are reported only once.
+            let is_first = !in_use.iter().take(index).any(|earlier| earlier.applied.set == active.applied.set);
+            if is_first {
+                conclusion.add_findings(active, Scope::ArchiveAndRoot, &mut findings);
+                evaluation.coverage.extend(active.coverage());
+            } else {
+                conclusion.add_findings(active, Scope::Root, &mut findings);
+            }
+            evaluation.rule_sets.push(active.describe(is_only_match));
+        }
+
+        let mut applied: Vec<(usize, RootId)> =
+            in_use.iter().map(|active| (active.applied.set, active.applied.root)).collect();
+        for other in other_products {
+            applied.push((other.set, other.root));
+            let primary = in_use.iter().find(|active| self.overlaps.contains(active.applied.set, other.set));
+            conclusion.add_errors_of_other_product(other, primary, &mut findings);
+        }
+        for other in other_roots {
+            let Some(active) = conclusion.activate(other) else { continue };
+            if let Some(error) = conclusion.errors(&active, Scope::Root).first() {
+                findings.add(active.summary(&code::RULES_OTHER_ROOT, error, &archive));
+            }
+        }
+
+        self.matchers.keep();
+        evaluation.findings = findings.finish(&archive);
+
+        let omitted = self.by_content.omitted();
+        evaluation.content_findings =
+            content_findings(faulty_members, omitted, &applied, &evaluation.findings, self.depth);
+        let is_applied = |sets: &[usize]| applied.iter().any(|(set, _)| sets.contains(set));
+        evaluation.probed_members =
+            self.probed_members.iter().filter(|(sets, _)| is_applied(sets)).map(|(_, count)| count).sum();
+        evaluation
+    }
+
+    /// Passes the digests of all files, and the name of the archive file, to every root of every rule set.
+    fn add_archive_files(&mut self, facts: &ArchiveFacts) {
+        let files = Arc::new(std::mem::take(&mut self.files));
+        for (set, roots) in self.sets.iter().zip(&mut self.roots) {
+            for state in roots.iter_mut().flat_map(Roots::states_mut) {
+                state.relations.set_files(&files);
+                if let Some(name) = &facts.file_name {
+                    state.add_file_name(set, name);
+                }
+            }
+        }
+    }
+}
+
+/// Selects which findings of a rule set to produce.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    /// The findings of `[archive]`, and those about the members in the root.
+    ArchiveAndRoot,
+    Root,
+}
+
+/// The state from which the findings of the selected rule sets are produced.
+struct Conclusion<'j> {
+    context: ArchiveContext<'j>,
+    archive: &'j Location,
+    sets: &'j [Arc<RuleSet>],
+    roots: &'j mut [Option<Roots>],
+}
+
+/// A rule set that applies to a root, and the values captured there.
+struct ActiveSet {
+    applied: Applied,
+    set: Arc<RuleSet>,
+    captures: Vec<(String, String)>,
+}
+
+impl Conclusion<'_> {
+    /// Looks up a selected rule set and its captured values.
+    fn activate(&mut self, applied: Applied) -> Option<ActiveSet> {
+        let set = Arc::clone(self.sets.get(applied.set)?);
+        let roots = self.roots.get_mut(applied.set)?.as_mut()?;
+        let captures = roots.get_mut(applied.root)?.captured(&set);
+        Some(ActiveSet { applied, set, captures })
+    }
+
+    /// Adds the errors of a secondary rule set, which describes the same members as the `primary` set of another
+    /// product. Its warnings are left out, because they would mostly repeat those of the primary set.
+    fn add_errors_of_other_product(
+        &mut self,
+        applied: Applied,
+        primary: Option<&ActiveSet>,
+        findings: &mut CappedFindings,
+    ) {
+        let Some(active) = self.activate(applied) else { return };
+        let mut errors = self.errors(&active, Scope::ArchiveAndRoot);
+        // The primary set may change a severity, because it knows that some of its data is restored in another way.
+        if let Some(primary) = primary {
+            for error in &mut errors {
+                error.severity = primary.set.severity(error.code, Some(error.severity), RuleSeverity::Lowers(None));
+            }
+        }
+
+        let first_error = errors.iter().find(|error| error.severity == Severity::Error);
+        findings.extend(first_error.map(|error| active.summary(&code::RULES_OTHER_PRODUCT, error, self.archive)));
+        findings.extend(errors);
+    }
+
+    fn errors(&mut self, active: &ActiveSet, scope: Scope) -> Vec<Finding> {
+        let mut findings = CappedFindings::new(MAX_ERRORS_PER_CODE);
+        self.add_findings(active, scope, &mut findings);
+        findings.finish(self.archive).into_iter().filter(|finding| finding.severity == Severity::Error).collect()
+    }
+
+    fn add_findings(&mut self, active: &ActiveSet, scope: Scope, findings: &mut CappedFindings) {
+        let ActiveSet { applied, set, captures } = active;
+        let roots = self.roots.get_mut(applied.set).and_then(Option::as_mut);
+        let Some(state) = roots.and_then(|roots| roots.get_mut(applied.root)) else { return };
+        let (context, archive) = (self.context, self.archive);
+        let mut set_findings = SetFindings { set, root: &applied.path, state, context, captures, archive, findings };
+        if scope == Scope::ArchiveAndRoot {
+            set_findings.add_for_archive();
+        }
+        set_findings.add_for_root();
+    }
+}
+
+impl ActiveSet {
+    /// Returns the coverage lines whose conditions hold.
+    fn coverage(&self) -> impl Iterator<Item = Coverage> {
+        let rules = self.set.coverage.iter().filter(|rule| rule.when.check(&self.captures) == ConditionResult::Holds);
+        rules.map(|rule| Coverage {
+            set: self.set.id.clone(),
+            data: rule.data.clone(),
+            status: rule.status,
+            covered_by: rule.covered_by.clone(),
+            note: rule.note.as_ref().map(|note| expand(note, &self.captures)),
+        })
+    }
+
+    fn describe(&self, is_only_match: bool) -> AppliedRuleSet {
+        let Self { set, captures, applied } = self;
+        AppliedRuleSet {
+            id: set.id.clone(),
+            title: set.title.clone(),
+            product: set.product.clone(),
+            sha256: Sha256::digest(set.text()).into(),
+            root: set.root.is_some().then(|| applied.path.clone()),
+            captures: captures.clone(),
+            why: applied.reason.clone(),
+            is_only_match,
+        }
+    }
+
+    /// Returns a finding which says that this secondary rule set also recognises the archive, and quotes its first
+    /// error.
+    fn summary(&self, code: &'static Code, error: &Finding, archive: &Location) -> Finding {
+        let root = &self.applied.path;
+        let place = if root.is_empty() { "this archive".into() } else { escaped_short(root) };
+        let message = format!("{} recognises {place}, too, and finds: {}", self.set.id, error.message);
+        Finding { root: self.set.root.as_ref().map(|_| root.clone()), ..Finding::new(code, archive.clone(), message) }
+    }
+}
+
+/// The severity, texts and rule name that a policy assigns to findings of the extraction check.
+struct Grading {
+    severity: Severity,
+    overrides: FindingOverrides,
+    rule: Option<String>,
+}
+
+/// Adds findings of the extraction check, with the severity of the strictest rule set. Without a rule set, unusual
+/// paths are warnings.
+fn add_extraction_findings(group: FindingGroup, active: &[ActiveSet], findings: &mut CappedFindings) {
+    let Some((code, severity)) = group.code_and_severity() else { return };
+    let policy = if active.is_empty() {
+        let severity = match group.topic {
+            FindingTopic::UnsafePath | FindingTopic::AbsolutePath | FindingTopic::Duplicate => Severity::Warning,
+            // Every archive of a whole system has such links.
+            FindingTopic::LinkTarget => Severity::Info,
+            FindingTopic::Destination | FindingTopic::Other => severity,
+        };
+        Some(Grading { severity, overrides: FindingOverrides::default(), rule: None })
+    } else {
+        let policies = active.iter().filter_map(|active| policy(active, group.topic, code, severity));
+        policies.reduce(|strictest, next| if next.severity > strictest.severity { next } else { strictest })
+    };
+    let Some(Grading { severity, overrides, rule }) = policy else { return };
+
+    for finding in group.findings {
+        let (why, fix) = (overrides.why.clone(), overrides.fix.clone());
+        findings.add(Finding { severity, rule: rule.clone(), why, fix, ..finding });
+    }
+    if group.dropped > 0 {
+        findings.add_dropped(code, severity, group.dropped);
+    }
+}
+
+/// Applies the policy of a rule set to findings of the extraction check. Returns `None` if the policy allows them.
+fn policy(
+    ActiveSet { set, captures, .. }: &ActiveSet,
+    topic: FindingTopic,
+    code: &'static Code,
+    check_severity: Severity,
+) -> Option<Grading> {
+    let is_limit = std::ptr::eq(code, &code::LIMIT_REACHED);
+    let key = match topic {
+        FindingTopic::Other => None,
+        // A link that merely points outside keeps its severity, but is not reported if the `paths` policy is off.
+        FindingTopic::LinkTarget => {
+            set.archive.policy("paths")?;
+            None
+        }
+        FindingTopic::UnsafePath | FindingTopic::AbsolutePath | FindingTopic::Destination => Some("paths"),
+        // The limit concerns more than duplicates, so it is reported even where those are allowed.
+        FindingTopic::Duplicate if is_limit && set.archive.policy("unique").is_none() => {
+            return Some(Grading { severity: Severity::Warning, overrides: FindingOverrides::default(), rule: None });
+        }
+        FindingTopic::Duplicate => Some("unique"),
+    };
+
+    let overrides = match key {
+        Some(key) => set.archive.policy(key)?.expanded(captures),
+        None => FindingOverrides::default(),
+    };
+    let severity = match topic {
+        FindingTopic::AbsolutePath => {
+            set.severity(code, Some(check_severity), RuleSeverity::Lowers(overrides.severity))
+        }
+        _ => set.severity(code, overrides.severity.or(Some(check_severity)), RuleSeverity::Lowers(None)),
+    };
+    let rule = key.map(|key| format!("{}#archive.{key}", set.id()));
+    // The texts of a policy are about members, not about limits.
+    let overrides = if is_limit { FindingOverrides::default() } else { overrides };
+    Some(Grading { severity, overrides, rule })
+}

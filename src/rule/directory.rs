@@ -1,0 +1,109 @@
+//! Implements `[[folder]]`, which recognises a directory on disk as one backup by the names in it.
+//!
+//! To keep the search fast, only subdirectories that a pattern names are listed.
+
+use std::sync::Arc;
+
+use veritar_io::Child;
+
+use crate::pattern::{Component, Pattern, Target};
+use crate::set::{Detection, RuleSet};
+
+/// A `[[folder]]` table.
+#[derive(Debug, Clone)]
+pub(crate) struct DirectoryRule {
+    pub(crate) names: Detection,
+    /// The components of the path that this directory has when it is packed into an archive. The other patterns of the
+    /// rule set refer to that layout. The path is empty for the top of the archive.
+    pub(crate) path: Vec<Box<[u8]>>,
+    /// If set, the backup is the file that matches this pattern, and the other files in the directory belong to it.
+    pub(crate) archive: Option<Pattern>,
+}
+
+/// The name patterns of the sidecar files that belong to an archive.
+pub struct SidecarPatterns(pub(crate) Vec<Pattern>);
+
+impl SidecarPatterns {
+    /// Returns whether `name` is the name of a sidecar file.
+    pub fn contains(&self, name: &[u8]) -> bool {
+        self.0.iter().any(|pattern| pattern.matches_name(name))
+    }
+
+    /// Returns the exact names of the sidecar files, or `None` if any pattern is more than a literal name.
+    pub fn names(&self) -> Option<Vec<&[u8]>> {
+        let names = self.0.iter().flat_map(|pattern| &pattern.alternatives).map(|path| match &**path {
+            [Component::Literal(name)] => Some(&**name),
+            _ => None,
+        });
+        names.collect()
+    }
+}
+
+/// A directory that rule sets recognise as one backup.
+pub struct BackupFolder<'s>(Vec<(&'s RuleSet, &'s DirectoryRule)>);
+
+impl<'s> BackupFolder<'s> {
+    /// Returns the backup directory with these `children`, or `None` if none of `sets` recognises it.
+    pub fn find(sets: impl Iterator<Item = &'s Arc<RuleSet>>, children: &[Child]) -> Option<Self> {
+        let rules = sets.flat_map(|set| set.directories.iter().map(|directory| (&**set, directory)));
+        let found: Vec<_> = rules.filter(|(_, directory)| directory.recognises(children)).collect();
+        (!found.is_empty()).then_some(Self(found))
+    }
+
+    /// Returns the path that the directory would have in an archive, or `None` if the backup is a file inside it.
+    pub fn path_in_archives(&self) -> Option<Vec<u8>> {
+        let packed = self.0.iter().find(|(_, directory)| directory.archive.is_none());
+        packed.map(|(_, directory)| directory.path.join(&b'/'))
+    }
+
+    /// Returns whether a rule names the file `name`, directly in this directory, as part of the backup. Other files may
+    /// be separate backups.
+    pub fn has_part(&self, name: &[u8]) -> bool {
+        self.0.iter().any(|(set, directory)| {
+            let is_archive = directory.archive.as_ref().is_some_and(|archive| archive.matches_name(name));
+            let mut rules = set.patterns().filter(|(target, _)| matches!(target, Target::Rule(_)));
+            !is_archive && rules.any(|(_, pattern)| directory.names_child(pattern, name))
+        })
+    }
+}
+
+impl DirectoryRule {
+    fn recognises(&self, children: &[Child]) -> bool {
+        let has = |pattern: &Pattern| pattern.alternatives.iter().any(|path| contains(children, path));
+        self.names.is_match(|index| self.names.patterns.get(index).is_some_and(has))
+    }
+
+    /// Returns whether `pattern` names the child `name` of this directory. A bare `*` or `**` does not count, because
+    /// every file would then belong to the backup.
+    fn names_child(&self, pattern: &Pattern, name: &[u8]) -> bool {
+        let in_directory = |path: &&Arc<[Component]>| {
+            path.len() > self.path.len() && path.iter().zip(&self.path).all(|(component, part)| component.matches(part))
+        };
+        let children = pattern.alternatives.iter().filter(in_directory).filter_map(|path| path.get(self.path.len()));
+        let top_level = pattern.at_top.iter().filter_map(|path| path.first());
+
+        children.chain(top_level).any(|component| {
+            let is_specific = matches!(component, Component::Literal(_) | Component::Affix(..));
+            is_specific && component.matches(name)
+        })
+    }
+}
+
+/// Returns whether `path` matches anything below a directory. `children` must be sorted by name.
+fn contains(children: &[Child], path: &[Component]) -> bool {
+    let Some((first, below)) = path.split_first() else { return true };
+    let matching = match first {
+        // A binary search finds the only child that can match a literal name.
+        Component::Literal(name) => {
+            let at = children.partition_point(|child| *child.name < **name);
+            children.get(at..).and_then(|rest| rest.get(..1)).unwrap_or_default()
+        }
+        _ => children,
+    };
+    matching.iter().filter(|child| first.matches(&child.name)).any(|child| {
+        if below.is_empty() {
+            return true;
+        }
+        child.is_folder && child.path.children().is_ok_and(|children| contains(&children, below))
+    })
+}
