@@ -173,9 +173,10 @@ pub struct Audit {
     pub verdict: Readiness,
     /// The newest backup set of each cluster.
     pub sets: Vec<BackupSet>,
-    /// The record indexes of the archives that belong to no part.
+    /// The record indexes of the archives that belong to no part, and that the audit therefore ignores.
     pub unassigned: Vec<usize>,
-    /// The record indexes of the archives that could not be recognised. Each may be the backup of a missing part.
+    /// The record indexes of the archives whose part is unknown because they are damaged or encrypted. Each may be the
+    /// backup of a missing part, so they keep the verdict from being ready.
     pub unidentified: Vec<usize>,
     /// Files and directories that could not be read, each with the reason.
     pub unread: Vec<String>,
@@ -333,7 +334,7 @@ pub enum PartStatus {
     Present,
     /// There is no archive.
     Missing,
-    /// The newest archive belongs to an earlier set.
+    /// The part's newest archive is older than the other parts by more than [`AuditOptions::max_distance`].
     Stale,
     /// The archive failed.
     Damaged,

@@ -57,7 +57,7 @@ pub(crate) fn check_cluster(records: &[ArchiveRecord], cluster: &Cluster, option
         |finding: Finding| if finding.code.area() == "audit" { options.severities.apply(finding) } else { finding };
     let findings: Vec<Finding> = checks.findings.into_iter().map(apply).collect();
     let verdict = Readiness::of(&findings, options.fail_on_warning);
-    let (earlier, to_restore) = choose_restore(&parts, &findings, &candidates, &kinds, records);
+    let RestoreChoice { earlier, to_restore } = choose_restore(&parts, &findings, &candidates, &kinds, records);
 
     let mut archives = cluster.archives.clone();
     archives.sort_by_cached_key(|index| times.get(index).copied());
@@ -73,22 +73,29 @@ pub(crate) fn check_cluster(records: &[ArchiveRecord], cluster: &Cluster, option
     }
 }
 
-/// Returns the earlier set to offer if the newest one cannot be restored, and the parts to restore after a disaster.
+/// The values for [`BackupSet::earlier`] and [`BackupSet::to_restore`].
+struct RestoreChoice {
+    earlier: Option<Vec<Part>>,
+    to_restore: Vec<Part>,
+}
+
+/// Chooses the archives to restore. If the newest set, `parts`, cannot be restored, it falls back to older archives.
 fn choose_restore(
     parts: &[Part],
     findings: &[Finding],
     candidates: &Candidates<'_>,
     kinds: &[PartKind],
     records: &[ArchiveRecord],
-) -> (Option<Vec<Part>>, Vec<Part>) {
+) -> RestoreChoice {
     let is_mismatch = |finding: &Finding| finding.severity == Severity::Error && MISMATCH_CODES.contains(&finding.code);
     let fit_together = !findings.iter().any(is_mismatch);
     let all_passed = parts.iter().all(|part| part.status == PartStatus::Present);
     if fit_together && all_passed {
         // Even if these backups are too old or have warnings, there are no better ones.
-        return (None, parts.to_vec());
+        return RestoreChoice { earlier: None, to_restore: parts.to_vec() };
     }
 
+    // A set comes from one cluster if `keep_first_cluster` removes nothing from it.
     let is_from_one_cluster = |set: &Vec<Part>| keep_first_cluster(set.clone(), records).len() == set.len();
     let earlier = candidates.earlier_set(kinds).filter(is_from_one_cluster);
     let to_restore = if fit_together {
@@ -98,7 +105,7 @@ fn choose_restore(
         let fallback = earlier.clone().unwrap_or_else(|| candidates.newest_passing(kinds));
         keep_first_cluster(fallback, records)
     };
-    (earlier, to_restore)
+    RestoreChoice { earlier, to_restore }
 }
 
 /// Removes the parts that come from a different cluster than the first, because a restore must never mix clusters.
@@ -154,17 +161,24 @@ fn expected_parts(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditO
     }
 
     // `PartKind` is ordered by dependency, so all parts up to the last known one are required.
-    let last = known.last().copied();
-    let last = if last == Some(PartKind::Dtr) { Some(PartKind::Images) } else { last };
-    PartKind::ALL.into_iter().filter(|kind| Some(*kind) <= last).collect()
+    let last_required = match known.last() {
+        None => return Vec::new(),
+        // The DTR metadata also needs the images, which come after it.
+        Some(PartKind::Dtr) => PartKind::Images,
+        Some(kind) => *kind,
+    };
+    PartKind::ALL.into_iter().filter(|kind| *kind <= last_required).collect()
 }
 
-/// Returns whether two archives come from different clusters. UCP shares the identifier and the certificate authority
-/// of its Swarm. A match in either is enough, because a restored Swarm gets a new identifier.
+/// Returns whether two archives come from different clusters.
+///
+/// Different identifiers do not prove that, because a restored Swarm gets a new identifier. Archives with the same
+/// certificate authority therefore count as one cluster.
 fn is_other_cluster(first: &ArchiveRecord, other: &ArchiveRecord) -> bool {
-    let authority = |record: &ArchiveRecord| record.captured("cluster_ca").map(str::to_owned);
     let has_other_id = first.cluster().zip(other.cluster()).is_some_and(|(first, other)| first != other);
-    has_other_id && (authority(first).is_none() || authority(first) != authority(other))
+    let authority = first.captured("cluster_ca");
+    let has_same_authority = authority.is_some() && authority == other.captured("cluster_ca");
+    has_other_id && !has_same_authority
 }
 
 /// Collects the findings about one backup set.
@@ -316,6 +330,13 @@ impl<'a> SetChecks<'a> {
         let wanted = self.options.target_versions.iter().find(|(kind, _)| *kind == part.kind).map(|(_, wanted)| wanted);
         let version = record.version();
         let title = part.kind.title();
+        let needs_version = match part.kind {
+            PartKind::Images => false,
+            // A Swarm directory does not usually state a version, which matters only if a target version is given.
+            PartKind::Swarm => wanted.is_some(),
+            PartKind::Ucp | PartKind::Dtr => true,
+        };
+
         match (version, wanted) {
             (Some(version), Some(wanted)) if major_minor(version) != major_minor(wanted) => {
                 let message = format!(
@@ -327,20 +348,19 @@ impl<'a> SetChecks<'a> {
             }
             // Nothing inside a locked or damaged archive could be read.
             (None, _) if part.status == PartStatus::Undecided || part.status == PartStatus::Damaged => {}
-            // Images do not depend on a version. A Swarm directory does not usually state one, which matters only if a
-            // target version is given.
-            (None, wanted) if part.kind != PartKind::Images && (wanted.is_some() || part.kind != PartKind::Swarm) => {
+            (None, _) if needs_version => {
                 self.add(&code::AUDIT_VERSION_UNKNOWN, format!("{title}: {} does not state its version", name(record)));
             }
             _ => {}
         }
     }
 
+    /// Checks that the last rehearsal of a part passed and is recent. `rehearsed` comes from [`last_rehearsed`].
     fn check_rehearsal(&mut self, part: &Part, rehearsed: &[usize]) {
         let title = part.kind.title();
         let of_part = |index: &&usize| self.records.get(**index).and_then(ArchiveRecord::part) == Some(part.kind);
-        let last = rehearsed.iter().find(of_part);
-        let record = last.and_then(|index| self.records.get(*index));
+        let rehearsed_archive = rehearsed.iter().find(of_part);
+        let record = rehearsed_archive.and_then(|index| self.records.get(*index));
         let rehearsal = record.and_then(|record| record.rehearsed.as_ref());
         let (Some(record), Some(rehearsal)) = (record, rehearsal) else {
             if self.options.max_rehearsal_age.is_some() && part.archive.is_some() && part.kind != PartKind::Dtr {
@@ -354,7 +374,8 @@ impl<'a> SetChecks<'a> {
             let date = rehearsal.started.strftime("%Y-%m-%d");
             let message = format!("{title}: the rehearsal of {} on {date} failed", name(record));
             let mut finding = Finding::new(&code::AUDIT_REHEARSAL_FAILED, Location::whole(), message);
-            if part.archive.as_ref() != last {
+            // The failure is only a warning if the rehearsal used another backup than the one in this set.
+            if part.archive.as_ref() != rehearsed_archive {
                 finding.severity = Severity::Warning;
                 finding.why = Some("the backup that would be restored now may have the same defect".to_owned());
             }
@@ -370,14 +391,14 @@ impl<'a> SetChecks<'a> {
         let current = || self.parts.iter().filter(|part| part.status != PartStatus::Stale);
         let taken: Vec<(&Part, StatedTime)> =
             current().filter_map(|part| Some((part, self.record(part)?.stated_time()?))).collect();
-        for [(before, earlier), (after, later)] in taken.array_windows() {
+        for [(part, time), (next_part, next_time)] in taken.array_windows() {
             // A time without a zone cannot be compared with one that has a zone.
-            if earlier.earliest > later.latest && earlier.has_zone == later.has_zone {
+            if time.earliest > next_time.latest && time.has_zone == next_time.has_zone {
                 let message = format!(
                     "{} was backed up {} after {}",
-                    before.kind.title(),
-                    human_duration(earlier.earliest.duration_since(later.earliest).as_secs()),
-                    after.kind.title()
+                    part.kind.title(),
+                    human_duration(time.earliest.duration_since(next_time.earliest).as_secs()),
+                    next_part.kind.title()
                 );
                 self.add(&code::AUDIT_WRONG_ORDER, message);
             }

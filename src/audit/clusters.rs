@@ -51,7 +51,8 @@ impl Cluster {
 /// Swarm or UCP archive forms a cluster of its own if it seems to come from another site (see
 /// [`KnownNames::is_other_site`]).
 ///
-/// Parts that the options do not list serve only to find the cluster of the other parts.
+/// Archives of parts that `--parts` does not list are grouped as well, because they may be the only ones that state the
+/// cluster.
 ///
 /// A directory with the Swarm of one cluster and the UCP of another is treated as one set, so that the mix-up is
 /// reported.
@@ -78,21 +79,22 @@ pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Ve
     let mut unknown = BTreeMap::<(String, BTreeSet<&str>), Vec<usize>>::new();
     for (index, record) in without_id {
         let is_known_directory = names.iter().any(|cluster| cluster.directories.contains(record.folder()));
-        let name_words = if !is_known_directory && separate_directories.contains(record.folder()) {
-            BTreeSet::new()
-        } else {
+        let is_separate = !is_known_directory && separate_directories.contains(record.folder());
+        // This stays empty if the directory alone identifies the new cluster.
+        let mut name_words = BTreeSet::new();
+        if !is_separate {
             match most_similar(&names, record) {
                 // The good backups of this cluster must not hide that another cluster has no readable backup.
-                Some(cluster) if cluster.is_other_site(record) => BTreeSet::new(),
+                Some(cluster) if cluster.is_other_site(record) => {}
                 Some(cluster) => {
                     by_id.entry(cluster.id).or_default().push(index);
                     continue;
                 }
                 // If no cluster is known at all, the archives of a directory belong together.
-                None if names.is_empty() => BTreeSet::new(),
-                None => words(record.file_name()).collect(),
+                None if names.is_empty() => {}
+                None => name_words.extend(words(record.file_name())),
             }
-        };
+        }
         unknown.entry((site(record.folder()), name_words)).or_default().push(index);
     }
 
@@ -166,7 +168,9 @@ impl<'a> KnownNames<'a> {
         let is_inside = |inner: &str, outer: &str| Path::new(inner).starts_with(outer);
         let is_separate_directory = is_named(directory)
             && self.directories.iter().all(|known| !is_inside(directory, known) && !is_inside(known, directory));
-        let has_same_part = record.part().is_some_and(|part| part <= PartKind::Ucp && self.parts.contains(&part));
+        let has_same_part = record
+            .part()
+            .is_some_and(|part| matches!(part, PartKind::Swarm | PartKind::Ucp) && self.parts.contains(&part));
         has_same_part && (is_separate_directory || !words(record.file_name()).all(|word| self.words.contains(word)))
     }
 }
@@ -178,7 +182,9 @@ fn separate_directories<'a>(without_id: &[(usize, &'a ArchiveRecord)]) -> BTreeS
     for (_, record) in without_id {
         parts.entry(record.folder()).or_default().extend(record.part());
     }
-    let is_separate = |parts: &BTreeSet<PartKind>| parts.len() > 1 && parts.first() <= Some(&PartKind::Ucp);
+    let is_separate = |parts: &BTreeSet<PartKind>| {
+        parts.len() > 1 && (parts.contains(&PartKind::Swarm) || parts.contains(&PartKind::Ucp))
+    };
     parts
         .into_iter()
         .filter(|(directory, parts)| is_separate(parts) && is_named(directory))

@@ -27,7 +27,9 @@ pub struct Freshness {
 fn named_time(name: &str, modified: Option<i64>) -> Option<i64> {
     const DAY: i64 = 86_400;
     let start = time_in_name(name)?.as_second();
-    let end = if start.rem_euclid(DAY) == 0 { start.saturating_add(DAY - 1) } else { start };
+    // A name without a time of day is parsed as midnight.
+    let is_date_only = start.rem_euclid(DAY) == 0;
+    let end = if is_date_only { start.saturating_add(DAY - 1) } else { start };
     Some(modified.filter(|time| (start..=end).contains(time)).unwrap_or(end))
 }
 

@@ -49,14 +49,14 @@ fn compare(metadata: &ArchiveRecord, images: &ArchiveRecord, options: &AuditOpti
     let is_right_storage = needed.missing.len() <= needed.count / 2;
     // If the images were backed up later and most unused blobs are gone, garbage collection ran in between.
     let was_garbage_collected = !order.is_metadata_newer && unused.missing.len() > unused.count / 2;
-    let (newer, lost): (Vec<ListedBlob<'_>>, Vec<ListedBlob<'_>>) =
-        needed.missing.iter().partition(|(_, image)| is_right_storage && order.is_newer(*image));
+    let (pushed_later, lost): (Vec<ListedBlob<'_>>, Vec<ListedBlob<'_>>) =
+        needed.missing.iter().partition(|(_, image)| is_right_storage && order.was_pushed_after_backup(*image));
     let lost_code = if is_right_storage && was_garbage_collected {
         &code::AUDIT_IMAGES_DELETED
     } else {
         &code::AUDIT_IMAGES_INCOMPLETE
     };
-    for (missing, code) in [(lost, lost_code), (newer, &code::AUDIT_IMAGES_OLDER)] {
+    for (missing, code) in [(lost, lost_code), (pushed_later, &code::AUDIT_IMAGES_OLDER)] {
         if !missing.is_empty() {
             let blobs = describe(&missing);
             findings.push(finding(code, format!("{}: {images_name} lacks {blobs}", code.title)));
@@ -188,7 +188,7 @@ impl BackupOrder {
     }
 
     /// Whether an image was pushed after the backup of the images began.
-    fn is_newer(&self, image: Option<&TaggedImage>) -> bool {
+    fn was_pushed_after_backup(&self, image: Option<&TaggedImage>) -> bool {
         match (image.and_then(pushed), self.complete_until) {
             (Some(pushed), Some(complete_until)) => pushed > complete_until,
             _ => self.is_metadata_newer,

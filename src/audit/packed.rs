@@ -16,7 +16,8 @@ use veritar_verify::document::{ArchiveRecord, Finding, RegistryBlobs, Rule};
 use crate::assessment::Audit;
 use crate::checks::MAX_REPEATED;
 
-/// Longer lists of blobs are not packed, because they do not compress and the summary needs them anyway.
+/// The maximum number of blobs in a compressed record. Longer lists are kept outside of it, because they do not
+/// compress and the summary needs them anyway.
 const MAX_PACKED_BLOBS: usize = 100;
 
 /// A collection of records, stored as LZ4-compressed JSON.

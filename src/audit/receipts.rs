@@ -48,10 +48,11 @@ pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
         for ((index, receipt), id) in known.iter().zip(&ids) {
             let mut summary = ReceiptSummary::from((*receipt).clone());
             summary.ended = decisions.on(&id.name).ended.is_some_and(|ended| receipt.created <= ended);
-            let has_namesake = ids.iter().any(|other| other.name == id.name && other.machine != id.machine);
+            let is_name_used_by_other_machine =
+                ids.iter().any(|other| other.name == id.name && other.machine != id.machine);
             summary.series = match (&id.host, &id.machine) {
                 (Some(host), _) => format!("{} (host {host})", id.name),
-                (None, Some(machine)) if has_namesake => format!("{} (machine {machine})", id.name),
+                (None, Some(machine)) if is_name_used_by_other_machine => format!("{} (machine {machine})", id.name),
                 (None, _) => id.name.clone(),
             };
             if let Some(place) = summaries.get_mut(*index) {

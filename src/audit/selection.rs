@@ -89,12 +89,16 @@ impl<'a> Candidates<'a> {
         let mut times: Vec<Timestamp> = self.archives.iter().map(|archive| archive.taken).collect();
         times.sort_unstable_by_key(|time| Reverse(*time));
         times.dedup();
+        // The first time is skipped, because it gives the newest set.
         let sets = times.into_iter().skip(1).map(|time| self.set_until(time, kinds));
 
         // Comparing metadata with images is slow, and several sets may share the same pair, so the results are cached.
         let mut compared = BTreeMap::new();
         let mut has_all_images = |parts: &[Part]| {
-            let registry = parts.iter().filter(|part| part.kind >= PartKind::Dtr).map(|part| part.archive);
+            let registry = parts
+                .iter()
+                .filter(|part| matches!(part.kind, PartKind::Dtr | PartKind::Images))
+                .map(|part| part.archive);
             *compared.entry(registry.collect::<Vec<_>>()).or_insert_with(|| {
                 let findings = images::check(parts, self.records, self.options);
                 findings.iter().all(|finding| finding.severity < Severity::Error)
@@ -109,8 +113,8 @@ impl<'a> Candidates<'a> {
         let archives = || {
             self.archives.iter().filter(move |archive| archive.taken <= time && kinds.contains(&archive.kind)).copied()
         };
-        // The set covers `max_distance` before its newest archive. Stated times are preferred, because file times may
-        // be too late.
+        // The archives of a set are at most `max_distance` older than the newest one. Stated times are preferred for
+        // finding that archive, because copying makes file times too late.
         let stated = archives().filter(|archive| archive.is_stated).map(|archive| archive.taken).max();
         let newest = stated.or_else(|| archives().map(|archive| archive.taken).max()).unwrap_or(time);
         let oldest = newest.saturating_sub(self.options.max_distance).unwrap_or(Timestamp::MIN);

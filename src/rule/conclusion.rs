@@ -1,4 +1,7 @@
 //! Concludes the evaluation after the last member: selects the rule sets that apply, and collects their findings.
+//!
+//! Two products can describe the same members, as Harbor and the registry inside it do. The rule set that ranks first
+//! is then the *primary* one. The other is *secondary*, and only its errors are reported.
 
 use std::sync::Arc;
 
@@ -63,18 +66,9 @@ impl RuleEvaluator {
         }
 
         let mut evaluation = Evaluation { newest_member: self.newest_member, ..Evaluation::default() };
-        for (index, active) in in_use.iter().enumerate() {
-            // A set can apply to several roots, but its archive-wide results are reported only once.
-            let is_first = !in_use.iter().take(index).any(|earlier| earlier.applied.set == active.applied.set);
-            if is_first {
-                conclusion.add_findings(active, Scope::ArchiveAndRoot, &mut findings);
-                evaluation.coverage.extend(active.coverage());
-            } else {
-                conclusion.add_findings(active, Scope::Root, &mut findings);
-            }
-            evaluation.rule_sets.push(active.describe(is_only_match));
-        }
+        conclusion.add_sets_in_use(&in_use, is_only_match, &mut evaluation, &mut findings);
 
+        // The content check needs the index and root of every rule set that applies, including secondary ones.
         let mut applied: Vec<(usize, RootId)> =
             in_use.iter().map(|active| (active.applied.set, active.applied.root)).collect();
         for other in other_products {
@@ -82,11 +76,8 @@ impl RuleEvaluator {
             let primary = in_use.iter().find(|active| self.overlaps.contains(active.applied.set, other.set));
             conclusion.add_errors_of_other_product(other, primary, &mut findings);
         }
-        for other in other_roots {
-            let Some(active) = conclusion.activate(other) else { continue };
-            if let Some(error) = conclusion.errors(&active, Scope::Root).first() {
-                findings.add(active.summary(&code::RULES_OTHER_ROOT, error, &archive));
-            }
+        for copy in other_roots {
+            conclusion.add_summary_of_copy(copy, &mut findings);
         }
 
         self.matchers.keep();
@@ -147,6 +138,35 @@ impl Conclusion<'_> {
         Some(ActiveSet { applied, set, captures })
     }
 
+    /// Adds the findings, the coverage and the description of the rule sets that decide the verdict.
+    fn add_sets_in_use(
+        &mut self,
+        in_use: &[ActiveSet],
+        is_only_match: bool,
+        evaluation: &mut Evaluation,
+        findings: &mut CappedFindings,
+    ) {
+        for (index, active) in in_use.iter().enumerate() {
+            // A set can apply to several roots, but its archive-wide results are reported only once.
+            let is_first = !in_use.iter().take(index).any(|earlier| earlier.applied.set == active.applied.set);
+            if is_first {
+                self.add_findings(active, Scope::ArchiveAndRoot, findings);
+                evaluation.coverage.extend(active.coverage());
+            } else {
+                self.add_findings(active, Scope::Root, findings);
+            }
+            evaluation.rule_sets.push(active.describe(is_only_match));
+        }
+    }
+
+    /// Mentions the first error in a directory that a restore would not use, such as `swarm.old`.
+    fn add_summary_of_copy(&mut self, copy: Applied, findings: &mut CappedFindings) {
+        let Some(active) = self.activate(copy) else { return };
+        if let Some(error) = self.errors(&active, Scope::Root).first() {
+            findings.add(active.summary(&code::RULES_OTHER_ROOT, error, self.archive));
+        }
+    }
+
     /// Adds the errors of a secondary rule set, which describes the same members as the `primary` set of another
     /// product. Its warnings are left out, because they would mostly repeat those of the primary set.
     fn add_errors_of_other_product(
@@ -157,7 +177,8 @@ impl Conclusion<'_> {
     ) {
         let Some(active) = self.activate(applied) else { return };
         let mut errors = self.errors(&active, Scope::ArchiveAndRoot);
-        // The primary set may change a severity, because it knows that some of its data is restored in another way.
+        // The `[severity]` table of the primary set applies to these errors as well. Its product may not need the
+        // affected data for a restore.
         if let Some(primary) = primary {
             for error in &mut errors {
                 error.severity = primary.set.severity(error.code, Some(error.severity), RuleSeverity::Lowers(None));
@@ -245,7 +266,7 @@ fn add_extraction_findings(group: FindingGroup, active: &[ActiveSet], findings: 
         };
         Some(Grading { severity, overrides: FindingOverrides::default(), rule: None })
     } else {
-        let policies = active.iter().filter_map(|active| policy(active, group.topic, code, severity));
+        let policies = active.iter().filter_map(|active| apply_policy(active, group.topic, code, severity));
         policies.reduce(|strictest, next| if next.severity > strictest.severity { next } else { strictest })
     };
     let Some(Grading { severity, overrides, rule }) = policy else { return };
@@ -260,28 +281,28 @@ fn add_extraction_findings(group: FindingGroup, active: &[ActiveSet], findings: 
 }
 
 /// Applies the policy of a rule set to findings of the extraction check. Returns `None` if the policy allows them.
-fn policy(
+fn apply_policy(
     ActiveSet { set, captures, .. }: &ActiveSet,
     topic: FindingTopic,
     code: &'static Code,
     check_severity: Severity,
 ) -> Option<Grading> {
     let is_limit = std::ptr::eq(code, &code::LIMIT_REACHED);
-    let key = match topic {
-        FindingTopic::Other => None,
-        // A link that merely points outside keeps its severity, but is not reported if the `paths` policy is off.
-        FindingTopic::LinkTarget => {
-            set.archive.policy("paths")?;
-            None
-        }
-        FindingTopic::UnsafePath | FindingTopic::AbsolutePath | FindingTopic::Destination => Some("paths"),
-        // The limit concerns more than duplicates, so it is reported even where those are allowed.
-        FindingTopic::Duplicate if is_limit && set.archive.policy("unique").is_none() => {
-            return Some(Grading { severity: Severity::Warning, overrides: FindingOverrides::default(), rule: None });
-        }
-        FindingTopic::Duplicate => Some("unique"),
-    };
+    if topic == FindingTopic::Duplicate && is_limit && set.archive.policy("unique").is_none() {
+        // Reaching the limit `unique-paths` weakens other checks, so it is reported even if duplicates are allowed.
+        return Some(Grading { severity: Severity::Warning, overrides: FindingOverrides::default(), rule: None });
+    }
+    if topic == FindingTopic::LinkTarget && set.archive.policy("paths").is_none() {
+        return None;
+    }
 
+    // This is the key in `[archive]` whose policy sets the severity and the texts.
+    let key = match topic {
+        FindingTopic::UnsafePath | FindingTopic::AbsolutePath | FindingTopic::Destination => Some("paths"),
+        FindingTopic::Duplicate => Some("unique"),
+        // A link that merely points outside keeps its own severity.
+        FindingTopic::LinkTarget | FindingTopic::Other => None,
+    };
     let overrides = match key {
         Some(key) => set.archive.policy(key)?.expanded(captures),
         None => FindingOverrides::default(),

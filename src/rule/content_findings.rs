@@ -12,8 +12,8 @@ use veritar_probe::{ContentFault, FaultyMember};
 use crate::evaluator::Claim;
 use crate::roots::RootId;
 
-/// Returns the findings for `members`. `omitted` counts further faulty members that were not kept. `applied` lists the
-/// selected rule sets, each with its root, and `rule_findings` holds the findings that they have already reported.
+/// Returns the findings for `members`. `omitted` counts further faulty members that were not kept. `applied` holds the
+/// index and root of each selected rule set, and `rule_findings` the findings that those sets have already reported.
 ///
 /// Damage is reported whether or not a rule claims the member, but a rule can limit its severity. Signs that a member
 /// is incomplete are reported only for unclaimed members, because a rule has its own definition of complete.
@@ -29,15 +29,17 @@ pub(crate) fn content_findings(
         .filter_map(|finding| Some((finding.code.id, finding.location.entry.as_deref()?)))
         .collect();
     let mut findings = Vec::new();
-    for FaultyMember { tag, path, offset, mut faults, incomplete } in members {
+    for FaultyMember { tag: all_claims, path, offset, mut faults, incomplete } in members {
+        // Claims of rule sets that were not selected have no effect.
         let is_applied = |claim: &Claim| applied.contains(&(claim.set, claim.root));
-        let claims: Vec<Claim> = tag.into_iter().flatten().filter(is_applied).collect();
+        let claims: Vec<Claim> = all_claims.into_iter().flatten().filter(is_applied).collect();
         let max_severity = claims.iter().map(|claim| claim.max_severity).max();
         if claims.is_empty() {
             faults.extend(incomplete);
         } else {
-            faults
-                .retain(|fault| is_reported_despite(fault, &claims) && !reported.contains(&(fault.code.id, &path[..])));
+            faults.retain(|fault| {
+                is_reported_for_claimed_member(fault, &claims) && !reported.contains(&(fault.code.id, &path[..]))
+            });
         }
 
         let location = Location::at(depth, offset).of_entry(&path);
@@ -58,9 +60,10 @@ pub(crate) fn content_findings(
 }
 
 /// Returns whether a fault is reported although rules claim the member.
-fn is_reported_despite(fault: &ContentFault, claims: &[Claim]) -> bool {
+fn is_reported_for_claimed_member(fault: &ContentFault, claims: &[Claim]) -> bool {
     if fault.code == &code::CONTENT_NO_BACKUP {
-        // This fault is inferred from the name alone. A probe knows more, for example that mydumper writes empty files.
+        // This fault is a guess from the file name. If a rule has a probe for the member, that probe decides instead.
+        // For example, the rules for mydumper accept its empty files.
         return fault.severity == Some(Severity::Error) && !claims.iter().any(|claim| claim.has_probe);
     }
     if fault.code == &code::SQL_SYNTAX {

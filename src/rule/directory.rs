@@ -43,7 +43,7 @@ impl SidecarPatterns {
 pub struct BackupFolder<'s>(Vec<(&'s RuleSet, &'s DirectoryRule)>);
 
 impl<'s> BackupFolder<'s> {
-    /// Returns the backup directory with these `children`, or `None` if none of `sets` recognises it.
+    /// Examines a directory that contains `children`. Returns `None` if none of `sets` recognises it as a backup.
     pub fn find(sets: impl Iterator<Item = &'s Arc<RuleSet>>, children: &[Child]) -> Option<Self> {
         let rules = sets.flat_map(|set| set.directories.iter().map(|directory| (&**set, directory)));
         let found: Vec<_> = rules.filter(|(_, directory)| directory.recognises(children)).collect();
@@ -83,7 +83,7 @@ impl DirectoryRule {
         let top_level = pattern.at_top.iter().filter_map(|path| path.first());
 
         children.chain(top_level).any(|component| {
-            let is_specific = matches!(component, Component::Literal(_) | Component::Affix(..));
+            let is_specific = matches!(component, Component::Literal(_) | Component::Affix { .. });
             is_specific && component.matches(name)
         })
     }

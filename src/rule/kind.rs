@@ -176,11 +176,13 @@ pub(crate) enum Relation {
     /// Each certificate must be issued by one of `issuers`, which may be in any directory. If `named` is not empty,
     /// this applies only to certificates whose issuer name contains one of its strings.
     Issued { certificates: Vec<String>, issuers: Vec<String>, named: Vec<String> },
-    /// Everything that `from` refers to must be defined in `to`. `unconfirmed` is the severity if no reference with the
-    /// same role can be resolved.
+    /// Everything that `from` refers to must be defined in `to`.
+    ///
+    /// References have a role, which says what kind of thing they name. If not a single reference of a role can be
+    /// resolved, the broken references of that role are reported with the severity `unconfirmed`.
     Reference { from: Vec<String>, to: Vec<String>, unconfirmed: Option<Severity> },
     /// The Raft log of a Swarm manager or of etcd must be consistent with its snapshots, key and database.
-    /// `knows_leftovers` is set if the rule has the key `leftover`.
+    /// `knows_leftovers` says whether the rule also selects leftover log files, with its key `leftover`.
     Raft { files: Vec<String>, knows_leftovers: bool },
     /// The directory of each member of `of` must also have members of all rules in `needs`.
     Together { of: String, needs: Vec<String> },

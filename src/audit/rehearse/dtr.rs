@@ -37,9 +37,12 @@ pub(super) fn join(storage: &Path, metadata: &Path) -> io::Result<()> {
     for_each_row(&metadata.join("tags"), |row| storage.add_tag(row))
 }
 
-/// Calls `handle` with each row that is not marked as deleted. `handle` returns `None` to skip a row, for example one
-/// with missing fields, which the verification reports.
-fn for_each_row(table: &Path, handle: impl Fn(&Value) -> Option<io::Result<()>>) -> io::Result<()> {
+/// The result of writing the files for one row. It is `None` if the row is skipped, for example because it lacks a
+/// field. The verification has already reported such defects.
+type RowResult = Option<io::Result<()>>;
+
+/// Calls `handle` with each row that is not marked as deleted, and stops at the first error.
+fn for_each_row(table: &Path, handle: impl Fn(&Value) -> RowResult) -> io::Result<()> {
     let rows = match std::fs::read_dir(table) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         rows => rows?,
@@ -58,7 +61,7 @@ struct Storage<'a>(&'a Path);
 
 impl Storage<'_> {
     /// Moves a blob from its ID to its digest.
-    fn name_blob(&self, row: &Value) -> Option<io::Result<()>> {
+    fn name_blob(&self, row: &Value) -> RowResult {
         let id = row["id"].as_str()?;
         let sha256 = digits(row["sha256sum"].as_str()?)?;
         // The ID becomes part of a path, so it must not contain slashes or dots.
@@ -76,7 +79,7 @@ impl Storage<'_> {
     }
 
     /// Adds a manifest to its repository, with links to the blobs that it needs.
-    fn add_manifest(&self, row: &Value) -> Option<io::Result<()>> {
+    fn add_manifest(&self, row: &Value) -> RowResult {
         let (repository, sha256) = self.manifest(row["pk"].as_str()?)?;
         let payload = row["payload"].as_str().or_else(|| row["payload"]["data"].as_str());
         let document = payload.and_then(|payload| BASE64_STANDARD.decode(payload).ok());
@@ -84,6 +87,7 @@ impl Storage<'_> {
         let layers = layers.map(|layer| if layer.is_string() { layer } else { &layer["digest"] });
         let blobs = layers.chain([&row["configDigest"]]).filter_map(|digest| digits(digest.as_str()?));
 
+        // The row is valid, so from here on `?` passes on input and output errors.
         let add = || {
             let stored = self.blob(sha256);
             if let Some(document) = document
@@ -101,7 +105,7 @@ impl Storage<'_> {
     }
 
     /// Adds a tag, unless its manifest was deleted.
-    fn add_tag(&self, row: &Value) -> Option<io::Result<()>> {
+    fn add_tag(&self, row: &Value) -> RowResult {
         let (repository, sha256) = self.manifest(row["digestPK"].as_str()?)?;
         let (_, tag) = row["pk"].as_str()?.rsplit_once(':')?;
         if !is_name(tag, MAX_TAG_BYTES) || !repository.join("_manifests/revisions/sha256").join(sha256).exists() {

@@ -19,7 +19,7 @@ use veritar_core::{Entry, EntryKind, Limits, SecretProvider, escaped_short, huma
 use veritar_io::Chunk;
 use veritar_verify::{Archive, Digests, Error, ReadOptions, walk};
 
-/// Deeper directories could not be removed with the usual limit of open files.
+/// The maximum depth of a path. Removing a deeper tree would exceed the usual limit of open files.
 const MAX_DEPTH: usize = 64;
 /// The amount of disk space that extraction leaves free for other programs.
 const RESERVED_BYTES: u64 = 256 << 20;
@@ -304,8 +304,8 @@ impl<'a, S: Select> Extractor<'a, S> {
         }
     }
 
-    /// Stores an error, and tells the walk to stop.
-    fn check(&mut self, result: Result<(), ExtractError>) -> ControlFlow<()> {
+    /// If `result` is an error, stores it and tells the walk to stop.
+    fn stop_on_error(&mut self, result: Result<(), ExtractError>) -> ControlFlow<()> {
         match result {
             Ok(()) => ControlFlow::Continue(()),
             Err(error) => {
@@ -329,7 +329,7 @@ impl<S: Select> Sink for Extractor<'_, S> {
         let Some(open) = &mut self.file else { return ControlFlow::Continue(()) };
         let is_stopped = self.stop.load(Ordering::Relaxed);
         let written = if is_stopped { Err(ExtractError::Cancelled) } else { open.write(&chunk.bytes) };
-        self.check(written)
+        self.stop_on_error(written)
     }
 
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
@@ -342,11 +342,11 @@ impl<S: Select> Sink for Extractor<'_, S> {
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
         let Some(open) = self.file.take() else { return ControlFlow::Continue(()) };
         if !is_complete {
-            return self.check(Err(ExtractError::Incomplete));
+            return self.stop_on_error(Err(ExtractError::Incomplete));
         }
         self.extracted.bytes = self.extracted.bytes.saturating_add(open.bytes);
         let ended = open.file.set_len(open.bytes).map_err(|error| failed(&open.path, error));
-        self.check(ended)
+        self.stop_on_error(ended)
     }
 }
 

@@ -122,7 +122,7 @@ struct Tag {
     digest: String,
 }
 
-/// Adds the tags in and below `folder`.
+/// Adds the tags in and below `directory`. Repositories are named by their path relative to `root`.
 fn find_tags(root: &Path, directory: &Path, tags: &mut Vec<Tag>) -> io::Result<()> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
     for entry in std::fs::read_dir(directory)? {

@@ -409,12 +409,12 @@ pub fn compare_swarm(expected: &SwarmObjects, listed: &SwarmObjects, rehearsal: 
 /// Returns whether a restored object equals the one in the backup. Services and nodes may have a higher version,
 /// because the restored manager updates their state. The engine lists networks without a version.
 fn is_same(kind: SwarmObjectKind, expected: &SwarmObject, found: &SwarmObject) -> bool {
-    let has_version = match kind {
+    let has_expected_version = match kind {
         SwarmObjectKind::Secret | SwarmObjectKind::Config => found.version == expected.version,
         SwarmObjectKind::Service | SwarmObjectKind::Node => found.version >= expected.version,
         SwarmObjectKind::Network => true,
     };
-    has_version && found.name == expected.name && found.data == expected.data
+    has_expected_version && found.name == expected.name && found.data == expected.data
 }
 
 fn describe(id: &str, object: &SwarmObject) -> String {

@@ -136,9 +136,14 @@ fn remove(path: &Path) -> io::Result<()> {
 /// Removes the cgroups named after a work directory. They must no longer contain processes.
 fn remove_cgroups(path: &Path) -> io::Result<()> {
     let Some(name) = path.file_name() else { return Ok(()) };
-    let hierarchies = std::fs::read_dir(CGROUPS).into_iter().flatten().flatten().map(|entry| entry.path());
-    let cgroups = hierarchies.chain([CGROUPS.into()]).map(|hierarchy| hierarchy.join(name));
-    for cgroup in cgroups.filter(|path| path.is_dir()) {
+    // Cgroups v1 has one hierarchy in each subdirectory. Cgroups v2 has a single one, in the directory itself.
+    let mut hierarchies: Vec<PathBuf> = match std::fs::read_dir(CGROUPS) {
+        Ok(entries) => entries.flatten().map(|entry| entry.path()).collect(),
+        Err(_) => Vec::new(),
+    };
+    hierarchies.push(CGROUPS.into());
+
+    for cgroup in hierarchies.iter().map(|hierarchy| hierarchy.join(name)).filter(|path| path.is_dir()) {
         // A cgroup is removed with `rmdir`. The control files in it cannot be removed, and need not be.
         for container in std::fs::read_dir(&cgroup)?.flatten().filter(|entry| entry.path().is_dir()) {
             std::fs::remove_dir(container.path())?;

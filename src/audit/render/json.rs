@@ -24,7 +24,8 @@ pub struct AuditDocument<'a> {
     /// Files and folders that could not be read, each with the reason.
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     unread: &'a [String],
-    /// Archives that could not be recognised. Each may be a backup of a part that is missing, so the verdict is not `ready`.
+    /// Archives that could not be recognised. Each may be a backup of a part that is missing, so the verdict is not
+    /// `ready`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unidentified: Vec<&'a str>,
     /// Clusters that were left out with `--ignore`.
@@ -122,7 +123,8 @@ struct BackupSet<'a> {
     /// The last rehearsal of each part that has one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     rehearsals: Vec<Rehearsal<'a>>,
-    /// What can be restored, ready or not: these parts, the earlier set or, without one, the newest archive of each part that passed.
+    /// What can be restored, ready or not: these parts, the earlier set or, without one, the newest archive of each
+    /// part that passed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     to_restore: Vec<Part<'a>>,
     /// How to restore the set or, if it is not ready, the earlier one. Empty if neither can be restored.
@@ -162,7 +164,8 @@ pub struct RestoreStep {
     pub warning: Option<String>,
     /// What must be there before.
     pub needs: Vec<String>,
-    /// Lines for bash, run by root. Several commands are one block, which ends at the first that fails. Absent if there is nothing to run.
+    /// Lines for bash, run by root. Several commands are one block, which ends at the first that fails. Absent if there
+    /// is nothing to run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
     /// How to see that it worked.

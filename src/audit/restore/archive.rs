@@ -78,18 +78,18 @@ fn reader(layer: &Layer) -> Option<&'static str> {
 #[derive(Debug, Clone)]
 pub(super) struct RestorePath {
     /// Whether `path` is relative to Docker's data root, which is only known when the commands run.
-    is_in_engine: bool,
+    is_in_data_root: bool,
     path: String,
 }
 
 impl RestorePath {
     pub(super) fn at(path: &str) -> Self {
-        Self { is_in_engine: false, path: path.to_owned() }
+        Self { is_in_data_root: false, path: path.to_owned() }
     }
 
     /// Creates a path below Docker's data root, which [`FIND_ROOT`] looks up. `path` must begin with a slash.
-    pub(super) fn in_engine(path: &str) -> Self {
-        Self { is_in_engine: true, path: path.to_owned() }
+    pub(super) fn in_data_root(path: &str) -> Self {
+        Self { is_in_data_root: true, path: path.to_owned() }
     }
 
     /// Returns this path with `suffix` appended. No slash is inserted.
@@ -98,15 +98,15 @@ impl RestorePath {
     }
 
     /// Returns the commands that must run before this path can be used.
-    pub(super) fn find(&self) -> Vec<String> {
-        if self.is_in_engine { FIND_ROOT.map(str::to_owned).to_vec() } else { Vec::new() }
+    pub(super) fn setup_commands(&self) -> Vec<String> {
+        if self.is_in_data_root { FIND_ROOT.map(str::to_owned).to_vec() } else { Vec::new() }
     }
 }
 
 /// Formats the path as one quoted word for bash.
 impl fmt::Display for RestorePath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", if self.is_in_engine { "\"$root\"" } else { "" }, shell_quoted(&self.path))
+        write!(f, "{}{}", if self.is_in_data_root { "\"$root\"" } else { "" }, shell_quoted(&self.path))
     }
 }
 
@@ -115,7 +115,7 @@ impl fmt::Display for RestorePath {
 pub(super) const FIND_ROOT: [&str; 2] = ["root=$(docker info --format '{{.DockerRootDir}}')", r#"test -d "$root""#];
 
 /// Returns the commands that unpack an archive into a fresh `directory`, removing what an earlier attempt left there.
-pub(super) fn extract(archive: &ArchiveRecord, directory: &RestorePath) -> [String; 3] {
+pub(super) fn unpack_all(archive: &ArchiveRecord, directory: &RestorePath) -> [String; 3] {
     [
         format!("rm -rf {directory}"),
         format!("mkdir -p {directory}"),
@@ -125,11 +125,11 @@ pub(super) fn extract(archive: &ArchiveRecord, directory: &RestorePath) -> [Stri
 
 /// Returns the commands that move the directory `member` of an archive to `target`, which must not exist. The rest of
 /// the archive is discarded, so it cannot overwrite anything.
-pub(super) fn unpack(archive: &ArchiveRecord, member: &str, target: &RestorePath) -> Vec<String> {
+pub(super) fn unpack_member(archive: &ArchiveRecord, member: &str, target: &RestorePath) -> Vec<String> {
     let staging = target.with(".new");
-    let mut commands = target.find();
+    let mut commands = target.setup_commands();
     commands.push(format!("if test -e {target}; then echo {target} exists already >&2; exit 1; fi"));
-    commands.extend(extract(archive, &staging));
+    commands.extend(unpack_all(archive, &staging));
     commands.push(format!("mv -T {} {target}", staging.with(&format!("/{member}"))));
     commands.push(format!("rm -rf {staging}"));
     commands

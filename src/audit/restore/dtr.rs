@@ -30,16 +30,16 @@ pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
     let removal = set.dtr.map(|dtr| remove(dtr, set));
     let images = set.images.map(|images| match &storage {
         Storage::Replica(id) => {
-            let volume = RestorePath::in_engine(&format!("/volumes/dtr-registry-{id}"));
+            let volume = RestorePath::in_data_root(&format!("/volumes/dtr-registry-{id}"));
             // If the archive has the whole volume, it is restored as a whole, so that its directories keep their
             // owners.
-            match member(images).strip_suffix("/_data/docker") {
+            match storage_member(images).strip_suffix("/_data/docker") {
                 Some(member) => unpack_images(images, member, &volume),
-                None => unpack_images(images, member(images), &volume.with("/_data/docker")),
+                None => unpack_images(images, storage_member(images), &volume.with("/_data/docker")),
             }
         }
         Storage::Nfs => {
-            let mut step = unpack_images(images, member(images), &RestorePath::at("/mnt/docker"));
+            let mut step = unpack_images(images, storage_member(images), &RestorePath::at("/mnt/docker"));
             step.action = "Unpack the images onto their share, if it no longer has them".to_owned();
             step.commands.insert(0, "mount -t nfs NFS_SERVER:/NFS_PATH /mnt".to_owned());
             step.commands.push("umount /mnt".to_owned());
@@ -76,7 +76,7 @@ fn remove(dtr: &ArchiveRecord, set: RestoreSet<'_>) -> PlannedRestoreStep {
 }
 
 /// Returns the directory in the archive that holds the images.
-pub(super) fn member(images: &ArchiveRecord) -> &str {
+pub(super) fn storage_member(images: &ArchiveRecord) -> &str {
     images.captured("storage").unwrap_or("docker")
 }
 
@@ -100,7 +100,7 @@ pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &Resto
     PlannedRestoreStep {
         action: "Unpack the images, on the node that will run the registry".to_owned(),
         needs,
-        commands: archive::unpack(images, member, target),
+        commands: archive::unpack_member(images, member, target),
         ..PlannedRestoreStep::default()
     }
 }

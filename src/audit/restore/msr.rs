@@ -18,7 +18,7 @@ pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
         ..PlannedRestoreStep::default()
     }];
     if let Some(images) = set.images {
-        steps.push(dtr::unpack_images(images, dtr::member(images), &RestorePath::at("IMAGE_VOLUME/docker")));
+        steps.push(dtr::unpack_images(images, dtr::storage_member(images), &RestorePath::at("IMAGE_VOLUME/docker")));
     }
     steps.push(PlannedRestoreStep {
         action: "Restore the metadata of MSR".to_owned(),

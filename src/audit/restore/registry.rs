@@ -17,7 +17,7 @@ pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {
 
 pub(super) fn steps(images: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
     let storage = storage(images);
-    let mut steps = vec![dtr::unpack_images(images, dtr::member(images), &storage.with("/docker"))];
+    let mut steps = vec![dtr::unpack_images(images, dtr::storage_member(images), &storage.with("/docker"))];
     if is_plain(images) {
         steps.push(check(&storage));
     }
@@ -31,11 +31,11 @@ fn storage(images: &ArchiveRecord) -> RestorePath {
         return RestorePath::at("IMAGE_VOLUME");
     }
 
-    let volume = dtr::member(images).strip_suffix("/_data/docker").map(last_name_str);
+    let volume = dtr::storage_member(images).strip_suffix("/_data/docker").map(last_name_str);
     // A recorded path with backslashes has been escaped for display, and cannot be used in a command.
     let directory = images.recorded("directory").filter(|path| path.starts_with('/') && !path.contains('\\'));
     match (volume, directory) {
-        (Some(volume), _) => RestorePath::in_engine(&format!("/volumes/{volume}/_data")),
+        (Some(volume), _) => RestorePath::in_data_root(&format!("/volumes/{volume}/_data")),
         (None, directory) => RestorePath::at(directory.unwrap_or("/var/lib/registry")),
     }
 }
@@ -43,7 +43,7 @@ fn storage(images: &ArchiveRecord) -> RestorePath {
 /// Returns the step that asks the registry for every restored repository, in case it is configured to use another
 /// directory.
 fn check(storage: &RestorePath) -> PlannedRestoreStep {
-    let mut commands = storage.find();
+    let mut commands = storage.setup_commands();
     commands.push(format!("cd {}", storage.with("/docker/registry/v2/repositories")));
     commands.push(
         r#"find * -path '*/_manifests/tags' -prune -printf '%h\n' | while read -r folder; do

@@ -79,7 +79,7 @@ fn velero_name(record: &ArchiveRecord) -> &str {
 /// If the database was running during the backup, its directory is not a usable copy. It is moved aside, because
 /// loading the dump into it would mix the two states.
 fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
-    let mut unpack = archive::extract(record, &archive::RestorePath::at("/data.new")).to_vec();
+    let mut unpack = archive::unpack_all(record, &archive::RestorePath::at("/data.new")).to_vec();
     unpack.push("data=$(find /data.new -path '*/secret/keys/secretkey' -printf '%h\\n')".to_owned());
     unpack.push(r#"mv -T "${data%/secret/keys}" /data"#.to_owned());
     let mut steps = vec![

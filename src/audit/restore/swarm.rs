@@ -8,7 +8,7 @@ use super::archive::{self, FIND_ROOT, RestorePath};
 
 /// Returns the directory in which a node keeps its Swarm state.
 fn directory() -> RestorePath {
-    RestorePath::in_engine("/swarm")
+    RestorePath::in_data_root("/swarm")
 }
 
 /// Whether the key file needs an unlock key.
@@ -43,8 +43,8 @@ fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
     // Every command that can fail runs before Docker is stopped and the old directory is moved. Docker is started
     // first, because an earlier attempt may have stopped it.
     let mut commands = vec!["systemctl start docker".to_owned()];
-    commands.extend(directory.find());
-    commands.extend(archive::extract(archive, &new));
+    commands.extend(directory.setup_commands());
+    commands.extend(archive::unpack_all(archive, &new));
     // These files would make the engine look for the old managers and tasks.
     commands.push(format!("rm -rf {unpacked}/{{docker-state.json,state.json,worker}}"));
     if is_locked(archive) {
@@ -116,7 +116,7 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
 /// Returns the last step of the whole restore, which removes the old Swarm directory and turns autolock back on.
 pub(super) fn clean_up(archive: &ArchiveRecord) -> PlannedRestoreStep {
     let (old, locked_key) = (directory().with(".old"), directory().with("/certificates/swarm-node.key.locked"));
-    let mut commands = directory().find();
+    let mut commands = directory().setup_commands();
     commands.push(format!("rm -rf {old} {old}.~* {locked_key}"));
     if is_locked(archive) {
         // The output is discarded because it contains the unlock key.

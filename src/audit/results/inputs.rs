@@ -35,8 +35,8 @@ pub struct ReadSettings<'a> {
 /// Returns a digest that changes whenever the archive or its sidecar files change. It is the same on all machines that
 /// share a directory.
 ///
-/// For an object in a store, the version dates from when the store was listed. If the object is replaced before it is
-/// read, the next listing gives a different version, so the result is not reused.
+/// The digest of an object in a store is computed from the listing, which may be older than the content that is read.
+/// That is safe: if the object was replaced in between, the next run computes another digest and ignores the result.
 pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io::Result<String> {
     let mut hasher = Hasher::new();
     match archive {
@@ -103,8 +103,8 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> S
         ("unlock keys", reading.unlock_key_files),
         ("secret keys", reading.secret_key_files),
     ] {
-        // The files of a job are rewritten whenever a container starts, so their times mean nothing. Their names change
-        // whenever the original files do.
+        // The files of a job are copies that are rewritten whenever a container starts, so their times mean nothing.
+        // The name identifies such a copy instead, because a changed original is copied under a new name.
         let version = |path: &PathBuf| {
             if path.starts_with(JOB_FILES) { path.to_string_lossy().into_owned() } else { file_version(path) }
         };

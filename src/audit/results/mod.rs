@@ -180,7 +180,7 @@ impl Results {
             }
             // An earlier verification started, and is either still running or has crashed.
             if entry.archive.is_none() && entry.attempts > 0 {
-                if self.is_elsewhere(&entry) {
+                if self.is_claimed_by_other_run(&entry) {
                     return Ok(Start::Elsewhere);
                 }
                 if !is_alone {
@@ -216,6 +216,7 @@ impl Results {
     /// Stores the report on an archive, unless the archive changed during its verification.
     pub fn store(&self, archive: &ArchivePath, report: &ArchiveRecord) {
         let Some(mut entry) = self.started().remove(archive) else { return };
+        // This attempt has finished, so it does not count as a crash.
         entry.attempts -= 1;
         if self.version(archive).is_ok_and(|version| version == entry.version) {
             entry.time = Timestamp::now();
@@ -297,8 +298,10 @@ impl Results {
     fn is_settled(&self, entry: &ResultEntry) -> bool {
         let Some(archive) = &entry.archive else { return entry.attempts >= MAX_ATTEMPTS };
         let is_encrypted = archive.secrets.as_ref().is_some_and(|secrets| secrets.encrypted);
+        // A recent result of a shared audit is reused even if it would otherwise be verified again.
         let is_of_this_audit = self.role != Role::Alone && entry.age() < MAX_RUN;
         match archive.verdict {
+            // If the passphrase may have changed, an earlier pass does not show that it still opens the archive.
             Overall::Pass => is_of_this_audit || !(is_encrypted && self.has_changing_secret),
             // Another machine may be able to read the archive, so only the merging run accepts a read error.
             Overall::Error => is_of_this_audit && self.role == Role::Merge,
@@ -308,7 +311,7 @@ impl Results {
 
     /// Returns whether a run with a different partition is verifying the archive. An unfinished entry of this run's own
     /// partition must be left over from a crash.
-    fn is_elsewhere(&self, entry: &ResultEntry) -> bool {
+    fn is_claimed_by_other_run(&self, entry: &ResultEntry) -> bool {
         let (Some(own_partition), Some(other)) = (self.partition(), entry.partition) else { return false };
         other != own_partition.index && other < own_partition.count && entry.age() < MAX_RUN
     }

@@ -14,8 +14,8 @@ pub struct Partition {
 /// Opening an archive takes about as long as reading this many bytes.
 const BYTES_TO_OPEN: u64 = 1 << 20;
 
-/// The length of a Swarm node ID. Swarm numbers the tasks of a job from 0, but substitutes the node ID for the number
-/// 0.
+/// The length of a Swarm node ID. Such an ID is accepted as the index 0, because Swarm passes it to the first task of a
+/// job in place of that task's number.
 const NODE_ID_CHARACTERS: usize = 25;
 
 /// The maximum number of runs. No real cluster has this many machines.

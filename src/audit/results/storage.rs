@@ -19,7 +19,7 @@ const MAX_BYTES: u64 = 256 << 20;
 /// A listing of an object store is reused for at least this long.
 const MIN_LIST_AGE: Duration = Duration::from_secs(1);
 /// A listing is also reused for this multiple of the time that it took, which limits the time spent on listing.
-const MIN_LIST_TIMES: u32 = 20;
+const LIST_REUSE_FACTOR: u32 = 20;
 
 /// The bit of a directory's mode that lets all users create files in it.
 const WRITABLE_BY_ALL: u32 = 0o002;
@@ -57,7 +57,7 @@ pub(super) enum Presence {
 
 /// Returns an ancestor of `directory` in which another user could have substituted their own directory. Such an
 /// ancestor is writable by all, and its child on the path belongs to neither root nor the current user.
-fn replaceable_in(directory: &Path) -> Option<PathBuf> {
+fn unsafe_ancestor(directory: &Path) -> Option<PathBuf> {
     let mut inner = directory.canonicalize().ok()?;
     while let Some(parent) = inner.parent().map(Path::to_owned) {
         let mode = std::fs::metadata(&parent).ok()?.mode();
@@ -88,7 +88,7 @@ impl ResultStorage {
                          delete the files in it"
                     )));
                 }
-                if let Some(parent) = replaceable_in(directory) {
+                if let Some(parent) = unsafe_ancestor(directory) {
                     return Err(AuditError::Usage(format!(
                         "another user may have put the folder for results {shown} into {}, to forge a verdict; use another folder",
                         escaped_path(&parent)
@@ -125,7 +125,7 @@ impl ResultStorage {
     pub(super) fn presence(&self, name: &str) -> io::Result<Presence> {
         let Some(names) = &self.names else { return Ok(Presence::Unknown) };
         let mut names = names.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_old = |names: &Listing| names.listed.elapsed() > MIN_LIST_AGE.max(names.time * MIN_LIST_TIMES);
+        let is_old = |names: &Listing| names.listed.elapsed() > MIN_LIST_AGE.max(names.time * LIST_REUSE_FACTOR);
         if names.as_ref().is_none_or(is_old) {
             let listed = Instant::now();
             let latest: BTreeSet<String> = self.names()?.into_iter().collect();

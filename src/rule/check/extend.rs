@@ -76,10 +76,7 @@ impl Checker<'_> {
 
     /// Completes the rule set. Returns `None` if any problem was reported.
     pub(super) fn finish(mut self, name: &str) -> Option<RuleSetContent> {
-        // The rules are ordered as in `RULES`, except that all relations share the position of the first one, `pair`.
-        // The sort is stable, so inherited relations stay ahead of the file's own.
-        let position = |key: &str| RULES.iter().position(|(known, _)| *known == key);
-        self.set.rules.sort_by_key(|rule| position(rule.table).min(position("pair")));
+        self.sort_rules();
         let dependent = self.remove_dependent();
 
         let checks =
@@ -103,7 +100,16 @@ impl Checker<'_> {
         Some(RuleSetContent { file_name: name.to_owned(), text: self.file_text.to_owned(), warnings, ..self.set })
     }
 
-    /// Removes the inherited rules that depend on a removed rule or group, and returns their identifiers.
+    /// Sorts the rules by kind, in the order of [`RULES`]. All relations count as one kind. The sort is stable, so
+    /// inherited rules stay ahead of the file's own.
+    fn sort_rules(&mut self) {
+        let position = |key: &str| RULES.iter().position(|(known, _)| *known == key);
+        let first_relation = position("pair");
+        self.set.rules.sort_by_key(|rule| position(rule.table).min(first_relation));
+    }
+
+    /// Removes the inherited rules that need a rule or a captured value which no longer exists. Returns their
+    /// identifiers.
     ///
     /// This is not an error, because the base may have gained those rules after this file was written.
     fn remove_dependent(&mut self) -> Vec<String> {

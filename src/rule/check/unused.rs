@@ -142,7 +142,8 @@ fn can_be_paired(unused: &[&Rule], set: &RuleSetContent) -> bool {
     has_counterpart && uses_probe(set, "certificate")
 }
 
-/// Returns whether a rule captures public keys. That also compares them, because a group must have a single value.
+/// Returns whether a rule captures public keys. Such a rule compares the keys, because different values of one captured
+/// group are reported as a conflict.
 fn compares_keys(rule: &Rule) -> bool {
     let RuleKind::Capture(capture) = &rule.kind else { return false };
     matches!(&capture.source, CaptureSource::Fact { name, .. } if name == "public-key")

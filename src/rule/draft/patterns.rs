@@ -17,7 +17,7 @@ const MAX_DEPTH: usize = 24;
 const MAX_PATTERN_BYTES: usize = 512;
 /// A name longer than this becomes `*`.
 const MAX_NAME_BYTES: usize = 120;
-/// After letters, a number shorter than this is taken as part of the name, as in `sha256`.
+/// A number that follows letters is part of the name, as in `sha256`, unless it has at least this many digits.
 const MIN_NUMBER_BYTES: usize = 6;
 /// A hexadecimal word of at least this length is taken as an identifier. Abbreviated Git commits have seven digits.
 const MIN_HEX_BYTES: usize = 7;
@@ -169,6 +169,7 @@ fn merge_varying_names(
 
     directories.retain(|_, names| {
         names.retain(|_, archives| *archives != all_archives);
+        // Each archive has exactly one name if every archive occurs, and none occurs twice.
         let occurrences = names.values().map(|archives| archives.count_ones()).fold(0, u32::saturating_add);
         let covered_archives = names.values().fold(0, |union, archives| union | archives);
         covered_archives == all_archives && occurrences == all_archives.count_ones()

@@ -65,11 +65,11 @@ pub struct ExtractionCheck {
     members: MemberChecks,
     findings: FindingCollector,
     max_findings: u64,
-    /// The parents of longer or deeper paths are not checked one by one.
+    /// If a path exceeds this length or `max_path_depth`, its parent directories are not checked.
     max_path_bytes: u64,
     max_path_depth: u64,
-    /// The directory of the previous member, or as much of its path as is free of links. The next member is probably in
-    /// the same directory, and its parents then need no check.
+    /// The directory of the previous member, up to the first symbolic link in its path. A path without links is called
+    /// *plain*. The next member is probably in the same directory, and its parents then need no check.
     plain_directory: ExtractedPath,
     /// The hard links whose target had not been seen when they were read.
     unresolved: Vec<UnresolvedLink>,
@@ -399,8 +399,9 @@ impl ExtractionCheck {
         let previous = self.paths.add_implied(self.paths.hash(path), kind);
         let is_replaced = matches!(previous, Previous::Kind(previous) if !previous.is_directory());
         // Hashing each parent takes quadratic time, as in `check_parents`.
-        let is_checked = to_u64(path.len()) <= self.max_path_bytes;
-        let mut is_new = previous == Previous::Nothing && is_checked;
+        let is_short = to_u64(path.len()) <= self.max_path_bytes;
+        // Add the parents, from the innermost one up to the first that is already known.
+        let mut is_new = previous == Previous::Nothing && is_short;
         while is_new {
             path = parent_path(path);
             is_new = !path.is_empty()
@@ -449,14 +450,15 @@ impl ExtractionCheck {
     fn add_hard_link(&mut self, entry: &Entry<'_>, path: &[u8], places: &[ExtractedPath], previous: Previous) {
         // If the member's own path is absolute, an absolute target just names another member.
         let is_absolute = entry.link.starts_with(b"/") && !entry.path.starts_with(b"/");
-        if is_absolute || unsafe_reason(entry.link).is_some() {
+        let is_unsafe = unsafe_reason(entry.link).is_some();
+        if is_absolute || is_unsafe {
             let message = "hard link to a target outside the extraction directory";
             self.report(FindingTopic::UnsafePath, &code::ENTRY_UNSAFE_PATH, entry, message);
-            // Extractors that remove the leading slash look for the target in the archive, so the check continues for a
-            // target that is merely absolute.
-            if !is_absolute || unsafe_reason(entry.link).is_some() {
-                return;
-            }
+        }
+        // The check continues for a target that is merely absolute, because extractors remove the leading slash and
+        // look for the target in the archive.
+        if is_unsafe {
+            return;
         }
 
         let target = normalized(entry.link);

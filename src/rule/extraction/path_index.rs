@@ -121,14 +121,14 @@ impl PathIndex {
 
     /// Adds the folded form of a new path. Returns an earlier path with the same folded form, if there is one.
     pub(super) fn find_collision(&mut self, path: &[u8]) -> Option<Collision> {
-        let is_plain = is_folded(path);
-        if is_plain && self.folded.is_empty() {
+        let is_already_folded = is_folded(path);
+        if is_already_folded && self.folded.is_empty() {
             return None;
         }
-        let form = if is_plain { None } else { Some(folded(path)) };
+        let form = if is_already_folded { None } else { Some(folded(path)) };
 
         // An earlier path that is its own folded form is stored only in `kinds`.
-        let plain_collision = match &form {
+        let collision_in_kinds = match &form {
             Some(form) if form != path && self.kind(self.hash(form)).is_some() => Some(Collision::With(form.clone())),
             _ => None,
         };
@@ -138,14 +138,14 @@ impl PathIndex {
             Some(position) => {
                 let position = u32::from_ne_bytes(position);
                 let other = self.text(position).map_or(Collision::WithUnnamed, |text| Collision::With(text.to_vec()));
-                plain_collision.or(Some(other))
+                collision_in_kinds.or(Some(other))
             }
             None => {
-                if !is_plain && self.folded.len() < self.max_paths {
+                if !is_already_folded && self.folded.len() < self.max_paths {
                     let position = self.keep_text(path);
                     self.folded.insert(hash, position.to_ne_bytes());
                 }
-                plain_collision
+                collision_in_kinds
             }
         }
     }

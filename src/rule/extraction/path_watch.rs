@@ -1,4 +1,4 @@
-//! Watches one path, to find out whether later members replace the one that was read from it.
+//! Finds out whether a member is overwritten by a later member of the same archive.
 //!
 //! `--inside` reads the first member with a given path, but a restore ends up with whatever was written there last,
 //! directly or through links. If the outcome is uncertain, the member counts as replaced, because the archive around a
@@ -38,6 +38,7 @@ impl PathWatch {
             places.inside.extend(written.inside);
         }
 
+        // Record the links that this member creates, and find out whether it is another name for the watched file.
         let is_alias = match entry.kind {
             EntryKind::Symlink => {
                 // The link may replace an earlier member or be replaced by a later one, so both outcomes are assumed.

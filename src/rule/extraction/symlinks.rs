@@ -19,12 +19,14 @@ use super::names::has_drive_letter;
 
 /// The maximum number of places that one path may resolve to.
 const MAX_PLACES: usize = 16;
-/// Multiplied by the limit `symlink-steps`, this gives the number of components that resolving one path may read.
+// The limit `symlink-steps` says how many links one path may go through. The next three constants are multiplied by it.
+
+/// The number of components that resolving a path may read, for each allowed link.
 const COMPONENTS_PER_LINK: u64 = 128;
-/// Multiplied by `symlink-steps`, this gives the number of branches for one path. Each target of a link adds a branch.
+/// The number of branches that resolving a path may create, for each allowed link. Each target of a link is a branch.
 const BRANCHES_PER_LINK: u64 = 4;
-/// Multiplied by `symlink-steps`, this gives the work that each path adds to the shared budget, in addition to its own
-/// length. Most paths use less than their length.
+/// The amount that each path adds to the shared work budget, for each allowed link. A path also adds its own length,
+/// which is more than most paths use.
 const WORK_PER_LINK: u64 = 2;
 /// The initial work budget is enough for this many paths of maximum cost.
 const EXPENSIVE_PATHS: u64 = 128;
