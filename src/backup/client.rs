@@ -12,12 +12,13 @@ pub(crate) fn unexpected_output(command: &Command) -> BackupError {
     BackupError::Refused(format!("unexpected output from `{}`; run it by hand to see the reason", command.describe()))
 }
 
-/// Whether the program ran and exited with an error code, as opposed to being missing or stopped.
+/// Returns whether the program ran and exited with an error code, as opposed to being missing or stopped.
 pub(crate) fn exited_with_error(error: &BackupError) -> bool {
     matches!(error, BackupError::Command(CommandError { cause: CommandFailure::Exit(_), .. }))
 }
 
-/// Replaces the general next step of an error that the program itself reported.
+/// If the program exited with an error code, replaces the generic advice at the end of the error message with `hint`.
+/// Other errors are returned unchanged.
 pub(crate) fn with_hint(error: BackupError, hint: &str) -> BackupError {
     match error {
         BackupError::Command(CommandError { cause: CommandFailure::Exit(code), command, run }) => {
@@ -29,14 +30,15 @@ pub(crate) fn with_hint(error: BackupError, hint: &str) -> BackupError {
     }
 }
 
-/// A warning if a successful program logged errors.
+/// Returns a warning if a program logged errors although it succeeded.
 pub(crate) fn logged_errors(run: &CommandRun) -> Option<String> {
-    let marks = ["level=error", "level=fatal", r#""level":"error""#, r#""level":"fatal""#, "erro[", "fata["];
+    let error_markers = ["level=error", "level=fatal", r#""level":"error""#, r#""level":"fatal""#, "erro[", "fata["];
     let mut errors = run.stderr_lines();
     errors.retain(|line| {
         let line = line.to_ascii_lowercase();
-        marks.iter().any(|mark| line.contains(mark))
+        error_markers.iter().any(|marker| line.contains(marker))
     });
+
     let last = errors.last()?;
     let count = errors.len();
     Some(format!("the command succeeded but logged {count} errors, the last one: {last}; see `ran` in the receipt"))

@@ -1,11 +1,11 @@
-//! Backs up what any command writes, or a file or folder as it is.
+//! Backs up the output of an arbitrary command, or an existing file or directory.
 //!
 //! ```text
 //! command ──► standard output ──────┐
-//!       └───► file or folder ──► read ──► archive
+//!       └───► file or directory ────┴──► archive
 //! ```
-//! Only the content tells what it is, so all rule sets apply. A file or directory that the command created is
-//! deleted after it was read.
+//! veritar does not know in advance what kind of data this is, so all rule sets apply. If the command created the file
+//! or directory, veritar deletes it after reading it.
 
 mod cleanup;
 mod created;
@@ -23,30 +23,32 @@ use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::naming::{archive_name, hostname, sanitize};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
-use crate::product_file::{self, Written};
+use crate::product_file::{self, PathState};
 use crate::publish::Target;
 use crate::run::Command;
 use cleanup::Cleanup;
 
 const BACKUP_ACTION: &str = "run the backup command";
 
-/// Options for a backup by any command.
+/// Options for a backup that runs an arbitrary command.
 #[derive(Debug, Clone)]
 pub struct CommandOptions {
-    /// What is backed up, such as `shop`: the archives and their series are named after it.
+    /// A name for the data, such as `shop`. The archives and their series are named after it.
     pub name: String,
-    /// Writes the backup to standard output, or to `path`. Without it, `path` is backed up as it is.
+    /// The command, which writes the backup to standard output or to `path`. Without a command, `path` is backed up as
+    /// it is.
     pub command: Option<Command>,
-    /// A file or folder.
+    /// The file or directory to back up.
     pub path: Option<PathBuf>,
-    /// Suffix of the archive, such as `sql`; `None` is that of the file at `path`, or `tar` for a folder.
+    /// The suffix of the archive, such as `sql`. The default is the suffix of the file at `path`, or `tar` for a
+    /// directory.
     pub suffix: Option<String>,
-    /// Where the archive is written, which must not be inside `path`. With `None`, that is not checked, and later runs
+    /// The target of the backup, which must not be inside `path`. If it is `None`, this is not checked, and later runs
     /// cannot report a `path` that a crash left behind.
     pub target: Option<Target>,
 }
 
-/// Backs up what a command writes.
+/// Backs up the output of a command.
 #[derive(Debug)]
 pub struct CommandBackup {
     options: CommandOptions,
@@ -59,13 +61,17 @@ impl CommandBackup {
         Self { options, cleanup: Cleanup::default() }
     }
 
+    /// Returns the suffix of the archive without its leading dot. It is empty if the options suggest none.
     fn suffix(&self) -> String {
-        let of_path = |path: &PathBuf| match path.extension() {
-            Some(suffix) if !path.is_dir() => suffix.to_string_lossy().into_owned(),
-            _ => String::from("tar"),
+        let suffix = match (&self.options.suffix, &self.options.path) {
+            (Some(suffix), _) => suffix.clone(),
+            (None, Some(path)) => match path.extension() {
+                Some(extension) if !path.is_dir() => extension.to_string_lossy().into_owned(),
+                _ => String::from("tar"),
+            },
+            (None, None) => String::new(),
         };
-        let suffix = self.options.suffix.clone().or_else(|| self.options.path.as_ref().map(of_path));
-        sanitize(suffix.unwrap_or_default().trim_start_matches('.'))
+        sanitize(suffix.trim_start_matches('.'))
     }
 
     fn read_action(path: &Path) -> String {
@@ -84,12 +90,15 @@ impl Product for CommandBackup {
 
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
         let CommandOptions { name, command, path, target, .. } = &self.options;
-        if let Some(command) = command.as_ref().filter(|command| !command.is_installed()) {
+        if let Some(command) = command
+            && !command.is_installed()
+        {
             return Err(BackupError::Refused(format!(
                 "`{}` does not start: there is no such program; check its name, and PATH",
                 command.describe()
             )));
         }
+
         let mut inspection = Inspection {
             name: archive_name(&[name, &hostname()], context),
             family: command_family(name),
@@ -104,6 +113,7 @@ impl Product for CommandBackup {
             inspection.facts.push(("path", escaped_path(path).to_string()));
             product_file::check_target(target.as_ref().and_then(Target::folder), path)?;
         }
+
         if let (Some(path), None) = (path, command) {
             let size = if path.is_dir() {
                 estimate_size(path, &pack_options(context))
@@ -119,13 +129,19 @@ impl Product for CommandBackup {
 
     fn plan(&self) -> Vec<PlannedStep> {
         let CommandOptions { command, path, .. } = &self.options;
-        let command = command.iter().map(|command| PlannedStep::command(BACKUP_ACTION, command));
-        command.chain(path.iter().map(|path| PlannedStep::internal(Self::read_action(path)))).collect()
+        let mut steps = Vec::new();
+        if let Some(command) = command {
+            steps.push(PlannedStep::command(BACKUP_ACTION, command));
+        }
+        if let Some(path) = path {
+            steps.push(PlannedStep::internal(Self::read_action(path)));
+        }
+        steps
     }
 
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let CommandOptions { command, path, .. } = &self.options;
-        let output = path.as_deref().filter(|_| command.is_some());
+        let output = if command.is_some() { path.as_deref() } else { None };
         let pending_removal = self.cleanup.begin(output, context)?;
 
         let written = match (command, path) {
@@ -147,7 +163,7 @@ impl Product for CommandBackup {
     }
 }
 
-/// The series of the backups with this name.
+/// Returns the name of the series that command backups called `name` form on this host.
 pub fn command_family(name: &str) -> String {
     format!("command/{}/{name}", hostname())
 }
@@ -168,11 +184,11 @@ fn run_and_copy(
     context: &BackupContext,
     out: &mut dyn Write,
 ) -> Result<ProductReport, BackupError> {
-    let before = Written::at(path);
+    let before = PathState::at(path);
     let command = command.clone().writing_to(path);
     context.stream(BACKUP_ACTION, &command, &mut io::sink())?;
 
-    if Written::at(path) == before {
+    if PathState::at(path) == before {
         return Err(BackupError::Refused(format!(
             "`{}` succeeded, but wrote nothing to {}; check the path in both",
             command.describe(),
@@ -182,7 +198,7 @@ fn run_and_copy(
     copy(path, context, out)
 }
 
-/// Writes a file as it is, or packs a folder.
+/// Writes `path` to `out`. A file is copied, and a directory is packed as a tar.
 fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
     context.notify(&CommandBackup::read_action(path));
     let mut report = ProductReport::default();

@@ -1,4 +1,4 @@
-//! What products use to run commands, report progress and notice a stop request.
+//! Provides [`BackupContext`], which products use to run commands, report progress and notice a stop request.
 //!
 //! Every command is reported while it runs and recorded for the receipt.
 
@@ -16,20 +16,20 @@ use crate::run::{
 };
 use crate::series::this_machine;
 
-/// Limit for captured output; the description of an engine has a few KiB.
+/// The limit for captured output. For comparison, `docker info` prints a few KiB.
 const MAX_CAPTURED_BYTES: usize = 16 << 20;
 
-/// Time between two attempts of [`BackupContext::poll`].
+/// The time between two attempts of [`BackupContext::poll`].
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The context of one backup run.
+/// The state that all steps of one backup run share. Clones record commands, errors and warnings in the same lists.
 #[derive(Clone)]
 pub struct BackupContext {
-    /// When set, the run ends as soon as it is safe.
+    /// The stop flag. When it is set, the run ends as soon as that is safe.
     pub stop: Arc<AtomicBool>,
-    /// Start time of the run.
+    /// The time at which the run started.
     pub now: jiff::ZonedDateTime,
-    /// This machine; `None` if it has no identifier, as in most containers.
+    /// The identity of this machine, or `None` if it has no machine identifier, as in most containers.
     pub machine: Option<Machine>,
     progress: ProgressHandler,
     commands: Arc<Mutex<Vec<CommandRecord>>>,
@@ -40,25 +40,25 @@ pub struct BackupContext {
 /// A command that was run, or that failed to start.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CommandRecord {
-    /// Its purpose, as an imperative: "stop the engine".
+    /// The purpose of the command as an imperative, such as "stop the engine".
     pub action: String,
     /// The shell command, without secrets.
     pub command: String,
-    /// Start time.
+    /// The time at which the command started.
     pub started: SystemTime,
-    /// Its exit status and output; `None` if it did not start.
+    /// The exit status and output, or `None` if the command did not start.
     pub run: Option<CommandRun>,
-    /// The error message, if it failed.
+    /// The error message, if the command failed.
     pub error: Option<String>,
 }
 
 impl BackupContext {
-    /// A context for a run that starts `now` and reports to `progress`.
+    /// Creates the context for a run that starts `now` and reports to `progress`.
     pub fn new(stop: Arc<AtomicBool>, now: jiff::ZonedDateTime, progress: ProgressHandler) -> Self {
         let commands: Arc<Mutex<Vec<CommandRecord>>> = Arc::default();
         let records = Arc::clone(&commands);
         let progress: ProgressHandler = Arc::new(move |event| {
-            record(&records, event);
+            record_event(&records, event);
             progress(event);
         });
         Self {
@@ -72,7 +72,7 @@ impl BackupContext {
         }
     }
 
-    /// All commands so far, in order.
+    /// Returns all commands that were started so far, in order.
     pub fn commands(&self) -> Vec<CommandRecord> {
         self.commands.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -87,25 +87,25 @@ impl BackupContext {
         self.errors.lock().unwrap_or_else(PoisonError::into_inner).push(error);
     }
 
-    /// The failures reported so far.
+    /// Removes and returns the failures that were reported so far.
     pub(crate) fn take_errors(&self) -> Vec<BackupError> {
         std::mem::take(&mut *self.errors.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Adds a warning for the receipt, also if the product fails later.
+    /// Adds a warning to the receipt. The warning is kept even if the product fails later.
     pub fn add_warning(&self, warning: String) {
         self.warnings.lock().unwrap_or_else(PoisonError::into_inner).push(warning);
     }
 
-    /// The warnings added so far.
+    /// Removes and returns the warnings that were added so far.
     pub(crate) fn take_warnings(&self) -> Vec<String> {
         std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Returns [`BackupError::Stopped`] if the stop flag is set.
+    /// Checks whether veritar was asked to stop.
     ///
     /// # Errors
-    /// The stop flag is set.
+    /// Returns [`BackupError::Stopped`] if the stop flag is set.
     pub fn check_stop(&self) -> Result<(), BackupError> {
         if self.stop.load(Ordering::Relaxed) { Err(BackupError::Stopped) } else { Ok(()) }
     }
@@ -115,7 +115,7 @@ impl BackupContext {
         (self.progress)(&CommandProgress::Message(message));
     }
 
-    /// Sends a message that is shown even if no progress is wanted.
+    /// Sends an urgent message, which is shown even if progress output is turned off.
     pub fn alarm(&self, message: &str) {
         (self.progress)(&CommandProgress::Alarm(message));
     }
@@ -123,7 +123,7 @@ impl BackupContext {
     /// Runs a read-only command and returns its standard output.
     ///
     /// # Errors
-    /// It failed, or wrote more than 16 MiB.
+    /// Fails if the command fails or writes more than 16 MiB.
     pub fn capture(&self, action: &str, command: &Command) -> Result<Vec<u8>, BackupError> {
         let mut output = CapturedOutput(Vec::new());
         self.stream(action, command, &mut output)?;
@@ -133,7 +133,7 @@ impl BackupContext {
     /// Runs a command and writes its standard output to `out`.
     ///
     /// # Errors
-    /// It failed, or `out` did.
+    /// Fails if the command fails or `out` cannot be written.
     pub fn stream(&self, action: &str, command: &Command, out: &mut dyn Write) -> Result<CommandRun, BackupError> {
         (self.progress)(&CommandProgress::Started { action, command: &command.describe() });
         match run_command(command, out, &self.stop, &mut |line| (self.progress)(&CommandProgress::Message(line))) {
@@ -148,7 +148,7 @@ impl BackupContext {
     /// Runs a read-only command twice a second until `accept` returns a value for its output.
     ///
     /// # Errors
-    /// `accept` returned nothing within `timeout`: the error is that of the last attempt.
+    /// Fails with the error of the last attempt if `accept` returns no value within `timeout`.
     pub fn poll<T>(
         &self,
         action: &str,
@@ -160,9 +160,11 @@ impl BackupContext {
         let start = Instant::now();
         loop {
             let mut output = CapturedOutput(Vec::new());
-            let command = command.clone().stall_timeout(timeout.saturating_sub(start.elapsed()).max(POLL_INTERVAL));
+            let remaining = timeout.saturating_sub(start.elapsed());
+            let command = command.clone().stall_timeout(remaining.max(POLL_INTERVAL));
             let result = run_command(&command, &mut output, &self.stop, &mut |_| {});
             let is_timed_out = start.elapsed() >= timeout;
+
             match result {
                 Ok(run) => {
                     if let Some(value) = accept(&output.0) {
@@ -186,11 +188,12 @@ impl BackupContext {
         }
     }
 
-    /// The same context with its own stop flag, for cleaning up after a stop request.
+    /// Returns a clone with a new, unset stop flag, so that cleanup commands can still run after a stop request.
     pub fn ignoring_stop(&self) -> Self {
         Self { stop: Arc::default(), ..self.clone() }
     }
 
+    /// Adds `error` to the record of the command that caused it.
     fn record_failure(&self, error: CommandError) -> BackupError {
         let mut commands = self.commands.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(record) =
@@ -214,18 +217,24 @@ impl CommandRecord {
         self.run.is_none() && self.error.is_none()
     }
 
-    /// Whether the command exited with 0 and without an error.
+    /// Returns whether the command exited with code 0 and no error was recorded.
     pub fn is_success(&self) -> bool {
         self.error.is_none() && self.run.as_ref().is_some_and(|run| run.exit == ExitStatus::Code(0))
     }
 }
 
-fn record(commands: &Mutex<Vec<CommandRecord>>, event: &CommandProgress<'_>) {
+/// Updates the list of commands when a command starts or finishes.
+fn record_event(commands: &Mutex<Vec<CommandRecord>>, event: &CommandProgress<'_>) {
     let mut commands = commands.lock().unwrap_or_else(PoisonError::into_inner);
     match *event {
         CommandProgress::Started { action, command } => {
-            let (action, command) = (action.to_owned(), command.to_owned());
-            commands.push(CommandRecord { action, command, started: SystemTime::now(), run: None, error: None });
+            commands.push(CommandRecord {
+                action: action.to_owned(),
+                command: command.to_owned(),
+                started: SystemTime::now(),
+                run: None,
+                error: None,
+            });
         }
         CommandProgress::Finished { action, run } => {
             let is_same = |record: &&mut CommandRecord| record.is_unfinished() && record.action == action;
@@ -237,6 +246,7 @@ fn record(commands: &Mutex<Vec<CommandRecord>>, event: &CommandProgress<'_>) {
     }
 }
 
+/// Collects the output of a command, up to [`MAX_CAPTURED_BYTES`].
 struct CapturedOutput(Vec<u8>);
 
 impl Write for CapturedOutput {

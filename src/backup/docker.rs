@@ -1,4 +1,5 @@
-//! Queries a Docker engine through the `docker` client, and validates names of images, versions and secrets for it.
+//! Queries a Docker engine through the `docker` client. It also validates the image names, versions and secrets that
+//! are passed to the client.
 //!
 //! Queries change nothing. Descriptions of containers can contain secrets, so errors never quote them.
 
@@ -13,11 +14,11 @@ use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::run::Command;
 
-/// Output of `docker info`.
+/// The fields that veritar needs from the output of `docker info`.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct EngineInfo {
-    /// Host name.
+    /// The name of the engine's host.
     pub(crate) name: String,
     pub(crate) server_version: String,
     pub(crate) docker_root_dir: PathBuf,
@@ -45,7 +46,7 @@ struct ClusterInfo {
     id: String,
 }
 
-/// State of an engine in its swarm.
+/// The state of an engine in its swarm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum NodeState {
@@ -60,7 +61,8 @@ pub(crate) enum NodeState {
 }
 
 impl NodeState {
-    /// Whether the state can still change by itself: a node is in error after its start until it reaches its peers.
+    /// Returns whether the state can still change by itself. This includes `Error`, which a restarted node reports
+    /// until it reaches its peers.
     pub(crate) fn is_transient(self) -> bool {
         matches!(self, Self::Pending | Self::Error | Self::Unknown)
     }
@@ -80,7 +82,7 @@ impl fmt::Display for NodeState {
 }
 
 impl EngineInfo {
-    /// The command whose output is parsed here.
+    /// Returns the `docker info` command whose output this type parses.
     pub(crate) fn command(docker: &Command) -> Command {
         docker.clone().args(["info", "--format", "{{json .}}"])
     }
@@ -91,6 +93,7 @@ impl EngineInfo {
         if info.is_from_engine() {
             return Ok(info);
         }
+
         let errors = info.server_errors.unwrap_or_default();
         let reason = if errors.is_empty() { "no reason given".to_owned() } else { errors.join(" | ") };
         Err(BackupError::Refused(format!(
@@ -101,12 +104,13 @@ impl EngineInfo {
         )))
     }
 
-    /// `None` if the engine did not answer.
+    /// Parses the output of [`Self::command`]. Returns `None` if the engine did not answer.
     pub(crate) fn parse(output: &[u8]) -> Option<Self> {
         serde_json::from_slice(output).ok().filter(Self::is_from_engine)
     }
 
-    /// Without an engine, the client describes only itself, and still exits with 0.
+    /// Returns whether an engine answered. If none is reachable, the client describes only itself, and still exits with
+    /// 0.
     fn is_from_engine(&self) -> bool {
         let has_errors = self.server_errors.as_ref().is_some_and(|errors| !errors.is_empty());
         !has_errors && !self.name.is_empty() && !self.server_version.is_empty()
@@ -122,32 +126,44 @@ impl EngineInfo {
     }
 }
 
-/// Lists containers whose names contain `part`; `all` includes stopped ones.
+/// Selects the containers that [`container_names`] lists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ContainerScope {
+    Running,
+    /// Both running and stopped containers.
+    All,
+}
+
+/// Lists the names of the containers whose name contains `part`.
 ///
 /// A client that is connected to UCP instead of an engine prefixes names with `NODE/`.
 pub(crate) fn container_names(
     docker: &Command,
     part: &str,
-    all: bool,
+    scope: ContainerScope,
     context: &BackupContext,
 ) -> Result<Vec<String>, BackupError> {
     let filter = format!("name={part}");
-    let command = docker.clone().args(["container", "ls"]).args(all.then_some("--all"));
+    let mut command = docker.clone().args(["container", "ls"]);
+    if scope == ContainerScope::All {
+        command = command.arg("--all");
+    }
     let command = command.args(["--filter", &filter, "--format", "{{.Names}}"]);
     let output = context.capture("list containers", &command)?;
+
     // A container that others link to has several names, separated by commas.
     let output = String::from_utf8_lossy(&output);
     let names = output.lines().flat_map(|line| line.split(',').map(str::trim));
     Ok(names.filter(|name| !name.is_empty()).map(str::to_owned).collect())
 }
 
-/// Output of `docker container inspect`.
+/// The fields that veritar needs from the output of `docker container inspect`.
 #[derive(Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct Container {
     config: ContainerConfig,
     state: Option<ContainerState>,
-    mounts: Option<Vec<Mount>>,
+    mounts: Option<Vec<ContainerMount>>,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -166,8 +182,8 @@ struct ContainerState {
 
 #[derive(Clone, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Mount {
-    /// The volume; bind mounts have none.
+struct ContainerMount {
+    /// The name of the volume. It is empty for a bind mount.
     #[serde(default)]
     name: String,
 }
@@ -206,19 +222,20 @@ impl Container {
         split_image(self.config.image.as_deref()?).1
     }
 
-    /// The image `name` in the same registry and organisation; `None` if the container's image is known only by its
-    /// digest.
+    /// Returns the image called `name` in the same registry and organisation as this container's image. Returns `None`
+    /// if the container's image is known only by its digest.
     fn sibling_image(&self, name: &str) -> Option<String> {
-        let (organisation, _) = split_image(self.config.image.as_deref()?).0.rsplit_once('/')?;
+        let (repository, _tag) = split_image(self.config.image.as_deref()?);
+        let (organisation, _name) = repository.rsplit_once('/')?;
         Some(format!("{organisation}/{name}"))
     }
 }
 
-/// Splits an image reference into its repository and its tag; a digest is dropped.
+/// Splits an image reference into its repository and its tag. A digest is dropped.
 pub(crate) fn split_image(image: &str) -> (&str, Option<&str>) {
     let image = image.split_once('@').map_or(image, |(image, _)| image);
     match image.rsplit_once(':') {
-        // Before a slash, the colon separates a port.
+        // If a slash follows the colon, the colon introduces the port of a registry and not a tag.
         Some((repository, tag)) if !tag.contains('/') => (repository, Some(tag)),
         _ => (image, None),
     }
@@ -250,7 +267,7 @@ pub(crate) fn validate_env_secret(what: &str, secret: &Secret) -> Result<(), Bac
     )))
 }
 
-/// Version of UCP or DTR: three numbers and an optional suffix.
+/// A version of UCP or DTR, which consists of three numbers and an optional suffix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Version {
     text: String,
@@ -258,32 +275,41 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    /// Accepts only text that is safe in an image tag and in a file name.
+    /// Parses a version such as `3.4.5` or `v3.10.2-beta4`. It accepts only text that is safe in an image tag and in a
+    /// file name.
     pub(crate) fn parse(text: &str) -> Option<Self> {
+        const MAX_BYTES: usize = 40;
+
         let text = text.trim();
         let text = text.strip_prefix('v').unwrap_or(text);
-        let end = text.find(|letter: char| !letter.is_ascii_digit() && letter != '.').unwrap_or(text.len());
-        let (numbers, suffix) = text.split_at(end);
-        let mut numbers = numbers.split('.').map(|number| number.parse::<u32>().ok());
-        let numbers = (numbers.next()??, numbers.next()??, numbers.next()??);
+        let suffix_start = text.find(|letter: char| !letter.is_ascii_digit() && letter != '.').unwrap_or(text.len());
+        let (numbers, suffix) = text.split_at(suffix_start);
+
+        let mut numbers = numbers.split('.');
+        let major = numbers.next()?.parse().ok()?;
+        let minor = numbers.next()?.parse().ok()?;
+        let patch = numbers.next()?.parse().ok()?;
+
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-        let is_valid =
-            text.len() <= 40 && suffix.bytes().all(is_allowed) && (suffix.is_empty() || suffix.starts_with('-'));
-        is_valid.then(|| Self { text: text.to_owned(), numbers })
+        let is_valid_suffix = suffix.bytes().all(is_allowed) && (suffix.is_empty() || suffix.starts_with('-'));
+        if text.len() > MAX_BYTES || !is_valid_suffix {
+            return None;
+        }
+        Some(Self { text: text.to_owned(), numbers: (major, minor, patch) })
     }
 
     /// Parses a version given as an option.
     pub(crate) fn from_option(text: Option<&str>) -> Result<Option<Self>, BackupError> {
-        let parse = |text: &str| {
-            Self::parse(text).ok_or_else(|| {
-                let text = escaped_short(text.as_bytes());
-                BackupError::Usage(format!("invalid version {text}; give three numbers, such as 3.4.5"))
-            })
+        let Some(text) = text else { return Ok(None) };
+        let Some(version) = Self::parse(text) else {
+            let text = escaped_short(text.as_bytes());
+            return Err(BackupError::Usage(format!("invalid version {text}; give three numbers, such as 3.4.5")));
         };
-        text.map(parse).transpose()
+        Ok(Some(version))
     }
 
-    /// Chooses the version to run: the one given, otherwise that of the running product.
+    /// Chooses the version of the backup command. The version that the user gave takes precedence over that of the
+    /// running product.
     pub(crate) fn choose(
         product: &str,
         given: Option<Self>,
@@ -316,19 +342,23 @@ impl fmt::Display for Version {
     }
 }
 
-/// Chooses the image to run: the one given, otherwise the image `name` beside that of the running product, otherwise
-/// the public one, which moved from `docker/` to `mirantis/` with version `moved`.
+/// Chooses the image that contains the backup command.
+///
+/// An image that the user gave takes precedence. The next choice is the image `name` from the same registry and
+/// organisation as the running product. The last resort is the public image, which moved from `docker/` to `mirantis/`
+/// in the version `first_mirantis_version`.
 pub(crate) fn choose_image(
     name: &str,
     given: Option<&str>,
     running: Option<&Container>,
     version: &Version,
-    moved: (u32, u32, u32),
+    first_mirantis_version: (u32, u32, u32),
     warnings: &mut Vec<String>,
 ) -> Result<String, BackupError> {
     let known = given.map(str::to_owned).or_else(|| running?.sibling_image(name));
     let image = known.unwrap_or_else(|| {
-        let image = format!("{}/{name}", if version.is_at_least(moved) { "mirantis" } else { "docker" });
+        let organisation = if version.is_at_least(first_mirantis_version) { "mirantis" } else { "docker" };
+        let image = format!("{organisation}/{name}");
         warnings.push(format!("no image given, and none found on this engine; using {image}"));
         image
     });

@@ -1,4 +1,4 @@
-//! Why a backup failed.
+//! Defines [`BackupError`], which covers every failure of a backup run.
 
 use thiserror::Error;
 use veritar_archive::PackError;
@@ -7,7 +7,9 @@ use crate::encrypt::EncryptError;
 use crate::publish::PublishError;
 use crate::run::{CommandError, CommandFailure};
 
-/// Why a backup failed, or what failed besides the archive. Messages name the file or command and end with the next step.
+/// A failure during a backup. Some failures, such as a failed cleanup, do not affect the archive.
+///
+/// Each message names the file or command, and ends with advice on what to do next.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum BackupError {
@@ -41,12 +43,13 @@ pub enum BackupError {
 }
 
 impl BackupError {
-    /// A method of [`Product`](super::Product) was called in the wrong order.
+    /// Returns the error for calling the methods of [`Product`](super::Product) in the wrong order.
     pub(crate) fn not_inspected() -> Self {
         Self::Refused("the product was not inspected before its backup; please report this".to_owned())
     }
 
-    /// Whether the target directory is full or its quota is exceeded. A product reports that as a failed write.
+    /// Returns whether the target directory is full or its quota is exceeded. Products report this as a failed write,
+    /// so the cause can be nested in an I/O error.
     pub(crate) fn is_target_full(&self) -> bool {
         let write_error = match self {
             Self::Publish(error) => return error.is_out_of_space(),
@@ -55,11 +58,11 @@ impl BackupError {
             | Self::Encrypt(EncryptError::Write(error)) => error,
             _ => return false,
         };
-        let of_target = write_error.get_ref().and_then(|cause| cause.downcast_ref::<PublishError>());
-        of_target.is_some_and(PublishError::is_out_of_space)
+        let publish_error = write_error.get_ref().and_then(|cause| cause.downcast_ref::<PublishError>());
+        publish_error.is_some_and(PublishError::is_out_of_space)
     }
 
-    /// Whether the stop flag caused the error.
+    /// Returns whether the stop flag caused the error.
     pub fn is_stopped(&self) -> bool {
         match self {
             Self::Stopped | Self::Pack(PackError::Stopped) => true,

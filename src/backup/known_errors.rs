@@ -2,10 +2,11 @@
 
 use crate::run::{CommandError, CommandFailure, CommandRun};
 
-/// Lower-case words that all occur in one line, and the explanation with the next step.
+/// A known error has two parts. The first lists lower-case words that must all occur in one line of stderr. The second
+/// explains the error and says what to do.
 pub(crate) type KnownError = (&'static [&'static str], &'static str);
 
-/// Errors of the Docker client.
+/// The known errors of the Docker client.
 const DOCKER: &[KnownError] = &[
     (
         &["docker", "daemon", "permission denied"],
@@ -22,15 +23,16 @@ const DOCKER: &[KnownError] = &[
     (&["flag provided but not defined"], "this version does not support an option; check the version"),
 ];
 
-/// The last line of stderr that matches a known error, and its explanation.
-pub(crate) fn find(error: &CommandError, product: &[KnownError]) -> Option<(String, &'static str)> {
+/// Returns the last line of stderr that matches one of `product_errors` or an error of the Docker client, together with
+/// the explanation.
+pub(crate) fn find(error: &CommandError, product_errors: &[KnownError]) -> Option<(String, &'static str)> {
     relevant_lines(error).into_iter().rev().find_map(|line| {
-        let (_, explanation) = product.iter().chain(DOCKER).find(|(words, _)| contains_all(&line, words))?;
+        let (_, explanation) = product_errors.iter().chain(DOCKER).find(|(words, _)| contains_all(&line, words))?;
         Some((line, *explanation))
     })
 }
 
-/// The last line of stderr that contains all words.
+/// Returns the last line of stderr that contains all `words`.
 pub(crate) fn find_line(error: &CommandError, words: &[&str]) -> Option<String> {
     relevant_lines(error).into_iter().rev().find(|line| contains_all(line, words))
 }
@@ -40,7 +42,8 @@ fn contains_all(line: &str, words: &[&str]) -> bool {
     words.iter().all(|word| line.contains(word))
 }
 
-/// Lines of stderr above log level `info`. Empty unless the command exited by itself: otherwise stderr is not the cause.
+/// Returns the lines of stderr above the log level `info`. Returns no lines unless the command exited by itself,
+/// because stderr does not explain other failures.
 fn relevant_lines(error: &CommandError) -> Vec<String> {
     if !matches!(error.cause, CommandFailure::Exit(_)) {
         return Vec::new();

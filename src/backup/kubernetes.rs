@@ -1,6 +1,6 @@
-//! Queries a Kubernetes cluster through `kubectl`: deployments, and where the data of a volume is stored.
+//! Queries a Kubernetes cluster through `kubectl`, to look up deployments and to find where a volume stores its data.
 //!
-//! Queries change nothing. Names are validated, so that `kubectl` cannot take them for options.
+//! Queries change nothing. Names are validated, so that `kubectl` cannot mistake them for options.
 
 use std::path::{Path, PathBuf};
 
@@ -17,9 +17,9 @@ use crate::run::Command;
 pub struct KubernetesCluster {
     /// The `kubectl` program with options that every call needs.
     pub kubectl: Command,
-    /// Context of the kubeconfig; `None` is the current one.
+    /// The kubeconfig context. The default is the current context.
     pub context: Option<String>,
-    /// Namespace; `None` is that of the context.
+    /// The namespace. The default is the namespace of the context.
     pub namespace: Option<String>,
 }
 
@@ -29,45 +29,47 @@ impl Default for KubernetesCluster {
     }
 }
 
-/// A PersistentVolume.
+/// A Kubernetes PersistentVolume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Volume {
-    /// Its name.
+    /// The name of the PersistentVolume object.
     pub name: String,
-    /// Nodes that can mount it; empty if all can.
+    /// The nodes that can mount the volume. The list is empty if all nodes can.
     pub nodes: Vec<String>,
-    /// Where its data is stored.
+    /// The place where the volume stores its data.
     pub source: VolumeSource,
 }
 
 /// Where a PersistentVolume stores its data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VolumeSource {
-    /// A directory of a node: `hostPath` or `local`.
+    /// A directory on a node, from a volume of type `hostPath` or `local`.
     Directory(PathBuf),
     /// An NFS export.
     Nfs {
-        /// Host name or address of the server.
+        /// The host name or address of the server.
         server: String,
-        /// Path on the server.
+        /// The path on the server.
         path: String,
     },
-    /// A CSI driver, which has no path.
+    /// Storage that the named CSI driver manages. It has no path.
     Csi(String),
     /// Any other kind.
     Other,
 }
 
-/// Template with one field per line; `kubectl` prints an empty line for a field that the volume does not have.
+/// A JSONPath template that prints one field per line. `kubectl` prints an empty line for a field that the volume does
+/// not have.
 const VOLUME_FIELDS: &str = r#"{.spec.hostPath.path}{"\n"}{.spec.local.path}{"\n"}{.spec.nfs.server}{"\n"}{.spec.nfs.path}{"\n"}{.spec.csi.driver}{"\n"}{.spec.nodeAffinity.required.nodeSelectorTerms[*].matchExpressions[*].values[*]}{"\n"}"#;
 
 impl KubernetesCluster {
-    /// `kubectl` with the options for this cluster.
+    /// Returns `kubectl` with the options for this cluster.
     pub(crate) fn command(&self) -> Command {
         self.add_options(self.kubectl.clone())
     }
 
-    /// Adds the options for this cluster; `kubectl` and `veritar` use the same names.
+    /// Adds the options that select this cluster. `command` can be `kubectl` or `veritar`, because both use the same
+    /// option names.
     pub(crate) fn add_options(&self, mut command: Command) -> Command {
         for (option, value) in [("--context", &self.context), ("--namespace", &self.namespace)] {
             if let Some(value) = value {
@@ -77,15 +79,15 @@ impl KubernetesCluster {
         command
     }
 
-    /// `kubectl get` with a template for its output.
+    /// Returns a `kubectl get` command that formats its output with a JSONPath template.
     pub(crate) fn get(&self, kind: &str, name: &str, template: &str) -> Command {
         self.command().args(["get", kind, name, "-o"]).arg(format!("jsonpath={template}"))
     }
 
-    /// The kubeconfig context in use; `None` if there is none, as inside a cluster.
+    /// Returns the kubeconfig context in use, or `None` if there is none, as is the case inside a cluster.
     ///
     /// # Errors
-    /// `kubectl` is missing, or veritar was asked to stop.
+    /// Fails if `kubectl` is missing, or veritar was asked to stop.
     pub(crate) fn current_context(&self, context: &BackupContext) -> Result<Option<String>, BackupError> {
         if let Some(name) = &self.context {
             return Ok(Some(escaped_short(name.as_bytes())));
@@ -101,7 +103,7 @@ impl KubernetesCluster {
     /// Finds the volume of a PersistentVolumeClaim.
     ///
     /// # Errors
-    /// A query failed, or the claim has no volume.
+    /// Fails if a query fails, or the claim has no volume.
     pub fn volume(&self, claim: &str, context: &BackupContext) -> Result<Volume, BackupError> {
         validate_name(claim, "PersistentVolumeClaim")?;
         let command = self.get("persistentvolumeclaim", claim, r#"{.spec.volumeName}{"\n"}{.status.phase}{"\n"}"#);
@@ -121,6 +123,7 @@ impl KubernetesCluster {
                 escaped(phase.as_bytes())
             )));
         }
+
         validate_name(volume, "PersistentVolume")?;
         let command = self.get("persistentvolume", volume, VOLUME_FIELDS);
         let output = context.capture("look up where the volume is stored", &command).map_err(|error| {
@@ -149,10 +152,10 @@ impl Volume {
         Some(Self { name: name.to_owned(), nodes, source })
     }
 
-    /// The path of the data on this machine.
+    /// Returns the path of the volume's data on this machine.
     ///
     /// # Errors
-    /// This machine cannot read the volume; the message says why and what to do.
+    /// Fails if this machine cannot read the volume. The message says why and what to do.
     pub fn local_directory(&self) -> Result<PathBuf, String> {
         self.find_directory(&std::fs::read("/proc/self/mountinfo").unwrap_or_default())
     }
@@ -193,11 +196,13 @@ impl Volume {
     }
 }
 
-/// Finds where the export of `server` that contains `path` is mounted. The format of mountinfo is described in proc(5).
+/// Returns the local path of the directory `path` on the NFS server `server`. If several mounts contain it, the most
+/// specific one is used. The format of `mountinfo` is described in proc(5).
 fn find_nfs_mount(mountinfo: &[u8], server: &str, path: &str) -> Option<PathBuf> {
     let path = Path::new(path);
     let mut best: Option<(usize, PathBuf)> = None;
     for line in mountinfo.split(|byte| *byte == b'\n') {
+        // A line has the form `ID PARENT DEVICE ROOT MOUNT_POINT … - TYPE SOURCE …`.
         let line = std::str::from_utf8(line).unwrap_or_default();
         let Some((before, after)) = line.split_once(" - ") else { continue };
         let mut before = before.split(' ').skip(3);
@@ -208,31 +213,37 @@ fn find_nfs_mount(mountinfo: &[u8], server: &str, path: &str) -> Option<PathBuf>
         if !file_system.starts_with("nfs") {
             continue;
         }
+
         // A bind mount of a subdirectory has that subdirectory as its root.
-        let export =
-            format!("{}{}", unescape_octal(export).trim_end_matches('/'), unescape_octal(root).trim_end_matches('/'));
-        let Ok(rest) = path.strip_prefix(if export.is_empty() { "/" } else { &export }) else { continue };
-        if best.as_ref().is_none_or(|(length, _)| *length < export.len()) {
+        let export = unescape_octal(export);
+        let root = unescape_octal(root);
+        let mounted = format!("{}{}", export.trim_end_matches('/'), root.trim_end_matches('/'));
+        let Ok(rest) = path.strip_prefix(if mounted.is_empty() { "/" } else { &mounted }) else { continue };
+
+        if best.as_ref().is_none_or(|(best_length, _)| *best_length < mounted.len()) {
             let mount_point = PathBuf::from(unescape_octal(mount_point));
-            best = Some((export.len(), if rest.as_os_str().is_empty() { mount_point } else { mount_point.join(rest) }));
+            let local_path = if rest.as_os_str().is_empty() { mount_point } else { mount_point.join(rest) };
+            best = Some((mounted.len(), local_path));
         }
     }
     best.map(|(_, path)| path)
 }
 
-/// The kernel writes white space and backslashes in mountinfo as octal codes.
+/// Decodes the octal escapes that the kernel uses for white space and backslashes in mountinfo.
 fn unescape_octal(field: &str) -> String {
-    [("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")]
-        .iter()
-        .fold(field.to_owned(), |field, (code, letter)| field.replace(code, letter))
+    field.replace("\\040", " ").replace("\\011", "\t").replace("\\012", "\n").replace("\\134", "\\")
 }
 
-/// Checks the name of an object: lower-case letters, digits, dashes and dots, beginning with a letter or digit.
+/// Checks the name of a Kubernetes object. It must consist of lower-case letters, digits, dashes and dots, and begin
+/// with a letter or digit.
 pub(crate) fn validate_name(name: &str, kind: &str) -> Result<(), BackupError> {
+    /// Kubernetes uses the limit for DNS names.
+    const MAX_NAME_BYTES: usize = 253;
+
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'-' | b'.');
     if name.bytes().all(is_allowed)
         && name.starts_with(|first: char| first.is_ascii_alphanumeric())
-        && name.len() <= 253
+        && name.len() <= MAX_NAME_BYTES
     {
         return Ok(());
     }

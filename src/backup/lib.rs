@@ -9,9 +9,16 @@
 //! command ────────► any of these three ──────────┘
 //! ```
 //!
-//! A [`Product`], such as [`Swarm`], only knows what to run and which bytes are the archive. [`back_up`] does the rest for all
-//! products. It compresses, encrypts and verifies the bytes, gives the archive its final name in the [`Target`] only if it
-//! passed, and writes a receipt. A [`Pruner`] applies a [`Retention`] policy, and [`Status`] summarises the receipts.
+//! A [`Product`], such as [`Swarm`], only knows what to run and which bytes are the archive. [`back_up`] does the rest
+//! for all products. It compresses, encrypts and verifies the bytes. If the archive passes, it is *published*: it gets
+//! its final name in the [`Target`], and a *receipt* is written next to it. The receipt is a JSON file that describes
+//! the run.
+//!
+//! Successive backups of the same thing form a *series*. A [`Pruner`] applies a [`Retention`] policy to a series, and
+//! [`Status`] summarises the receipts.
+//!
+//! The supported products are Docker Swarm, the cluster manager UCP (Universal Control Plane, later renamed MKE), and
+//! the image registry DTR (Docker Trusted Registry, later renamed MSR).
 //!
 //! # Example
 //!
@@ -62,24 +69,33 @@
 //!
 //! # Design
 //!
-//! **Publishing.** On a disk, an archive is a hidden file until it has passed. In an object store, it is an unfinished upload.
-//! Publishing, retention and the results of audits use both through the trait [`Files`].
+//! **Publishing.** Until an archive has passed, it is a hidden file on a disk, or an unfinished upload in an object
+//! store. The trait [`Files`] hides this difference from the code that publishes archives, prunes them and stores audit
+//! results.
 //!
-//! **Deletion.** One function without input or output, [`plan_deletions`], decides about every deletion. Each deletion carries a
-//! witness: a newer archive that is kept, is intact now, backs up the same thing, opens with the same secret and is not much
-//! smaller. A renamed host and a clone look alike until the earlier name writes again. Each receipt therefore records its
-//! lineage, so that the answer does not change when receipts are pruned.
+//! **Deletion.** A single function, [`plan_deletions`], decides which archives are deleted, and it performs no I/O.
+//! Each deletion needs a *witness*: a newer archive that is kept, is intact now, backs up the same thing, opens with
+//! the same secret and is not much smaller.
 //!
-//! **The path of a command.** veritar deletes `--path` only with proof that everything in it was created during the run, and that
-//! no mount around it has changed (`command/created.rs`). After a crash there is no such proof, so later runs only warn.
+//! **Renamed hosts and clones.** A renamed host cannot be told apart from a clone until a backup appears under the
+//! earlier host name again. Each receipt therefore records its *lineage*, which identifies the host across renames.
+//! This keeps the distinction even after older receipts are pruned.
 //!
-//! **Downtime.** A stopped engine is restarted by a second process in its own systemd unit, which is not stopped together with
-//! veritar. The engine runs again before the target is written or the verdict is awaited (`swarm/downtime.rs`). SEIPD v1 packets
-//! are written here because sequoia's writer took twice as long, and an engine may be stopped meanwhile.
+//! **The output path of a command.** veritar deletes `--path` only if it can prove that everything in it was created
+//! during the run, and that no mount at, above or below it has changed (`command/created.rs`). After a crash there is
+//! no such proof, so later runs only warn.
 //!
-//! **PAR2.** The receipt names the PAR2 files before they are written, so it never has to change. Files that a crash leaves behind
-//! are deleted with the archive, and `status` notices missing ones. Recovery blocks are computed in stripes, so memory does not
-//! grow with the archive.
+//! **Downtime.** A Swarm backup stops the Docker engine. A second process restarts the engine, and runs in its own
+//! systemd unit so that it survives veritar. The engine is running again before veritar writes to the target or waits
+//! for the verdict (`swarm/downtime.rs`).
+//!
+//! **Encryption.** This crate has its own writer for version 1 of OpenPGP's encrypted data packet (SEIPD), because the
+//! writer of the sequoia library took twice as long, and an engine may be stopped during that time.
+//!
+//! **PAR2.** PAR2 files hold recovery data for an archive. The receipt lists them before they are written, so it never
+//! has to change. If a crash interrupts the writing, `status` reports the missing files, and the existing ones are
+//! later deleted with the archive. Recovery blocks are computed in stripes, so memory use does not grow with the
+//! archive.
 
 mod client;
 mod command;

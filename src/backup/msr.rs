@@ -1,4 +1,5 @@
-//! Backs up the metadata of MSR 3 by running its own backup command in the cluster.
+//! Backs up the metadata of MSR 3 (Mirantis Secure Registry) by running its own backup command in the Kubernetes
+//! cluster.
 //!
 //! ```text
 //! kubectl exec -i deployment/NAME-api -- msr backup [--ignore-scan-data] -  ──►  archive
@@ -24,12 +25,12 @@ use crate::run::Command;
 pub struct MsrOptions {
     /// The cluster that MSR runs in.
     pub cluster: KubernetesCluster,
-    /// Name of the installation; its API is the deployment `NAME-api`.
+    /// The name of the installation. Its API server is the deployment `NAME-api`.
     pub name: String,
-    /// Leave out the results of vulnerability scans.
+    /// Whether to leave out the results of vulnerability scans.
     pub ignore_scan_data: bool,
-    /// PersistentVolumeClaim of the images, looked up for the receipt only; `None` is the one named like the
-    /// installation.
+    /// The PersistentVolumeClaim that holds the images. It is looked up only for the receipt. The default is the name
+    /// of the installation.
     pub claim: Option<String>,
 }
 
@@ -45,7 +46,7 @@ pub struct Msr {
     options: MsrOptions,
 }
 
-/// Template for the namespace, followed by the image of each container, one per line.
+/// A JSONPath template that prints the namespace and then the image of each container, one per line.
 const DEPLOYMENT_FIELDS: &str =
     r#"{.metadata.namespace}{"\n"}{range .spec.template.spec.containers[*]}{.image}{"\n"}{end}"#;
 
@@ -63,8 +64,11 @@ impl Msr {
 
     fn backup_command(&self) -> Command {
         let command = self.options.cluster.command().with_watchdog().args(["exec", "-i"]);
-        let command = command.arg(format!("deployment/{}", self.deployment())).args(["--", "msr", "backup"]);
-        command.args(self.options.ignore_scan_data.then_some("--ignore-scan-data")).arg("-")
+        let mut command = command.arg(format!("deployment/{}", self.deployment())).args(["--", "msr", "backup"]);
+        if self.options.ignore_scan_data {
+            command = command.arg("--ignore-scan-data");
+        }
+        command.arg("-")
     }
 
     /// Describes where the images are stored and how to back them up.
@@ -99,6 +103,7 @@ impl Product for Msr {
         let MsrOptions { cluster, name: installation, .. } = &self.options;
         validate_name(installation, "MSR installation")?;
         let kube_context = cluster.current_context(context)?;
+
         let command = cluster.get("deployment", &self.deployment(), DEPLOYMENT_FIELDS);
         let output = context.capture("look up the version of MSR", &command).map_err(|error| {
             with_hint(
@@ -107,6 +112,7 @@ impl Product for Msr {
                  NAME-api), --namespace and --context",
             )
         })?;
+
         let fields = lines(&output);
         let [namespace, images @ ..] = fields.as_slice() else { return Err(unexpected_output(&command)) };
         let image = api_image(images).ok_or_else(|| unexpected_output(&command))?;
@@ -119,6 +125,7 @@ impl Product for Msr {
                 self.deployment()
             )));
         }
+
         let namespace = escaped_short(namespace.as_bytes());
         let mut inspection = Inspection {
             name: archive_name(&["msr", version, installation], context),
@@ -151,15 +158,15 @@ impl Product for Msr {
     }
 }
 
-/// The image of the API container, which can have sidecars: the first one with `api` in its name, otherwise the first
-/// one.
+/// Picks the image of the API container, whose pod can also have sidecar containers. This is the first image with `api`
+/// in its name, or else the first image.
 fn api_image(images: &[String]) -> Option<&String> {
     let mut images = images.iter().filter(|image| !image.is_empty());
     let is_api = |image: &&String| last_name_str(image).contains("api");
     images.clone().find(is_api).or_else(|| images.next())
 }
 
-/// The tag of an image if it is a version, otherwise an empty string.
+/// Returns the tag of an image if it is a version, and otherwise an empty string.
 fn image_version(image: &str) -> &str {
     let tag = split_image(image).1.unwrap_or_default();
     let version = tag.strip_prefix('v').unwrap_or(tag);

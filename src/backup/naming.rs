@@ -1,10 +1,10 @@
-//! Archive names: product, version, host and time, such as `swarm-20.10.24-manager1-1631549510+0200`.
+//! Builds archive names from the product, version, host and time, such as `swarm-20.10.24-manager1-1631549510+0200`.
 
 use veritar_core::escaped_short;
 
 use crate::context::BackupContext;
 
-/// Limit for one part: three parts leave room for the time and the extensions.
+/// The maximum length of one part of a name. Three such parts still leave room for the time and the extensions.
 const MAX_PART_BYTES: usize = 50;
 
 /// Joins the non-empty `parts` and the start time of the run with dashes. The result is one shell word.
@@ -18,7 +18,8 @@ pub(crate) fn archive_name(parts: &[&str], context: &BackupContext) -> String {
     name
 }
 
-/// The name that the same backup would have got `seconds` later. `None` if the name does not end with the time of the run.
+/// Returns the name that the backup would have if it had started `seconds` later. Returns `None` if `name` does not end
+/// with the start time of the run.
 pub(crate) fn later_name(name: &str, context: &BackupContext, seconds: i64) -> Option<String> {
     let later = context.now.checked_add(jiff::SignedDuration::from_secs(seconds)).ok()?;
     Some(format!("{}{}", name.strip_suffix(&time_suffix(&context.now))?, time_suffix(&later)))
@@ -28,8 +29,9 @@ fn time_suffix(time: &jiff::ZonedDateTime) -> String {
     time.strftime("%s%z").to_string()
 }
 
-/// Whether a file name contains the time as [`archive_name`] writes it, such as `-1631549510+0200`.
+/// Returns whether a file name contains a time as [`archive_name`] writes it, such as `-1631549510+0200`.
 pub(crate) fn has_time_suffix(name: &str) -> bool {
+    // In this pattern, `9` matches any digit, and `+` matches either sign.
     const SHAPE: &[u8] = b"-9999999999+9999";
     name.as_bytes().windows(SHAPE.len()).any(|window| {
         window.iter().zip(SHAPE).all(|(byte, shape)| match shape {

@@ -1,24 +1,27 @@
-//! Puts the backups of a series in order. Every command that needs the newest one asks here.
+//! Sorts the backups of a series from oldest to newest. Every command that needs the newest backup uses this order.
 //!
-//! Receipts number the backups. Times alone are not enough: clocks can be wrong, and copies may have new times.
+//! Each receipt has a sequence number, which takes precedence over its time. Times alone are not reliable, because
+//! clocks can be wrong and copied files may have new times.
 
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
-/// Clocks differ, and names may have another time zone.
+/// The amount by which the time of a backup may lie in the future. Clocks differ, and the time in a file name may be in
+/// another time zone.
 pub const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_hours(24);
 
 /// The facts that determine the order of the backups in a series.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SeriesPosition<'a> {
-    /// The folder, and the number that the receipt states. It counts the backups in this folder.
+    /// The directory of the backup and the sequence number in its receipt. Sequence numbers are only comparable within
+    /// one directory.
     pub numbered: Option<(&'a str, u64)>,
-    /// When it was taken.
+    /// The time at which the backup was taken, if it is known.
     pub taken: Option<Timestamp>,
 }
 
-/// The order of the backups at `positions`, as their indexes: the newest comes last.
+/// Returns the indexes into `positions`, sorted so that the newest backup comes last.
 pub fn in_order(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<usize> {
     let times = plausible_times(positions, now);
     let mut order: Vec<usize> = (0..positions.len()).collect();
@@ -26,55 +29,75 @@ pub fn in_order(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<usize> 
     order
 }
 
-/// When each backup was taken. Where a time contradicts the numbers of the series, it is that of the backup before or, without any, after it.
+/// Returns the time of each backup, corrected so that it agrees with the sequence numbers.
+///
+/// A time that contradicts the sequence numbers is replaced by the nearest trusted time before it in the series. If
+/// there is none, the first trusted time after it is used.
 pub fn plausible_times(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<Option<Timestamp>> {
     let mut times: Vec<Option<Timestamp>> = positions.iter().map(|position| position.taken).collect();
-    let mut by_folder = BTreeMap::<&str, Vec<Numbered>>::new();
+
+    let mut by_directory = BTreeMap::<&str, Vec<NumberedBackup>>::new();
     for (index, position) in positions.iter().enumerate() {
-        if let (Some((folder, number)), Some(taken)) = (position.numbered, position.taken) {
-            by_folder.entry(folder).or_default().push((number, taken, index));
+        if let (Some((directory, number)), Some(taken)) = (position.numbered, position.taken) {
+            by_directory.entry(directory).or_default().push(NumberedBackup { number, taken, index });
         }
     }
-    // A backup is not from the future, unless the clock of this machine is wrong.
+
     let latest = now.saturating_add(CLOCK_TOLERANCE).unwrap_or(Timestamp::MAX);
-    for mut numbered in by_folder.into_values() {
-        numbered.sort_unstable();
-        let past: Vec<Numbered> = numbered.iter().filter(|(_, taken, _)| *taken <= latest).copied().collect();
-        let trusted = longest_ascent(if past.is_empty() { &numbered } else { &past });
-        let mut trusted = trusted.into_iter().peekable();
-        let mut last = None;
-        for (number, taken, index) in numbered {
-            if trusted.next_if_eq(&(number, taken, index)).is_some() {
-                last = Some(taken);
+    for mut backups in by_directory.into_values() {
+        backups.sort_unstable();
+
+        // Times in the future are not trusted. If all times are in the future, this machine's clock is the wrong one.
+        let past: Vec<NumberedBackup> = backups.iter().filter(|backup| backup.taken <= latest).copied().collect();
+        let candidates = if past.is_empty() { &backups } else { &past };
+        let mut trusted = longest_ascent(candidates).into_iter().peekable();
+
+        let mut previous_trusted_time = None;
+        for backup in backups {
+            if trusted.next_if_eq(&backup).is_some() {
+                previous_trusted_time = Some(backup.taken);
             }
-            if let Some(time) = times.get_mut(index) {
-                *time = last.or_else(|| trusted.peek().map(|(_, taken, _)| *taken)).or(*time);
+            let next_trusted_time = trusted.peek().map(|next| next.taken);
+            if let Some(time) = times.get_mut(backup.index) {
+                *time = previous_trusted_time.or(next_trusted_time).or(*time);
             }
         }
     }
     times
 }
 
-/// Number, time and index of a backup.
-type Numbered = (u64, Timestamp, usize);
+/// A backup with both a sequence number and a time. The order of the fields defines the sort order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct NumberedBackup {
+    number: u64,
+    taken: Timestamp,
+    /// The index of the backup in the caller's list.
+    index: usize,
+}
 
-/// The most backups whose times agree with their order. Of several such selections, one that ends late in the series.
-fn longest_ascent(numbered: &[Numbered]) -> Vec<Numbered> {
-    // `ends[n]` is the end of the selection of `n + 1` backups that ends earliest, and `before` the one before each backup.
-    let (mut ends, mut before) = (Vec::<usize>::new(), Vec::new());
-    let time = |index: usize| numbered.get(index).map(|(_, taken, _)| *taken);
-    for index in 0..numbered.len() {
+/// Returns the longest subsequence of `backups` whose times never decrease. If there are several, it returns one that
+/// ends late in the series.
+fn longest_ascent(backups: &[NumberedBackup]) -> Vec<NumberedBackup> {
+    // Among the subsequences of length `n + 1` found so far, `ends[n]` is the last index of the one that ends earliest.
+    let mut ends: Vec<usize> = Vec::new();
+    // `predecessors[i]` is the index of the backup that precedes backup `i` in its subsequence.
+    let mut predecessors: Vec<Option<usize>> = Vec::new();
+    let time = |index: usize| backups.get(index).map(|backup| backup.taken);
+    for index in 0..backups.len() {
         let length = ends.partition_point(|end| time(*end) <= time(index));
-        before.push(length.checked_sub(1).and_then(|length| ends.get(length).copied()));
+        predecessors.push(length.checked_sub(1).and_then(|shorter| ends.get(shorter).copied()));
         match ends.get_mut(length) {
             Some(end) => *end = index,
             None => ends.push(index),
         }
     }
-    let last = ends.last().copied();
-    let mut chosen: Vec<_> = std::iter::successors(last, |index| before.get(*index).copied().flatten())
-        .filter_map(|index| numbered.get(index).copied())
-        .collect();
+
+    let mut chosen = Vec::new();
+    let mut next = ends.last().copied();
+    while let Some(index) = next {
+        chosen.extend(backups.get(index).copied());
+        next = predecessors.get(index).copied().flatten();
+    }
     chosen.reverse();
     chosen
 }
@@ -83,7 +106,7 @@ fn longest_ascent(numbered: &[Numbered]) -> Vec<Numbered> {
 mod tests {
     use super::*;
 
-    /// The order of backups with these numbers and days; 0 is unknown.
+    /// Sorts backups that are given as pairs of a sequence number and a day. In both, 0 means unknown.
     fn order(backups: &[(u64, i64)], today: i64) -> Vec<usize> {
         let day = |day: i64| Timestamp::from_second(day * 86_400).unwrap();
         let position = |(sequence, taken): &(u64, i64)| SeriesPosition {
@@ -94,11 +117,11 @@ mod tests {
     }
 
     #[test]
-    fn numbers_count_more_than_clocks() {
+    fn sequence_numbers_take_precedence_over_times() {
         // The clock was ahead once.
         assert_eq!(order(&[(3, 12), (1, 10), (2, 70), (4, 13)], 13), [1, 2, 0, 3]);
         assert_eq!(order(&[(1, 70), (2, 11)], 12), [0, 1]);
-        // It was behind once, and then for good.
+        // The clock was behind, either for one backup or from some backup on.
         assert_eq!(order(&[(1, 10), (2, 1), (3, 12)], 13), [0, 1, 2]);
         assert_eq!(order(&[(1, 10), (2, 11), (3, 1)], 13), [0, 1, 2]);
         assert_eq!(order(&[(1, 10), (2, 1), (3, 2), (4, 3)], 13), [0, 1, 2, 3]);
@@ -107,18 +130,20 @@ mod tests {
     }
 
     #[test]
-    fn another_folder_numbers_anew() {
+    fn sequence_numbers_restart_in_another_directory() {
         let day = |day: i64| Timestamp::from_second(day * 86_400).ok();
         let positions = [("old", 9, 10), ("new", 1, 11), ("new", 2, 12)];
-        let positions = positions
-            .map(|(folder, number, taken)| SeriesPosition { numbered: Some((folder, number)), taken: day(taken) });
+        let positions = positions.map(|(directory, number, taken)| SeriesPosition {
+            numbered: Some((directory, number)),
+            taken: day(taken),
+        });
         assert_eq!(in_order(&positions, day(13).unwrap()), [0, 1, 2]);
     }
 
     #[test]
-    fn backups_without_receipts_are_sorted_in_by_time() {
+    fn backups_without_receipts_are_placed_by_time() {
         assert_eq!(order(&[(2, 12), (0, 11), (1, 10), (0, 13), (0, 0)], 14), [4, 2, 1, 0, 3]);
-        // Even if the receipts beside them have a wrong time.
+        // This also works if a neighbouring receipt has a wrong time.
         assert_eq!(order(&[(1, 10), (2, 70), (0, 12), (3, 13)], 14), [0, 1, 2, 3]);
         assert_eq!(order(&[], 14), Vec::<usize>::new());
     }

@@ -4,8 +4,10 @@
 //! Healthchecks   GET URL/start     GET URL                        POST URL/fail, the reason in the body
 //! Uptime Kuma                      GET URL?status=up&msg=OK       GET URL?status=down&msg=REASON
 //! ```
-//! Both also answer 200 to a ping that they ignore, and say so in the body. Other servers, such as a web hook, can answer what they like.
-//! The URL is a secret: anyone who has it can report a success. So messages contain only its origin.
+//! Both services answer with status 200 even if they ignore a ping, and say so only in the body. Any other server, such
+//! as a webhook, may send any body.
+//!
+//! The URL is a secret, because anyone who has it can report a success. Messages therefore contain only its origin.
 
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
@@ -18,35 +20,35 @@ use zeroize::Zeroizing;
 use crate::error::BackupError;
 use crate::http::{Client, Origin, Timeouts, TrustedCas};
 
-/// Short limits, because a backup waits for its first ping.
+/// The timeouts are short, because a backup waits for its first ping.
 const TIMEOUTS: Timeouts =
     Timeouts { connect: Duration::from_secs(5), idle: Duration::from_secs(10), request: Duration::from_secs(10) };
 
-/// A lost ping at the end of a run is a false alarm at night.
+/// The number of attempts for the ping at the end of a run. If that ping is lost, the service raises a false alarm.
 const ATTEMPTS: u32 = 3;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Limit for a reason in a body. Healthchecks keeps 100 kB.
+/// The maximum size of a failure reason in a request body. Healthchecks stores up to 100 kB.
 const MAX_BODY_BYTES: usize = 10_000;
 
-/// Limit for a reason in a URL.
+/// The maximum length of a failure reason in a URL.
 const MAX_QUERY_CHARS: usize = 200;
 
-/// The path of all push monitors of Uptime Kuma, which reads nothing but the query.
+/// This path identifies a push monitor of Uptime Kuma. That service reads only the query string of a request.
 const UPTIME_KUMA_PATH: &str = "/api/push/";
 
-/// The public service of Healthchecks. Those that people run themselves have any name.
+/// The host of the public Healthchecks service. Self-hosted instances cannot be recognised by their name.
 const HEALTHCHECKS_HOST: &str = "hc-ping.com";
 
-/// What happened.
+/// An event that is reported to the monitoring service.
 #[derive(Debug, Clone, Copy)]
 pub enum PingEvent<'a> {
     /// The run starts.
     Start,
-    /// It succeeded.
+    /// The run succeeded.
     Success,
-    /// It failed, for this reason.
+    /// The run failed for this reason.
     Failure(&'a str),
 }
 
@@ -56,15 +58,23 @@ pub struct PingUrl {
     origin: Origin,
     server_name: ServerName<'static>,
     path: String,
-    /// With its question mark, or empty.
+    /// The query string including its question mark, or an empty string.
     query: String,
+}
+
+/// A failed attempt to deliver a ping.
+#[derive(Debug, PartialEq, Eq)]
+struct PingFailure {
+    reason: String,
+    /// Whether a retry can succeed.
+    is_temporary: bool,
 }
 
 impl PingUrl {
     /// Parses a URL.
     ///
     /// # Errors
-    /// It is invalid. The message does not repeat it.
+    /// Fails if the URL is invalid. The message does not repeat the URL.
     pub fn parse(url: &str) -> Result<Self, BackupError> {
         let invalid = |reason: &str| {
             BackupError::Usage(format!("invalid URL to ping: {reason}; copy it from the monitoring service"))
@@ -75,6 +85,7 @@ impl PingUrl {
         }
         let server_name =
             ServerName::try_from(origin.host.clone()).map_err(|_| invalid("its host is not a name or address"))?;
+
         let rest = rest.split('#').next().unwrap_or_default();
         let (path, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
         Ok(Self { origin, server_name, path: path.trim_end_matches('/').to_owned(), query: query.to_owned() })
@@ -83,7 +94,7 @@ impl PingUrl {
     /// Reports an event. Ends early if `stop` is set.
     ///
     /// # Errors
-    /// The service did not accept it. The message has only the origin of the URL.
+    /// Fails if the service did not accept the ping. The message contains only the origin of the URL.
     pub fn send(&self, event: PingEvent<'_>, stop: &Arc<AtomicBool>) -> Result<(), String> {
         let Some(request) = self.request(event) else { return Ok(()) };
         let describe = |reason: &str| format!("ping to {} failed: {reason}", self.origin);
@@ -94,31 +105,35 @@ impl PingUrl {
             None
         };
         let client = Client { origin: self.origin.clone(), tls, timeouts: TIMEOUTS, stop: Arc::clone(stop) };
+
         let attempts = if matches!(event, PingEvent::Start) { 1 } else { ATTEMPTS };
         let mut attempt = 1;
         loop {
-            let (reason, is_temporary) = match client.send_for_status(&request) {
-                Ok((200..=299, body)) => match self.refusal(&body) {
-                    None => return Ok(()),
-                    Some(refusal) => refusal,
-                },
-                Ok((status @ 300..=399, _)) => {
-                    (format!("it returned {status}, a redirect; use the URL it leads to"), false)
-                }
-                Ok((status, _)) => {
-                    let is_temporary = status == 429 || status >= 500;
-                    (format!("it returned {status}; check that the URL is that of an active monitor"), is_temporary)
-                }
-                Err(error) => {
-                    let reason = format!("{}; check the URL, and whether this machine can reach it", error.cause);
-                    (reason, error.cause.is_temporary())
-                }
-            };
-            if !is_temporary || attempt >= attempts {
-                return Err(describe(&reason));
+            let Some(failure) = self.attempt(&client, &request) else { return Ok(()) };
+            if !failure.is_temporary || attempt >= attempts {
+                return Err(describe(&failure.reason));
             }
             attempt += 1;
             std::thread::sleep(RETRY_INTERVAL);
+        }
+    }
+
+    /// Sends the request once. Returns `None` if the service accepted it.
+    fn attempt(&self, client: &Client, request: &Zeroizing<Vec<u8>>) -> Option<PingFailure> {
+        match client.send_for_status(request) {
+            Ok((200..=299, body)) => self.refusal(&body),
+            Ok((status @ 300..=399, _)) => Some(PingFailure {
+                reason: format!("it returned {status}, a redirect; use the URL it leads to"),
+                is_temporary: false,
+            }),
+            Ok((status, _)) => Some(PingFailure {
+                reason: format!("it returned {status}; check that the URL is that of an active monitor"),
+                is_temporary: status == 429 || status >= 500,
+            }),
+            Err(error) => Some(PingFailure {
+                reason: format!("{}; check the URL, and whether this machine can reach it", error.cause),
+                is_temporary: error.cause.is_temporary(),
+            }),
         }
     }
 
@@ -126,28 +141,34 @@ impl PingUrl {
         self.path.contains(UPTIME_KUMA_PATH)
     }
 
-    /// Why the service ignored a ping that it answered with 200, and whether a retry can help. The answer is not repeated, because it could
-    /// contain the URL.
-    fn refusal(&self, body: &[u8]) -> Option<(String, bool)> {
+    /// Checks the body of a successful response, and returns a failure if the service ignored the ping. The message
+    /// does not quote the body, because it could contain the URL.
+    fn refusal(&self, body: &[u8]) -> Option<PingFailure> {
         let text = String::from_utf8_lossy(body).trim().to_ascii_lowercase();
-        let is_ok =
+        let ok_field =
             serde_json::from_slice::<serde_json::Value>(body).ok().and_then(|answer| answer.get("ok")?.as_bool());
-        let refused = |reason: &str, is_temporary| Some((format!("it did not count the ping: {reason}"), is_temporary));
+        let failure = |reason: &str, is_temporary| PingFailure {
+            reason: format!("it did not count the ping: {reason}"),
+            is_temporary,
+        };
+        let temporary = |reason| Some(failure(reason, true));
+        let permanent = |reason| Some(failure(reason, false));
+
         match text.as_str() {
-            "ok (rate limited)" | "rate limited" => refused("too many pings in a minute", true),
-            "ok (not found)" | "not found" => refused("it knows no monitor with this URL; copy the URL again", false),
-            _ if is_ok == Some(false) => refused("check that the URL is that of an active monitor", false),
-            _ if self.is_uptime_kuma() && is_ok.is_none() => {
-                refused("the answer is not that of Uptime Kuma; check the URL, and proxies before it", false)
+            "ok (rate limited)" | "rate limited" => temporary("too many pings in a minute"),
+            "ok (not found)" | "not found" => permanent("it knows no monitor with this URL; copy the URL again"),
+            _ if ok_field == Some(false) => permanent("check that the URL is that of an active monitor"),
+            _ if self.is_uptime_kuma() && ok_field.is_none() => {
+                permanent("the answer is not that of Uptime Kuma; check the URL, and proxies before it")
             }
             _ if self.origin.host == HEALTHCHECKS_HOST && !["ok", "created"].contains(&text.as_str()) => {
-                refused("the answer is not that of Healthchecks; check the URL", true)
+                temporary("the answer is not that of Healthchecks; check the URL")
             }
             _ => None,
         }
     }
 
-    /// The request for an event; `None` if the service has none for it.
+    /// Builds the HTTP request for an event. Returns `None` if the service does not support this event.
     fn request(&self, event: PingEvent<'_>) -> Option<Zeroizing<Vec<u8>>> {
         let Self { path, query, .. } = self;
         let (method, target, body) = if self.is_uptime_kuma() {
@@ -164,6 +185,7 @@ impl PingUrl {
                 PingEvent::Failure(reason) => ("POST", format!("{path}/fail{query}"), shortened(reason)),
             }
         };
+
         let mut request = format!(
             "{method} {target} HTTP/1.1\r\nHost: {}\r\nUser-Agent: veritar/{}\r\nConnection: close\r\n",
             self.origin.authority(),
@@ -189,7 +211,7 @@ fn shortened(text: &str) -> &str {
     text.get(..text.floor_char_boundary(MAX_BODY_BYTES)).unwrap_or_default()
 }
 
-/// The first line of `text`, as a value in a query.
+/// Percent-encodes the start of the first line of `text`, for use in a query string.
 fn percent_encoded(text: &str) -> String {
     let line: String = text.lines().next().unwrap_or_default().chars().take(MAX_QUERY_CHARS).collect();
     let mut encoded = String::new();
@@ -250,16 +272,17 @@ mod tests {
         );
     }
 
-    /// Healthchecks documents its answers on the page above; those of Uptime Kuma are in `server/routers/api-router.js`.
+    /// Healthchecks documents its answers at <https://healthchecks.io/docs/http_api/>. Those of Uptime Kuma are in its
+    /// source file `server/routers/api-router.js`.
     #[test]
     fn an_answer_of_200_can_be_a_refusal() {
         let refusal = |url: &str, body: &str| PingUrl::parse(url).unwrap().refusal(body.as_bytes());
-        let (public, own) = ("https://hc-ping.com/5f1c-uuid", "https://hc.example/ping/5f1c-uuid");
+        let (public, self_hosted) = ("https://hc-ping.com/5f1c-uuid", "https://hc.example/ping/5f1c-uuid");
         let (kuma, hook) = ("https://kuma.example/api/push/abc123", "https://hooks.example/abc");
         for (url, body) in [
             (public, "OK"),
             (public, "Created"),
-            (own, "OK"),
+            (self_hosted, "OK"),
             (kuma, r#"{"ok":true}"#),
             (hook, ""),
             (hook, "<html>Thanks</html>"),
@@ -270,15 +293,16 @@ mod tests {
         }
         for (url, body, reason, is_temporary) in [
             (public, "OK (not found)", "no monitor", false),
-            (own, "OK (not found)\n", "no monitor", false),
-            (own, "OK (rate limited)", "too many pings", true),
+            (self_hosted, "OK (not found)\n", "no monitor", false),
+            (self_hosted, "OK (rate limited)", "too many pings", true),
             (public, "<html>Maintenance</html>", "not that of Healthchecks", true),
             (kuma, r#"{"ok":false,"msg":"Monitor not found or not active."}"#, "active monitor", false),
             (kuma, "<html>Log in</html>", "not that of Uptime Kuma", false),
             (hook, r#"{"ok":false,"error":"no_service"}"#, "active monitor", false),
         ] {
-            let (said, can_repeat) = refusal(url, body).unwrap_or_else(|| panic!("{url} {body}"));
-            assert!(said.contains(reason) && can_repeat == is_temporary, "{url} {body}: {said}");
+            let failure = refusal(url, body).unwrap_or_else(|| panic!("{url} {body}"));
+            assert!(failure.reason.contains(reason), "{url} {body}: {failure:?}");
+            assert_eq!(failure.is_temporary, is_temporary, "{url} {body}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! The interface between the backup pipeline and the products that it backs up.
+//! Defines [`Product`], the interface between the backup pipeline and the products that it backs up.
 
 use std::fmt;
 use std::io::Write;
@@ -10,17 +10,17 @@ use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::run::Command;
 
-/// Skipped or changed files that are listed one by one in the warnings.
+/// The maximum number of skipped or changed files that get a warning of their own.
 const MAX_LISTED_FILES: usize = 100;
 
-/// Whether backups of `product` are judged by the built-in rule set `id`. A backup that only passes as something else must
-/// not pass.
+/// Returns whether the built-in rule set `id` applies to backups of `product`. Other rule sets are excluded, so that a
+/// backup cannot pass by looking like the backup of a different product.
 pub fn rules_for(product: &str, id: &str) -> bool {
     let is_images = matches!(id, "registry" | "dtr-images" | "dtr-images-id");
     let has_prefix = |prefixes: &[&str]| prefixes.iter().any(|prefix| id.starts_with(prefix)) && !is_images;
     match product {
         "images" => is_images,
-        // Only the content tells what it is.
+        // A command can produce any kind of backup.
         "command" => true,
         "ucp" => has_prefix(&["ucp", "mke"]),
         "dtr" | "msr" => has_prefix(&["dtr", "msr"]),
@@ -28,13 +28,15 @@ pub fn rules_for(product: &str, id: &str) -> bool {
     }
 }
 
-/// A product that can be backed up. The methods are called in the order [`inspect`](Self::inspect), [`plan`](Self::plan),
-/// [`write_archive`](Self::write_archive), [`clean_up`](Self::clean_up).
+/// A product that can be backed up. The methods are called in the order [`inspect`](Self::inspect),
+/// [`plan`](Self::plan), [`write_archive`](Self::write_archive), [`clean_up`](Self::clean_up).
 pub trait Product: Send {
-    /// The product's name on the command line, such as `swarm`; it also selects the rule sets ([`rules_for`]).
+    /// Returns the product's name on the command line, such as `swarm`. The name also selects the rule sets
+    /// ([`rules_for`]).
     fn name(&self) -> &'static str;
 
-    /// The [series](Inspection::family), if it is known without a lookup.
+    /// Returns the name of the [series](Inspection::family) if it is known before the inspection, and otherwise an
+    /// empty string.
     fn family(&self) -> String {
         String::new()
     }
@@ -42,22 +44,23 @@ pub trait Product: Send {
     /// Looks up what the backup needs and checks its preconditions. Runs read-only commands only.
     ///
     /// # Errors
-    /// A lookup failed, or a precondition is not met.
+    /// Fails if a lookup fails, or a precondition is not met.
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError>;
 
-    /// The steps of [`write_archive`](Self::write_archive), in order, escaped and without secrets; in general words if
-    /// [`inspect`](Self::inspect) did not succeed.
+    /// Returns the steps that [`write_archive`](Self::write_archive) will take, escaped and without secrets. If
+    /// [`inspect`](Self::inspect) did not succeed, the steps are described in general terms.
     fn plan(&self) -> Vec<PlannedStep>;
 
-    /// Writes the whole archive to `out`. Services that were stopped are running again when this returns; if one is not,
-    /// it is reported to [`BackupContext::add_error`].
+    /// Writes the whole archive to `out`. Any service that this method stops is restarted before it returns. A failed
+    /// restart is reported to [`BackupContext::add_error`].
     ///
     /// # Errors
-    /// The archive is incomplete.
+    /// Any error means that the archive is incomplete.
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError>;
 
-    /// Removes what nobody needs once the archive is published, such as the product's own copy, and reports what was removed or
-    /// remains. After a failed backup, it must not remove anything. Errors are reported to [`BackupContext::add_error`].
+    /// Removes files that are no longer needed once the archive is published, such as the product's own copy, and
+    /// reports which files were removed or remain. After a failed backup, it must not remove anything. Errors are
+    /// reported to [`BackupContext::add_error`].
     fn clean_up(&mut self, _context: &BackupContext, _is_published: bool) -> ProductReport {
         ProductReport::default()
     }
@@ -66,30 +69,32 @@ pub trait Product: Send {
 /// The result of [`Product::inspect`].
 #[derive(Debug, Clone, Default)]
 pub struct Inspection {
-    /// File name of the archive, without extension.
+    /// The file name of the archive, without its extension.
     pub name: String,
-    /// Identifies the series of backups that this one belongs to, such as `swarm-HOST`. Retention works per family.
+    /// The name of the series that this backup belongs to, such as `swarm-HOST`. The retention policy applies to each
+    /// series separately.
     pub family: String,
-    /// Whether any machine may write the series, because what it backs up does not belong to one.
+    /// Whether any machine may add to the series. This is the case if the data does not belong to one machine.
     pub is_shared: bool,
-    /// The key without which the content is of no use, although the archive can be opened.
+    /// A key that is needed to use the content of the archive, but not to open it, such as the unlock key of a swarm.
     pub unlock_key: Option<Secret>,
-    /// Facts for the receipt, such as versions and addresses: names, and escaped values.
+    /// Facts for the receipt, such as versions and addresses. Each is a name and an escaped value.
     pub facts: Vec<(&'static str, String)>,
     /// Warnings for the receipt.
     pub warnings: Vec<String>,
-    /// Estimated size of the archive.
+    /// The estimated size of the archive.
     pub expected_bytes: Option<u64>,
-    /// Format of the bytes that the product writes.
+    /// The format of the bytes that the product writes.
     pub format: ProductFormat,
-    /// Suffix of the archive if it may be something else than a tar; empty for none.
+    /// The suffix that replaces `tar` in the file name, for products that can write other formats. An empty string
+    /// means no suffix.
     pub suffix: Option<String>,
 }
 
-/// Format of the bytes that a product writes.
+/// The format of the bytes that a product writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ProductFormat {
-    /// A tar or what [`Inspection::suffix`] says, which is compressed and encrypted here.
+    /// Plain data that veritar compresses and encrypts. It is a tar unless [`Inspection::suffix`] says otherwise.
     #[default]
     Tar,
     /// A tar that the product itself encrypted with OpenPGP; it is stored as it is.
@@ -99,19 +104,19 @@ pub enum ProductFormat {
 /// One step of a backup, for `--dry-run`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedStep {
-    /// What the step does, as an imperative: "stop the engine".
+    /// A description of the step as an imperative, such as "stop the engine".
     pub action: String,
-    /// The shell command, without secrets; `None` for steps that veritar does itself.
+    /// The shell command without secrets, or `None` for a step that veritar does itself.
     pub command: Option<String>,
 }
 
 impl PlannedStep {
-    /// A step that veritar does itself.
+    /// Creates a step that veritar does itself.
     pub fn internal(action: impl Into<String>) -> Self {
         Self { action: action.into(), command: None }
     }
 
-    /// A step that runs a command.
+    /// Creates a step that runs a command.
     pub fn command(action: impl Into<String>, command: &Command) -> Self {
         Self { action: action.into(), command: Some(command.describe()) }
     }
@@ -120,11 +125,14 @@ impl PlannedStep {
 impl fmt::Display for PlannedStep {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&self.action)?;
-        self.command.iter().try_for_each(|command| write!(out, ": {command}"))
+        if let Some(command) = &self.command {
+            write!(out, ": {command}")?;
+        }
+        Ok(())
     }
 }
 
-/// What a product reports about an archive that it wrote completely.
+/// The facts and warnings that a product reports after it has written an archive completely.
 #[derive(Debug, Default)]
 pub struct ProductReport {
     /// More facts for the receipt.

@@ -1,4 +1,4 @@
-//! What products write into files and folders: whether there is anything new, and its content.
+//! Reads the files and directories that products write, and detects whether a product has written anything new.
 //!
 //! Symbolic links are not followed, and a file that changes while it is read is an error.
 
@@ -16,7 +16,7 @@ use crate::publish;
 
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// Whether anything has this name, including a broken symbolic link.
+/// Returns whether anything exists at `path`, even a broken symbolic link.
 pub(crate) fn exists(path: &Path) -> bool {
     std::fs::symlink_metadata(path).is_ok()
 }
@@ -31,10 +31,10 @@ pub(crate) fn check_directory(path: &Path) -> Result<(), BackupError> {
     })
 }
 
-/// Opens a regular file; `None` if it does not exist.
+/// Opens a regular file. Returns `None` if it does not exist.
 pub(crate) fn open(path: &Path) -> Result<Option<File>, BackupError> {
     let failed = |reason: &str| Err(BackupError::Refused(format!("failed to open {}: {reason}", escaped_path(path))));
-    // O_NONBLOCK: opening a named pipe must not wait for a writer.
+    // Without O_NONBLOCK, opening a named pipe would wait for a writer.
     let opened = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path);
     let file = match opened {
         Ok(file) => file,
@@ -70,16 +70,17 @@ pub(crate) fn check_target(target: Option<&Path>, directory: &Path) -> Result<()
     )))
 }
 
-/// The size of everything at a path, and when it last changed.
+/// A summary of everything at and below a path. If two summaries differ, something was written in between.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Written {
+pub(crate) struct PathState {
     entries: u64,
     bytes: u64,
+    /// The latest ctime, in seconds and nanoseconds.
     changed: (i64, i64),
 }
 
-impl Written {
-    /// `None` if nothing is there. What cannot be read does not count.
+impl PathState {
+    /// Summarises `path`, and skips entries that cannot be read. Returns `None` if the path does not exist.
     pub(crate) fn at(path: &Path) -> Option<Self> {
         std::fs::symlink_metadata(path).ok()?;
         let mut written = Self::default();
@@ -98,14 +99,14 @@ impl Written {
     }
 }
 
-/// Device and inode number.
+/// The device and inode number, which together identify a file.
 pub(crate) type FileId = (u64, u64);
 
 pub(crate) fn id(file: &File) -> io::Result<FileId> {
     file.metadata().map(|metadata| (metadata.dev(), metadata.ino()))
 }
 
-/// Removes the file, unless another one has its name by now.
+/// Removes the file with this `id`. Fails if another file has replaced it at `path`. A missing file is not an error.
 pub(crate) fn remove(path: &Path, id: FileId) -> io::Result<()> {
     let removed = std::fs::symlink_metadata(path).and_then(|found| {
         if (found.dev(), found.ino()) == id {
@@ -120,15 +121,16 @@ pub(crate) fn remove(path: &Path, id: FileId) -> io::Result<()> {
     }
 }
 
-/// Whether the first byte cannot begin an OpenPGP message, binary or armored. An empty or unreadable file gives
-/// `false`; the error follows when the file is copied.
+/// Returns whether the first byte of the file shows that it is not an OpenPGP message. Returns `false` for an empty or
+/// unreadable file, because that error is reported when the file is copied.
 pub(crate) fn is_unencrypted(file: &File) -> bool {
     let mut first = [0];
     let read = file.read_at(&mut first, 0);
     read.is_ok_and(|count| count == 1) && begins_unencrypted(first[0])
 }
 
-/// Whether an archive with this first byte is no OpenPGP message, binary or armored.
+/// Returns whether this first byte rules out an OpenPGP message. A binary message begins with a byte whose high bit is
+/// set, and an ASCII-armored one begins with a dash.
 pub(crate) fn begins_unencrypted(first: u8) -> bool {
     first < 0x80 && first != b'-'
 }
@@ -143,18 +145,22 @@ pub(crate) fn copy(
     let read_error = |error: io::Error| {
         BackupError::Refused(format!("failed to read {}: {error}; check the disk or network share", escaped_path(path)))
     };
-    let changed = || {
+    let changed_error = || {
         BackupError::Refused(format!(
             "{} changed while it was read; check who else writes to it, then retry",
             escaped_path(path)
         ))
     };
-    let state = || {
+    let size_and_times = || {
         file.metadata()
-            .map(|now| (now.len(), now.mtime(), now.mtime_nsec(), now.ctime(), now.ctime_nsec()))
+            .map(|metadata| {
+                (metadata.len(), metadata.mtime(), metadata.mtime_nsec(), metadata.ctime(), metadata.ctime_nsec())
+            })
             .map_err(read_error)
     };
-    let before = state()?;
+    let before = size_and_times()?;
+    let (expected_bytes, ..) = before;
+
     let mut buffer = vec![0; BUFFER_BYTES];
     let mut bytes = 0;
     loop {
@@ -167,14 +173,15 @@ pub(crate) fn copy(
         };
         bytes += count as u64;
         // Without this check, a file that keeps growing would be read forever.
-        if bytes > before.0 {
-            return Err(changed());
+        if bytes > expected_bytes {
+            return Err(changed_error());
         }
         out.write_all(buffer.get(..count).unwrap_or_default()).map_err(|error| write_error(error, context))?;
     }
-    if bytes == before.0 && state()? == before { Ok(bytes) } else { Err(changed()) }
+    if bytes == expected_bytes && size_and_times()? == before { Ok(bytes) } else { Err(changed_error()) }
 }
 
+/// Converts an error from writing to the archive, and recovers its real cause if that is the target or a stop request.
 pub(crate) fn write_error(error: io::Error, context: &BackupContext) -> BackupError {
     match error.downcast::<publish::PublishError>() {
         Ok(error) => error.into(),

@@ -1,14 +1,21 @@
-//! Publishes an archive: it gets its name only when everything else has succeeded.
+//! Publishes archives. An archive is written under a hidden name, and gets its final name only after everything else
+//! has succeeded.
 //!
 //! ```text
-//! TargetFolder::open ─► create_archive ─► ArchiveWriter ─► WrittenArchive ─► PendingArchive::publish
-//! disk:  .veritar.lock  .NAME.partial-…                    fsync, read back, NAME, fsync, NAME.manifest.json, fsync
-//! store:                parts of an upload                 NAME, read back, NAME.manifest.json
-//!                                                └───────► PendingArchive::keep_failed ─► NAME.failed, NAME.failed.json
+//! TargetFolder::open ─► create_archive ─► ArchiveWriter ─► WrittenArchive ─┬─► PendingArchive::publish
+//!                                                                          └─► PendingArchive::keep_failed
+//!
+//!              on a disk                                          in an object store
+//! open         lock .veritar.lock                                 list the objects
+//! write        to .NAME.partial-…                                 to the parts of an upload
+//! publish      fsync, read back, rename to NAME, fsync,           finish the upload as NAME, read back,
+//!              write NAME.manifest.json, fsync                    write NAME.manifest.json
+//! keep_failed  rename to NAME.failed, write NAME.failed.json      write NAME.failed.json
 //! ```
-//! At any moment, whatever fails or crashes, the final name has a complete archive or does not exist. Nothing is ever
-//! overwritten. The receipt is written last, so an archive with a receipt is durable. After a failed fsync the archive does
-//! not get its name, or loses it: a second fsync could succeed although the data is lost.
+//! Whatever fails or crashes, the final name either refers to a complete archive or does not exist. No existing file is
+//! overwritten. The receipt (`NAME.manifest.json`) is written last, so an archive with a receipt is durable. If an
+//! fsync fails, the archive is not published, or its rename is undone. The fsync is never retried, because a second
+//! call could succeed although the data is lost.
 
 mod writeback;
 mod dir;
@@ -61,20 +68,20 @@ use veritar_verify::document::{Receipt, SeriesDecisions, SeriesId};
 use veritar_verify::{Archive, DigestHasher, Digests, HashAlgorithms};
 
 use dir::Dir;
-use objects::ObjectFolder;
+use objects::ObjectDirectory;
 
-/// Space that must stay free next to an archive, for its receipt and for other programs.
+/// The space that must remain free after an archive is written, for its receipt and for other programs.
 pub const RESERVE_BYTES: u64 = 8 << 20;
 
-/// Limit for failed archives with the same name.
+/// The maximum number of failed archives with the same name.
 const MAX_FAILED_ARCHIVES: u32 = 1000;
 
-/// Where archives are written to.
+/// The place that archives are written to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
-    /// An existing folder.
+    /// An existing directory in the file system.
     Folder(PathBuf),
-    /// A folder of objects, such as `s3://bucket/backups/`. It need not exist.
+    /// A prefix in an object store, such as `s3://bucket/backups/`. It does not need to contain any objects yet.
     Objects(ObjectUrl),
 }
 
@@ -82,7 +89,7 @@ impl Target {
     /// Parses a path or URL.
     ///
     /// # Errors
-    /// The URL is invalid, or this build has no object stores.
+    /// Fails if the URL is invalid, or this build does not support object stores.
     pub fn parse(text: OsString) -> Result<Self, String> {
         match text.to_str().and_then(ObjectUrl::parse_folder) {
             Some(url) => Ok(Self::Objects(url?)),
@@ -90,7 +97,7 @@ impl Target {
         }
     }
 
-    /// The path, or the URL as one, for messages.
+    /// Returns the path or the URL, for messages.
     pub fn path(&self) -> PathBuf {
         match self {
             Self::Folder(path) => path.clone(),
@@ -98,12 +105,12 @@ impl Target {
         }
     }
 
-    /// The folder in the file system, if it is there.
+    /// Returns the directory, or `None` if the target is an object store.
     pub fn folder(&self) -> Option<&Path> {
         if let Self::Folder(path) = self { Some(path) } else { None }
     }
 
-    /// An archive in it; `None` if its name cannot be part of the URL.
+    /// Returns the archive called `name` in this target, or `None` if the name cannot be part of a URL.
     pub fn archive(&self, name: &str) -> Option<Archive> {
         match self {
             Self::Folder(path) => Some(Archive::at(&path.join(name))),
@@ -111,28 +118,29 @@ impl Target {
         }
     }
 
-    /// Fails if objects in it cannot be locked like this. A folder on a disk has none.
+    /// Checks that the target supports this object lock. A directory on a disk ignores object locks, and always passes.
     ///
     /// # Errors
-    /// The bucket has no object lock, or the store did not answer.
+    /// Fails if the bucket does not support object locks, or the store does not answer.
     pub fn check_object_lock(&self, lock: ObjectLock) -> Result<(), PublishError> {
         let Self::Objects(url) = self else { return Ok(()) };
         url.check_accepts_lock(lock).map_err(PublishError::io("use an object lock in", self.path()))
     }
 
-    /// Opens it without a lock.
+    /// Opens the target without locking it.
     fn files(&self) -> Result<Box<dyn Files>, PublishError> {
         Ok(match self {
             Self::Folder(path) => Box::new(Dir::open(path)?),
-            Self::Objects(url) => Box::new(ObjectFolder::open(url)?),
+            Self::Objects(url) => Box::new(ObjectDirectory::open(url)?),
         })
     }
 
-    /// Opens it for the results of audits. Other users may judge by them, and none may change them. What a crash destroys is found again.
+    /// Opens the target for storing audit results. Other users may read the new files but not change them. The files
+    /// are not synced, because a result that a crash destroys can be computed again.
     pub fn shared_files(&self) -> Result<Box<dyn Files>, PublishError> {
         Ok(match self {
             Self::Folder(path) => Box::new(Dir { is_shared: true, ..Dir::open(path)? }),
-            Self::Objects(url) => Box::new(ObjectFolder::new(url)),
+            Self::Objects(url) => Box::new(ObjectDirectory::new(url)),
         })
     }
 }
@@ -143,7 +151,8 @@ impl From<&Path> for Target {
     }
 }
 
-/// The folder for the archives. On a disk, it stays locked as long as this, a clone or a [`PendingArchive`] lives.
+/// A target that is open for writing archives. On a disk, the directory stays locked as long as this value, a clone of
+/// it or a [`PendingArchive`] exists.
 #[derive(Debug, Clone)]
 pub struct TargetFolder {
     files: Arc<dyn Files>,
@@ -151,45 +160,45 @@ pub struct TargetFolder {
 }
 
 impl TargetFolder {
-    /// Opens the target: [locks](Self::lock) a folder, or lists the objects.
+    /// Opens the target. A directory is [locked](Self::lock), and an object store is listed.
     ///
     /// # Errors
-    /// As for `lock`, or the store cannot be used.
+    /// Fails for the same reasons as [`Self::lock`], or if the store cannot be used.
     pub fn open(target: &Target) -> Result<Self, PublishError> {
         match target {
             Target::Folder(path) => Self::lock(path),
             Target::Objects(url) => {
-                let folder = ObjectFolder::new(url);
-                Ok(Self { leftovers: folder.remove_leftovers()?, files: Arc::new(folder) })
+                let files = ObjectDirectory::new(url);
+                Ok(Self { leftovers: files.remove_leftovers()?, files: Arc::new(files) })
             }
         }
     }
 
-    /// Locks the folder at `path`, and removes partial files of crashed runs.
+    /// Locks the directory at `path`, and removes partial files of crashed runs.
     ///
     /// # Errors
-    /// It is not a folder, is not writable, is locked by another run, or does not support fsync.
+    /// Fails if the path is not a directory, is not writable, is locked by another run, or does not support fsync.
     pub fn lock(path: &Path) -> Result<Self, PublishError> {
         let dir = Dir::lock(path)?;
         Ok(Self { leftovers: partial::remove_leftovers(&dir)?, files: Arc::new(dir) })
     }
 
-    /// Partial files of crashed runs.
+    /// Returns the partial files of other runs that were found when the target was opened.
     pub fn leftovers(&self) -> &[Leftover] {
         &self.leftovers
     }
 
-    /// The path or URL of the folder.
+    /// Returns the path or URL of the directory.
     pub fn path(&self) -> &Path {
         self.files.path()
     }
 
-    /// Starts the archive `name`, after checking the name and, on a disk, the free space for `expected_bytes` and
-    /// [`RESERVE_BYTES`]. The writer computes `hashes`.
+    /// Starts writing the archive `name`. On a disk, there must be room for `expected_bytes` plus [`RESERVE_BYTES`].
+    /// The writer computes the digests in `hashes`.
     ///
     /// # Errors
-    /// The name is invalid, or exists already, as does its receipt's; there is too little space; the file system cannot
-    /// rename without overwriting; or the store refused to write.
+    /// Fails if the name is invalid, the archive or its receipt already exists, or there is too little space. Also
+    /// fails if the file system cannot rename a file without overwriting, or the store refuses the write.
     pub fn create_archive(
         &self,
         name: &str,
@@ -200,21 +209,21 @@ impl TargetFolder {
         Arc::clone(&self.files).create_archive(name, expected_bytes, hashes)
     }
 
-    /// The complete receipt of an archive, including the details that [`History`] leaves out.
+    /// Reads the complete receipt of an archive, including the details that [`History`] leaves out.
     pub(crate) fn full_receipt(&self, archive: &str) -> Option<Receipt> {
         receipts::read(&*self.files, &names::receipt(archive), archive).ok()
     }
 
-    /// Whether the disk is known to have too little space for an archive of this size and [`RESERVE_BYTES`].
+    /// Returns whether the disk is known to have too little space for an archive of this size plus [`RESERVE_BYTES`].
     pub(crate) fn lacks_space_for(&self, bytes: u64) -> bool {
         let free = self.files.free_bytes().ok().flatten();
         free.is_some_and(|free| free < bytes.saturating_add(RESERVE_BYTES))
     }
 
-    /// Writes what people have decided about the series.
+    /// Stores the user's decisions about the series in this directory.
     ///
     /// # Errors
-    /// The folder cannot be written.
+    /// Fails if the directory cannot be written.
     pub fn decide(&self, decisions: &SeriesDecisions) -> Result<(), PublishError> {
         // Serializing cannot fail, because all map keys are strings.
         let acceptances = decisions.acceptances();
@@ -226,7 +235,7 @@ impl TargetFolder {
         self.files.write(SeriesDecisions::FILE, &json)
     }
 
-    /// Removes the report on a run of this machine that was [refused](leave_trace).
+    /// Removes the report that [`leave_trace`] wrote for an earlier run of the same backup.
     pub(crate) fn remove_trace(&self, receipt: &Receipt) {
         let report = names::refused(receipt);
         if self.files.exists(&report).unwrap_or(false) {
@@ -234,53 +243,57 @@ impl TargetFolder {
         }
     }
 
-    /// The sequence number for the next archive of `series`: greater than all existing ones.
+    /// Returns the sequence number for the next archive of `series`, which is greater than all existing ones.
     ///
     /// # Errors
-    /// The folder cannot be read.
+    /// Fails if the directory cannot be read.
     pub fn next_sequence(&self, series: &SeriesId) -> Result<u64, PublishError> {
         Ok(History::of(&*self.files)?.next_sequence(&series.name))
     }
 }
 
-/// Whether the archive is read back from the disk or store before it has a receipt.
+/// Selects whether the archive is read back from the disk or store before its receipt is written.
 pub enum ReadBack<'a> {
-    /// No.
+    /// The archive is not read back.
     No,
-    /// Size and digests must match those of the written data and of the receipt. At least one digest must be known.
+    /// The archive is read back. Its size and digests must match the written data and the receipt, and at least one
+    /// digest must be known.
     Digests,
-    /// As `Digests`; then, on a disk, this function reads the file, from its start.
+    /// The archive is checked as with `Digests`. On a disk, this function then reads the file again from its start.
     With(&'a mut dyn FnMut(&File) -> io::Result<()>),
 }
 
 /// An archive under its final name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublishedArchive {
-    /// Path of the archive.
+    /// The path of the archive.
     pub archive: PathBuf,
-    /// Path of the receipt.
+    /// The path of the receipt.
     pub receipt: PathBuf,
-    /// Size of the archive.
+    /// The size of the archive.
     pub bytes: u64,
     /// The digests that were computed.
     pub digests: Digests,
 }
 
-/// An archive that has no name yet. Dropping it removes what was written.
+/// An archive that does not have its final name yet. Dropping it removes what was written.
 pub type PendingArchive = Box<dyn Unpublished>;
 
-/// The steps from a written archive to a published or failed one.
+/// The operations on a [`PendingArchive`], which differ between disks and object stores.
 pub trait Unpublished: Debug + Send {
-    /// Path of the hidden file, or the URL that the object will have.
+    /// Returns the path of the hidden file, or the URL that the object will have.
     fn partial_path(&self) -> PathBuf;
 
-    /// Gives the archive its name, and writes `receipt` next to it: a JSON object with at least `archive` (the name),
-    /// `family`, `sequence` ([`TargetFolder::next_sequence`]), `created` (RFC 3339) and `bytes`. These, and
-    /// `digests.sha256` and `digests.blake3` if present, must match what was written.
+    /// Gives the archive its final name, and writes `receipt` next to it.
+    ///
+    /// `receipt` is a JSON object with at least the fields `archive` (the name), `family` (the series), `sequence`
+    /// (from [`TargetFolder::next_sequence`]), `created` (RFC 3339) and `bytes`. These fields must match what was
+    /// written, and so must `digests.sha256` and `digests.blake3` if they are present.
     ///
     /// # Errors
-    /// A step failed, or the data or receipt does not match. The archive does not have its name, except after
-    /// [`PublishError::NotWithdrawn`], and can be kept by [`keep_failed`](Self::keep_failed).
+    /// Fails if a step fails, or the data does not match the receipt. The archive then does not have its final name,
+    /// and [`keep_failed`](Self::keep_failed) can keep it. The exception is [`PublishError::NotWithdrawn`], after which
+    /// the name still exists.
     fn publish(
         &mut self,
         written: WrittenArchive,
@@ -288,96 +301,106 @@ pub trait Unpublished: Debug + Send {
         read_back: ReadBack<'_>,
     ) -> Result<PublishedArchive, PublishError>;
 
-    /// Protects the published archive. Then replaces its receipt with one that says until when, and protects that, too. On a disk, it does
-    /// nothing.
+    /// Applies an object lock to the published archive and its receipt. The receipt is first replaced by the result of
+    /// the callback, which is given the time at which the lock ends. On a disk, this does nothing.
     ///
     /// # Errors
-    /// The store refused it, or did not answer.
+    /// Fails if the store refuses the lock, or does not answer.
     fn lock(&self, _lock: ObjectLock, _receipt: &mut dyn FnMut(Timestamp) -> Vec<u8>) -> Result<(), PublishError> {
         Ok(())
     }
 
-    /// Keeps the file as `NAME.failed`, and `report` as `NAME.failed.json`, with a number if these exist. Returns the path
-    /// of the archive. If there is no space for the report, and in a store, only the report is kept.
+    /// Keeps the file as `NAME.failed` and `report` as `NAME.failed.json`, and returns the path of the archive. A
+    /// number is added if these names are taken.
+    ///
+    /// In an object store, or if the disk has no space for the report, the archive is removed and only the report is
+    /// kept.
     ///
     /// # Errors
-    /// A file could not be renamed, written or removed.
+    /// Fails if a file cannot be renamed, written or removed.
     fn keep_failed(self: Box<Self>, report: &[u8]) -> Result<Option<PathBuf>, PublishError> {
         self.keep_report(report).map(Some)
     }
 
-    /// Removes what was written, and keeps only `report` as `NAME.failed.json`, with a number if that exists. Returns its path.
+    /// Removes what was written, and keeps only `report` as `NAME.failed.json`. A number is added if this name is
+    /// taken. Returns the path of the report.
     ///
     /// # Errors
-    /// The file could not be removed, or the report not written.
+    /// Fails if the file cannot be removed, or the report cannot be written.
     fn keep_report(self: Box<Self>, report: &[u8]) -> Result<PathBuf, PublishError>;
 
     /// Removes what was written.
     ///
     /// # Errors
-    /// It could not be removed.
+    /// Fails if the file cannot be removed.
     fn discard(self: Box<Self>) -> Result<(), PublishError> {
         Ok(())
     }
 }
 
-/// Leaves the report on a run that was refused before it could write anything, so that [`status`](super::status) knows. There is one for each
-/// product and machine or, if that is known, for each series. Nothing is written where a disk should be mounted.
+/// Writes a report about a run that was refused before it could write an archive, so that `veritar status` sees the
+/// failure.
+///
+/// The target holds one such report for each product and machine, or for each series if the series is known. Nothing is
+/// written if the disk of the target is not mounted.
 pub fn leave_trace(mut receipt: Receipt, target: &Target, required_mount: Option<&Path>) {
     let is_mounted =
         target.folder().is_none_or(|path| check_mounted(path, Path::new("/etc/fstab"), required_mount).is_ok());
     receipt.archive = String::new();
-    // The caller that waits for the result gets the error itself.
-    if is_mounted && let Ok(folder) = target.files() {
+    // Errors are ignored here, because the caller already reports why the run was refused.
+    if is_mounted && let Ok(files) = target.files() {
         let name = names::refused(&receipt);
         // An empty file usually fits on a full disk, and still shows that a run has failed.
-        let _ = folder.write(&name, &receipt.to_json()).or_else(|_| folder.write(&name, &[]));
+        if files.write(&name, &receipt.to_json()).is_err() {
+            let _ = files.write(&name, &[]);
+        }
     }
 }
 
-/// Keeps only the report on a failed archive. Returns its path.
-fn keep_report(folder: &dyn Files, name: &str, report: &[u8]) -> Result<PathBuf, PublishError> {
+/// Writes the report on a failed archive under the first free name, and returns its path.
+fn keep_report(files: &dyn Files, name: &str, report: &[u8]) -> Result<PathBuf, PublishError> {
     for number in 1..=MAX_FAILED_ARCHIVES {
         // The report must not end up next to an archive that it does not describe.
-        if folder.exists(&names::failed(name, number))? {
+        if files.exists(&names::failed(name, number))? {
             continue;
         }
         let report_name = names::failed_report(name, number);
-        match folder.write_new(&report_name, report) {
+        match files.write_new(&report_name, report) {
             Err(PublishError::Exists { .. }) => {}
-            written => return written.map(|()| folder.path_of(&report_name)),
+            written => return written.map(|()| files.path_of(&report_name)),
         }
     }
-    Err(PublishError::Exists { path: folder.path_of(&names::failed_report(name, MAX_FAILED_ARCHIVES)) })
+    Err(PublishError::Exists { path: files.path_of(&names::failed_report(name, MAX_FAILED_ARCHIVES)) })
 }
 
 /// Checks that `receipt` describes what was written, and that its sequence number is new.
 fn check_receipt(
-    folder: &dyn Files,
+    files: &dyn Files,
     name: &str,
     receipt: &[u8],
     written: &WrittenArchive,
 ) -> Result<Receipt, PublishError> {
-    let rejected = |reason: String| PublishError::Rejected { path: folder.path_of(name), reason };
+    let rejected = |reason: String| PublishError::Rejected { path: files.path_of(name), reason };
     if written.bytes() == 0 {
         return Err(rejected("it is empty".to_owned()));
     }
-    let data = receipts::parse(name, receipt).map_err(rejected)?;
-    if data.family.is_empty() {
+    let parsed = receipts::parse(name, receipt).map_err(rejected)?;
+    if parsed.family.is_empty() {
         return Err(rejected("its receipt names no series".to_owned()));
     }
-    check_sidecar(&data, written.bytes(), written.digests()).map_err(rejected)?;
-    if data.sequence < History::of(folder)?.next_sequence(&data.family) {
+    check_size_and_digests(&parsed, written.bytes(), written.digests()).map_err(rejected)?;
+    if parsed.sequence < History::of(files)?.next_sequence(&parsed.family) {
         return Err(rejected(format!(
             "another backup of this series ended meanwhile, with sequence number {}; run this one again",
-            data.sequence
+            parsed.sequence
         )));
     }
-    Ok(data)
+    Ok(parsed)
 }
 
-/// Reads a published or hidden archive again, and compares it with what was written and with its receipt.
-fn compare(
+/// Reads a published or hidden archive again, and compares it with what was written and with its receipt. The outer
+/// error is a failed read, and the inner error describes a mismatch.
+fn compare_read_back(
     content: impl Read + Send,
     written: &WrittenArchive,
     receipt: &Receipt,
@@ -390,15 +413,19 @@ fn compare(
     if !hashes.any() {
         return Ok(Err("no digest is known to compare the data on the disk with"));
     }
-    let (mut content, mut hasher, mut bytes) = (ReaderStream::new(content), DigestHasher::new(hashes), 0);
+
+    let mut content = ReaderStream::new(content);
+    let mut hasher = DigestHasher::new(hashes);
+    let mut bytes = 0;
     while let Some(chunk) = content.next()? {
         hasher.update(&chunk);
         bytes += chunk.len() as u64;
     }
+
     let actual = hasher.finish();
     let is_same = known.sha256.is_none_or(|known| actual.sha256 == Some(known))
         && known.blake3.is_none_or(|known| actual.blake3 == Some(known))
-        && check_sidecar(receipt, bytes, actual).is_ok();
+        && check_size_and_digests(receipt, bytes, actual).is_ok();
     Ok(if is_same {
         Ok(())
     } else {
@@ -407,7 +434,7 @@ fn compare(
 }
 
 /// Compares the receipt with the written data. The error is the reason for [`PublishError::Rejected`].
-fn check_sidecar(receipt: &Receipt, bytes: u64, digests: Digests) -> Result<(), String> {
+fn check_size_and_digests(receipt: &Receipt, bytes: u64, digests: Digests) -> Result<(), String> {
     if receipt.bytes != bytes {
         return Err(format!("its receipt gives {} bytes, but {bytes} were written", receipt.bytes));
     }

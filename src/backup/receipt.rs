@@ -1,6 +1,6 @@
-//! Writes the receipt of a run: the commands that ran, the result and the verifier's report.
+//! Fills in the receipt of a run, with the commands that ran, the result and the verifier's report.
 //!
-//! It is the receipt of a published archive, and the report next to a failed one.
+//! The same document serves as the receipt of a published archive and as the report next to a failed one.
 
 mod earlier;
 mod encryption_header;
@@ -28,10 +28,11 @@ use encryption_header::encryption_header;
 
 pub(crate) use earlier::EarlierWarnings;
 
-/// Lines of stderr kept for a successful command. Of a failed one, all are kept.
+/// The number of lines of stderr that the receipt keeps for a successful command. For a failed command, it keeps all
+/// lines.
 const MAX_STDERR_LINES: usize = 20;
 
-/// The receipt of a run that ended before anything was inspected.
+/// Creates the receipt of a run that failed before anything was inspected.
 pub fn receipt_of_refusal(product: &str, error: &BackupError) -> Receipt {
     let now = Timestamp::now();
     let mut receipt = Receipt::new(product, now);
@@ -46,10 +47,12 @@ pub(crate) trait RecordRun {
     /// Records what the product found out before the backup.
     fn add_inspection(&mut self, inspection: &Inspection);
 
-    /// Notes the PAR2 files that are to be written. As long as they are missing, [`status`](super::status) fails.
+    /// Records the PAR2 files that will be written. `veritar status` fails as long as they are missing.
     fn set_redundancy(&mut self, percent: Percent);
 
-    /// The receipt for the file beside the archive. Others go to logs and monitors, which must not get anything to try passphrases on.
+    /// Returns the JSON that is stored next to the archive. Only this copy of the receipt includes the encryption
+    /// header. Other copies go to logs and monitoring services, where the header would allow guessing passphrases
+    /// offline.
     fn to_stored_json(&self, written: &WrittenArchive) -> Vec<u8>;
 
     /// Records what the product reported after the backup.
@@ -58,8 +61,8 @@ pub(crate) trait RecordRun {
     /// Records the size and the digests of the archive.
     fn set_written(&mut self, written: &WrittenArchive);
 
-    /// Sets the result. Called before each use of the receipt; the last call counts. An incomplete archive has no `verdict`, as it can look
-    /// valid.
+    /// Records the result of the run so far. It is called before each use of the receipt, and each call replaces the
+    /// previous result. `verdict` must be `None` for an incomplete archive, because such an archive can look valid.
     fn finish(
         &mut self,
         commands: &[CommandRecord],
@@ -73,7 +76,9 @@ pub(crate) trait RecordRun {
 impl RecordRun for Receipt {
     fn add_inspection(&mut self, inspection: &Inspection) {
         self.family.clone_from(&inspection.family);
-        inspection.facts.iter().for_each(|(name, value)| self.add_fact(name, value.clone()));
+        for (name, value) in &inspection.facts {
+            self.add_fact(name, value.clone());
+        }
         self.warnings.extend(inspection.warnings.iter().cloned());
     }
 
@@ -92,7 +97,9 @@ impl RecordRun for Receipt {
     }
 
     fn add_report(&mut self, report: &ProductReport) {
-        report.facts.iter().for_each(|(name, value)| self.add_fact(name, value.clone()));
+        for (name, value) in &report.facts {
+            self.add_fact(name, value.clone());
+        }
         self.warnings.extend(report.warnings.iter().cloned());
     }
 
@@ -115,39 +122,48 @@ impl RecordRun for Receipt {
         self.ran = commands.iter().map(command_info).collect();
         self.troubles = errors.iter().map(|error| escaped_message(&error.to_string())).collect();
         self.verdict = verdict.map_or(Overall::Error, Overall::from);
-        let mut codes = BTreeSet::new();
-        let findings = outcome.iter().flat_map(|outcome| &outcome.findings);
-        let findings = findings.filter(|finding| finding.severity == Severity::Warning);
-        let findings = findings.filter(|finding| !earlier.had(finding.code.id) && codes.insert(finding.code.id));
-        let warnings = self.warnings.iter().filter(|warning| !earlier.had(warning)).cloned();
-        let findings = findings.map(|finding| format!("{}: {}", finding.code.id, escaped_message(&finding.message)));
-        self.new_warnings = warnings.chain(findings).collect();
+        self.new_warnings = new_warnings(&self.warnings, outcome, earlier);
         self.report = outcome.map(|outcome| report_document(&[ArchiveReport::Outcome(Box::new(outcome.clone()))]));
     }
 }
 
+/// Returns the warnings that the previous backup did not have. These come from the run's own `warnings`, and from the
+/// verifier, which contributes the first finding with each code.
+fn new_warnings(warnings: &[String], outcome: Option<&Outcome>, earlier: &EarlierWarnings) -> Vec<String> {
+    let mut new: Vec<String> = warnings.iter().filter(|warning| !earlier.had(warning)).cloned().collect();
+    let Some(outcome) = outcome else { return new };
+
+    let mut seen_codes = BTreeSet::new();
+    for finding in &outcome.findings {
+        if finding.severity == Severity::Warning && !earlier.had(finding.code.id) && seen_codes.insert(finding.code.id)
+        {
+            new.push(format!("{}: {}", finding.code.id, escaped_message(&finding.message)));
+        }
+    }
+    new
+}
+
+/// Describes the compression and encryption of an archive for its receipt.
 pub(crate) fn encoding_info(encoding: &ArchiveEncoding, format: ProductFormat) -> EncodingInfo {
     let encryption = encoding.encryption.as_ref();
+    let compression_name = match encoding.compression {
+        Compression::None => "none",
+        Compression::Gzip(_) => "gzip",
+        Compression::Zstd(_) => "zstd",
+    };
+    let encryption_name = match (format, encryption.map(|encryption| encryption.seipd)) {
+        (ProductFormat::OpenPgp, _) => "OpenPGP, by the product",
+        (ProductFormat::Tar, None) => "none",
+        (ProductFormat::Tar, Some(SeipdVersion::V1)) => "OpenPGP, SEIPD version 1, AES-256",
+        (ProductFormat::Tar, Some(SeipdVersion::V2)) => "OpenPGP, SEIPD version 2, AES-256 in OCB mode",
+    };
+    let certificates = encryption.iter().flat_map(|encryption| &encryption.certificates);
+
     EncodingInfo {
-        compression: match encoding.compression {
-            Compression::None => "none",
-            Compression::Gzip(_) => "gzip",
-            Compression::Zstd(_) => "zstd",
-        }
-        .into(),
-        encryption: match (format, encryption.map(|encryption| encryption.seipd)) {
-            (ProductFormat::OpenPgp, _) => "OpenPGP, by the product",
-            (ProductFormat::Tar, None) => "none",
-            (ProductFormat::Tar, Some(SeipdVersion::V1)) => "OpenPGP, SEIPD version 1, AES-256",
-            (ProductFormat::Tar, Some(SeipdVersion::V2)) => "OpenPGP, SEIPD version 2, AES-256 in OCB mode",
-        }
-        .into(),
+        compression: compression_name.into(),
+        encryption: encryption_name.into(),
         passphrases: encryption.map_or(0, |encryption| encryption.passphrases.len()),
-        certificates: encryption
-            .iter()
-            .flat_map(|encryption| &encryption.certificates)
-            .map(|file| escaped_short(file.name.as_bytes()))
-            .collect(),
+        certificates: certificates.map(|file| escaped_short(file.name.as_bytes())).collect(),
     }
 }
 
@@ -174,5 +190,5 @@ fn command_info(record: &CommandRecord) -> CommandInfo {
 }
 
 fn timestamp(time: SystemTime) -> String {
-    Timestamp::try_from(time).map_or_else(|_| String::new(), |time| time.to_string())
+    Timestamp::try_from(time).map(|time| time.to_string()).unwrap_or_default()
 }

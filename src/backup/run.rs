@@ -4,12 +4,15 @@
 //! secret ──► stdin │ program │ stdout ──► out
 //!                  │         │ stderr ──► a thread: the last 64 KiB, and progress messages
 //! ```
-//! No shell is involved. The program runs in its own process group with `LC_ALL=C`, without `VERITAR_*` in its environment and
-//! without inherited descriptors above 2. Only exit code 0 is a success. Until the program has exited, a stop request, a
-//! stall, a write error and a panic each terminate the whole group: SIGTERM, the grace period, SIGKILL. Secrets are passed by
-//! stdin or environment and are removed from all messages.
+//! No shell is involved. The program runs in its own process group with `LC_ALL=C`. It inherits neither the `VERITAR_*`
+//! variables nor any descriptors above 2. Only exit code 0 is a success. Secrets are passed on stdin or in the
+//! environment, and are removed from all messages.
 //!
-//! If veritar itself is killed by SIGKILL, a program runs on until its next write; with a watchdog it gets a SIGTERM.
+//! A stop request, a stall, a write error or a panic terminates the whole group, unless the program has already exited.
+//! The group gets SIGTERM, and SIGKILL after a grace period.
+//!
+//! If veritar itself is killed by SIGKILL, the program keeps running until its next write fails. A command with a
+//! watchdog gets SIGTERM at once instead.
 
 mod command;
 mod watchdog;
@@ -32,8 +35,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
-use crate::product_file::Written;
-use process::ChildProcess;
+use crate::product_file::PathState;
+use process::{ChildProcess, ProgramState};
 use stderr::StderrReader;
 
 const READ_BYTES: usize = 256 << 10;
@@ -44,47 +47,51 @@ const LINGER: Duration = Duration::from_secs(2);
 /// A command that was started, and how it ended.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CommandRun {
-    /// Exit status.
+    /// The way in which the program ended.
     pub exit: ExitStatus,
-    /// Process ID, which may belong to another process by now.
+    /// The process ID, which may belong to another process by now.
     pub pid: u32,
-    /// Bytes of stdout that were passed on.
+    /// The number of bytes of stdout that were passed on.
     pub stdout_bytes: u64,
-    /// Start time.
+    /// The time at which the program started.
     pub started: SystemTime,
-    /// Run time.
+    /// The time for which the program ran.
     pub duration: Duration,
-    /// The last [`MAX_STDERR_BYTES`] of stderr, without secrets but not escaped; see [`CommandRun::stderr_lines`].
+    /// The last [`MAX_STDERR_BYTES`] of stderr, with secrets removed. They are not escaped, so use
+    /// [`CommandRun::stderr_lines`] to show them.
     pub stderr_tail: Vec<u8>,
     /// Whether the program left a background process that holds its stdout open.
     pub left_background: bool,
 }
 
-/// Runs `command`, writes its stdout to `out`, and passes lines of its stderr to `progress`, escaped and without secrets.
-/// Lines that come too fast are dropped there.
+/// Runs `command` and writes its stdout to `out`. Lines of its stderr are passed to `progress`, escaped and without
+/// secrets. If they arrive faster than `progress` handles them, some are skipped.
 ///
-/// `stop` is checked twenty times a second, but not during a write to `out`: a writer that can block for long must check it
-/// itself. `out` is not flushed.
+/// `stop` is checked twenty times a second, but not during a write to `out`. A writer that can block for a long time
+/// must therefore check it itself. `out` is not flushed.
 ///
 /// # Errors
-/// The exit code is not 0, or the output is incomplete.
+/// Fails if the exit code is not 0, or the output is incomplete.
 pub fn run_command(
     command: &Command,
     out: &mut dyn Write,
     stop: &AtomicBool,
     progress: &mut dyn FnMut(&str),
 ) -> Result<CommandRun, CommandError> {
-    let (started, clock) = (SystemTime::now(), Instant::now());
+    let started = SystemTime::now();
+    let clock = Instant::now();
     let error = |cause, run| CommandError { command: command.describe(), cause, run };
     if stop.load(Ordering::Relaxed) {
         return Err(error(CommandFailure::Stopped, None));
     }
+
     let mut process = ChildProcess::start(command).map_err(|cause| error(cause, None))?;
     let stderr = process.take_stderr().map(|stderr| StderrReader::start(stderr, Redactor::new(command.secrets())));
     let mut stderr = match stderr.transpose() {
         Ok(stderr) => stderr,
         Err(cause) => return Err(error(CommandFailure::Monitor(cause), None)),
     };
+
     let mut out = CountingWriter { out, bytes: 0 };
     let streamed = stream(command, &mut process, stderr.as_ref(), stop, progress, &mut out);
     let left_background = streamed.is_ok() && process.is_stdout_open();
@@ -95,8 +102,10 @@ pub fn run_command(
         },
         Err(cause) => (process.terminate(), Some(cause)),
     };
+
     let stderr_tail = stderr.as_mut().map(|stderr| stderr.finish(progress)).unwrap_or_default();
-    let (pid, duration) = (process.pid(), clock.elapsed());
+    let pid = process.pid();
+    let duration = clock.elapsed();
     let run = CommandRun { exit, pid, stdout_bytes: out.bytes, started, duration, stderr_tail, left_background };
     match cause {
         None => Ok(run),
@@ -104,8 +113,8 @@ pub fn run_command(
     }
 }
 
-/// Copies stdout until the program has exited and all that it wrote has been read. After its exit no time limit terminates
-/// anything: a process that it left in the background may be an engine that was started.
+/// Copies stdout until the program has exited and all its output has been read. Once the program has exited, nothing is
+/// terminated any more, because a process that it left in the background may be an engine that it was meant to start.
 fn stream(
     command: &Command,
     process: &mut ChildProcess,
@@ -116,8 +125,8 @@ fn stream(
 ) -> Result<(), CommandFailure> {
     let mut buffer = vec![0; READ_BYTES];
     let mut last_output = Instant::now();
-    let written = || command.output.as_deref().and_then(Written::at);
-    let mut last_written = written();
+    let path_state = || command.output.as_deref().and_then(PathState::at);
+    let mut last_path_state = path_state();
     while !process.has_exited().map_err(CommandFailure::Monitor)? {
         if let Some(stderr) = stderr {
             stderr.forward_lines(progress);
@@ -125,45 +134,51 @@ fn stream(
         if stop.load(Ordering::Relaxed) {
             return Err(CommandFailure::Stopped);
         }
+
         let last_activity = stderr.map_or(last_output, StderrReader::last_activity).max(last_output);
-        let left = command.stall_timeout.saturating_sub(last_activity.elapsed());
-        if left.is_zero() && std::mem::replace(&mut last_written, written()) != last_written {
+        let time_left = command.stall_timeout.saturating_sub(last_activity.elapsed());
+        if time_left.is_zero() {
+            // A silent program has not stalled if it has changed its output path since the last check.
+            let current = path_state();
+            if current == last_path_state {
+                return Err(CommandFailure::TimedOut(command.stall_timeout));
+            }
+            last_path_state = current;
             last_output = Instant::now();
             continue;
         }
-        if left.is_zero() {
-            return Err(CommandFailure::TimedOut(command.stall_timeout));
-        }
-        if out.copy(process, left, false, &mut buffer)? > 0 {
-            // After the write: a slow `out` is not a stall of the program.
+        if out.copy(process, time_left, ProgramState::Running, &mut buffer)? > 0 {
+            // The time is taken after the write, so that a slow `out` does not count as a stall of the program.
             last_output = Instant::now();
         }
     }
-    // The last output of the program is in the pipe by now. What it left in the background can add to that for a moment.
+
+    // All remaining output of the program is in the pipe by now, and is read completely. A background process that
+    // still holds the pipe may add more for up to `LINGER`.
     let exited = Instant::now();
-    let mut own_bytes = process.buffered_bytes().map_err(CommandFailure::Monitor)?;
-    while process.is_stdout_open() && (own_bytes > 0 || exited.elapsed() < LINGER) {
-        own_bytes = own_bytes.saturating_sub(out.copy(process, LINGER, true, &mut buffer)?);
+    let mut unread_bytes = process.buffered_bytes().map_err(CommandFailure::Monitor)?;
+    while process.is_stdout_open() && (unread_bytes > 0 || exited.elapsed() < LINGER) {
+        unread_bytes = unread_bytes.saturating_sub(out.copy(process, LINGER, ProgramState::Exited, &mut buffer)?);
     }
     Ok(())
 }
 
-/// Where stdout goes, and how much of it there was.
+/// The destination of the program's stdout, with the number of bytes written to it.
 struct CountingWriter<'a> {
     out: &'a mut dyn Write,
     bytes: u64,
 }
 
 impl CountingWriter<'_> {
-    /// Copies the next output, and returns its size; 0 if there is none within `timeout`.
+    /// Copies the next piece of output, and returns its size. Returns 0 if nothing arrives within `timeout`.
     fn copy(
         &mut self,
         process: &mut ChildProcess,
         timeout: Duration,
-        has_exited: bool,
+        state: ProgramState,
         buffer: &mut [u8],
     ) -> Result<u64, CommandFailure> {
-        if !process.wait(timeout, has_exited).map_err(CommandFailure::Monitor)? {
+        if !process.wait(timeout, state).map_err(CommandFailure::Monitor)? {
             return Ok(0);
         }
         let read = match process.read(buffer) {

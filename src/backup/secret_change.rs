@@ -1,4 +1,4 @@
-//! Finds out which earlier archives of a series the secrets of a new backup open.
+//! Finds out which earlier archives of a series can be opened with the secrets of a new backup.
 //!
 //! Archives share a [secret identifier](SecretId::id) only on evidence: an archive was opened, or the receipts name a
 //! common key. An archive that is missing, damaged or unreadable proves nothing, so the next older one is tried.
@@ -34,12 +34,12 @@ pub enum Opening {
     Missing,
 }
 
-/// Access to the earlier archives of a series.
+/// Provides access to the earlier archives of a series.
 pub trait EarlierArchives {
     /// Tries the secrets of the new backup on an archive.
     fn open(&mut self, receipt: &Receipt) -> Opening;
 
-    /// Whether an archive still has the digest in its receipt.
+    /// Returns whether an archive still has the digest that its receipt states.
     fn is_intact(&mut self, receipt: &Receipt) -> bool;
 }
 
@@ -48,7 +48,7 @@ pub trait EarlierArchives {
 pub struct SecretComparison {
     /// The secret identifier for the new receipt, without the digests of keys.
     pub secret: SecretId,
-    /// The archive that shows that the secrets have changed since the last backup that could be checked.
+    /// If the secrets have changed, this is the newest archive that proves it.
     pub changed_since: Option<String>,
 }
 
@@ -58,15 +58,19 @@ pub fn compare_secrets(series: &[Receipt], archives: &mut dyn EarlierArchives, n
     let mut changed_since = None;
     let mut attempts = 0;
     for group in group_by_secret(series) {
-        // The first clear answer decides about the warning. Only that answer is worth reading a whole archive for.
+        // Only the first conclusive answer decides whether to warn. Reading a whole archive to rule out damage is only
+        // worthwhile for that answer.
         let is_first_answer = opened.is_empty() && changed_since.is_none();
         for receipt in group {
             if attempts == MAX_ATTEMPTS {
                 break;
             }
             let opening = archives.open(receipt);
-            attempts += usize::from(opening != Opening::Missing);
+            if opening != Opening::Missing {
+                attempts += 1;
+            }
             match opening {
+                // `continue` tries the next older archive. Every other case settles this group.
                 Opening::Missing | Opening::Unreadable => continue,
                 Opening::Failed if is_first_answer && !archives.is_intact(receipt) => continue,
                 Opening::Failed | Opening::NeedsOtherSecret if is_first_answer => {
@@ -80,18 +84,22 @@ pub fn compare_secrets(series: &[Receipt], archives: &mut dyn EarlierArchives, n
     }
 
     let mut ids = opened.iter().map(|receipt| receipt.secret_id().into_owned());
-    // Each `RandomState` has its own random keys.
+    // The backup inherits the identifier of the newest archive that it opens. Otherwise it gets a random one, for which
+    // each `RandomState` has its own random keys.
     let id = ids.next().unwrap_or_else(|| format!("{:016x}", RandomState::new().hash_one(now.as_second())));
-    let unchanged = opened.first().filter(|_| changed_since.is_none());
-    let since = unchanged.map_or(now, |receipt| receipt.secret.as_ref().map_or(receipt.created, |secret| secret.since));
+    let since = match opened.first() {
+        Some(newest) if changed_since.is_none() => newest.secret.as_ref().map_or(newest.created, |secret| secret.since),
+        _ => now,
+    };
     let secret = SecretId { id, since, also_opens: ids.collect(), recipients: Vec::new(), unlock_key: None };
     SecretComparison { secret, changed_since }
 }
 
-/// The good archives of each secret identifier, the newest group and the newest archive first.
+/// Groups the good archives by their secret identifier. The groups, and the archives in each group, are sorted newest
+/// first.
 ///
-/// An identifier is inherited when encryption or a recipient is added. The archives from before such a step cannot
-/// answer for the newer ones, and are left out.
+/// When encryption or a recipient is added, the new archive inherits the identifier. Opening an archive from before
+/// that change says nothing about the newer ones, so such archives are left out.
 fn group_by_secret(series: &[Receipt]) -> Vec<Vec<&Receipt>> {
     let mut groups: Vec<(Cow<'_, str>, Vec<&Receipt>)> = Vec::new();
     for receipt in series.iter().rev().filter(|receipt| receipt.has_passed()) {
@@ -108,23 +116,26 @@ fn group_by_secret(series: &[Receipt]) -> Vec<Vec<&Receipt>> {
     groups.into_iter().map(|(_, group)| group).collect()
 }
 
-fn is_encrypted_alike(one: &Receipt, other: &Receipt) -> bool {
-    one.is_unencrypted() == other.is_unencrypted() && one.recipients() == other.recipients()
+fn is_encrypted_alike(first: &Receipt, second: &Receipt) -> bool {
+    first.is_unencrypted() == second.is_unencrypted() && first.recipients() == second.recipients()
 }
 
 /// The secrets without which a backup is of no use.
 pub(crate) struct BackupSecrets {
     passphrases: Vec<Secret>,
-    /// Digests of the keys of `--recipient`.
+    /// The digests of the keys of `--recipient`.
     pub(crate) recipients: Vec<String>,
-    /// Digest of the key that the content needs.
+    /// The digest of the unlock key, which is needed to use the content of the archive.
     pub(crate) unlock_key: Option<String>,
 }
 
 impl BackupSecrets {
     /// Collects the secrets that the archive is encrypted with, by veritar or by the product, and the unlock key.
     pub(crate) fn new(encryption: Option<&Encryption>, unlock_key: Option<&Secret>) -> Result<Self, EncryptError> {
-        let fingerprints = encryption.map_or(Ok(Vec::new()), Encryption::fingerprints)?;
+        let fingerprints = match encryption {
+            Some(encryption) => encryption.fingerprints()?,
+            None => Vec::new(),
+        };
         Ok(Self {
             passphrases: encryption.map(|encryption| encryption.passphrases.clone()).unwrap_or_default(),
             recipients: fingerprints.iter().map(|key| digest("recipient", &[key.as_bytes()])).collect(),
@@ -132,10 +143,12 @@ impl BackupSecrets {
         })
     }
 
-    /// Whether these secrets open an archive, if its receipt is enough to tell.
+    /// Returns whether these secrets open an archive, or `None` if its receipt is not enough to tell.
     pub(crate) fn compare_with(&self, receipt: &Receipt) -> Option<Opening> {
         let earlier_key = receipt.secret.as_ref().and_then(|secret| secret.unlock_key.as_ref());
-        if earlier_key.zip(self.unlock_key.as_ref()).is_some_and(|(before, now)| before != now) {
+        if let (Some(earlier_key), Some(current_key)) = (earlier_key, &self.unlock_key)
+            && earlier_key != current_key
+        {
             return Some(Opening::NeedsOtherSecret);
         }
         if receipt.is_unencrypted() {
@@ -154,7 +167,7 @@ impl BackupSecrets {
         Some(if shares_recipient { Opening::Opens } else { Opening::NeedsOtherSecret })
     }
 
-    /// Tries the passphrases on an archive. Reading ends at its first member.
+    /// Tries the passphrases on an archive. It reads no further than the first member.
     pub(crate) fn try_on(&self, archive: Archive, options: &ReadOptions) -> Opening {
         let mut secrets = KnownSecrets { passphrases: self.passphrases.clone(), ..KnownSecrets::default() };
         match read_members(archive, options, &mut secrets, |_| Err(io::ErrorKind::Interrupted.into())) {

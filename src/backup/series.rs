@@ -1,4 +1,9 @@
 //! Finds the series that a new backup continues, and warns when the host that writes it has changed.
+//!
+//! The name of a series often contains the host name, as in `command/HOST/shop`. A renamed host should continue its old
+//! series, but a clone with the same `/etc/machine-id` must not. Receipts therefore record a *lineage*: a number that
+//! stays the same when a host is renamed, and differs between clones. In a receipt, the name of the series is stored in
+//! the field `family`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -10,24 +15,26 @@ use veritar_verify::document::{Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, 
 use crate::naming::hostname;
 use crate::publish::History;
 
-/// The number of former host names in a receipt. A clone is recognised by its name after its receipts are pruned, so
-/// this is also the size of the largest group of clones that can be told apart in that way.
+/// The maximum number of former host names in a receipt. Once the receipts of a clone are pruned, it is only recognised
+/// by its name in this list, so this also limits how many clones can be told apart.
 const MAX_FORMER_HOSTS: usize = 100;
 
 /// The clocks of two machines can differ by this much.
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
 
-/// See [`BackupContext::machine`](crate::BackupContext).
+/// The number of hexadecimal digits in a valid `/etc/machine-id`.
+const MACHINE_ID_DIGITS: usize = 32;
+
+/// Identifies this machine. Returns `None` if it has no machine identifier, as in most containers.
 pub(crate) fn this_machine() -> Option<Machine> {
     let identifier = std::fs::read("/etc/machine-id").unwrap_or_default();
     let identifier = identifier.trim_ascii();
-    // Its manual page asks not to publish the identifier itself.
-    (identifier.len() == 32).then(|| Machine {
-        id: digest("machine", &[identifier]),
-        host: hostname(),
-        boot: this_boot(),
-        ..Machine::default()
-    })
+    if identifier.len() != MACHINE_ID_DIGITS {
+        return None;
+    }
+
+    // The manual page machine-id(5) asks programs not to expose the identifier, so receipts only contain a digest.
+    Some(Machine { id: digest("machine", &[identifier]), host: hostname(), boot: this_boot(), ..Machine::default() })
 }
 
 fn this_boot() -> Option<Boot> {
@@ -40,13 +47,13 @@ fn this_boot() -> Option<Boot> {
 /// The series of a new backup.
 #[derive(Debug)]
 pub struct JoinedSeries {
-    /// Identifies the series.
+    /// The identity of the series.
     pub id: SeriesId,
     /// The receipts of the earlier backups, in the order of their sequence numbers.
     pub receipts: Vec<Receipt>,
 }
 
-/// Finds the series that the backup of `receipt` continues. Sets the family, sequence number and machine of the
+/// Finds the series that the backup of `receipt` continues. Sets the series name, sequence number and machine in the
 /// receipt, and adds warnings about other series that may hold the same data.
 pub fn join_series(
     receipt: &mut Receipt,
@@ -57,25 +64,36 @@ pub fn join_series(
     receipt.machine = None;
     match machine {
         Some(machine) => place_host(receipt, machine, history, directory),
-        None => set_family(receipt, &receipt.family.clone(), history),
+        None => set_series(receipt, &receipt.family.clone(), history),
     }
 
+    // The new receipt is added at the end, so the last identifier is that of its series.
     let mut ids = history.decisions.ids(history.receipts.iter().chain([&*receipt]));
     let id = ids.pop().unwrap_or_default();
-    let (own, others): (Vec<_>, Vec<_>) = history.receipts.iter().zip(&ids).partition(|(_, other)| **other == id);
+    let mut receipts: Vec<Receipt> = Vec::new();
+    let mut others = Vec::new();
+    for (earlier, earlier_id) in history.receipts.iter().zip(&ids) {
+        if *earlier_id == id {
+            receipts.push(earlier.clone());
+        } else {
+            others.push((earlier, earlier_id));
+        }
+    }
 
+    // Receipts without a machine belong to the first machine that continues their series.
     if let Some(machine) = &mut receipt.machine {
-        machine.owns_unnamed = own.iter().any(|(own, _)| own.machine.as_ref().is_none_or(|own| own.owns_unnamed));
+        machine.owns_unnamed =
+            receipts.iter().any(|earlier| earlier.machine.as_ref().is_none_or(|writer| writer.owns_unnamed));
     }
     warn_about_other_series(receipt, &id, &others, history, directory);
 
-    let mut receipts: Vec<Receipt> = own.into_iter().map(|(own, _)| own.clone()).collect();
-    receipts.sort_by(|one, other| one.order_in_series().cmp(&other.order_in_series()));
+    receipts.sort_by(|first, second| first.order_in_series().cmp(&second.order_in_series()));
     JoinedSeries { id, receipts }
 }
 
-fn set_family(receipt: &mut Receipt, family: &str, history: &History) {
-    history.decisions.current_name(family).clone_into(&mut receipt.family);
+/// Sets the series name and the next sequence number in `receipt`. The user may have renamed the series.
+fn set_series(receipt: &mut Receipt, series_name: &str, history: &History) {
+    history.decisions.current_name(series_name).clone_into(&mut receipt.family);
     receipt.sequence = history.next_sequence(&receipt.family);
 }
 
@@ -83,15 +101,15 @@ fn set_family(receipt: &mut Receipt, family: &str, history: &History) {
 fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &History, directory: &Path) {
     let decisions = &history.decisions;
     let all_lineages = decisions.lineages(history.receipts.iter());
-    let own_family = decisions.current_name(&receipt.family).to_owned();
-    let candidates: Vec<(&str, &Lineages<'_>)> = candidate_families(receipt, &machine, history)
+    let own_series_name = decisions.current_name(&receipt.family).to_owned();
+    let candidates: Vec<(&str, &Lineages<'_>)> = candidate_series(receipt, &machine, history)
         .into_iter()
-        .filter_map(|family| Some((family, all_lineages.get(&(family, machine.id.as_str()))?)))
+        .filter_map(|series_name| Some((series_name, all_lineages.get(&(series_name, machine.id.as_str()))?)))
         .collect();
 
-    let known = candidates.iter().find(|(_, lineages)| lineages.last_backup_of(&machine.host).is_some());
-    let only = candidates.first().filter(|_| candidates.len() == 1);
-    let succession = match known.or(only) {
+    let written_by_this_host = candidates.iter().find(|(_, lineages)| lineages.last_backup_of(&machine.host).is_some());
+    let only_candidate = if candidates.len() == 1 { candidates.first() } else { None };
+    let succession = match written_by_this_host.or(only_candidate) {
         Some((_, lineages)) => lineages.succession(&machine.host),
         None if candidates.is_empty() => Succession::First,
         None => Succession::OtherHost,
@@ -101,17 +119,20 @@ fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &History, di
         succession => succession,
     };
 
-    // A host that is not a renamed one, and has no archives yet, starts the family that is named after it.
+    // The backup continues a series if this host name has written to it before, or if the host was renamed. Otherwise,
+    // it starts the series that is named after this host.
     let is_renamed = matches!(succession, Succession::Renamed(_));
-    let continued = known.or(only.filter(|_| is_renamed));
-    set_family(receipt, continued.map_or(&own_family, |(family, _)| family), history);
-    let is_new_family = continued.is_none() && candidates.iter().all(|(family, _)| *family != own_family);
-    machine.lineage = Some(if is_new_family { FIRST_LINEAGE } else { succession.lineage(receipt.sequence) });
+    let continued = if is_renamed { written_by_this_host.or(only_candidate) } else { written_by_this_host };
+    set_series(receipt, continued.map_or(&own_series_name, |(series_name, _)| series_name), history);
+    let is_new_series =
+        continued.is_none() && candidates.iter().all(|(series_name, _)| *series_name != own_series_name);
+    machine.lineage = Some(if is_new_series { FIRST_LINEAGE } else { succession.lineage(receipt.sequence) });
     if let Some((_, lineages)) = continued {
         machine.former_hosts = former_hosts(&machine.host, succession, lineages);
     }
 
-    let (directory, name) = (escaped_path(directory), escaped_short(receipt.family.as_bytes()));
+    let directory = escaped_path(directory);
+    let name = escaped_short(receipt.family.as_bytes());
     let host = &machine.host;
     match succession {
         Succession::Renamed(last) => receipt.add_warning(format!(
@@ -120,7 +141,7 @@ fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &History, di
              host was renamed, run `veritar series {directory} --accept {name}`",
             previous = last.machine.host,
         )),
-        Succession::OtherHost if is_new_family => receipt.add_warning(format!(
+        Succession::OtherHost if is_new_series => receipt.add_warning(format!(
             "another host with the same machine identifier writes to this directory, so {host} starts its own series, \
              {name}; if the hosts are clones, give each its own /etc/machine-id"
         )),
@@ -129,37 +150,38 @@ fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &History, di
     receipt.machine = Some(machine);
 }
 
-/// The families that this machine has written for the same backup under any host name. The family that is named after
-/// the present host comes first.
-fn candidate_families<'h>(receipt: &Receipt, machine: &Machine, history: &'h History) -> Vec<&'h str> {
+/// Returns the names of the series to which this machine has written the same backup under any host name. The series
+/// that is named after the current host comes first.
+fn candidate_series<'h>(receipt: &Receipt, machine: &Machine, history: &'h History) -> Vec<&'h str> {
     let decisions = &history.decisions;
-    let own_family = decisions.current_name(&receipt.family);
-    let pattern = FamilyPattern::of(receipt, &machine.host);
-    let mut families = Vec::new();
+    let own_series_name = decisions.current_name(&receipt.family);
+    let pattern = SeriesPattern::of(receipt, &machine.host);
+    let mut series_names = Vec::new();
     for other in history.receipts.iter().rev().filter(|other| other.product == receipt.product) {
         let Some(other_machine) = other.machine.as_ref().filter(|other| other.id == machine.id) else { continue };
-        let family = decisions.current_name(&other.family);
-        if families.contains(&family) {
+        let series_name = decisions.current_name(&other.family);
+        if series_names.contains(&series_name) {
             continue;
         }
-        if family == own_family {
-            families.insert(0, family);
+        if series_name == own_series_name {
+            series_names.insert(0, series_name);
         } else if pattern.as_ref().is_some_and(|pattern| pattern.matches(&other.family, other_machine)) {
-            families.push(family);
+            series_names.push(series_name);
         }
     }
-    families
+    series_names
 }
 
-/// A family such as `command/HOST/shop` with the host name left open.
-struct FamilyPattern<'a> {
+/// A series name such as `command/HOST/shop`, split around the host name.
+struct SeriesPattern<'a> {
     before: &'a str,
     host: &'a str,
     after: &'a str,
 }
 
-impl<'a> FamilyPattern<'a> {
-    /// Returns `None` if the host name is not a part of the family. A later part, such as a path, may repeat the name.
+impl<'a> SeriesPattern<'a> {
+    /// Splits the name of the receipt's series at the first occurrence of `host` between separators. A later part, such
+    /// as a path, may repeat the host name. Returns `None` if there is no such occurrence.
     fn of(receipt: &'a Receipt, host: &'a str) -> Option<Self> {
         const SEPARATORS: [char; 2] = ['/', '-'];
         receipt.family.match_indices(host).find_map(|(start, _)| {
@@ -170,27 +192,30 @@ impl<'a> FamilyPattern<'a> {
         })
     }
 
-    /// Whether `family` is the same backup, named after a name that `writer` has or had.
-    fn matches(&self, family: &str, writer: &Machine) -> bool {
-        let Some(name) = family.strip_prefix(self.before).and_then(|rest| rest.strip_suffix(self.after)) else {
+    /// Returns whether `series_name` equals this pattern with a current or former host name of `writer` in it.
+    fn matches(&self, series_name: &str, writer: &Machine) -> bool {
+        let Some(name) = series_name.strip_prefix(self.before).and_then(|rest| rest.strip_suffix(self.after)) else {
             return false;
         };
         if writer.host == name || writer.former_hosts.iter().any(|former| former == name) {
             return true;
         }
-        // Earlier releases did not record former names. Slashes show which part of the family was a host name.
+        // Earlier releases did not record former host names. For their receipts, any text between the same two slashes
+        // counts as a host name.
         let is_between_slashes = self.before.ends_with('/') && self.after.starts_with('/') && !name.contains('/');
         writer.lineage.is_none() && writer.host == self.host && is_between_slashes
     }
 }
 
-/// Whether `machine` was already running, with another kernel, when `writer` made the backup of `receipt`.
+/// Returns whether `machine` was already running when `writer` made the backup of `receipt` under a different boot ID.
+/// In that case, they are two machines and not one that was renamed.
 fn was_running_during(machine: &Machine, writer: &Machine, receipt: &Receipt) -> bool {
     let Some((boot, other_boot)) = machine.boot.as_ref().zip(writer.boot.as_ref()) else { return false };
     boot.id != other_boot.id && receipt.created.duration_since(boot.started) > CLOCK_TOLERANCE
 }
 
-/// The names that `host` had before. The first one always remains, because the family is named after it.
+/// Returns the names that `host` had before. If there are too many, the first one is still kept, because the series is
+/// named after it.
 fn former_hosts(host: &str, succession: Succession<'_>, lineages: &Lineages<'_>) -> Vec<String> {
     let previous = match succession {
         Succession::Continues(last) | Succession::Renamed(last) => Some(last),
@@ -210,6 +235,7 @@ fn former_hosts(host: &str, succession: Succession<'_>, lineages: &Lineages<'_>)
     names
 }
 
+/// Warns if another machine writes a series of the same name, or if this host has archives in another series.
 fn warn_about_other_series(
     receipt: &mut Receipt,
     series: &SeriesId,
@@ -229,7 +255,8 @@ fn warn_about_other_series(
         }
     }
 
-    let (directory, name) = (escaped_path(directory), escaped_short(series.name.as_bytes()));
+    let directory = escaped_path(directory);
+    let name = escaped_short(series.name.as_bytes());
     if !other_hosts.is_empty() {
         let hosts = other_hosts.into_iter().collect::<Vec<_>>().join(", ");
         receipt.add_warning(format!(
@@ -246,14 +273,14 @@ fn warn_about_other_series(
     }
 }
 
-/// Whether both are backups of the same product on the same host.
+/// Returns whether both receipts are for backups of the same product on the same host.
 fn is_of_same_host(receipt: &Receipt, other: &Receipt) -> bool {
     let machines = receipt.machine.as_ref().zip(other.machine.as_ref());
     let has_same_name = || receipt.facts.get("host").is_some_and(|host| other.facts.get("host") == Some(host));
-    receipt.product == other.product && machines.is_none_or(|(own, other)| own.id == other.id) && has_same_name()
+    receipt.product == other.product && machines.is_none_or(|(first, second)| first.id == second.id) && has_same_name()
 }
 
-/// A short digest that identifies `parts` in a receipt without revealing them.
+/// Returns a short digest that identifies `parts` in a receipt without revealing them.
 pub(crate) fn digest(purpose: &str, parts: &[&[u8]]) -> String {
     let mut hasher = blake3::Hasher::new_derive_key(&format!("veritar 2026-12-22 series {purpose}"));
     for part in parts {

@@ -13,12 +13,12 @@ use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::publish::{PathRecord, RecordedPath, Target};
 
-/// Tracks the paths that this run and earlier runs were to delete.
+/// Tracks the output paths that this run and earlier runs intended to delete.
 #[derive(Debug, Default)]
 pub(super) struct Cleanup {
-    /// `None` if the backup has no target.
+    /// The list of these paths that is stored in the target, or `None` if the backup has no target.
     record: Option<PathRecord>,
-    /// The paths of earlier runs that still exist, with this run counted.
+    /// The paths of earlier runs that still exist. Their `later_runs` already includes this run.
     leftovers: Vec<RecordedPath>,
     /// The path of this run, if it may be deleted only after the archive is published.
     postponed: Option<(PathBuf, CreatedPath)>,
@@ -41,8 +41,8 @@ impl Cleanup {
         Ok(Self { record: Some(record), leftovers, postponed: None })
     }
 
-    /// One warning for each path that an earlier run left behind. The count makes it a new warning in every run, so
-    /// `--quiet` and notifications repeat it until the user deletes the path or its record.
+    /// Returns a warning for each path that an earlier run left behind. The warning contains a counter, so its text is
+    /// new in every run. `--quiet` and notifications therefore repeat it until the user deletes the path or the record.
     pub(super) fn warnings(&self) -> Vec<String> {
         let Some(record) = &self.record else { return Vec::new() };
         let warning = |leftover: &RecordedPath| {
@@ -57,8 +57,8 @@ impl Cleanup {
         self.leftovers.iter().map(warning).collect()
     }
 
-    /// Updates the record before the command starts. `output` is the path that the command writes, if any. It is to be
-    /// deleted only if it does not exist yet.
+    /// Updates the record before the command starts. `output` is the path that the command writes, if any. It is
+    /// scheduled for deletion only if it does not exist yet.
     pub(super) fn begin(
         &mut self,
         output: Option<&Path>,
@@ -99,7 +99,8 @@ impl Cleanup {
         }
     }
 
-    /// Deletes a path whose removal was postponed. Without an archive, keeps it and returns a warning.
+    /// Deletes the path whose removal was postponed. If no archive was published, the path is kept and a warning is
+    /// returned.
     pub(super) fn finish_postponed(&mut self, is_published: bool, context: &BackupContext) -> Option<String> {
         let (path, created) = self.postponed.take()?;
         if is_published {
@@ -125,7 +126,8 @@ impl Cleanup {
         }
     }
 
-    /// A failure is only a warning, because an outdated record causes nothing worse than another warning.
+    /// Removes the path of this run from the record. A failure is only a warning, because an outdated record causes
+    /// nothing worse than another warning.
     fn record_only_leftovers(&mut self, context: &BackupContext) {
         if let Err(error) = self.write_record(None) {
             context.add_warning(error.to_string());
@@ -140,7 +142,7 @@ impl Cleanup {
     }
 }
 
-/// Whether nothing has this name. A path that cannot be examined may exist.
+/// Returns whether the path is known not to exist. A path that cannot be examined may exist.
 fn is_absent(path: &Path) -> bool {
     path.symlink_metadata().is_err_and(|error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
 }

@@ -22,10 +22,10 @@ use veritar_core::escaped_path;
 use super::file_clock;
 use super::mounts::{self, Mount};
 
-/// Opens an entry of any type without reading it and without following a symbolic link.
+/// These flags open a directory entry of any type without reading it and without following a symbolic link.
 const OPEN_ENTRY: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
 
-/// Why a path must not be deleted.
+/// A reason to doubt that the command created a path. Such a path must not be deleted.
 #[derive(Debug, Error)]
 pub(super) enum Doubt {
     #[error("a file system was mounted or unmounted at {} during the run", escaped_path(.0))]
@@ -59,7 +59,8 @@ pub(super) struct AbsentPath {
 }
 
 impl AbsentPath {
-    /// Call this right before the command starts, with an absolute path that does not exist.
+    /// Records the mounts and the time for a later proof. Call this right before the command starts, with an absolute
+    /// path that does not exist.
     pub(super) fn observe(path: &Path) -> Result<Self, Doubt> {
         let existing = path.ancestors().find(|ancestor| ancestor.is_dir()).unwrap_or(Path::new("/"));
         let missing = path.strip_prefix(existing).unwrap_or(path);
@@ -77,7 +78,8 @@ impl AbsentPath {
         Ok(Self { given: path.to_owned(), resolved, mounts, start })
     }
 
-    /// Checks that no mount has changed around the path, and that every entry in it was created since [`Self::observe`].
+    /// Checks that no mount has changed around the path, and that every entry in it was created since
+    /// [`Self::observe`].
     pub(super) fn prove_created(self) -> Result<CreatedPath, Doubt> {
         let (Some(parent_path), Some(name)) = (self.given.parent(), self.given.file_name()) else {
             return Err(Doubt::Older(self.given));
@@ -106,7 +108,9 @@ impl AbsentPath {
         };
         let mut has_older_content = false;
         tree.walk(&mut |entry| {
-            has_older_content |= !entry.is_directory && entry.modified.is_none_or(|time| time <= tree.start);
+            if !entry.is_directory && entry.modified.is_none_or(|time| time <= tree.start) {
+                has_older_content = true;
+            }
             Ok(())
         })?;
         Ok(CreatedPath { tree, has_older_content })
@@ -121,8 +125,8 @@ pub(super) struct CreatedPath {
 }
 
 impl CreatedPath {
-    /// Whether a file has a modification time from before the run. Such a file was copied, or moved from another file
-    /// system. The two cannot be told apart, so it may be the only copy of its data.
+    /// Returns whether any file has a modification time from before the run. Such a file was either copied, or moved
+    /// from another file system. The two cases cannot be told apart, so the file may be the only copy of its data.
     pub(super) fn may_be_the_only_copy(&self) -> bool {
         self.has_older_content
     }
@@ -146,15 +150,16 @@ struct CheckedEntry<'a> {
 
 type Visitor<'v> = dyn FnMut(CheckedEntry<'_>) -> io::Result<()> + 'v;
 
-/// An entry of an open directory with everything below it, and the conditions that all of them must meet.
+/// The file or directory `name` in `parent` with everything below it, and the conditions that every entry must meet.
 #[derive(Debug)]
 struct Tree {
     parent: File,
     parent_path: PathBuf,
     name: OsString,
+    /// The mount that every entry must be on.
     mount_id: u64,
     start: SystemTime,
-    /// A later creation time means that the clock was set back, so the entry may be old.
+    /// The latest acceptable creation time. A later one means that the clock was set back, so the entry may be old.
     end: SystemTime,
 }
 
@@ -167,19 +172,19 @@ struct OpenDirectory {
 }
 
 impl Tree {
-    /// Checks each entry and passes it to `visit`. A directory is visited after its content. The walk stops at the first
-    /// entry that fails a check.
+    /// Checks each entry and passes it to `visit`. A directory is visited after its content. The walk stops at the
+    /// first entry that fails a check.
     fn walk(&self, visit: &mut Visitor<'_>) -> Result<(), Doubt> {
-        let mut open: Vec<OpenDirectory> = Vec::new();
-        open.extend(self.enter(&self.parent, &self.parent_path, &self.name, visit)?);
+        let mut open_directories: Vec<OpenDirectory> = Vec::new();
+        open_directories.extend(self.enter(&self.parent, &self.parent_path, &self.name, visit)?);
 
-        while let Some(mut directory) = open.pop() {
+        while let Some(mut directory) = open_directories.pop() {
             if let Some(name) = directory.unvisited.pop() {
                 let subdirectory = self.enter(&directory.file, &directory.path, &name, visit)?;
-                open.push(directory);
-                open.extend(subdirectory);
+                open_directories.push(directory);
+                open_directories.extend(subdirectory);
             } else {
-                let parent = open.last().map_or(&self.parent, |parent| &parent.file);
+                let parent = open_directories.last().map_or(&self.parent, |parent| &parent.file);
                 let entry = CheckedEntry { parent, name: &directory.name, is_directory: true, modified: None };
                 visit(entry).map_err(Doubt::io(&directory.path))?;
             }
@@ -213,13 +218,15 @@ impl Tree {
         Ok(Some(OpenDirectory { file, name: name.to_owned(), path, unvisited }))
     }
 
+    /// Checks that an entry was created between `start` and `end`.
     fn check_age(&self, path: &Path, metadata: &Metadata) -> Result<(), Doubt> {
         let created = file_clock::creation_time(metadata);
         if created <= self.start || created > self.end {
             return Err(Doubt::Older(path.to_owned()));
         }
 
-        // A new hard link updates the ctime of an old file.
+        // Without a birth time, `created` is the ctime. Creating a hard link updates the ctime, so an old file would
+        // look new.
         let has_other_links = !metadata.is_dir() && metadata.nlink() > 1;
         if has_other_links && file_clock::birth_time(metadata).is_none() {
             return Err(Doubt::Linked(path.to_owned()));

@@ -1,7 +1,8 @@
 //! Backs up an SQLite database that `--path` names directly.
 //!
-//! The archive is a single file, so it has no room for the `-wal` or `-journal` file. Their pages are written in place
-//! of those of the database instead, which gives the file that SQLite would have after recovery and a checkpoint.
+//! The archive is a single file, so it cannot include the log of the database (its `-wal` or `-journal` file). Instead,
+//! each page in the log replaces the corresponding page of the database. The result is the file that SQLite would have
+//! after recovery and a checkpoint.
 
 use std::ffi::CString;
 use std::fs::File;
@@ -21,11 +22,14 @@ use crate::product_file::write_error;
 
 const BUFFER_BYTES: usize = 256 << 10;
 
+/// The size of the header at the start of every SQLite database.
+const SQLITE_HEADER_BYTES: u64 = 100;
+
 /// Writes the database at `path` with its log applied.
 pub(super) fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
-    let shown = path.as_os_str().as_bytes();
+    let path_bytes = path.as_os_str().as_bytes();
     let (parent, name) = open_parent(path).map_err(|error| read_error(path, &error))?;
-    let snapshot = DatabaseSnapshot::take(&parent, &name, shown, DatabaseLimits::default(), Some(&context.stop))?;
+    let snapshot = DatabaseSnapshot::take(&parent, &name, path_bytes, DatabaseLimits::default(), Some(&context.stop))?;
     let snapshot = snapshot.ok_or_else(|| BackupError::Refused(format!("{} does not exist", escaped_path(path))))?;
 
     let mut logs = Vec::new();
@@ -45,9 +49,10 @@ pub(super) fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) ->
         _ => return Err(refusal(path, "it has both a -wal file and a -journal file")),
     }
 
-    // The log was read before the database, so a large database must not have changed at all.
+    // A database that is too large for an in-memory snapshot was read after its log. The two only belong together if
+    // nothing changed in between.
     if !snapshot.is_in_memory() && !snapshot.is_unchanged().map_err(|error| read_error(path, &error))? {
-        return Err(PackError::DatabaseInUse { path: shown.to_vec() }.into());
+        return Err(PackError::DatabaseInUse { path: path_bytes.to_vec() }.into());
     }
     Ok(report)
 }
@@ -58,7 +63,7 @@ fn open_parent(path: &Path) -> io::Result<(File, CString)> {
     Ok((parent, CString::new(path.file_name().unwrap_or_default().as_bytes())?))
 }
 
-/// Returns `None` if SQLite would ignore the file.
+/// Reads a log file of the database. Returns `None` if SQLite would ignore the file.
 fn read_log(path: &Path, kind: LogKind, file: &DatabaseFile) -> Result<Option<DatabaseLog>, BackupError> {
     let mut log = LogReader::new(kind, &Limits::default());
     let mut content = file.reader();
@@ -98,7 +103,7 @@ fn copy_with_log(
     out: &mut dyn Write,
 ) -> Result<(), BackupError> {
     let mut header = Vec::new();
-    database.reader().take(100).read_to_end(&mut header).map_err(|error| read_error(path, &error))?;
+    database.reader().take(SQLITE_HEADER_BYTES).read_to_end(&mut header).map_err(|error| read_error(path, &error))?;
     if !log.has_page_size_of(&header) {
         return Err(refusal(path, &format!("its {} file has another page size", log.kind().suffix())));
     }
@@ -117,6 +122,7 @@ fn copy_with_log(
         let page = match log.page(number) {
             Some(page) => page,
             None if is_stored => &stored,
+            // SQLite reserves this page for file locks and never stores data in it.
             None if number == log.lock_page() => {
                 stored.fill(0);
                 &stored

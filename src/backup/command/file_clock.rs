@@ -1,4 +1,4 @@
-//! Reads the clock that stamps the files in a directory.
+//! Reads the clock that the file system uses for the timestamps of files in a directory.
 //!
 //! That clock differs from the system time. The kernel advances it only every few milliseconds, some file systems round
 //! it to seconds, and a file server has its own.
@@ -14,13 +14,15 @@ const MAX_STEP: Duration = Duration::from_millis(2_100);
 /// The kernel advances its clock at least this often.
 const KERNEL_STEP: Duration = Duration::from_millis(10);
 
-/// The time that a new file in `directory` gets, or the system time if no file can be created there.
+/// Returns the creation time that a new file in `directory` gets, or the system time if no file can be created there.
 pub(super) fn now(directory: &Path) -> SystemTime {
-    let metadata = tempfile::tempfile_in(directory).and_then(|file| file.metadata());
-    metadata.map_or_else(|_| SystemTime::now(), |metadata| creation_time(&metadata))
+    match tempfile::tempfile_in(directory).and_then(|file| file.metadata()) {
+        Ok(metadata) => creation_time(&metadata),
+        Err(_) => SystemTime::now(),
+    }
 }
 
-/// Returns a time that separates the existing files from those that are created after this call, which are later.
+/// Returns a time such that existing files were created at or before it, and files created after this call are later.
 pub(super) fn boundary(directory: &Path) -> SystemTime {
     // A file that was created a moment ago can have a more precise, and therefore later, time than a new one.
     std::thread::sleep(KERNEL_STEP);
@@ -35,12 +37,12 @@ pub(super) fn boundary(directory: &Path) -> SystemTime {
     }
 }
 
-/// The birth time, if the file system stores it. Some report zero instead of nothing.
+/// Returns the birth time, if the file system stores it. Some file systems report zero when they do not.
 pub(super) fn birth_time(metadata: &Metadata) -> Option<SystemTime> {
     metadata.created().ok().filter(|time| *time > SystemTime::UNIX_EPOCH)
 }
 
-/// The birth time, or else the ctime. The mtime is of no use, because `cp -a` preserves it.
+/// Returns the birth time, or the ctime if there is none. The mtime is of no use, because `cp -a` preserves it.
 pub(super) fn creation_time(metadata: &Metadata) -> SystemTime {
     birth_time(metadata).unwrap_or_else(|| {
         let seconds = u64::try_from(metadata.ctime()).unwrap_or_default();

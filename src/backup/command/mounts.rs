@@ -12,11 +12,12 @@ use crate::publish::decode_mount_path;
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Mount {
     pub(super) mount_point: PathBuf,
-    /// The mount ID, the parent's ID, the device and the mounted directory. The kernel reuses IDs.
+    /// The first four fields: the mount ID, the parent's ID, the device and the mounted directory. The mount ID alone
+    /// is not enough, because the kernel reuses IDs.
     identity: Vec<Vec<u8>>,
 }
 
-/// The mounts at, above and below `path`, which must be absolute and free of symbolic links.
+/// Returns the mounts at, above and below `path`, which must be absolute and free of symbolic links.
 pub(super) fn around(path: &Path) -> io::Result<BTreeSet<Mount>> {
     let table = fs::read("/proc/self/mountinfo")?;
     let mounts = table.split(|byte| *byte == b'\n').filter_map(parse_line);
@@ -29,7 +30,8 @@ fn parse_line(line: &[u8]) -> Option<Mount> {
     Some(Mount { identity, mount_point: decode_mount_path(fields.next()?) })
 }
 
-/// The ID of the mount that an open file is on. `statx` reports it only since Linux 5.8.
+/// Returns the ID of the mount that an open file is on. It is read from `/proc`, because `statx` only reports it since
+/// Linux 5.8.
 pub(super) fn id_of(file: &File) -> io::Result<u64> {
     let info = fs::read_to_string(format!("/proc/self/fdinfo/{}", file.as_raw_fd()))?;
     let id = info.lines().find_map(|line| line.strip_prefix("mnt_id:")?.trim().parse().ok());

@@ -25,7 +25,7 @@ const LOGIN_FAILED: &str = "UCP rejected the login; check the user name and pass
 const UNREACHABLE: &str = "UCP is unreachable; check the URL, and that UCP is running";
 const NO_REPLICA: &str = "this UCP has no such replica; give the ID at the end of the container name dtr-rethink-…";
 
-/// Adds the next step to an error if its reason is known.
+/// Converts the error, and adds an explanation and advice if stderr shows a known cause.
 pub(super) fn explain(mut error: CommandError) -> BackupError {
     if let Some(short) = without_certificates(&error.command) {
         error.command = short;
@@ -36,7 +36,8 @@ pub(super) fn explain(mut error: CommandError) -> BackupError {
     }
 }
 
-/// The command without the lines of the CA certificate, which would hide the rest of a message. The receipt has them.
+/// Shortens a command line by replacing its CA certificates, which would otherwise dominate the error message. The
+/// receipt still has the complete command.
 fn without_certificates(command: &str) -> Option<String> {
     let (before, rest) = command.split_once("$'-----BEGIN CERTIFICATE-----")?;
     let (_, after) = rest.rsplit_once("-----END CERTIFICATE-----'")?;

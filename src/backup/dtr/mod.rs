@@ -1,4 +1,7 @@
-//! Backs up the metadata of DTR (later MSR 2) with its own backup command, run in a container.
+//! Backs up the metadata of DTR (Docker Trusted Registry, later MSR 2) by running its own backup command in a
+//! container.
+//!
+//! DTR runs as one or more *replicas*, each with its own ID, and authenticates its users through UCP.
 //!
 //! ```text
 //! docker container ls, inspect                             ──► replica, image, version
@@ -18,7 +21,7 @@ use veritar_verify::document::Receipt;
 
 use crate::client::logged_errors;
 use crate::context::BackupContext;
-use crate::docker::{self, Container, Version, container_names};
+use crate::docker::{self, Container, ContainerScope, Version, container_names};
 use crate::error::BackupError;
 use crate::naming::archive_name;
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
@@ -30,38 +33,41 @@ pub use ucp_ca::UcpTrust;
 
 const BACKUP_ACTION: &str = "run DTR's backup command";
 
-/// Environment variable that the backup command reads the password from.
+/// The environment variable that the backup command reads the password from.
 const PASSWORD_VARIABLE: &str = "UCP_PASSWORD";
 
-/// Hexadecimal digits in a replica ID.
+/// The number of hexadecimal digits in a replica ID.
 const REPLICA_ID_DIGITS: usize = 12;
+
+/// The first version whose public image is `mirantis/dtr` instead of `docker/dtr`.
+const FIRST_MIRANTIS_VERSION: (u32, u32, u32) = (2, 8, 0);
 
 /// Options for a backup of DTR's metadata.
 #[derive(Debug, Clone)]
 pub struct DtrOptions {
-    /// The `docker` client with options that every call needs, and the limit for how long DTR can be silent.
+    /// The `docker` client with the options that every call needs. Its stall timeout limits how long DTR can be silent.
     pub docker: Command,
-    /// Image without tag, `docker/dtr` or `mirantis/dtr`; `None` is that of the running replica.
+    /// The image without its tag, such as `docker/dtr` or `mirantis/dtr`. The default is that of the running replica.
     pub image: Option<String>,
-    /// Version; `None` is that of the running replica.
+    /// The version of DTR. The default is that of the running replica.
     pub version: Option<String>,
-    /// Replica ID, 12 hexadecimal digits; `None` is that of the running replica.
+    /// The replica ID, which has 12 hexadecimal digits. The default is that of the running replica.
     pub replica: Option<String>,
     /// UCP's host with an optional port, or its https URL.
     pub ucp_url: String,
-    /// User name of a UCP administrator.
+    /// The user name of a UCP administrator.
     pub ucp_username: String,
-    /// Password of the administrator.
+    /// The password of that administrator.
     pub ucp_password: Secret,
     /// How to verify UCP's certificate.
     pub trust: UcpTrust,
     /// The `curl` program, which downloads UCP's CA certificate for [`UcpTrust::PinnedCa`].
     pub curl: OsString,
-    /// Stop DTR's database during the backup, for a more consistent archive.
+    /// Whether to stop DTR's database during the backup, which gives a more consistent archive.
     pub offline: bool,
-    /// Leave out the results of vulnerability scans.
+    /// Whether to leave out the results of vulnerability scans.
     pub ignore_scan_data: bool,
-    /// Directory with the receipts of earlier backups, to back up the same replica again.
+    /// The target that holds the receipts of earlier backups. They are used to choose the same replica again.
     pub earlier_backups: Option<Target>,
 }
 
@@ -69,31 +75,36 @@ pub struct DtrOptions {
 #[derive(Debug)]
 pub struct Dtr {
     options: DtrOptions,
-    /// Set by [`inspect`](Product::inspect).
-    source: Option<Source>,
+    /// This is `None` until [`inspect`](Product::inspect) has succeeded.
+    inspected: Option<InspectedReplica>,
 }
 
 /// The replica to back up.
 #[derive(Debug, Clone)]
-struct Source {
+struct InspectedReplica {
     image: String,
     version: Version,
     replica: String,
-    /// `None` if UCP's certificate is not verified.
+    /// UCP's CA certificates, or `None` if UCP's certificate is not verified.
     ca: Option<UcpCa>,
 }
 
 impl Dtr {
     /// Creates the backup with these options.
     pub fn new(options: DtrOptions) -> Self {
-        Self { options, source: None }
+        Self { options, inspected: None }
     }
 
     /// Checks the options that become arguments or environment variables.
     fn check_options(&self) -> Result<(), BackupError> {
         let DtrOptions { image, replica, ucp_url, ucp_username, ucp_password, .. } = &self.options;
-        image.as_deref().map_or(Ok(()), docker::validate_image)?;
-        replica.as_deref().map_or(Ok(()), validate_replica_id)?;
+        if let Some(image) = image {
+            docker::validate_image(image)?;
+        }
+        if let Some(replica) = replica {
+            validate_replica_id(replica)?;
+        }
+
         let is_word = !ucp_url.is_empty() && ucp_url.chars().all(|letter| letter.is_ascii_graphic());
         if !is_word || ucp_url.starts_with('-') || ucp_url.contains('@') || ucp_url.starts_with("http://") {
             return Err(BackupError::Usage(
@@ -108,11 +119,13 @@ impl Dtr {
         docker::validate_env_secret("the password for UCP", ucp_password)
     }
 
-    /// Chooses the replica: the one given, the only one here, or the one of the last backup.
+    /// Chooses the replica to back up. Unless the user gave one, this is the only replica on this engine or, if there
+    /// are several, the replica of the last backup.
     fn choose_replica(&self, containers: &[String], earlier: Option<&Receipt>) -> Result<String, BackupError> {
         if let Some(replica) = &self.options.replica {
             return Ok(replica.clone());
         }
+
         let mut replicas: Vec<&str> = containers.iter().filter_map(|name| replica_of(name, "dtr-rethink-")).collect();
         replicas.sort_unstable();
         replicas.dedup();
@@ -131,7 +144,7 @@ impl Dtr {
         }
     }
 
-    /// Determines image and version from the options and the running replica.
+    /// Determines the image and the version from the options and the running replica.
     fn identify(
         &self,
         containers: &[String],
@@ -149,8 +162,9 @@ impl Dtr {
                  run veritar on the node of the replica, or give image and version"
             ))
         })?;
+
         let image = self.options.image.as_deref();
-        let image = docker::choose_image("dtr", image, registry.as_ref(), &version, (2, 8, 0), warnings)?;
+        let image = docker::choose_image("dtr", image, registry.as_ref(), &version, FIRST_MIRANTIS_VERSION, warnings)?;
         Ok((image, version))
     }
 
@@ -188,7 +202,7 @@ impl Dtr {
         Ok(())
     }
 
-    /// The last backup of the DTR that belongs to this UCP.
+    /// Returns the receipt of the last backup of the DTR that belongs to this UCP.
     fn last_backup(&self) -> Result<Option<Receipt>, BackupError> {
         let Some(target) = &self.options.earlier_backups else { return Ok(None) };
         let address = self.ucp_address();
@@ -196,19 +210,19 @@ impl Dtr {
         Ok(History::read(target)?.receipts.into_iter().rfind(is_same))
     }
 
-    /// UCP's host, and the port if one was given.
+    /// Returns UCP's host, with the port if one was given.
     fn ucp_host(&self) -> &str {
         let url = self.options.ucp_url.trim_end_matches('/');
         url.strip_prefix("https://").unwrap_or(url)
     }
 
-    /// UCP's host in the form that receipts use.
+    /// Returns UCP's host as receipts store it: in lower case and without the default port.
     fn ucp_address(&self) -> String {
         let host = self.ucp_host();
         escaped_short(host.strip_suffix(":443").unwrap_or(host).to_ascii_lowercase().as_bytes())
     }
 
-    fn backup_command(&self, source: &Source) -> Command {
+    fn backup_command(&self, inspected: &InspectedReplica) -> Command {
         let options = &self.options;
         let mut command = options
             .docker
@@ -216,15 +230,20 @@ impl Dtr {
             .with_watchdog()
             .args(["run", "--log-driver", "none", "-i", "--rm", "--env", PASSWORD_VARIABLE])
             .secret_env(PASSWORD_VARIABLE, options.ucp_password.clone())
-            .arg(format!("{}:{}", source.image, source.version))
+            .arg(format!("{}:{}", inspected.image, inspected.version))
             .args(["backup", "--ucp-url", &options.ucp_url, "--ucp-username", &options.ucp_username]);
-        command = match &source.ca {
+        command = match &inspected.ca {
             Some(ca) => command.args(["--ucp-ca", ca.pem()]),
             None => command.arg("--ucp-insecure-tls"),
         };
-        command = command.args(["--existing-replica-id", &source.replica]);
-        command = command.args(options.offline.then_some("--offline-backup"));
-        command.args(options.ignore_scan_data.then_some("--ignore-scan-data"))
+        command = command.args(["--existing-replica-id", &inspected.replica]);
+        if options.offline {
+            command = command.arg("--offline-backup");
+        }
+        if options.ignore_scan_data {
+            command = command.arg("--ignore-scan-data");
+        }
+        command
     }
 }
 
@@ -238,8 +257,9 @@ impl Product for Dtr {
         let DtrOptions { docker, trust, curl, .. } = &self.options;
         let ca = UcpCa::load(trust, self.ucp_host(), curl, context)?;
         let last_backup = self.last_backup()?;
-        let containers = container_names(docker, "dtr-", false, context)?;
+        let containers = container_names(docker, "dtr-", ContainerScope::Running, context)?;
         let replica = self.choose_replica(&containers, last_backup.as_ref())?;
+
         let mut warnings = Vec::new();
         let (image, version) = self.identify(&containers, &replica, context, &mut warnings)?;
         self.check_version(&version, &mut warnings)?;
@@ -252,6 +272,7 @@ impl Product for Dtr {
                 escaped_short(last.archive.as_bytes())
             ));
         }
+
         let mut facts = vec![
             ("replica", replica.clone()),
             ("version", version.to_string()),
@@ -259,6 +280,7 @@ impl Product for Dtr {
             ("ucp-url", self.ucp_address()),
         ];
         facts.extend(ca.as_ref().map(|ca| ("ucp-ca-sha256", ca.fingerprints())));
+
         let inspection = Inspection {
             name: archive_name(&[self.name(), version.as_str(), &replica], context),
             family: format!("dtr-{replica}"),
@@ -266,32 +288,39 @@ impl Product for Dtr {
             warnings,
             ..Inspection::default()
         };
-        self.source = Some(Source { image, version, replica, ca });
+        self.inspected = Some(InspectedReplica { image, version, replica, ca });
         Ok(inspection)
     }
 
     fn plan(&self) -> Vec<PlannedStep> {
-        let Some(source) = &self.source else {
+        let Some(inspected) = &self.inspected else {
             return vec![PlannedStep::internal("run `backup` of the installed version of DTR in a container")];
         };
-        let save_path = source.ca.as_ref().and_then(UcpCa::save_path);
-        let save =
-            save_path.map(|path| PlannedStep::internal(format!("save UCP's CA certificate to {}", escaped_path(path))));
-        save.into_iter().chain([PlannedStep::command(BACKUP_ACTION, &self.backup_command(source))]).collect()
+
+        let mut steps = Vec::new();
+        if let Some(path) = inspected.ca.as_ref().and_then(UcpCa::save_path) {
+            steps.push(PlannedStep::internal(format!("save UCP's CA certificate to {}", escaped_path(path))));
+        }
+        steps.push(PlannedStep::command(BACKUP_ACTION, &self.backup_command(inspected)));
+        steps
     }
 
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
-        let source = self.source.as_ref().ok_or_else(BackupError::not_inspected)?;
-        source.ca.as_ref().map_or(Ok(()), UcpCa::save)?;
-        match context.stream(BACKUP_ACTION, &self.backup_command(source), out) {
+        let inspected = self.inspected.as_ref().ok_or_else(BackupError::not_inspected)?;
+        if let Some(ca) = &inspected.ca {
+            ca.save()?;
+        }
+
+        match context.stream(BACKUP_ACTION, &self.backup_command(inspected), out) {
             Ok(run) => {
                 Ok(ProductReport { warnings: logged_errors(&run).into_iter().collect(), ..ProductReport::default() })
             }
             Err(BackupError::Command(error)) => {
+                // If the client was killed, its container may have survived it.
                 if error.run.is_some() && !matches!(error.cause, CommandFailure::Exit(_)) {
                     context.notify(&format!(
                         "a container of {}:{} may still be running; check with docker container ls",
-                        source.image, source.version
+                        inspected.image, inspected.version
                     ));
                 }
                 Err(errors::explain(error))
@@ -301,15 +330,15 @@ impl Product for Dtr {
     }
 }
 
-/// The version in a registry container's environment, otherwise in the tag of its image.
+/// Returns the DTR version from the environment of a registry container, or else from the tag of its image.
 pub(crate) fn registry_version(registry: &Container) -> Option<Version> {
     let variable = registry.env("DTR_VERSION").and_then(Version::parse);
     variable.or_else(|| registry.image_tag().and_then(Version::parse))
 }
 
-/// The replica ID in the name of a container that begins with `prefix`.
+/// Returns the replica ID from a container name of the form `prefix` followed by the ID.
 fn replica_of<'a>(name: &'a str, prefix: &str) -> Option<&'a str> {
-    // Through a UCP client bundle, names begin with `NODE/`.
+    // If the client is connected to UCP through a client bundle, container names begin with `NODE/`.
     let name = last_name_str(name);
     name.strip_prefix(prefix).filter(|id| is_replica_id(id))
 }

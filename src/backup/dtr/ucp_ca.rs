@@ -1,4 +1,5 @@
-//! The CA certificate that DTR verifies UCP with: given, or downloaded on first use and pinned.
+//! Loads the CA certificates that DTR uses to verify UCP's certificate. The user either provides them, or veritar
+//! downloads them on first use and saves them for later runs (pinning).
 
 use std::ffi::OsStr;
 use std::fs::{File, OpenOptions};
@@ -14,7 +15,7 @@ use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::run::Command;
 
-/// Upper limit for the size of a file with CA certificates.
+/// The maximum size of a file with CA certificates.
 const MAX_PEM_BYTES: usize = 64 << 10;
 
 const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
@@ -23,25 +24,25 @@ const END: &str = "-----END CERTIFICATE-----";
 /// How DTR verifies UCP's certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UcpTrust {
-    /// With these CA certificates, in PEM.
+    /// DTR uses these CA certificates, in PEM format.
     Ca(Vec<u8>),
-    /// With the CA certificates in this file. If it does not exist, they are downloaded from UCP once, unverified, and
-    /// saved there.
+    /// DTR uses the CA certificates in this file. If the file does not exist, veritar downloads the certificates from
+    /// UCP without verification, and saves them there.
     PinnedCa(PathBuf),
-    /// Not at all: any server can get the password.
+    /// DTR does not verify the certificate, so any server can obtain the password.
     Insecure,
 }
 
-/// CA certificates of UCP.
+/// The CA certificates of UCP.
 #[derive(Debug, Clone)]
 pub(super) struct UcpCa {
     pem: String,
-    /// Where to save them; set if they were downloaded.
+    /// The file to save the certificates in. It is set only if they were downloaded.
     save_to: Option<PathBuf>,
 }
 
 impl UcpCa {
-    /// Reads or downloads the CA certificates; `None` for [`UcpTrust::Insecure`].
+    /// Reads or downloads the CA certificates. Returns `None` for [`UcpTrust::Insecure`].
     pub(super) fn load(
         trust: &UcpTrust,
         host: &str,
@@ -55,6 +56,7 @@ impl UcpCa {
             }
             UcpTrust::PinnedCa(path) => path,
         };
+
         let display = escaped_path(path);
         match read(path) {
             Ok(pem) => Ok(Some(Self { pem: normalize(pem, &display.to_string())?, save_to: None })),
@@ -77,13 +79,13 @@ impl UcpCa {
         &self.pem
     }
 
-    /// SHA-256 of each certificate, formatted like `openssl x509 -fingerprint`.
+    /// Returns the SHA-256 fingerprint of each certificate, formatted as by `openssl x509 -fingerprint`.
     pub(super) fn fingerprints(&self) -> String {
         let fingerprints = decode(&self.pem).into_iter().flatten().map(|der| fingerprint(&der));
         fingerprints.collect::<Vec<_>>().join(" ")
     }
 
-    /// A warning if the certificates were downloaded and not verified.
+    /// Returns a warning if the certificates were downloaded, because nothing has verified them.
     pub(super) fn warning(&self) -> Option<String> {
         let path = self.save_to.as_ref()?;
         Some(format!(
@@ -94,7 +96,7 @@ impl UcpCa {
         ))
     }
 
-    /// Where [`save`](Self::save) is going to write.
+    /// Returns the path that [`save`](Self::save) will write to, if any.
     pub(super) fn save_path(&self) -> Option<&Path> {
         self.save_to.as_deref()
     }
@@ -117,13 +119,15 @@ impl UcpCa {
     }
 }
 
+/// Reads at most one byte more than the limit, so that [`normalize`] can reject a file that is too large.
 fn read(path: &Path) -> io::Result<Vec<u8>> {
     let mut pem = Vec::new();
     File::open(path)?.take(MAX_PEM_BYTES as u64 + 1).read_to_end(&mut pem)?;
     Ok(pem)
 }
 
-/// Checks that `pem` contains valid certificates, and removes everything between them. `source` is for messages.
+/// Checks that `pem` contains valid certificates, and removes all text outside them. `source` names the file or URL in
+/// error messages.
 fn normalize(pem: Vec<u8>, source: &str) -> Result<String, BackupError> {
     let invalid = |reason: &str| {
         Err(BackupError::Usage(format!(
@@ -131,6 +135,7 @@ fn normalize(pem: Vec<u8>, source: &str) -> Result<String, BackupError> {
              fingerprint (`openssl x509 -noout -fingerprint -sha256 -in ucp-ca.pem`) with the one on a manager"
         )))
     };
+
     if pem.len() > MAX_PEM_BYTES {
         return invalid("is larger than 64 KiB");
     }
@@ -142,6 +147,7 @@ fn normalize(pem: Vec<u8>, source: &str) -> Result<String, BackupError> {
         Some(certificates) if !certificates.is_empty() => {}
         _ => return invalid("contains no valid certificate"),
     }
+
     let certificates = text.split(BEGIN).skip(1).map(|part| {
         let body = part.split(END).next().unwrap_or_default();
         let lines: Vec<&str> = body.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
@@ -150,12 +156,12 @@ fn normalize(pem: Vec<u8>, source: &str) -> Result<String, BackupError> {
     Ok(certificates.collect::<Vec<_>>().join("\n"))
 }
 
-/// Decodes all certificates to DER; `None` if one is damaged.
+/// Decodes all certificates to DER. Returns `None` if any of them is damaged.
 fn decode(pem: &str) -> Option<Vec<Vec<u8>>> {
     let decode_one = |part: &str| {
         let (body, _) = part.split_once(END)?;
         let body: String = body.split_whitespace().collect();
-        // DER certificates begin with a SEQUENCE.
+        // A DER certificate begins with the tag of a SEQUENCE, 0x30.
         STANDARD.decode(body).ok().filter(|der| der.first() == Some(&0x30))
     };
     pem.split(BEGIN).skip(1).map(decode_one).collect()

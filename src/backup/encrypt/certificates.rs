@@ -17,13 +17,13 @@ pub(super) type EncryptionKey = Key<PublicParts, UnspecifiedRole>;
 /// A file with OpenPGP certificates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateFile {
-    /// Its name in error messages.
+    /// The name of the file, for error messages.
     pub name: String,
-    /// Its content, binary or armored.
+    /// The content of the file, either binary or ASCII-armored.
     pub bytes: Vec<u8>,
 }
 
-/// All valid encryption keys of all certificates, each once. Every certificate must have at least one.
+/// Returns the valid encryption keys of all certificates, without duplicates. Every certificate must have at least one.
 pub(super) fn encryption_keys(
     files: &[CertificateFile],
     seipd: SeipdVersion,
@@ -36,6 +36,7 @@ pub(super) fn encryption_keys(
         if certificates.is_empty() {
             return Err(unusable(CertificateError::Unreadable("the file is empty".into())));
         }
+
         for certificate in &certificates {
             for key in keys_of(certificate, seipd).map_err(&unusable)? {
                 if keys.iter().all(|known| known.fingerprint() != key.fingerprint()) {
@@ -47,21 +48,21 @@ pub(super) fn encryption_keys(
     Ok(keys)
 }
 
+/// Checks that a certificate can be used, and returns its encryption keys.
 fn keys_of(certificate: &Cert, seipd: SeipdVersion) -> Result<Vec<EncryptionKey>, CertificateError> {
     let policy = StandardPolicy::new();
     let label = label(certificate);
-    // Before the validity check, which a revoked certificate may fail for a less helpful reason.
+    // Revocation is checked first, because a revoked certificate may fail the validity check with a less helpful
+    // reason.
     if let RevocationStatus::Revoked(signatures) = certificate.revocation_status(&policy, None) {
-        let reason = signatures.first().and_then(|signature| signature.reason_for_revocation());
-        let reason = reason.map_or_else(
-            || "no reason given".to_owned(),
-            |(code, text)| match text {
-                [] => code.to_string(),
-                text => format!("{code}, {}", escaped_short(text)),
-            },
-        );
+        let reason = match signatures.first().and_then(|signature| signature.reason_for_revocation()) {
+            None => "no reason given".to_owned(),
+            Some((code, [])) => code.to_string(),
+            Some((code, text)) => format!("{code}, {}", escaped_short(text)),
+        };
         return Err(CertificateError::Revoked { certificate: label, reason });
     }
+
     let valid = match certificate.with_policy(&policy, None) {
         Ok(valid) => valid,
         Err(error) => return Err(CertificateError::Invalid { certificate: label, reason: error_chain(&error) }),
@@ -72,7 +73,9 @@ fn keys_of(certificate: &Cert, seipd: SeipdVersion) -> Result<Vec<EncryptionKey>
     if seipd == SeipdVersion::V2 && !valid.features().is_some_and(|features| features.supports_seipdv2()) {
         return Err(CertificateError::NoSeipdV2 { certificate: label });
     }
-    let (mut keys, mut rejected_keys) = (Vec::new(), Vec::new());
+
+    let mut keys = Vec::new();
+    let mut rejected_keys = Vec::new();
     for key in certificate.keys() {
         let id = key.key().keyid();
         let valid = match key.with_policy(&policy, None) {
@@ -95,13 +98,14 @@ fn keys_of(certificate: &Cert, seipd: SeipdVersion) -> Result<Vec<EncryptionKey>
             keys.push(valid.key().parts_as_public().role_as_unspecified().clone());
         }
     }
+
     if keys.is_empty() {
         return Err(CertificateError::NoEncryptionKey { certificate: label, rejected_keys });
     }
     Ok(keys)
 }
 
-/// The fingerprint, and the first user ID in parentheses.
+/// Describes a certificate by its fingerprint, followed by its first user ID in parentheses.
 fn label(certificate: &Cert) -> String {
     let user = certificate.userids().next().map(|user| format!(" ({})", escaped_short(user.userid().value())));
     format!("{}{}", certificate.fingerprint(), user.unwrap_or_default())

@@ -1,4 +1,4 @@
-//! Why an archive could not be compressed or encrypted. Messages contain no passphrase, nor its length.
+//! Defines the errors of compression and encryption. Their messages never reveal a passphrase or its length.
 
 use std::io;
 
@@ -6,7 +6,7 @@ use sequoia_openpgp::anyhow;
 use thiserror::Error;
 use veritar_core::escaped;
 
-/// Why an archive could not be compressed or encrypted.
+/// The reason why an archive could not be compressed or encrypted.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum EncryptError {
@@ -22,7 +22,7 @@ pub enum EncryptError {
         /// The highest level.
         max: i64,
     },
-    /// Encryption without a passphrase or certificate.
+    /// Encryption was requested without a passphrase or certificate.
     #[error("no encryption key: give a passphrase or a certificate")]
     NoKey,
     /// A passphrase is empty.
@@ -31,23 +31,23 @@ pub enum EncryptError {
     /// A passphrase contains a line break or NUL, where other programs would truncate it.
     #[error("passphrase contains a line break or NUL, where other programs would truncate it: use a single line")]
     MultilinePassphrase,
-    /// More passphrases and keys than a reader tries.
+    /// There are more passphrases and keys than a reader of the archive would try.
     #[error("too many passphrases and keys: {count} given, but readers try at most {max}")]
     TooManyKeys {
-        /// Number of passphrases and keys.
+        /// The number of passphrases and keys that were given.
         count: usize,
-        /// The limit.
+        /// The number that a reader tries at most.
         max: u64,
     },
     /// A certificate cannot be used.
     #[error("cannot encrypt to {}: {error}", escaped(.name.as_bytes()))]
     Certificate {
-        /// Name of its file.
+        /// The name of the certificate's file.
         name: String,
-        /// Why.
+        /// The problem with the certificate.
         error: CertificateError,
     },
-    /// An error of the OpenPGP library.
+    /// The OpenPGP library reported an error.
     #[error("encryption failed: {0}")]
     OpenPgp(String),
     /// The archive could not be written.
@@ -55,8 +55,10 @@ pub enum EncryptError {
     Write(#[source] io::Error),
 }
 
-/// Why a certificate cannot be used for encryption. `certificate` is its fingerprint and first user ID, `reason` the
-/// library's message.
+/// The reason why a certificate cannot be used for encryption.
+///
+/// In all variants, `certificate` is the fingerprint with the first user ID. Unless stated otherwise, `reason` is the
+/// message of the OpenPGP library.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the fields are described above")]
@@ -64,19 +66,19 @@ pub enum CertificateError {
     /// The file has no OpenPGP certificate.
     #[error("not an OpenPGP certificate ({0}): use the output of `gpg --export`")]
     Unreadable(String),
-    /// Its signatures are invalid.
+    /// The signatures of the certificate are invalid.
     #[error("{certificate} is invalid ({reason}): ask its owner for a new one")]
     Invalid { certificate: String, reason: String },
-    /// It is revoked. `reason` is its owner's.
+    /// The certificate is revoked. `reason` is the reason that its owner gave.
     #[error("{certificate} is revoked ({reason}): ask its owner for a new one")]
     Revoked { certificate: String, reason: String },
-    /// It has expired, or is not valid yet.
+    /// The certificate has expired, or is not valid yet.
     #[error("{certificate} is expired or not yet valid ({reason}): ask its owner to extend it, or check the clock")]
     Expired { certificate: String, reason: String },
-    /// It has no usable encryption key. `rejected_keys` has each key with the reason.
+    /// The certificate has no usable encryption key. `rejected_keys` explains why each key was rejected.
     #[error("{certificate} has no usable encryption key{}: ask its owner to add one", in_parentheses(.rejected_keys))]
     NoEncryptionKey { certificate: String, rejected_keys: Vec<String> },
-    /// It does not announce support for SEIPD version 2.
+    /// The certificate does not announce support for SEIPD version 2.
     #[error("{certificate} does not support SEIPD version 2: use version 1")]
     NoSeipdV2 { certificate: String },
 }
@@ -85,7 +87,7 @@ fn in_parentheses(items: &[String]) -> String {
     if items.is_empty() { String::new() } else { format!(" ({})", items.join("; ")) }
 }
 
-/// An error of the OpenPGP library with its causes, on one line.
+/// Formats an error of the OpenPGP library and its causes on one line.
 pub(super) fn error_chain(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }

@@ -3,9 +3,9 @@
 //! ```text
 //! tar bytes ─► ArchiveEncoder ─► gzip or zstd ─► OpenPGP ─► SharedWriter ─► the inner writer
 //! ```
-//! An [`ArchiveEncoding`] can be checked before anything runs. Its [`encoder`](ArchiveEncoding::encoder) takes the bytes of
-//! the archive, and [`ArchiveEncoder::finish`] writes all trailers. Without `finish`, or after an error, nothing more is
-//! written, so that no reader takes an incomplete archive for a complete one.
+//! An [`ArchiveEncoding`] can be checked before the backup starts. Its [`encoder`](ArchiveEncoding::encoder) takes the
+//! bytes of the archive, and [`ArchiveEncoder::finish`] writes the trailers of all formats. If `finish` is not called
+//! or an error occurs, no trailer is written, so that no reader mistakes an incomplete archive for a complete one.
 
 mod openpgp;
 mod certificates;
@@ -27,53 +27,55 @@ use veritar_envelope::{ZstdEncoder, zstd_levels};
 use openpgp::{MessageKeys, MessageWriter};
 use shared_writer::SharedWriter;
 
-/// 0 stores without compression.
+/// The lowest and the highest gzip level. Level 0 stores the data without compression.
 const GZIP_LEVELS: (i64, i64) = (0, 9);
 
 /// How an archive is compressed and encrypted.
 #[derive(Debug, Clone, Default)]
 pub struct ArchiveEncoding {
-    /// Applied before the encryption.
+    /// The compression, which is applied before the encryption.
     pub compression: Compression,
-    /// `None` writes the archive in plaintext.
+    /// The encryption, or `None` to write the archive in plaintext.
     pub encryption: Option<Encryption>,
 }
 
-/// Compression format and level.
+/// A compression format with its level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Compression {
     /// No compression.
     #[default]
     None,
-    /// gzip, level 0 to 9, without name and time in its header.
+    /// gzip with a level from 0 to 9. The header contains no file name and no time.
     Gzip(u32),
-    /// zstd, any level of its library, with a checksum.
+    /// zstd with any level that the library supports. The frame includes a checksum.
     Zstd(i32),
 }
 
-/// OpenPGP encryption. Any one of the passphrases or certificates can decrypt the archive.
+/// Options for OpenPGP encryption. Any one of the passphrases or recipients can decrypt the archive.
 #[derive(Clone, Default)]
 pub struct Encryption {
-    /// Passphrases; empty and multi-line ones are rejected.
+    /// The passphrases. Each must be a single line that is not empty.
     pub passphrases: Vec<Secret>,
-    /// Certificates of the recipients.
+    /// The certificates of the recipients.
     pub certificates: Vec<CertificateFile>,
-    /// Format of the encrypted data packet.
+    /// The format of the encrypted data packet.
     pub seipd: SeipdVersion,
 }
 
-/// Version of the encrypted data packet (SEIPD). Both use AES-256.
+/// The version of OpenPGP's encrypted data packet (Symmetrically Encrypted and Integrity Protected Data, SEIPD). Both
+/// versions use AES-256.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum SeipdVersion {
-    /// RFC 4880: CFB with an MDC. gpg and the products' own tools read it.
+    /// Version 1 (RFC 4880) uses CFB mode, with a modification detection code (MDC) at the end. gpg and the products'
+    /// own tools can read it.
     #[default]
     V1,
-    /// RFC 9580: OCB in chunks, so that a reader detects damage where it occurs. gpg does not read it.
+    /// Version 2 (RFC 9580) uses OCB mode in chunks, so a reader detects damage where it occurs. gpg cannot read it.
     V2,
 }
 
 impl ArchiveEncoding {
-    /// File extension, without the leading dot.
+    /// Returns the file extension for this encoding, without the leading dot.
     pub fn extension(&self) -> &'static str {
         match (self.compression, self.encryption.is_some()) {
             (Compression::None, false) => "tar",
@@ -85,23 +87,28 @@ impl ArchiveEncoding {
         }
     }
 
-    /// Validates level, passphrases and certificates.
+    /// Validates the compression level, the passphrases and the certificates.
     ///
     /// # Errors
-    /// [`encoder`](Self::encoder) would fail with the same error.
+    /// Returns the error that [`encoder`](Self::encoder) would return for these options.
     pub fn check(&self) -> Result<(), EncryptError> {
         self.compression.check()?;
-        self.encryption.as_ref().map_or(Ok(()), |encryption| MessageKeys::new(encryption).map(drop))
+        if let Some(encryption) = &self.encryption {
+            MessageKeys::new(encryption)?;
+        }
+        Ok(())
     }
 
     /// Starts an archive in `out`. Key derivation takes up to a third of a second per passphrase.
     ///
     /// # Errors
-    /// The options are invalid, and nothing was written; or `out` failed.
+    /// Fails without writing anything if the options are invalid. Also fails if `out` cannot be written.
     pub fn encoder<W: Write + Send + 'static>(&self, out: W) -> Result<ArchiveEncoder<W>, EncryptError> {
         self.compression.check()?;
         let keys = self.encryption.as_ref().map(MessageKeys::new).transpose()?;
-        // Created first: if a later step fails, dropping it closes the writer before the encoders are dropped.
+
+        // The encoder is created first. If a later step fails, dropping it closes the writer, so that the other
+        // encoders cannot write their trailers.
         let mut encoder = ArchiveEncoder { writer: SharedWriter::new(out), compressor: None };
         let encryptor = match keys {
             None => Encryptor::None(encoder.writer.share()),
@@ -133,10 +140,10 @@ impl Compression {
 }
 
 impl Encryption {
-    /// The fingerprints of the recipients' keys, sorted.
+    /// Returns the sorted fingerprints of the recipients' keys.
     ///
     /// # Errors
-    /// A certificate cannot be used.
+    /// Fails if a certificate cannot be used.
     pub fn fingerprints(&self) -> Result<Vec<String>, EncryptError> {
         let keys = certificates::encryption_keys(&self.certificates, self.seipd)?;
         let mut fingerprints: Vec<String> = keys.iter().map(|key| key.fingerprint().to_hex()).collect();
@@ -158,11 +165,11 @@ impl fmt::Debug for Encryption {
 
 /// Writes an archive, compressed and encrypted.
 ///
-/// `flush` only flushes the inner writer. It does not end a compressed block or a packet, so the output does not depend on
-/// it.
+/// `flush` only flushes the inner writer. It does not end a compressed block or a packet, so flushing never changes the
+/// output.
 pub struct ArchiveEncoder<W: Write + Send + 'static = Box<dyn Write + Send>> {
     writer: SharedWriter<W>,
-    /// `None` after an error.
+    /// The first stage of the encoding. It is `None` after an error.
     compressor: Option<Compressor<W>>,
 }
 
@@ -181,14 +188,15 @@ impl<W: Write + Send + 'static> ArchiveEncoder<W> {
     /// Writes all trailers, flushes the inner writer and returns it.
     ///
     /// # Errors
-    /// The inner writer failed, now or earlier. The archive is incomplete.
+    /// Fails if this or an earlier write to the inner writer failed. The archive is then incomplete.
     pub fn finish(mut self) -> io::Result<W> {
         let Some(compressor) = self.compressor.take() else { return Err(self.writer.closed_error()) };
         let finished = compressor.finish().and_then(|()| self.writer.flush()).and_then(|()| self.writer.take());
         finished.map_err(|error| self.writer.fail(error))
     }
 
-    /// Closes the writer before the encoders are dropped, because they would write their trailers.
+    /// Handles an error. The writer is closed before the encoders are dropped, because they would otherwise write their
+    /// trailers.
     fn fail(&mut self, error: io::Error) -> io::Error {
         let error = self.writer.fail(error);
         self.compressor = None;
@@ -263,7 +271,7 @@ impl<W: Write + Send + 'static> Write for Encryptor<W> {
         }
     }
 
-    /// Does nothing: [`ArchiveEncoder::flush`] does not go through the encoders.
+    /// Does nothing, because [`ArchiveEncoder::flush`] flushes the inner writer directly.
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }

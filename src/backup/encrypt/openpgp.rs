@@ -1,11 +1,15 @@
-//! Writes an OpenPGP message: session-key packets, then one encrypted packet that contains a literal packet.
+//! Writes an OpenPGP message.
+//!
+//! The archive is wrapped in a literal data packet, which is encrypted with a random session key into an SEIPD packet.
+//! The session-key packets at the start hold that key, encrypted once for each recipient (PKESK) and each passphrase
+//! (SKESK).
 //!
 //! ```text
 //! PKESK … SKESK … SEIPD( literal( the archive ) )
 //! ```
-//! sequoia-openpgp creates the session-key packets. Its own `Encryptor` is not used for them, because it would choose SEIPD
-//! version 2 whenever all certificates allow it, and keep the passphrases in memory until the end. The encrypted packet is
-//! written by [`seipd1`](super::seipd1) for version 1, and by sequoia for version 2.
+//! The session-key packets are created one by one with sequoia-openpgp. Its `Encryptor` could create them, but it would
+//! choose SEIPD version 2 whenever all certificates allow it, and would keep the passphrases in memory until the end.
+//! The encrypted packet is written by [`seipd1`](super::seipd1) for version 1, and by sequoia for version 2.
 
 use std::io::{self, Write};
 
@@ -28,7 +32,8 @@ use super::{Encryption, SeipdVersion};
 const CIPHER: SymmetricAlgorithm = SymmetricAlgorithm::AES256;
 const HASH: HashAlgorithm = HashAlgorithm::SHA256;
 
-/// Bytes hashed to derive a key from a passphrase: gpg's default, and the maximum that the format allows.
+/// The number of bytes that are hashed to derive a key from a passphrase. This is gpg's default, and the maximum that
+/// the format allows.
 const S2K_BYTES: u32 = 65_011_712;
 
 /// The only AEAD mode that RFC 9580 requires of every reader.
@@ -55,6 +60,7 @@ impl<'a> MessageKeys<'a> {
                 return Err(EncryptError::MultilinePassphrase);
             }
         }
+
         let recipients = encryption_keys(&encryption.certificates, encryption.seipd)?;
         let count = passphrases.len().saturating_add(recipients.len());
         let max = Limits::default().openpgp_session_keys;
@@ -69,9 +75,10 @@ impl<'a> MessageKeys<'a> {
         &self,
         writer: &SharedWriter<W>,
     ) -> Result<MessageWriter<W>, EncryptError> {
-        // Everything that can fail without the writer comes first.
+        // The keys are prepared first, so that nothing has been written if that fails.
         let session_key = SessionKey::new(CIPHER.key_size().map_err(openpgp_error)?).map_err(openpgp_error)?;
         let packets = self.session_key_packets(&session_key).map_err(openpgp_error)?;
+
         if self.seipd == SeipdVersion::V1 {
             let mut out = writer.share();
             let body = Seipd1Writer::new(writer.share(), &session_key)?;
@@ -79,7 +86,8 @@ impl<'a> MessageKeys<'a> {
             serialized.map_err(|error| EncryptError::Write(writer.fail(io_error(error))))?;
             return Ok(MessageWriter::V1(Box::new(body)));
         }
-        let start = || {
+
+        let start_version_2 = || {
             let mut message = Message::new(writer.share());
             for packet in packets {
                 packet.serialize(&mut message)?;
@@ -87,7 +95,8 @@ impl<'a> MessageKeys<'a> {
             let encryptor = Encryptor::with_session_key(message, CIPHER, session_key)?.aead_algo(AEAD);
             LiteralWriter::new(encryptor.build()?).format(DataFormat::Binary).build()
         };
-        let message = start().map_err(|error: anyhow::Error| EncryptError::Write(writer.fail(io_error(error))))?;
+        let message =
+            start_version_2().map_err(|error: anyhow::Error| EncryptError::Write(writer.fail(io_error(error))))?;
         Ok(MessageWriter::V2(message))
     }
 
@@ -101,7 +110,8 @@ impl<'a> MessageKeys<'a> {
             packets.push(packet.into());
         }
         for passphrase in self.passphrases {
-            let (password, s2k) = (Password::from(passphrase.reveal()), S2K::new_iterated(HASH, S2K_BYTES)?);
+            let password = Password::from(passphrase.reveal());
+            let s2k = S2K::new_iterated(HASH, S2K_BYTES)?;
             let packet: SKESK = match self.seipd {
                 SeipdVersion::V1 => SKESK4::with_password(CIPHER, CIPHER, s2k, session_key, &password)?.into(),
                 SeipdVersion::V2 => SKESK6::with_password(CIPHER, CIPHER, AEAD, s2k, session_key, &password)?.into(),
@@ -143,7 +153,7 @@ impl<W: Write + Send + 'static> Write for MessageWriter<W> {
     }
 }
 
-/// Unwraps the I/O error of the inner writer, if that is the cause.
+/// Converts an error of the library. If the inner writer caused it, returns the original I/O error.
 fn io_error(error: anyhow::Error) -> io::Error {
     error.downcast::<io::Error>().unwrap_or_else(|error| io::Error::other(error_chain(&error)))
 }

@@ -1,11 +1,15 @@
-//! Writes an encrypted packet (SEIPD) of version 1: AES-256 in CFB mode with an MDC (RFC 4880, sections 5.9, 5.13, 5.14).
+//! Writes version 1 of OpenPGP's encrypted data packet, SEIPD (RFC 4880, sections 5.9, 5.13 and 5.14).
+//!
+//! The packet is encrypted with AES-256 in CFB mode. Its plaintext ends with a modification detection code (MDC), which
+//! is the SHA-1 of everything before it. Packets are written in parts, because their length is not known in advance.
 //!
 //! ```text
-//! bytes ─► literal packet, in parts ─► random prefix + packet + MDC (SHA-1 of all before) ─► CFB ─► SEIPD packet, in parts
+//! bytes ─► literal packet ─► random prefix + literal packet + MDC ─► CFB ─► SEIPD packet
 //! ```
-//! This replaces sequoia's writer, with which a backup of 1 GiB took about twice as long (2.0 times the time of `tar | gpg`
-//! instead of 0.9), while a stopped engine may be waiting. sequoia's SHA-1 detects collision attacks, which the random prefix
-//! prevents anyway. Here the SHA-1 runs on another thread, which leaves the sequential AES: 0.85 GB/s.
+//! This module replaces sequoia's writer for speed, because a stopped Docker engine may be waiting. A backup of 1 GiB
+//! took 2.0 times as long as `tar | gpg` with sequoia's writer, and takes 0.9 times as long with this one. sequoia's
+//! SHA-1 detects collision attacks, which the random prefix prevents anyway. This module uses plain SHA-1 on another
+//! thread, so only the sequential AES limits the throughput, to 0.85 GB/s.
 
 use std::io::{self, Write};
 
@@ -22,7 +26,8 @@ use super::error::{EncryptError, error_chain};
 
 const AES_BLOCK_BYTES: usize = 16;
 
-/// Both packets have parts of 256 KiB, and so much is encrypted at a time.
+/// The literal packet and the SEIPD packet are written in parts of 2^18 bytes (256 KiB). The same amount is encrypted
+/// at a time.
 const PART_POWER: u8 = 18;
 const PART_BYTES: usize = 1 << PART_POWER;
 
@@ -31,13 +36,14 @@ const LITERAL_TAG: u8 = 11;
 
 const SEIPD_VERSION: u8 = 1;
 
-/// The literal packet's own header: binary, no file name, no date.
+/// The start of the literal packet's body. It declares binary data without a file name and without a date.
 const LITERAL_HEADER: [u8; 6] = *b"b\0\0\0\0\0";
 
-/// Tag and length of the MDC packet, which contains a SHA-1.
+/// The header of the MDC packet: tag 19, and a length of 20 bytes for the SHA-1.
 const MDC_HEADER: [u8; 2] = [0xc0 | 19, 20];
 
-/// Encrypts the archive. After an error, or without [`finish`](Self::finish), the packet stays without its end.
+/// Encrypts the archive. After an error, or without a call to [`finish`](Self::finish), the packet is left
+/// unterminated.
 pub(super) struct Seipd1Writer<W> {
     literal: PacketWriter<Encrypter<W>>,
 }
@@ -48,8 +54,9 @@ impl<W: Write> Seipd1Writer<W> {
         let mut prefix = [0; AES_BLOCK_BYTES + 2];
         sequoia_openpgp::crypto::random(&mut prefix[..AES_BLOCK_BYTES])
             .map_err(|error| EncryptError::OpenPgp(error_chain(&error)))?;
-        // The last two bytes are repeated, as a quick check of the key.
+        // The format repeats the last two random bytes, so that a reader can quickly check its key.
         prefix.copy_within(AES_BLOCK_BYTES - 2..AES_BLOCK_BYTES, AES_BLOCK_BYTES);
+
         let cfb = Encryptor::new_from_slices(session_key, &[0; AES_BLOCK_BYTES])
             .map_err(|_| EncryptError::OpenPgp("session key has the wrong length for AES-256".to_owned()))?;
         let threads = std::thread::available_parallelism().map_or(1, usize::from);
@@ -105,6 +112,7 @@ impl<W: Write> Encrypter<W> {
         self.hash.push(plaintext.clone());
         self.ciphertext.resize(plaintext.len(), 0);
         let buffers = InOutBuf::new(&plaintext, &mut self.ciphertext).map_err(io::Error::other)?;
+
         let (blocks, _) = buffers.into_chunks();
         self.cfb.encrypt_blocks_inout(blocks);
         self.seipd.write_all(&self.ciphertext)
@@ -116,6 +124,7 @@ impl<W: Write> Encrypter<W> {
         let plaintext = plaintext.freeze();
         hash.push(plaintext.clone());
         let mdc = hash.finish()?.chain_update(MDC_HEADER).finalize();
+
         let last = [&plaintext, MDC_HEADER.as_slice(), &mdc].concat();
         ciphertext.resize(last.len(), 0);
         cfb.encrypt_b2b(&last, &mut ciphertext).map_err(io::Error::other)?;

@@ -1,7 +1,8 @@
-//! A writer that several encoders share, and that can be closed.
+//! Provides a writer that several encoders share, and that can be closed.
 //!
-//! Encoders write their trailers when they are dropped. After an error, or without `finish`, the writer is closed first, so
-//! that these trailers go nowhere. The first error is kept as the inner writer returned it, because encoders wrap errors.
+//! Encoders write their trailers when they are dropped. If an archive is abandoned, the writer is closed first, so that
+//! these trailers go nowhere. The writer also keeps the first error of the inner writer, because encoders wrap it in
+//! errors of their own.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,9 +11,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub(super) struct SharedWriter<W>(Arc<Mutex<State<W>>>);
 
 struct State<W> {
-    /// `None` once the writer was closed or taken.
+    /// The inner writer, or `None` once it was closed or taken.
     out: Option<W>,
-    /// Set by the first error; every later call fails with it.
+    /// A copy of the first error. Every later call fails with it.
     failure: Option<ErrorCode>,
     /// The first error itself, until [`SharedWriter::fail`] returns it.
     first_error: Option<io::Error>,
@@ -33,7 +34,10 @@ impl From<&io::Error> for ErrorCode {
 
 impl From<ErrorCode> for io::Error {
     fn from(code: ErrorCode) -> Self {
-        code.raw_os_error.map_or_else(|| code.kind.into(), Self::from_raw_os_error)
+        match code.raw_os_error {
+            Some(errno) => Self::from_raw_os_error(errno),
+            None => code.kind.into(),
+        }
     }
 }
 
@@ -42,18 +46,19 @@ impl<W: Write> SharedWriter<W> {
         Self(Arc::new(Mutex::new(State { out: Some(out), failure: None, first_error: None })))
     }
 
-    /// Another handle.
+    /// Returns another handle to the same writer.
     pub(super) fn share(&self) -> Self {
         Self(Arc::clone(&self.0))
     }
 
-    /// Drops the inner writer; later writes fail.
+    /// Drops the inner writer, so that later writes fail.
     pub(super) fn close(&self) {
         let out = self.state().out.take();
         drop(out);
     }
 
-    /// Closes the writer after an encoder failed with `error`. Returns the inner writer's own error if that was the cause.
+    /// Closes the writer after an encoder failed with `error`. Returns the inner writer's own error if that was the
+    /// cause.
     pub(super) fn fail(&self, error: io::Error) -> io::Error {
         let mut state = self.state();
         if let Some(first) = state.first_error.take() {
@@ -63,12 +68,12 @@ impl<W: Write> SharedWriter<W> {
         if failure.kind == error.kind() { error } else { failure.into() }
     }
 
-    /// The error of a write to the closed writer.
+    /// Returns the error with which a write to the closed writer fails.
     pub(super) fn closed_error(&self) -> io::Error {
         self.state().closed_error()
     }
 
-    /// Returns the inner writer; later writes fail.
+    /// Takes the inner writer out, so that later writes fail.
     pub(super) fn take(&self) -> io::Result<W> {
         let mut state = self.state();
         match (state.failure, state.out.take()) {
@@ -85,15 +90,19 @@ impl<W: Write> SharedWriter<W> {
 
 impl<W: Write> State<W> {
     fn closed_error(&self) -> io::Error {
-        self.failure.map_or_else(|| io::ErrorKind::BrokenPipe.into(), io::Error::from)
+        match self.failure {
+            Some(code) => code.into(),
+            None => io::ErrorKind::BrokenPipe.into(),
+        }
     }
 
+    /// Runs `operation` on the inner writer unless the writer is closed, and remembers its error.
     fn call(&mut self, operation: impl FnOnce(&mut W) -> io::Result<()>) -> io::Result<()> {
         if self.failure.is_some() {
             return Err(self.closed_error());
         }
         let Some(out) = self.out.as_mut() else { return Err(self.closed_error()) };
-        // Set during the call, so that a panic leaves the writer closed.
+        // `failure` is set for the duration of the call, so that a panic leaves the writer closed.
         self.failure = Some(ErrorCode { kind: io::ErrorKind::Other, raw_os_error: None });
         match operation(out) {
             Ok(()) => {

@@ -1,4 +1,5 @@
-//! Why a request got no response. The next step depends on the server, so the caller adds it.
+//! Defines the reasons why an HTTP request can fail without a usable response. The messages give no advice, because the
+//! right advice depends on the server. The caller adds it.
 
 use std::time::Duration;
 use std::{fmt, io};
@@ -8,7 +9,7 @@ use veritar_core::escaped_message;
 
 use super::MAX_BODY_BYTES;
 
-/// A request without a usable response.
+/// The error of a request that got no usable response.
 #[derive(Debug)]
 pub(crate) struct RequestError {
     pub(crate) cause: RequestFailure,
@@ -32,13 +33,14 @@ pub(crate) enum RequestFailure {
     RequestTimeout(Duration),
     /// The connection was closed before the response.
     NoResponse,
-    /// The connection was closed within the response.
+    /// The connection was closed in the middle of the response.
     Truncated,
     TooLarge,
     InvalidHttp(String),
 }
 
-/// Why the socket stopped waiting. It passes through TLS as an [`io::Error`].
+/// The reason why the socket stopped waiting. It is wrapped in an [`io::Error`] so that it can pass through the TLS
+/// layer.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Interrupt {
     Stop,
@@ -76,7 +78,7 @@ impl From<io::Error> for RequestFailure {
 }
 
 impl RequestFailure {
-    /// Whether a retry can succeed.
+    /// Returns whether a retry can succeed.
     pub(crate) fn is_temporary(&self) -> bool {
         match self {
             Self::Stopped | Self::TooLarge | Self::InvalidHttp(_) => false,
@@ -132,7 +134,7 @@ fn tls_reason(error: &rustls::Error) -> String {
     }
 }
 
-/// Whether the server presents a CA certificate as its own.
+/// Returns whether the server presented a CA certificate as its server certificate.
 pub(crate) fn is_ca_certificate(error: &rustls::Error) -> bool {
     error.to_string().contains("CaUsedAsEndEntity")
 }

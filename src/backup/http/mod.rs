@@ -1,11 +1,12 @@
-//! A small HTTP client: one request per connection, with or without TLS.
+//! Implements a small HTTP client that sends one request per connection, with or without TLS.
 //!
 //! ```text
 //! request  ──► TLS ──► InterruptibleSocket ──► server
 //! Response ◄── head (httparse) ◄── body: by length, chunked, or until the connection closes
 //! ```
-//! The server certificate is always verified, redirects are not followed, and nothing is sent twice. Size and time of a
-//! response are limited. Every wait checks the stop flag; common HTTP clients offer no way to do that.
+//! The client always verifies the server's certificate, never follows redirects, and never repeats a request. It limits
+//! the size and the duration of a response. It checks the stop flag whenever it waits, which common HTTP clients cannot
+//! do.
 
 mod error;
 mod origin;
@@ -28,13 +29,13 @@ use zeroize::Zeroizing;
 
 use error::Interrupt;
 
-/// Longest wait before the stop flag is checked again.
+/// The longest wait before the stop flag is checked again.
 pub(crate) const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 const MAX_HEAD_BYTES: usize = 64 << 10;
 const MAX_HEADERS: usize = 100;
 
-/// A list of thousands of backups needs about 1 MiB.
+/// The maximum size of a response body. For comparison, UCP's list of thousands of backups needs about 1 MiB.
 pub(crate) const MAX_BODY_BYTES: usize = 4 << 20;
 
 const READ_BYTES: usize = 16 << 10;
@@ -42,7 +43,8 @@ const READ_BYTES: usize = 16 << 10;
 /// Sends requests to one server.
 pub(crate) struct Client {
     pub(crate) origin: Origin,
-    /// The name that the server's certificate must have, and who can issue it; `None` for plain HTTP.
+    /// The name that the server's certificate must have, and the configuration with the trusted CAs. It is `None` for
+    /// plain HTTP.
     pub(crate) tls: Option<(ServerName<'static>, Arc<ClientConfig>)>,
     pub(crate) timeouts: Timeouts,
     pub(crate) stop: Arc<AtomicBool>,
@@ -51,16 +53,16 @@ pub(crate) struct Client {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Timeouts {
     pub(crate) connect: Duration,
-    /// For a request without any data sent or received.
+    /// The limit for a pause in which no data is sent or received.
     pub(crate) idle: Duration,
-    /// For a whole request.
+    /// The limit for the whole request.
     pub(crate) request: Duration,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Response {
     pub(crate) status: u16,
-    /// Target of a redirect.
+    /// The `Location` header, which holds the target of a redirect.
     pub(crate) location: Option<Vec<u8>>,
     pub(crate) body: Vec<u8>,
 }
@@ -71,15 +73,17 @@ impl Client {
         self.exchange(request, read_response)
     }
 
-    /// Sends a complete request, and reads the status and the body. A body that is incomplete or too long counts as empty.
+    /// Sends a complete request, and returns the status code and the body. If the body is truncated or too long, an
+    /// empty body is returned.
     pub(crate) fn send_for_status(&self, request: &Zeroizing<Vec<u8>>) -> Result<(u16, Vec<u8>), RequestError> {
         self.exchange(request, |stream| {
             let mut reader = ResponseReader::new(stream);
-            let (status, _, length) = final_head(&mut reader)?;
-            Ok((status, reader.body(&length).unwrap_or_default()))
+            let head = final_head(&mut reader)?;
+            Ok((head.status, reader.body(&head.body_length).unwrap_or_default()))
         })
     }
 
+    /// Connects, sends `request`, and calls `read` to read the response.
     fn exchange<T>(
         &self,
         request: &Zeroizing<Vec<u8>>,
@@ -92,6 +96,7 @@ impl Client {
         let Some((server_name, config)) = &self.tls else {
             return send_and_read(&mut socket, request, read);
         };
+
         let connection = ClientConnection::new(Arc::clone(config), server_name.clone());
         let connection = connection.map_err(|error| not_sent(RequestFailure::Tls(error)))?;
         let mut stream = StreamOwned::new(connection, socket);
@@ -104,7 +109,9 @@ impl Client {
     /// Connects on another thread, because resolving a name and connecting cannot be interrupted.
     fn connect(&self) -> Result<TcpStream, RequestFailure> {
         let (sender, receiver) = sync_channel(1);
-        let (host, port, timeout) = (self.origin.host.clone(), self.origin.port, self.timeouts.connect);
+        let host = self.origin.host.clone();
+        let port = self.origin.port;
+        let timeout = self.timeouts.connect;
         let connect = move || {
             // This fails if the receiver has stopped waiting.
             let _ = sender.send(connect_to(&host, port, timeout));
@@ -145,7 +152,10 @@ fn connect_to(host: &str, port: u16, timeout: Duration) -> Result<TcpStream, Req
             Err(error) => last_error = Some(error),
         }
     }
-    Err(last_error.map_or_else(|| RequestFailure::Resolve(io::Error::other("no address")), RequestFailure::Connect))
+    match last_error {
+        Some(error) => Err(RequestFailure::Connect(error)),
+        None => Err(RequestFailure::Resolve(io::Error::other("no address"))),
+    }
 }
 
 /// A socket that checks the stop flag and its timeouts while it waits.
@@ -212,18 +222,23 @@ enum BodyLength {
 
 fn read_response(source: &mut dyn Read) -> Result<Response, RequestFailure> {
     let mut reader = ResponseReader::new(source);
-    let (status, location, length) = final_head(&mut reader)?;
-    Ok(Response { status, location, body: reader.body(&length)? })
+    let ResponseHead { status, location, body_length } = final_head(&mut reader)?;
+    Ok(Response { status, location, body: reader.body(&body_length)? })
 }
 
-/// Status, target of a redirect, and length of the body.
-type Head = (u16, Option<Vec<u8>>, BodyLength);
+/// The information in the status line and the headers of a response.
+struct ResponseHead {
+    status: u16,
+    location: Option<Vec<u8>>,
+    body_length: BodyLength,
+}
 
-fn final_head(reader: &mut ResponseReader<'_>) -> Result<Head, RequestFailure> {
+/// Reads the head of the final response, and skips any interim responses.
+fn final_head(reader: &mut ResponseReader<'_>) -> Result<ResponseHead, RequestFailure> {
     loop {
         let head = reader.head()?;
-        // 1xx are interim responses; the final one follows.
-        if !(100..200).contains(&head.0) {
+        // A status of 1xx marks an interim response, which the final one follows.
+        if !(100..200).contains(&head.status) {
             return Ok(head);
         }
     }
@@ -240,7 +255,7 @@ impl<'a> ResponseReader<'a> {
         Self { source, buffer: Vec::new() }
     }
 
-    /// Receives more bytes; `false` at the end of the connection.
+    /// Appends more bytes to the buffer. Returns `false` at the end of the connection.
     fn fill(&mut self) -> Result<bool, RequestFailure> {
         let used = self.buffer.len();
         self.buffer.resize(used + READ_BYTES, 0);
@@ -249,7 +264,7 @@ impl<'a> ResponseReader<'a> {
         Ok(result? > 0)
     }
 
-    fn head(&mut self) -> Result<Head, RequestFailure> {
+    fn head(&mut self) -> Result<ResponseHead, RequestFailure> {
         loop {
             let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
             let mut response = httparse::Response::new(&mut headers);
@@ -260,7 +275,7 @@ impl<'a> ResponseReader<'a> {
                 let location = header_values(&response, "location").next().map(<[u8]>::to_vec);
                 let length = body_length(status, &response)?;
                 self.buffer.drain(..used);
-                return Ok((status, location, length));
+                return Ok(ResponseHead { status, location, body_length: length });
             }
             if self.buffer.len() > MAX_HEAD_BYTES {
                 return Err(RequestFailure::TooLarge);
@@ -308,7 +323,7 @@ impl<'a> ResponseReader<'a> {
         loop {
             let size = self.chunk_size()?;
             if size == 0 {
-                // Trailer fields may follow; they are ignored, because the connection is not reused.
+                // Trailer fields may follow. They can be ignored, because the connection is not reused.
                 return Ok(body);
             }
             if size > MAX_BODY_BYTES.saturating_sub(body.len()) {
@@ -355,16 +370,17 @@ fn body_length(status: u16, response: &httparse::Response<'_, '_>) -> Result<Bod
     if (100..200).contains(&status) || matches!(status, 204 | 304) {
         return Ok(BodyLength::Exact(0));
     }
+
+    // A response may have one `Transfer-Encoding` header or several equal `Content-Length` headers, but not both.
     match (encodings.next(), encodings.next(), lengths.next()) {
         (None, None, None) => Ok(BodyLength::UntilClose),
         (Some(encoding), None, None) if encoding.eq_ignore_ascii_case(b"chunked") => Ok(BodyLength::Chunked),
         (None, None, Some(length)) if lengths.all(|other| other == length) => {
             let is_number = !length.is_empty() && length.iter().all(u8::is_ascii_digit);
-            let number = std::str::from_utf8(length).ok().filter(|_| is_number);
-            match number.map(str::parse::<usize>) {
-                Some(Ok(length)) => Ok(BodyLength::Exact(length)),
-                Some(Err(_)) => Err(RequestFailure::TooLarge),
-                None => invalid("invalid Content-Length"),
+            match std::str::from_utf8(length) {
+                // Parsing a string of digits can only fail by overflow.
+                Ok(digits) if is_number => digits.parse().map(BodyLength::Exact).map_err(|_| RequestFailure::TooLarge),
+                _ => invalid("invalid Content-Length"),
             }
         }
         _ => invalid("conflicting headers for the length of the body"),
@@ -377,7 +393,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns at most this many bytes per read.
+    /// A reader over a slice that returns at most the given number of bytes per read.
     struct ShortReads<'a>(&'a [u8], usize);
 
     impl Read for ShortReads<'_> {
@@ -403,7 +419,7 @@ mod tests {
         parse(bytes).map(|response| response.body)
     }
 
-    /// Expected values from RFC 9112, sections 6 and 7.
+    /// The expected values come from RFC 9112, sections 6 and 7.
     #[test]
     fn body_length_follows_rfc_9112() {
         assert_eq!(body(b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabcdef"), Ok(b"abc".to_vec()));
@@ -469,7 +485,7 @@ mod tests {
         assert_eq!(endless(b"HTTP/1.1 200 OK\r\nServer: "), "TooLarge");
     }
 
-    /// Plausible parts of responses in any order.
+    /// Generates plausible parts of responses in any order.
     fn responses() -> impl Strategy<Value = Vec<u8>> {
         let parts: [&[u8]; 12] = [
             b"HTTP/1.1 200 OK\r\n",
@@ -485,7 +501,9 @@ mod tests {
             b"0\r\n\r\n",
             b"\n",
         ];
-        let part = prop_oneof![6 => prop::sample::select(parts.to_vec()).prop_map(<[u8]>::to_vec), 1 => any::<[u8; 3]>().prop_map(Vec::from)];
+        let plausible = prop::sample::select(parts.to_vec()).prop_map(<[u8]>::to_vec);
+        let noise = any::<[u8; 3]>().prop_map(Vec::from);
+        let part = prop_oneof![6 => plausible, 1 => noise];
         prop::collection::vec(part, 0..8).prop_map(|parts| parts.concat())
     }
 

@@ -1,18 +1,18 @@
-//! Scheme, host and port of a URL.
+//! Parses the origin of a URL, which consists of its scheme, host and port.
 
 use std::fmt;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Origin {
-    /// `https`, or plain `http`.
+    /// Whether the scheme is `https` rather than `http`.
     pub(crate) is_https: bool,
-    /// Name or address, without brackets.
+    /// The host name or IP address, without the brackets of an IPv6 address.
     pub(crate) host: String,
     pub(crate) port: u16,
 }
 
 impl Origin {
-    /// Splits a URL into its origin and the rest, which is empty or begins with `/`, `?` or `#`. The error is a reason that does
+    /// Splits a URL into its origin and the rest, which is empty or begins with `/`, `?` or `#`. The error message does
     /// not repeat the URL, because a URL can contain secrets.
     pub(crate) fn parse(url: &str) -> Result<(Self, &str), &'static str> {
         let (is_https, rest) = match (url.strip_prefix("https://"), url.strip_prefix("http://")) {
@@ -24,24 +24,34 @@ impl Origin {
         if authority.contains('@') {
             return Err("it contains a user or password");
         }
+
+        // An IPv6 address is written in brackets, because it contains colons.
         let bracketed = authority.strip_prefix('[').and_then(|rest| rest.split_once(']'));
         let (host, port) = match bracketed {
             Some((host, "")) => (host, None),
             Some((host, rest)) if rest.starts_with(':') => (host, rest.strip_prefix(':')),
             Some(_) => return Err("only a port can follow the closing bracket"),
-            None => authority.split_once(':').map_or((authority, None), |(host, port)| (host, Some(port))),
+            None => match authority.split_once(':') {
+                Some((host, port)) => (host, Some(port)),
+                None => (authority, None),
+            },
         };
+
         let is_allowed =
             |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte) || (bracketed.is_some() && byte == b':');
         if host.is_empty() || !host.bytes().all(is_allowed) {
             return Err("its host is not a name or address");
         }
-        let port = port.map_or(Some(default_port(is_https)), |port| port.parse().ok().filter(|port| *port > 0));
+
+        let port = match port {
+            Some(digits) => digits.parse().ok().filter(|port| *port > 0),
+            None => Some(default_port(is_https)),
+        };
         let port = port.ok_or("its port is not a number from 1 to 65535")?;
         Ok((Self { is_https, host: host.to_owned(), port }, rest))
     }
 
-    /// `HOST[:PORT]`, as in the `Host` header.
+    /// Returns `HOST[:PORT]`, as used in the `Host` header.
     pub(crate) fn authority(&self) -> String {
         let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
         if self.port == default_port(self.is_https) { host } else { format!("{host}:{}", self.port) }

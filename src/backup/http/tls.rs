@@ -1,4 +1,4 @@
-//! The CA certificates that a server's certificate is verified with.
+//! Builds the TLS configuration from the CA certificates that the user trusts.
 
 use std::sync::Arc;
 
@@ -13,14 +13,14 @@ use crate::error::BackupError;
 /// The CAs that can issue the server's certificate.
 #[derive(Debug, Clone)]
 pub enum TrustedCas {
-    /// Only those in a file, such as UCP's own from `https://HOST/ca`.
+    /// Only the CAs in a file are trusted, such as UCP's own CA from `https://HOST/ca`.
     File {
-        /// Name of the file, for messages.
+        /// The name of the file, for messages.
         name: String,
-        /// Its content: certificates in PEM.
+        /// The content of the file, which must be certificates in PEM format.
         pem: Vec<u8>,
     },
-    /// Those that this system trusts.
+    /// The CAs in the trust store of this system are trusted.
     System,
 }
 

@@ -1,4 +1,5 @@
-//! Checks that a directory is the storage of a registry, and how it names its blobs.
+//! Checks that a directory is the storage of a registry, and detects how it names its blobs (the files with image
+//! data).
 
 use std::io;
 use std::path::Path;
@@ -7,13 +8,13 @@ use veritar_core::escaped_path;
 
 use crate::error::BackupError;
 
-/// Directory that contains a registry's blobs and repositories.
+/// The directory that contains a registry's blobs and repositories, relative to the root of its storage.
 const REGISTRY_DIR: &str = "docker/registry/v2";
 
-/// How the storage in `root` names its blobs, for the receipt.
+/// Returns a description of how the storage in `root` names its blobs, for the receipt.
 ///
 /// # Errors
-/// The directory is unreadable, empty, or not the storage of a registry.
+/// Fails if the directory is unreadable, empty, or not the storage of a registry.
 pub(super) fn detect(root: &Path) -> Result<&'static str, BackupError> {
     let registry = root.join(REGISTRY_DIR);
     match registry.symlink_metadata() {
@@ -21,7 +22,10 @@ pub(super) fn detect(root: &Path) -> Result<&'static str, BackupError> {
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => return Err(read_error(&registry, &error)),
         _ => return Err(no_registry(root)),
     }
-    match (registry.join("blobs/id").is_dir(), registry.join("blobs/sha256").is_dir()) {
+
+    let has_blobs_by_id = registry.join("blobs/id").is_dir();
+    let has_blobs_by_digest = registry.join("blobs/sha256").is_dir();
+    match (has_blobs_by_id, has_blobs_by_digest) {
         (true, true) => Ok("blobs by id, and by digest"),
         (true, false) => Ok("blobs by id"),
         (false, true) => Ok("blobs by digest"),

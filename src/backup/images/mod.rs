@@ -1,4 +1,4 @@
-//! Backs up the image content of a registry: packs its storage directory.
+//! Backs up the images of a registry by packing its storage directory into a tar.
 //!
 //! ```text
 //! Docker volume ─────────┐
@@ -9,10 +9,11 @@
 //! the name of the volume. Members of any other directory begin with `./`. The receipt says where to extract the
 //! archive.
 //!
-//! The registry can accept pushes during the backup. A push writes blobs first, then the links of layers, manifest and
-//! tag. In reverse name order the archive reads them the other way round (`repositories` before `blobs`, `tags` before
-//! `revisions`, `_manifests` before `_layers`), so everything a link refers to exists and is archived after it. A link or manifest
-//! that is just being written is read when it is complete. Deletions and garbage collection must not run.
+//! The registry can accept pushes during the backup. A push writes the blobs first, and then the links to the layers,
+//! the manifest and the tag. The directory is packed in reverse name order, which reads these files in the opposite
+//! order: `repositories` before `blobs`, `tags` before `revisions`, and `_manifests` before `_layers`. Whatever an
+//! archived link refers to therefore already exists, and is archived later. If a link or manifest is being written,
+//! veritar waits until it is complete. Deletions and garbage collection must not run during the backup.
 
 mod layout;
 mod volume;
@@ -31,7 +32,7 @@ use crate::product::{Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file;
 use crate::run::Command;
 
-/// Upper limit for the paths in one warning.
+/// The maximum number of paths in one warning.
 const MAX_LISTED_PATHS: usize = 3;
 
 /// Options for a backup of images.
@@ -39,34 +40,34 @@ const MAX_LISTED_PATHS: usize = 3;
 pub struct ImagesOptions {
     /// Where the images are stored.
     pub source: ImageSource,
-    /// Directory for the archive, which must not be inside the storage; `None` skips the check.
+    /// The directory for the archive, which must not be inside the storage. If it is `None`, this is not checked.
     pub target: Option<PathBuf>,
 }
 
 /// Where images are stored.
 #[derive(Debug, Clone)]
 pub enum ImageSource {
-    /// In a volume of the Docker engine on this node.
+    /// The images are in a volume of the Docker engine on this node.
     Volume {
         /// The `docker` client with options that every call needs.
         docker: Command,
-        /// Name of the volume; `None` is that of the replica.
+        /// The name of the volume. The default is the volume of the replica.
         volume: Option<String>,
-        /// ID of the DTR replica, 12 hexadecimal digits; `None` is the one on this node.
+        /// The ID of the DTR replica, which has 12 hexadecimal digits. The default is the replica on this node.
         replica: Option<String>,
     },
-    /// In a local directory.
+    /// The images are in a local directory.
     Directory {
         /// The directory that contains `docker/registry/v2`.
         path: PathBuf,
         /// The Docker volume that the archive is to be restored to.
         volume: Option<String>,
     },
-    /// In the PersistentVolume of a claim.
+    /// The images are in the Kubernetes PersistentVolume that is bound to a claim.
     Claim {
-        /// The cluster.
+        /// The cluster that has the claim.
         cluster: KubernetesCluster,
-        /// The PersistentVolumeClaim; MSR 3 names it like the installation.
+        /// The name of the PersistentVolumeClaim. In MSR 3, it equals the name of the installation.
         claim: String,
     },
 }
@@ -80,9 +81,10 @@ struct Storage {
     volume: Option<String>,
     /// The directory that contains all Docker volumes.
     volumes_dir: Option<PathBuf>,
-    /// Replica, volume, claim or host, for the name of the archive.
+    /// The replica, volume, claim or host that the archive is named after.
     owner: String,
-    family: String,
+    /// The name of the series, without the prefix `images/`.
+    series: String,
     version: Option<String>,
     facts: Vec<(&'static str, String)>,
     warnings: Vec<String>,
@@ -92,7 +94,7 @@ struct Storage {
 #[derive(Debug)]
 pub struct Images {
     options: ImagesOptions,
-    /// Set by [`inspect`](Product::inspect).
+    /// This is `None` until [`inspect`](Product::inspect) has succeeded.
     storage: Option<Storage>,
 }
 
@@ -108,17 +110,20 @@ impl Images {
                 volume::find(docker, volume.as_deref(), replica.as_deref(), context)
             }
             ImageSource::Directory { path, volume } => {
-                volume.as_deref().map_or(Ok(()), volume::validate_volume)?;
-                // The family must not depend on how the path was written.
+                if let Some(volume) = volume {
+                    volume::validate_volume(volume)?;
+                }
+
+                // The name of the series must not depend on how the user spelled the path.
                 let real_path = path.canonicalize().unwrap_or_else(|_| path.clone());
-                let family = match volume {
-                    Some(volume) => volume::family(volume),
+                let series = match volume {
+                    Some(volume) => volume::series_name(volume),
                     None => format!("{}{}", hostname(), escaped_path(&real_path)),
                 };
                 let owner = volume.clone().unwrap_or_else(hostname);
-                // The restore puts the images back there.
+                // The receipt needs an absolute path, because a restore puts the images back there.
                 let directory = std::path::absolute(path).unwrap_or_else(|_| path.clone());
-                Ok(Storage { owner, family, volume: volume.clone(), ..Storage::new(directory) })
+                Ok(Storage { owner, series, volume: volume.clone(), ..Storage::new(directory) })
             }
             ImageSource::Claim { cluster, claim } => {
                 let kube_context = cluster.current_context(context)?.unwrap_or_default();
@@ -135,7 +140,7 @@ impl Images {
                     ));
                 }
                 storage.owner.clone_from(claim);
-                storage.family = format!("{kube_context}/{claim}/{}", volume.name);
+                storage.series = format!("{kube_context}/{claim}/{}", volume.name);
                 storage.facts = vec![("claim", claim.clone()), ("persistent-volume", volume.name)];
                 Ok(storage)
             }
@@ -148,12 +153,12 @@ impl Storage {
         Self { directory, ..Self::default() }
     }
 
-    /// Path of the directory in the archive.
+    /// Returns the path that the directory has inside the archive. It is empty unless the directory is a Docker volume.
     fn prefix(&self) -> String {
         self.volume.as_ref().map(|volume| format!("{volume}/_data")).unwrap_or_default()
     }
 
-    /// Where to extract the archive.
+    /// Describes where a restore must extract the archive.
     fn extract_into(&self) -> String {
         match (&self.volume, &self.volumes_dir) {
             (Some(_), Some(volumes_dir)) => escaped_path(volumes_dir).to_string(),
@@ -191,6 +196,7 @@ impl Product for Images {
         let estimate = estimate_size(&storage.directory, &storage.pack_options(context));
         context.check_stop()?;
         let expected_bytes = estimate.map_err(|error| layout::read_error(&storage.directory, &error))?;
+
         let mut facts = vec![
             ("directory", escaped_path(&storage.directory).to_string()),
             ("layout", layout.to_owned()),
@@ -199,10 +205,11 @@ impl Product for Images {
         facts.extend(storage.facts.iter().cloned());
         facts.extend(storage.volume.clone().map(|volume| ("volume", volume)));
         facts.extend(storage.version.clone().map(|version| ("version", version)));
+
         let version = storage.version.as_deref().unwrap_or_default();
         let inspection = Inspection {
             name: archive_name(&["images", version, &storage.owner], context),
-            family: format!("images/{}", storage.family),
+            family: format!("images/{}", storage.series),
             facts,
             warnings: storage.warnings.clone(),
             expected_bytes: Some(expected_bytes),
@@ -214,8 +221,10 @@ impl Product for Images {
     }
 
     fn plan(&self) -> Vec<PlannedStep> {
-        let action =
-            self.storage.as_ref().map_or_else(|| "pack the volume of the registry".to_owned(), Storage::pack_action);
+        let action = match &self.storage {
+            Some(storage) => storage.pack_action(),
+            None => "pack the volume of the registry".to_owned(),
+        };
         vec![PlannedStep::internal(action)]
     }
 
@@ -223,8 +232,9 @@ impl Product for Images {
         let storage = self.storage.as_ref().ok_or_else(BackupError::not_inspected)?;
         context.notify(&storage.pack_action());
         let packed = pack(&storage.directory, &storage.pack_options(context), out)?;
+
         let mut warnings = Vec::new();
-        // A push adds entries and uploads, which the next backup has.
+        // A push adds directory entries and uploads. These changes are harmless, and the next backup includes them.
         let is_push = |file: &ChangedFile| file.change == FileChange::Entries || is_upload(&file.path);
         let changed: Vec<&ChangedFile> = packed.changed.iter().filter(|file| !is_push(file)).collect();
         if !changed.is_empty() {
@@ -246,7 +256,7 @@ impl Product for Images {
     }
 }
 
-/// Whether a file belongs to an upload that is not finished.
+/// Returns whether a file belongs to an unfinished upload.
 fn is_upload(path: &[u8]) -> bool {
     path.split(|byte| *byte == b'/').any(|part| part == b"_uploads")
 }

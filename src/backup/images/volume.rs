@@ -3,9 +3,9 @@
 //! ```text
 //! container dtr-rethink…-ID ──► replica ──► container dtr-registry-ID: version, mounts ──► volume ──► mount point
 //! ```
-//! The manual names three volumes: `dtr-registry-ID`, and `dtr-nfs-registry-ID` or `dtr-registry-nfs-ID` with NFS. A
-//! replica that was moved to NFS can have an old volume beside the current one, so the mounts of the registry container
-//! decide.
+//! DTR's manual names three volumes: `dtr-registry-ID` for local storage, and `dtr-nfs-registry-ID` or
+//! `dtr-registry-nfs-ID` for NFS. A replica that was moved to NFS can still have its old volume, so veritar uses the
+//! volume that the registry container mounts.
 
 use std::ffi::OsStr;
 use std::io;
@@ -18,16 +18,16 @@ use veritar_core::{escaped_path, escaped_short};
 use super::Storage;
 use crate::client::{exited_with_error, lines, unexpected_output, with_hint};
 use crate::context::BackupContext;
-use crate::docker::{Container, container_names, parse_json};
+use crate::docker::{Container, ContainerScope, container_names, parse_json};
 use crate::dtr::{is_replica_id, registry_version, validate_replica_id};
 use crate::error::BackupError;
 use crate::naming::hostname;
 use crate::run::Command;
 
-/// Output of `docker volume inspect`.
+/// The fields that veritar needs from the output of `docker volume inspect`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Volume {
+struct DockerVolume {
     name: String,
     mountpoint: PathBuf,
     #[serde(default)]
@@ -35,20 +35,26 @@ struct Volume {
     options: Option<std::collections::BTreeMap<String, String>>,
 }
 
-/// Finds the given volume, or that of the replica.
+/// Finds the storage in `volume`. If no volume is given, the volume of the replica is used.
 pub(super) fn find(
     docker: &Command,
     volume: Option<&str>,
     replica: Option<&str>,
     context: &BackupContext,
 ) -> Result<Storage, BackupError> {
-    replica.map_or(Ok(()), validate_replica_id)?;
-    volume.map_or(Ok(()), validate_volume)?;
+    if let Some(replica) = replica {
+        validate_replica_id(replica)?;
+    }
+    if let Some(volume) = volume {
+        validate_volume(volume)?;
+    }
+
     let engine = Engine { docker, context };
-    let replica = match (replica.or_else(|| replica_of(volume?)), volume) {
+    let known_replica = replica.or_else(|| volume.and_then(replica_of));
+    let replica = match (known_replica, volume) {
         (Some(replica), _) => replica.to_owned(),
         (None, Some(volume)) => {
-            return Ok(Storage { owner: volume.to_owned(), family: family(volume), ..engine.storage(volume)? });
+            return Ok(Storage { owner: volume.to_owned(), series: series_name(volume), ..engine.storage(volume)? });
         }
         (None, None) => engine.find_replica()?,
     };
@@ -57,10 +63,11 @@ pub(super) fn find(
         Some(volume) => volume.to_owned(),
         None => engine.find_volume(&replica, registry.as_ref())?,
     };
+
     let mut storage = engine.storage(&volume)?;
     storage.version = registry.as_ref().and_then(registry_version).map(|version| version.to_string());
     storage.facts.push(("replica", replica.clone()));
-    storage.family = family(&volume);
+    storage.series = series_name(&volume);
     storage.owner = replica;
     Ok(storage)
 }
@@ -71,9 +78,9 @@ struct Engine<'a> {
 }
 
 impl Engine<'_> {
-    /// The ID of the replica on this node.
+    /// Returns the ID of the replica on this node.
     fn find_replica(&self) -> Result<String, BackupError> {
-        let containers = container_names(self.docker, "dtr-rethink", false, self.context)?;
+        let containers = container_names(self.docker, "dtr-rethink", ContainerScope::Running, self.context)?;
         let mut replicas: Vec<&str> = containers.iter().filter_map(|name| replica_of(name)).collect();
         replicas.sort_unstable();
         replicas.dedup();
@@ -91,7 +98,8 @@ impl Engine<'_> {
         }
     }
 
-    /// The registry container of the replica; `None` if it was removed, because its volume can still exist.
+    /// Returns the registry container of the replica. A removed container gives `None` and not an error, because its
+    /// volume can still exist.
     fn registry(&self, replica: &str) -> Result<Option<Container>, BackupError> {
         match Container::inspect(self.docker, &format!("dtr-registry-{replica}"), self.context) {
             Ok(container) => Ok(Some(container)),
@@ -100,7 +108,7 @@ impl Engine<'_> {
         }
     }
 
-    /// The name of the replica's volume.
+    /// Returns the name of the replica's volume.
     fn find_volume(&self, replica: &str, registry: Option<&Container>) -> Result<String, BackupError> {
         let candidates =
             ["dtr-registry", "dtr-nfs-registry", "dtr-registry-nfs"].map(|kind| format!("{kind}-{replica}"));
@@ -108,6 +116,7 @@ impl Engine<'_> {
         if let Some(mounted) = registry.and_then(|registry| registry.volumes().find(|name| is_candidate(name))) {
             return Ok(mounted.to_owned());
         }
+
         let command = self.docker.clone().args(["volume", "ls", "--quiet", "--filter", &format!("name={replica}")]);
         let mut volumes = lines(&self.context.capture("list the volumes of the replica", &command)?);
         volumes.retain(|name| is_candidate(name));
@@ -132,10 +141,11 @@ impl Engine<'_> {
         let output = self.context.capture("inspect the volume", &command).map_err(|error| {
             with_hint(error, "`docker volume ls` lists the volumes of this node; set --volume or --directory")
         })?;
-        let volumes: Vec<Volume> = parse_json(&output, &command)?;
+        let volumes: Vec<DockerVolume> = parse_json(&output, &command)?;
         let volume = volumes.into_iter().find(|found| found.name == volume);
         let volume = volume.ok_or_else(|| unexpected_output(&command))?;
         volume.check_mounted()?;
+
         let mut facts = vec![("volume-driver", escaped_short(volume.driver.as_bytes()))];
         let device = volume.options.as_ref().and_then(|options| options.get("device"));
         facts.extend(device.map(|device| ("volume-device", escaped_short(device.as_bytes()))));
@@ -150,7 +160,7 @@ impl Engine<'_> {
     }
 }
 
-impl Volume {
+impl DockerVolume {
     /// Checks that this machine can read the data.
     fn check_mounted(&self) -> Result<(), BackupError> {
         let (name, path) = (escaped_short(self.name.as_bytes()), escaped_path(&self.mountpoint));
@@ -166,6 +176,7 @@ impl Volume {
                 ),
             })
         })?;
+
         let is_share = self.options.as_ref().is_some_and(|options| {
             options.get("type").is_some_and(|kind| kind.starts_with("nfs") || kind.starts_with("cifs"))
         });
@@ -181,18 +192,18 @@ impl Volume {
     }
 }
 
-/// Archives of one family belong together. The name of a replica's volume is unique; other names are unique only on one
-/// machine.
-pub(super) fn family(volume: &str) -> String {
-    replica_of(volume).map_or_else(|| format!("{}/{volume}", hostname()), |_| volume.to_owned())
+/// Returns the name of the series for backups of `volume`. The name of a replica's volume is globally unique. Other
+/// volume names are unique only on one machine, so the host name is added to them.
+pub(super) fn series_name(volume: &str) -> String {
+    if replica_of(volume).is_some() { volume.to_owned() } else { format!("{}/{volume}", hostname()) }
 }
 
-/// The replica ID at the end of the name of a container or volume.
+/// Returns the replica ID at the end of the name of a container or volume.
 fn replica_of(name: &str) -> Option<&str> {
     name.rsplit('-').next().filter(|last| is_replica_id(last))
 }
 
-/// Checks a volume name, because it becomes an argument.
+/// Checks a volume name, because it becomes a command-line argument.
 pub(super) fn validate_volume(name: &str) -> Result<(), BackupError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | b'-');
     if name.bytes().all(is_allowed) && name.starts_with(|first: char| first.is_ascii_alphanumeric()) {

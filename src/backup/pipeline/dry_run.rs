@@ -14,26 +14,26 @@ use crate::receipt::{RecordRun as _, encoding_info};
 /// The result of a dry run.
 #[derive(Debug)]
 pub struct Preview {
-    /// Read-only commands that were run for it.
+    /// The read-only commands that the dry run executed.
     pub commands: Vec<CommandRecord>,
     /// The facts about the product that these commands returned.
     pub inspection: Inspection,
     /// The steps that a backup would take.
     pub steps: Vec<PlannedStep>,
-    /// Path of the archive.
+    /// The path that the archive would have.
     pub archive: PathBuf,
     /// The warnings that the backup would have, as far as they are known before it runs.
     pub warnings: Vec<String>,
-    /// Archives that would be deleted if the new archive passes and is as large as the latest one.
+    /// The archives that would be deleted, assuming that the new archive passes and is as large as the latest one.
     pub expired: Expired,
-    /// Failed archives and reports that would be deleted.
+    /// The failed archives and failure reports that would be deleted.
     pub expired_failed: Expired,
 }
 
 /// Reports what [`back_up`](super::back_up) would do. Runs read-only commands only.
 ///
 /// # Errors
-/// The backup would fail.
+/// Returns the error with which the backup would fail.
 pub fn preview(
     product: &mut dyn Product,
     options: &BackupOptions,

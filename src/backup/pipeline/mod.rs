@@ -1,13 +1,16 @@
 //! Runs a backup of any [`Product`], from the first lookup to the published archive.
 //!
 //! ```text
-//! inspect ─► lock folder, check space ─► product ─► encoder ─┬─► file ─► fsync, read back, rename, receipt ─► PAR2 ─► delete expired
-//!                                                            └─► verifier ─► verdict ─┘
+//! lock the directory ─► inspect ─► check the free space
+//!   ─► product ─► encoder ─► hidden file, and the verifier at the same time
+//!   ─► fsync, read back, rename, write the receipt ─► write PAR2 files ─► delete expired archives
 //! ```
-//! The archive is published only if the product, the encoder, the file and the verdict are all good. There is always a
-//! receipt. Nothing is stopped or run before the folder is locked, the name is free and the encryption keys are valid.
+//! The archive is published only if it was written completely and passed verification. Every run produces a receipt,
+//! even if it fails. No service is stopped and no backup command runs until the directory is locked, the name is known
+//! to be free and the encryption keys are validated.
 //!
-//! An archive that is encrypted to certificates only cannot be decrypted here. It is verified before the encryption then.
+//! If the archive is encrypted only to certificates whose secret keys are not available, veritar cannot decrypt it. In
+//! that case, the verifier reads the bytes before they are encrypted.
 
 mod dry_run;
 mod options;
@@ -38,43 +41,44 @@ use crate::series::JoinedSeries;
 use stream::{StreamOptions, StreamResult, stream};
 use succession::{assume_passed, identify_secrets, join_series, latest_good};
 
-/// Time between two attempts to lock the target folder.
+/// The time between two attempts to lock the target directory.
 const LOCK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The result of a backup.
 #[derive(Debug)]
 pub struct BackupResult {
-    /// The receipt.
+    /// The receipt, which describes the run whether it succeeded or not.
     pub receipt: Receipt,
-    /// The verifier's result; `None` if the run ended before.
+    /// The result of the verifier, or `None` if the run ended before there was one.
     pub outcome: Option<Outcome>,
     /// The archive, if it was published.
     pub published: Option<PublishedArchive>,
     /// The failed archive, or its report if there is no archive.
     pub failed_file: Option<PathBuf>,
-    /// Archives deleted by the [retention](BackupOptions::retention).
+    /// The archives that the [retention policy](BackupOptions::retention) deleted.
     pub expired: Expired,
-    /// Older failed archives and reports deleted by [`OnFailure::KeepNewest`].
+    /// The older failed archives and reports that [`OnFailure::KeepNewest`] deleted.
     pub expired_failed: Expired,
-    /// All errors in order. If an archive was published, they do not affect it.
+    /// All errors in order. If an archive was published, it is good despite these errors.
     pub errors: Vec<BackupError>,
     /// Whether the archive file is complete.
     is_complete: bool,
-    earlier: EarlierWarnings,
+    earlier_warnings: EarlierWarnings,
 }
 
 impl BackupResult {
-    /// Whether the archive was published, and nothing else failed.
+    /// Returns whether the archive was published and nothing else failed.
     pub fn is_success(&self) -> bool {
         self.published.is_some() && self.errors.is_empty()
     }
 
-    /// Whether the run failed because the disk is full or the quota is exceeded.
+    /// Returns whether the run failed because the disk is full or the quota is exceeded.
     fn is_out_of_space(&self) -> bool {
         self.errors.first().is_some_and(BackupError::is_target_full)
     }
 
-    /// Adds the result of a later round of deletions in the same run.
+    /// Replaces the result of an earlier round of deletions with that of a later one, but keeps the deleted archives of
+    /// both.
     fn add_expired(&mut self, mut later: Expired) {
         later.archives.splice(..0, std::mem::take(&mut self.expired.archives));
         self.expired = later;
@@ -87,12 +91,12 @@ impl BackupResult {
 
     fn finish_receipt(&mut self, context: &BackupContext) {
         let outcome = self.outcome.as_ref();
-        let verdict = outcome.filter(|_| self.is_complete).map(|outcome| outcome.verdict);
-        self.receipt.finish(&context.commands(), &self.errors, verdict, outcome, &self.earlier);
+        let verdict = if self.is_complete { outcome.map(|outcome| outcome.verdict) } else { None };
+        self.receipt.finish(&context.commands(), &self.errors, verdict, outcome, &self.earlier_warnings);
     }
 }
 
-/// The receipt of a run that has not looked at the product or the target yet.
+/// Creates the receipt of a run that has not looked at the product or the target yet.
 fn new_receipt(product: &dyn Product, options: &BackupOptions, context: &BackupContext) -> Receipt {
     let mut receipt = Receipt::new(product.name(), context.now.timestamp());
     receipt.family = product.family();
@@ -120,8 +124,9 @@ pub fn back_up(
         expired_failed: Expired::default(),
         errors: Vec::new(),
         is_complete: false,
-        earlier: EarlierWarnings::default(),
+        earlier_warnings: EarlierWarnings::default(),
     };
+
     match lock_and_inspect(product, options, context, &mut result.receipt) {
         Ok(mut inspected) => {
             match prepare(&mut inspected, options, context, &mut result) {
@@ -131,7 +136,7 @@ pub fn back_up(
             delete_expired(&mut inspected, options, &mut result);
             result.finish_receipt(context);
             if result.published.is_some() {
-                inspected.folder.remove_trace(&result.receipt);
+                inspected.directory.remove_trace(&result.receipt);
             } else if result.failed_file.is_none() {
                 leave_trace(result.receipt.clone(), &options.target, options.required_mount.as_deref());
             }
@@ -161,15 +166,16 @@ fn inspect(
     Ok(inspection)
 }
 
-/// A product that was looked up, and the series that its archive will belong to.
+/// A backup whose target is locked, whose product is inspected, and whose series is known.
 struct InspectedBackup {
     inspection: Inspection,
-    folder: TargetFolder,
+    directory: TargetFolder,
     series: JoinedSeries,
     pruner: Pruner,
 }
 
-/// Locks the folder first, because waiting for it can take long.
+/// Locks the directory and inspects the product. The lock is taken first, because the inspection could become outdated
+/// during a long wait for it.
 fn lock_and_inspect(
     product: &mut dyn Product,
     options: &BackupOptions,
@@ -178,23 +184,27 @@ fn lock_and_inspect(
 ) -> Result<InspectedBackup, BackupError> {
     options.encoding.check()?;
     options.check_mounted()?;
-    let folder = lock(options, context)?;
+    let directory = lock(options, context)?;
     let inspection = inspect(product, options, context)?;
     receipt.add_inspection(&inspection);
-    for leftover in folder.leftovers() {
+
+    for leftover in directory.leftovers() {
         let path = escaped_path(&leftover.path);
         receipt.add_warning(match leftover.kept {
             None => format!("partial file of a crashed run: {path} (removed)"),
             Some(reason) => format!("partial file of another run: {path} (kept: {reason})"),
         });
     }
-    let pruner = Pruner::new(&folder, options.retention, Arc::clone(&context.stop));
+
+    let pruner = Pruner::new(&directory, options.retention, Arc::clone(&context.stop));
     let series = join_series(receipt, &inspection, &pruner, options, context)?;
-    // Receipts may have been moved away since a run failed. Its number must not make it look later than this run.
-    receipt.sequence = receipt.sequence.max(folder.last_failed_sequence(&series.id));
-    Ok(InspectedBackup { inspection, folder, series, pruner })
+    // If receipts were moved away after a run failed, the failure report can have a higher sequence number than this
+    // run. That would make the old failure look newer than this run.
+    receipt.sequence = receipt.sequence.max(directory.last_failed_sequence(&series.id));
+    Ok(InspectedBackup { inspection, directory, series, pruner })
 }
 
+/// Opens the target. If another run has locked it, waits for up to [`BackupOptions::lock_timeout`].
 fn lock(options: &BackupOptions, context: &BackupContext) -> Result<TargetFolder, BackupError> {
     let start = Instant::now();
     let mut is_waiting = false;
@@ -203,7 +213,8 @@ fn lock(options: &BackupOptions, context: &BackupContext) -> Result<TargetFolder
             Err(error @ PublishError::Locked { .. }) if start.elapsed() < options.lock_timeout => error,
             result => return Ok(result?),
         };
-        if !std::mem::replace(&mut is_waiting, true) {
+        if !is_waiting {
+            is_waiting = true;
             context.notify(&format!("waiting up to {} s: {error}", options.lock_timeout.as_secs()));
         }
         context.check_stop()?;
@@ -220,15 +231,16 @@ struct PreparedBackup {
     verify: VerifyOptions,
 }
 
+/// Makes room for the archive, creates its hidden file, and decides how it will be verified.
 fn prepare(
     inspected: &mut InspectedBackup,
     options: &BackupOptions,
     context: &BackupContext,
     result: &mut BackupResult,
 ) -> Result<PreparedBackup, BackupError> {
-    let InspectedBackup { inspection, folder, series, pruner } = inspected;
-    if let Some(latest) = latest_good(series).and_then(|latest| folder.full_receipt(&latest.archive)) {
-        result.earlier = EarlierWarnings::of(&latest);
+    let InspectedBackup { inspection, directory, series, pruner } = inspected;
+    if let Some(latest) = latest_good(series).and_then(|latest| directory.full_receipt(&latest.archive)) {
+        result.earlier_warnings = EarlierWarnings::of(&latest);
     }
     let encoding = options.encoding_for(inspection.format);
     result.receipt.archive = options.file_name(&inspection.name, inspection, &encoding);
@@ -236,35 +248,30 @@ fn prepare(
 
     // If the product cannot estimate its size, the archive is probably as large as the latest one.
     let probable_bytes = inspection.expected_bytes.or(latest_good(series).map(|latest| latest.bytes));
-    if folder.lacks_space_for(probable_bytes.unwrap_or(0)) {
+    if directory.lacks_space_for(probable_bytes.unwrap_or(0)) {
         result.add_expired(pruner.make_room(&assume_passed(&result.receipt, series)));
     }
 
     let receipt = &mut result.receipt;
     let can_verify_file = encoding.encryption.is_none() || options.can_decrypt;
     let verified = if can_verify_file { VerifiedBytes::AsWritten } else { VerifiedBytes::BeforeEncryption };
+
     // The receipt and the read-back need at least one digest.
     let requested = options.verify.read.archive_hashes;
     let hashes = if requested.any() { requested } else { HashAlgorithms::SHA256 };
-    // Whichever sees the bytes of the file hashes them, and the other does not.
+    // The file is hashed only once. The verifier does it if it reads the final bytes, and otherwise the writer does.
     let (writer_hashes, verifier_hashes) = match verified {
         VerifiedBytes::AsWritten => (HashAlgorithms::NONE, hashes),
         VerifiedBytes::BeforeEncryption => (hashes, HashAlgorithms::NONE),
     };
-    // Several backups of a host can start in the same second.
-    let mut later_names = options.later_names(inspection, context);
-    let (archive, writer) = loop {
-        let created = folder.create_archive(&receipt.archive, inspection.expected_bytes, writer_hashes);
-        let is_taken = matches!(created, Err(PublishError::Exists { .. }));
-        match later_names.next().filter(|_| is_taken) {
-            Some(name) => receipt.archive = options.file_name(&name, inspection, &encoding),
-            None => break created?,
-        }
-    };
+    let (archive, writer) = create_archive(directory, receipt, inspection, &encoding, writer_hashes, options, context)?;
+
     let mut verify = options.verify.clone();
     verify.read.archive_hashes = verifier_hashes;
     receipt.sealed = Some(encoding_info(&encoding, inspection.format));
     receipt.set_verified(verified);
+
+    // The verifier compares the size with that of the latest comparable archive that still exists.
     if verify.previous_bytes.is_none() {
         let mut present = series.receipts.iter().rev().filter(|previous| pruner.is_present(previous));
         if let Some(previous) = present.find(|previous| receipt.comparable_bytes(previous).is_some()) {
@@ -275,6 +282,29 @@ fn prepare(
     Ok(PreparedBackup { archive, writer, encoding, verified, verify })
 }
 
+/// Creates the hidden file of the archive. Several backups of a host can start in the same second, so if the name is
+/// taken, this tries names with later times and updates `receipt`.
+fn create_archive(
+    directory: &TargetFolder,
+    receipt: &mut Receipt,
+    inspection: &Inspection,
+    encoding: &ArchiveEncoding,
+    hashes: HashAlgorithms,
+    options: &BackupOptions,
+    context: &BackupContext,
+) -> Result<(PendingArchive, ArchiveWriter), PublishError> {
+    let mut later_names = options.later_names(inspection, context);
+    loop {
+        let created = directory.create_archive(&receipt.archive, inspection.expected_bytes, hashes);
+        let is_taken = matches!(created, Err(PublishError::Exists { .. }));
+        match later_names.next() {
+            Some(name) if is_taken => receipt.archive = options.file_name(&name, inspection, encoding),
+            _ => return created,
+        }
+    }
+}
+
+/// Writes and verifies the archive. Then publishes it if it passed, and otherwise keeps or discards it.
 fn run(
     product: &mut dyn Product,
     options: &BackupOptions,
@@ -284,7 +314,7 @@ fn run(
     prepared: PreparedBackup,
     result: &mut BackupResult,
 ) {
-    let InspectedBackup { folder, series, pruner, inspection: Inspection { format, .. } } = inspected;
+    let InspectedBackup { directory, series, pruner, inspection: Inspection { format, .. } } = inspected;
     let PreparedBackup { mut archive, writer, encoding, verified, verify } = prepared;
     let name = result.receipt.archive.clone();
     let created = result.receipt.created;
@@ -292,44 +322,69 @@ fn run(
         StreamOptions { name: &name, created, verified, encoding: &encoding, verify: &verify, stop: &context.stop };
     let streamed = stream(&stream_options, writer, secrets, |out| product.write_archive(context, out));
     let product_bytes = streamed.product_bytes;
-    // First, because an engine that is down is more urgent than a missing archive.
+
+    // The product's own errors come first, because an engine that is down is more urgent than a missing archive.
     result.errors.extend(context.take_errors());
-    context.take_warnings().into_iter().for_each(|warning| result.receipt.add_warning(warning));
+    for warning in context.take_warnings() {
+        result.receipt.add_warning(warning);
+    }
     let written = record_stream(streamed, verified, result);
+
     let has_passed = has_passed(*format, result);
-    if let Some(outcome) = result.outcome.as_ref().filter(|_| has_passed) {
+    if has_passed && let Some(outcome) = &result.outcome {
         if let Some(totals) = outcome.totals {
             result.receipt.set_content_bytes(totals.payload_bytes);
         }
-        // The receipt is written before anything is deleted, and must already have the warnings about that.
+        // The receipt is written before anything is deleted, so the warnings about the deletions must be predicted.
         for warning in pruner.predict_after(&assume_passed(&result.receipt, series)).all_warnings() {
             result.receipt.add_warning(warning);
         }
     }
-    let stopped = context.check_stop().err();
-    match written {
-        Some(written) if has_passed && stopped.is_none() => {
-            publish(&mut archive, written, options, context, result);
+
+    if let Err(stopped) = context.check_stop() {
+        if !result.errors.iter().any(BackupError::is_stopped) {
+            result.errors.push(stopped);
         }
-        _ => result.errors.extend(stopped.filter(|_| !result.errors.iter().any(BackupError::is_stopped))),
+    } else if has_passed && let Some(written) = written {
+        publish(&mut archive, written, options, context, result);
     }
+
     result.receipt.add_report(&product.clean_up(context, result.published.is_some()));
     result.errors.extend(context.take_errors());
+
     if let Some(published) = &result.published {
-        result.errors.extend(write_parity(folder, &name, published, options, context).err());
-        return;
+        if let Err(error) = write_parity(directory, &name, published, options, context) {
+            result.errors.push(error);
+        }
+    } else {
+        keep_or_discard_failed(archive, *format, product_bytes, options, context, result);
     }
+}
+
+/// Applies [`BackupOptions::on_failure`] to an archive that was not published.
+fn keep_or_discard_failed(
+    archive: PendingArchive,
+    format: ProductFormat,
+    product_bytes: u64,
+    options: &BackupOptions,
+    context: &BackupContext,
+    result: &mut BackupResult,
+) {
     result.receipt.redundancy = None;
     result.finish_receipt(context);
     let report = result.receipt.to_json();
-    let is_unencrypted = *format == ProductFormat::OpenPgp
+
+    // In three cases only the report is kept. If the product wrote nothing, the file has only the encoder's headers.
+    let is_empty = product_bytes == 0;
+    // Data that the product failed to encrypt must not remain in the target.
+    let is_unencrypted = format == ProductFormat::OpenPgp
         && result.outcome.as_ref().is_some_and(|outcome| outcome.layers.iter().all(|layer| layer.format != "openpgp"));
+    // An incomplete archive that has filled the disk would block the next backup.
     let has_filled_disk = result.is_out_of_space() && !result.is_complete;
+
     let kept = match options.on_failure {
         OnFailure::Discard => archive.discard().map(|()| None),
-        // Without a byte from the product, the file has only the headers of the encoder. And what the product was to encrypt, but
-        // did not, must not stay on the target. Nor must a fragment that has filled the disk.
-        OnFailure::Keep | OnFailure::KeepNewest(_) if product_bytes == 0 || is_unencrypted || has_filled_disk => {
+        OnFailure::Keep | OnFailure::KeepNewest(_) if is_empty || is_unencrypted || has_filled_disk => {
             archive.keep_report(&report).map(Some)
         }
         OnFailure::Keep | OnFailure::KeepNewest(_) => archive.keep_failed(&report),
@@ -341,7 +396,7 @@ fn run(
 }
 
 fn write_parity(
-    folder: &TargetFolder,
+    directory: &TargetFolder,
     name: &str,
     archive: &PublishedArchive,
     options: &BackupOptions,
@@ -351,16 +406,20 @@ fn write_parity(
     context.notify(&format!("writing PAR2 files with {percent} redundancy"));
     let layout = ParityLayout::new(name, archive.bytes, percent);
     let written =
-        folder.write_parity(archive, &layout, options.object_lock, options.verify.read.threads, &context.stop);
-    written.map_err(|error| context.check_stop().err().unwrap_or(BackupError::Parity(error)))
+        directory.write_parity(archive, &layout, options.object_lock, options.verify.read.threads, &context.stop);
+    let Err(error) = written else { return Ok(()) };
+
+    // A stop request makes the write fail, and is then the real cause.
+    context.check_stop()?;
+    Err(BackupError::Parity(error))
 }
 
-/// Deletes older archives, after the files of this run have been synced. Failures are warnings, because they do not affect
-/// the archive of this run.
+/// Deletes expired archives. It must run after the files of this run have been synced. Its failures are only warnings,
+/// because they do not affect the archive of this run.
 fn delete_expired(inspected: &mut InspectedBackup, options: &BackupOptions, result: &mut BackupResult) {
-    let InspectedBackup { folder, series, pruner, .. } = inspected;
+    let InspectedBackup { directory, series, pruner, .. } = inspected;
     let is_out_of_space = result.published.is_none() && result.is_out_of_space();
-    // If something else failed, such as the object lock of this archive, the older ones may still be needed.
+    // After any other error, such as a failed object lock on the new archive, the older archives may still be needed.
     if result.is_success() {
         result.add_expired(pruner.prune_after(&result.receipt));
     } else if is_out_of_space {
@@ -371,14 +430,14 @@ fn delete_expired(inspected: &mut InspectedBackup, options: &BackupOptions, resu
     if let OnFailure::KeepNewest(max_count) = options.on_failure
         && (result.published.is_some() || result.failed_file.is_some() || is_out_of_space)
     {
-        result.expired_failed = folder.delete_expired_failed(max_count, &series.id, result.failed_file.as_deref());
+        result.expired_failed = directory.delete_expired_failed(max_count, &series.id, result.failed_file.as_deref());
     }
     for warning in result.expired.all_warnings().into_iter().chain(result.expired_failed.all_warnings()) {
         result.receipt.add_warning(warning);
     }
 }
 
-/// Records the result of `stream`. Returns the file if the archive is complete.
+/// Records the result of [`stream`] in `result`. Returns the written archive if it is complete.
 fn record_stream(streamed: StreamResult, verified: VerifiedBytes, result: &mut BackupResult) -> Option<WrittenArchive> {
     let StreamResult { archive, product_bytes, outcome } = streamed;
     let written = match archive {
@@ -392,16 +451,20 @@ fn record_stream(streamed: StreamResult, verified: VerifiedBytes, result: &mut B
         }
     };
     let outcome = match outcome {
-        // Nothing was written, so there is nothing to judge.
+        // Nothing was written, so the verdict means nothing.
         Ok(_) if written.is_none() && product_bytes == 0 => return None,
         Ok(outcome) => result.outcome.insert(outcome),
         Err(error) => {
-            // For an incomplete archive, the first error is the cause.
-            result.errors.extend(written.is_some().then_some(error));
-            return written.inspect(|written| result.set_written(written));
+            // If the archive is incomplete, the error that caused it is already recorded, and this one adds nothing.
+            let written = written?;
+            result.errors.push(error);
+            result.set_written(&written);
+            return Some(written);
         }
     };
+
     let mut written = written?;
+    // The verdict and the verifier's digests are only valid if the verifier has read every byte.
     let expected_bytes = match verified {
         VerifiedBytes::AsWritten => written.bytes(),
         VerifiedBytes::BeforeEncryption => product_bytes,
@@ -419,7 +482,8 @@ fn record_stream(streamed: StreamResult, verified: VerifiedBytes, result: &mut B
     Some(written)
 }
 
-/// Whether the archive passed, and is encrypted if the product was to encrypt it.
+/// Returns whether the archive passed verification. If the product was supposed to encrypt the archive and did not,
+/// this adds an error to `result` and returns `false`.
 fn has_passed(format: ProductFormat, result: &mut BackupResult) -> bool {
     let Some(outcome) = result.outcome.as_ref().filter(|outcome| outcome.verdict == Verdict::Pass) else {
         return false;
@@ -435,12 +499,13 @@ fn has_passed(format: ProductFormat, result: &mut BackupResult) -> bool {
     true
 }
 
-/// Whether the archive is an encrypted OpenPGP message, not only a signed one.
+/// Returns whether the archive is an encrypted OpenPGP message, as opposed to one that is only signed.
 fn is_encrypted(outcome: &Outcome) -> bool {
     let has_cipher = |layer: &Layer| layer.details.iter().any(|(name, _)| *name == "cipher");
     outcome.layers.iter().any(|layer| layer.format == "openpgp" && has_cipher(layer))
 }
 
+/// Completes the receipt, gives the archive its final name, and applies the object lock.
 fn publish(
     archive: &mut PendingArchive,
     written: WrittenArchive,
@@ -450,18 +515,23 @@ fn publish(
 ) {
     result.receipt.read_back = options.read_back;
     result.receipt.set_object_lock(options.object_lock);
-    options.redundancy.into_iter().for_each(|percent| result.receipt.set_redundancy(percent));
+    if let Some(percent) = options.redundancy {
+        result.receipt.set_redundancy(percent);
+    }
     result.finish_receipt(context);
+
     let read_back = if options.read_back { ReadBack::Digests } else { ReadBack::No };
     match archive.publish(written.clone(), &result.receipt.to_stored_json(&written), read_back) {
         Ok(published) => {
             if let Some(lock) = options.object_lock {
                 let receipt = &mut result.receipt;
-                let locked = archive.lock(lock, &mut |end| {
-                    receipt.set_locked_until(end);
+                let locked = archive.lock(lock, &mut |locked_until| {
+                    receipt.set_locked_until(locked_until);
                     receipt.to_stored_json(&written)
                 });
-                result.errors.extend(locked.err().map(BackupError::from));
+                if let Err(error) = locked {
+                    result.errors.push(error.into());
+                }
             }
             result.published = Some(published);
         }

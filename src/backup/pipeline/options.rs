@@ -1,4 +1,4 @@
-//! The options of a backup that are the same for all products, and the archive names that follow from them.
+//! Defines the options that all products share, and derives the file name of the archive from them.
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -13,36 +13,37 @@ use crate::naming::later_name;
 use crate::product::{Inspection, ProductFormat};
 use crate::publish::{PublishError, Retention, Target, check_mounted};
 
-/// Limit for backups of a host that start in the same second.
+/// The maximum number of backups of one host that can start in the same second.
 const MAX_SAME_SECOND: i64 = 60;
 
 /// Options that are the same for all products.
 pub struct BackupOptions {
-    /// The target folder.
+    /// The directory or object store that receives the archive.
     pub target: Target,
-    /// A mount point that must hold the folder.
+    /// A mount point that must be mounted and must contain the target directory.
     pub required_mount: Option<PathBuf>,
-    /// How long to wait while another run has locked the folder.
+    /// How long to wait while another run has locked the directory.
     pub lock_timeout: Duration,
-    /// File name of the archive, without extension; `None` uses [`Inspection::name`].
+    /// The file name of the archive without its extension. The default is [`Inspection::name`].
     pub name: Option<String>,
-    /// The series that the archive belongs to; `None` uses [`Inspection::family`].
+    /// The name of the series that the archive belongs to. The default is [`Inspection::family`].
     pub series: Option<String>,
-    /// Tells this backup from the other entries of its plan that share its series.
+    /// Identifies the entry of the backup plan that this run executes, if several entries share one series.
     pub plan_entry: Option<String>,
-    /// Compression and encryption. Ignored if the product encrypts.
+    /// The compression and encryption of the archive. They are ignored if the product encrypts the archive itself.
     pub encoding: ArchiveEncoding,
-    /// Options of the verifier.
+    /// The options for verifying the archive.
     pub verify: VerifyOptions,
     /// Whether there is a passphrase or secret key that decrypts the archive.
     pub can_decrypt: bool,
     /// Whether the archive is read back from the disk before it is published.
     pub read_back: bool,
-    /// Protection of the archive and its receipt in a store. Ignored for a folder on a disk.
+    /// The object lock that protects the archive and its receipt in an object store. It is ignored for a directory on a
+    /// disk.
     pub object_lock: Option<ObjectLock>,
-    /// The size of the PAR2 recovery data that is written beside the archive.
+    /// The amount of PAR2 recovery data to write, as a percentage of the size of the archive.
     pub redundancy: Option<Percent>,
-    /// Which older archives are kept.
+    /// The retention policy, which decides which older archives are kept.
     pub retention: Retention,
     /// Whether a failed archive is kept or deleted.
     pub on_failure: OnFailure,
@@ -51,18 +52,18 @@ pub struct BackupOptions {
 /// Chooses whether a failed archive is kept or deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnFailure {
-    /// Delete it.
+    /// Delete the failed archive.
     Discard,
-    /// Keep it with a report.
+    /// Keep the failed archive together with a report.
     Keep,
-    /// Keep it with a report, and delete older failed archives beyond this number.
+    /// Keep the failed archive together with a report, but keep at most this many failed archives.
     KeepNewest(NonZeroUsize),
 }
 
 impl BackupOptions {
     pub(super) fn check_mounted(&self) -> Result<(), PublishError> {
-        let Some(folder) = self.target.folder() else { return Ok(()) };
-        check_mounted(folder, Path::new("/etc/fstab"), self.required_mount.as_deref())
+        let Some(directory) = self.target.folder() else { return Ok(()) };
+        check_mounted(directory, Path::new("/etc/fstab"), self.required_mount.as_deref())
     }
 
     pub(super) fn encoding_for(&self, format: ProductFormat) -> ArchiveEncoding {
@@ -72,13 +73,14 @@ impl BackupOptions {
         }
     }
 
-    /// `name` is used if none was given.
-    pub(super) fn file_name(&self, name: &str, inspection: &Inspection, encoding: &ArchiveEncoding) -> String {
-        let name = self.name.as_deref().unwrap_or(name);
+    /// Returns the file name of the archive with its extensions. `default_name` is used unless the user gave a name.
+    pub(super) fn file_name(&self, default_name: &str, inspection: &Inspection, encoding: &ArchiveEncoding) -> String {
+        let name = self.name.as_deref().unwrap_or(default_name);
         match (inspection.format, &inspection.suffix) {
             (ProductFormat::OpenPgp, _) => format!("{name}.tar.gpg"),
             (ProductFormat::Tar, None) => format!("{name}.{}", encoding.extension()),
             (ProductFormat::Tar, Some(suffix)) => {
+                // The product's suffix takes the place of `tar`, as in `NAME.sql.gz`.
                 let layers = encoding.extension().strip_prefix("tar").unwrap_or_default();
                 let dot = if suffix.is_empty() { "" } else { "." };
                 format!("{name}{dot}{suffix}{layers}")
@@ -86,9 +88,10 @@ impl BackupOptions {
         }
     }
 
-    /// Names with a later second, unless a name was given.
+    /// Returns the names to try if the default name is taken. Each has a time that is one second later than the last.
+    /// There are none if the user gave a name.
     pub(super) fn later_names(&self, inspection: &Inspection, context: &BackupContext) -> impl Iterator<Item = String> {
-        let seconds = (1..MAX_SAME_SECOND).take_while(move |_| self.name.is_none());
-        seconds.map_while(move |seconds| later_name(&inspection.name, context, seconds))
+        let limit = if self.name.is_none() { MAX_SAME_SECOND } else { 0 };
+        (1..limit).map_while(move |seconds| later_name(&inspection.name, context, seconds))
     }
 }

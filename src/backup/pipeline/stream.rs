@@ -1,8 +1,11 @@
 //! Streams an archive from the product to its file, and the same bytes to the verifier on another thread.
 //!
 //! ```text
-//! AsWritten:        product ─► encoder ─► Tee ─┬─► file        BeforeEncryption:  product ─► Tee ─┬─► encoder ─► file
-//!                                              └─► verifier                                       └─► verifier
+//! AsWritten:         product ─► encoder ─► Tee ─┬─► file
+//!                                               └─► verifier
+//!
+//! BeforeEncryption:  product ─► Tee ─┬─► encoder ─► file
+//!                                    └─► verifier
 //! ```
 
 use std::io::{self, Write};
@@ -21,11 +24,11 @@ use crate::product::ProductReport;
 use crate::publish::{ArchiveWriter, PublishError, WrittenArchive};
 use crate::run::CommandFailure;
 
-/// Chunks queued for the verifier, 64 MiB in total: a verifier that is slow for a moment must not delay the product, whose
-/// engine may be stopped.
+/// The number of chunks that can be queued for the verifier, 64 MiB in total. The queue is this long so that a briefly
+/// slow verifier does not delay the product, whose engine may be stopped.
 const MAX_QUEUED_CHUNKS: usize = 256;
 
-/// How to process an archive.
+/// The options for encoding and verifying one archive.
 pub(super) struct StreamOptions<'a> {
     pub(super) name: &'a str,
     /// The start time of the backup, as its receipt will state it.
@@ -37,11 +40,11 @@ pub(super) struct StreamOptions<'a> {
 }
 
 pub(super) struct StreamResult {
-    /// The product's report and the file, or why the archive is incomplete.
+    /// The product's report and the written archive, or the error that left the archive incomplete.
     pub(super) archive: Result<(ProductReport, WrittenArchive), BackupError>,
-    /// Bytes that the product wrote.
+    /// The number of bytes that the product wrote, before compression and encryption.
     pub(super) product_bytes: u64,
-    /// The verifier's result, also for an incomplete archive.
+    /// The result of the verifier, which also runs on an incomplete archive.
     pub(super) outcome: Result<Outcome, BackupError>,
 }
 
@@ -56,6 +59,7 @@ pub(super) fn stream(
     let archive = Archive::from_source(options.name, Box::new(BufferedSource::new(receiver)))
         .with_backup_time(options.created.as_second())
         .encrypted_later(options.verified == VerifiedBytes::BeforeEncryption);
+
     std::thread::scope(|scope| {
         let builder = std::thread::Builder::new().name("verify".to_owned());
         let verifier = match builder.spawn_scoped(scope, move || verify(archive, options.verify, secrets)) {
@@ -69,10 +73,12 @@ pub(super) fn stream(
                 };
             }
         };
+
         let mut product_bytes = 0;
         let archive =
             write(options, writer, sender, |out| write_archive(&mut CountingWriter { out, bytes: &mut product_bytes }))
                 .map_err(|error| stopped_or(error, options.stop));
+
         let outcome = match verifier.join() {
             Ok(outcome) => outcome.map_err(BackupError::Verify),
             Err(_) => Err(BackupError::Refused("the verifier panicked; please report this".to_owned())),
@@ -87,7 +93,8 @@ fn write(
     verifier: ChunkSender,
     write_archive: impl FnOnce(&mut dyn Write) -> Result<ProductReport, BackupError>,
 ) -> Result<(ProductReport, WrittenArchive), BackupError> {
-    let (encoding, stop) = (options.encoding, Arc::clone(options.stop));
+    let encoding = options.encoding;
+    let stop = Arc::clone(options.stop);
     match options.verified {
         VerifiedBytes::AsWritten => {
             let tee = Tee { out: writer, verifier, stop };
@@ -102,12 +109,13 @@ fn write(
             let report = write_archive(&mut tee)?;
             let Tee { out, verifier, .. } = tee;
             verifier.finish();
-            Ok((report, out.finish().map_err(write_error)?.finish()?))
+            let writer = out.finish().map_err(write_error)?;
+            Ok((report, writer.finish()?))
         }
     }
 }
 
-/// Restores the error that was passed through [`io::Write`].
+/// Recovers a [`PublishError`] that was wrapped in an [`io::Error`] to pass through [`io::Write`].
 fn write_error(error: io::Error) -> BackupError {
     match error.downcast::<PublishError>() {
         Ok(error) => error.into(),
@@ -115,7 +123,8 @@ fn write_error(error: io::Error) -> BackupError {
     }
 }
 
-/// A product that is interrupted while it writes reports a failed write.
+/// Turns a write error into [`BackupError::Stopped`] if the stop flag is set. [`Tee`] interrupts a product by failing
+/// its writes, so the product itself only reports a write error.
 fn stopped_or(error: BackupError, stop: &AtomicBool) -> BackupError {
     let is_write = match &error {
         BackupError::Pack(PackError::Write(_)) | BackupError::Encrypt(EncryptError::Write(_)) => true,

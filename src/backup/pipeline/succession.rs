@@ -33,7 +33,7 @@ pub(super) fn join_series(
         }
     }
 
-    let machine = context.machine.clone().filter(|_| !inspection.is_shared);
+    let machine = if inspection.is_shared { None } else { context.machine.clone() };
     let series = series::join_series(receipt, machine, &history, &directory);
     receipt.inherit_sizes(&series.receipts);
     Ok(series)
@@ -58,7 +58,8 @@ pub(super) fn identify_secrets(
         receipt.add_warning(warning);
     }
     if let Some(archive) = comparison.changed_since {
-        let (archive, name) = (escaped_short(archive.as_bytes()), escaped_short(series.id.name.as_bytes()));
+        let archive = escaped_short(archive.as_bytes());
+        let name = escaped_short(series.id.name.as_bytes());
         let change = match &options.encoding.encryption {
             Some(_) => format!("the passphrase or key of this backup does not open {archive}"),
             None => format!("this backup is not encrypted, but {archive} is"),
@@ -73,7 +74,7 @@ pub(super) fn identify_secrets(
     Ok(())
 }
 
-/// The archives in the target directory.
+/// Gives [`compare_secrets`] access to the archives in the target directory.
 struct StoredArchives<'a> {
     secrets: &'a BackupSecrets,
     pruner: &'a mut Pruner,
@@ -85,9 +86,9 @@ impl EarlierArchives for StoredArchives<'_> {
         if let Some(opening) = self.secrets.compare_with(receipt) {
             return opening;
         }
-        match self.options.target.archive(&receipt.archive).filter(|_| self.pruner.is_present(receipt)) {
-            Some(archive) => self.secrets.try_on(archive, &self.options.verify.read),
-            None => Opening::Missing,
+        match self.options.target.archive(&receipt.archive) {
+            Some(archive) if self.pruner.is_present(receipt) => self.secrets.try_on(archive, &self.options.verify.read),
+            _ => Opening::Missing,
         }
     }
 
@@ -96,17 +97,20 @@ impl EarlierArchives for StoredArchives<'_> {
     }
 }
 
-/// The receipt of the last backup of the series that passed.
+/// Returns the receipt of the last backup of the series that passed.
 pub(super) fn latest_good(series: &JoinedSeries) -> Option<&Receipt> {
     series.receipts.iter().rfind(|receipt| receipt.has_passed())
 }
 
-/// The receipt that the backup will have if it passes. Until its size is known, it has that of the latest backup.
+/// Returns the receipt that the backup will have if it passes. While the size of the backup is unknown, the size of the
+/// latest good backup is used.
 pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt {
     let mut assumed = receipt.clone();
     assumed.verdict = Overall::Pass;
     assumed.report = None;
-    if let Some(latest) = latest_good(series).filter(|_| receipt.content_bytes.is_none()) {
+    if let Some(latest) = latest_good(series)
+        && receipt.content_bytes.is_none()
+    {
         assumed.bytes = latest.bytes;
         assumed.content_bytes = latest.content_size();
     }

@@ -13,42 +13,42 @@ use super::keep::{KeepReason, Retention, keep_in_both_orders};
 /// The state of an archive file, as far as this run has checked it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ArchiveCondition {
-    /// It has the size in its receipt, and has not been read.
+    /// The file has the size that its receipt states, and has not been read.
     Unchecked,
-    /// This run wrote and verified it, or read it and found the digest in its receipt.
+    /// This run either wrote and verified the file, or read it and found that its digest matches the receipt.
     Intact,
-    /// It has the size in its receipt, but another digest.
+    /// The file has the size that its receipt states, but a different digest.
     Damaged,
-    /// It has another size, or is not a regular file.
+    /// The file has a different size, or is not a regular file.
     Mismatched,
-    /// Its digest could not be compared, for this reason.
+    /// The digest could not be compared, for this reason.
     Unverifiable(String),
-    /// Only its receipt exists.
+    /// The file is gone, and only its receipt exists.
     Missing,
-    /// It is about to be written. The policy counts it, but it cannot be a witness.
+    /// The archive is about to be written. The policy counts it, but it cannot be a witness.
     NotWritten,
 }
 
 /// An archive that has a receipt.
 #[derive(Debug, Clone)]
 pub struct StoredArchive {
-    /// The receipt.
+    /// The receipt of the archive.
     pub receipt: Receipt,
     /// The condition of the archive file.
     pub condition: ArchiveCondition,
-    /// Whether the user has put a hold on it.
+    /// Whether the user has put a hold on the archive, which protects it from deletion.
     pub is_held: bool,
 }
 
 impl StoredArchive {
-    /// Whether the policy counts it as a backup. Only such an archive is ever deleted.
+    /// Returns whether the policy counts this archive as a backup. Only such an archive is ever deleted.
     fn is_counted(&self) -> bool {
         use ArchiveCondition::{Intact, NotWritten, Unchecked};
         self.receipt.has_passed() && matches!(self.condition, Unchecked | Intact | NotWritten)
     }
 }
 
-/// The facts about a directory.
+/// Everything that the plan needs to know about a target directory.
 #[derive(Debug, Clone, Default)]
 pub struct Inventory {
     /// The archives of all series.
@@ -58,21 +58,22 @@ pub struct Inventory {
 }
 
 impl Inventory {
-    /// The series of the archive with this name.
+    /// Returns the series of the archive with this name.
     pub fn series_of(&self, archive: &str) -> Option<SeriesId> {
         let position = self.archives.iter().position(|stored| stored.receipt.archive == archive)?;
         self.ids().into_iter().nth(position)
     }
 
+    /// Returns the series of each archive, in the order of `archives`.
     fn ids(&self) -> Vec<SeriesId> {
         self.decisions.ids(self.archives.iter().map(|stored| &stored.receipt))
     }
 
-    /// The archives of a series, the oldest first. Archives of other machines, of clones and of other plan entries are
-    /// in other series, and so never meet in one plan.
+    /// Returns the archives of a series, oldest first. Archives of other machines, of clones and of other entries of a
+    /// backup plan belong to other series, so they cannot be witnesses for these.
     fn archives_of(&self, series: &SeriesId) -> Vec<&StoredArchive> {
-        let own = self.archives.iter().zip(self.ids()).filter(|(_, id)| id == series);
-        let mut archives: Vec<&StoredArchive> = own.map(|(archive, _)| archive).collect();
+        let in_series = self.archives.iter().zip(self.ids()).filter(|(_, id)| id == series);
+        let mut archives: Vec<&StoredArchive> = in_series.map(|(archive, _)| archive).collect();
         archives.sort_by_key(|archive| archive.receipt.order_in_series());
         archives
     }
@@ -121,31 +122,33 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
     }
 
     let archives = inventory.archives_of(series);
-    let conditions = Conditions::new(&archives, &inventory.decisions, series);
+    let conditions = WitnessConditions::new(&archives, &inventory.decisions, series);
     let counted: Vec<&StoredArchive> = archives.iter().copied().filter(|archive| archive.is_counted()).collect();
     let times: Vec<_> = counted.iter().map(|archive| archive.receipt.created).collect();
     let by_policy = keep_in_both_orders(&times, policy);
 
-    // From the newest archive to the oldest, so that it is known which of the newer ones are kept.
+    // The loop runs from the newest archive to the oldest, so that it already knows which newer archives are kept.
     let mut survivors: Vec<&StoredArchive> = Vec::new();
     for (archive, mut reasons) in counted.into_iter().zip(by_policy).rev() {
         if archive.condition == ArchiveCondition::NotWritten {
             continue;
         }
-        reasons.extend(archive.is_held.then_some(KeepReason::Held));
+        if archive.is_held {
+            reasons.push(KeepReason::Held);
+        }
         if reasons.is_empty() {
             match conditions.find_witness(&archive.receipt, &survivors) {
-                Search::Found(witness) => {
+                WitnessSearch::Found(witness) => {
                     plan.deletions.push(Deletion { receipt: &archive.receipt, witness });
                     continue;
                 }
-                Search::NeedsCheck(candidate) => {
+                WitnessSearch::NeedsCheck(candidate) => {
                     if !plan.to_check.iter().any(|known| known.archive == candidate.archive) {
                         plan.to_check.push(candidate);
                     }
                     reasons.push(KeepReason::NoIntactSuccessor);
                 }
-                Search::NotFound(reason) => reasons.push(reason),
+                WitnessSearch::NotFound(reason) => reasons.push(reason),
             }
         }
         survivors.push(archive);
@@ -162,7 +165,9 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
             }
             ArchiveCondition::Missing => {
                 let is_older = oldest_kept.is_some_and(|oldest| archive.receipt.order_in_series() < oldest);
-                plan.obsolete_receipts.extend((is_older && !archive.is_held).then_some(&archive.receipt));
+                if is_older && !archive.is_held {
+                    plan.obsolete_receipts.push(&archive.receipt);
+                }
             }
             ArchiveCondition::Unchecked | ArchiveCondition::Intact | ArchiveCondition::NotWritten => {}
         }
@@ -171,7 +176,7 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
 }
 
 /// The result of looking for a witness.
-enum Search<'i> {
+enum WitnessSearch<'i> {
     Found(Witness<'i>),
     /// This archive meets the other conditions, but has not been read.
     NeedsCheck(&'i Receipt),
@@ -179,53 +184,55 @@ enum Search<'i> {
 }
 
 /// The conditions that a witness must meet within one series.
-struct Conditions<'a> {
+struct WitnessConditions<'a> {
     decisions: &'a SeriesDecisions,
     /// The name that the host had before its last rename. It may be another host that has not written again yet.
     previous_host: Option<&'a str>,
     released: Option<ReleasedSecrets<'a>>,
 }
 
-impl<'a> Conditions<'a> {
+impl<'a> WitnessConditions<'a> {
     fn new(archives: &[&'a StoredArchive], decisions: &'a SeriesDecisions, series: &SeriesId) -> Self {
-        // A host name counts from its first published archive, because the run that makes room may still fail.
-        let published = || archives.iter().filter(|archive| archive.condition != ArchiveCondition::NotWritten);
-        let newest_first = || published().rev().filter_map(|archive| decisions.host_of(&archive.receipt));
-        let current_host = newest_first().next();
-        let previous_host = newest_first().find(|host| Some(*host) != current_host);
+        // Only published archives determine the host names, because the run that is making room may still fail.
+        let published = archives.iter().filter(|archive| archive.condition != ArchiveCondition::NotWritten);
+        let mut hosts_newest_first = published.rev().filter_map(|archive| decisions.host_of(&archive.receipt));
+        let current_host = hosts_newest_first.next();
+        let previous_host = hosts_newest_first.find(|host| Some(*host) != current_host);
+
         Self { decisions, previous_host, released: ReleasedSecrets::new(archives, decisions, series) }
     }
 
     /// Looks for a witness among `survivors`, which lists the newest archive first.
-    fn find_witness<'i>(&self, old: &Receipt, survivors: &[&'i StoredArchive]) -> Search<'i> {
+    fn find_witness<'i>(&self, old: &Receipt, survivors: &[&'i StoredArchive]) -> WitnessSearch<'i> {
         let mut candidates = survivors.to_vec();
 
         // The survivors have higher sequence numbers. If their times disagree, it is unknown which archive is newer.
         candidates.retain(|newer| newer.receipt.created >= old.created);
         if candidates.is_empty() {
-            return Search::NotFound(KeepReason::NoIntactSuccessor);
+            return WitnessSearch::NotFound(KeepReason::NoIntactSuccessor);
         }
 
         candidates.retain(|newer| self.backs_up_the_same(&newer.receipt, old));
         if candidates.is_empty() {
-            return Search::NotFound(KeepReason::PreviousHost);
+            return WitnessSearch::NotFound(KeepReason::PreviousHost);
         }
 
         candidates.retain(|newer| self.has_the_same_secret(&newer.receipt, old));
         if candidates.is_empty() {
-            return Search::NotFound(KeepReason::Secret);
+            return WitnessSearch::NotFound(KeepReason::Secret);
         }
 
         candidates.retain(|newer| !is_much_smaller(&newer.receipt, old));
         let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
         match (intact, candidates.first()) {
-            (Some(intact), _) => Search::Found(Witness(&intact.receipt)),
-            (None, Some(unchecked)) => Search::NeedsCheck(&unchecked.receipt),
-            (None, None) => Search::NotFound(KeepReason::Larger),
+            (Some(intact), _) => WitnessSearch::Found(Witness(&intact.receipt)),
+            (None, Some(unchecked)) => WitnessSearch::NeedsCheck(&unchecked.receipt),
+            (None, None) => WitnessSearch::NotFound(KeepReason::Larger),
         }
     }
 
-    /// Both archives are in one series. That is enough unless the older one is from the previous host name.
+    /// Returns whether two archives of this series certainly hold the same host's data. This is only in doubt if the
+    /// older archive was written under the previous host name.
     fn backs_up_the_same(&self, newer: &Receipt, old: &Receipt) -> bool {
         let Some((new_machine, old_machine)) = newer.machine.as_ref().zip(old.machine.as_ref()) else { return true };
         // Two machine identifiers are only in one series if the user has joined them.
@@ -234,6 +241,7 @@ impl<'a> Conditions<'a> {
         are_joined || old_host == self.decisions.host_of(newer) || old_host != self.previous_host
     }
 
+    /// Returns whether the secret of `newer` opens `old`, or the user has accepted the change between their secrets.
     fn has_the_same_secret(&self, newer: &Receipt, old: &Receipt) -> bool {
         let is_accepted =
             self.decisions.acceptance_of(old).is_some_and(|accepted| accepted.secret == newer.secret_id());
@@ -242,11 +250,11 @@ impl<'a> Conditions<'a> {
     }
 }
 
-/// A change of secret that an earlier release recorded as accepted. It stored only the identifiers of the old secrets,
-/// so the accepted change is taken to be the first one that led away from them.
+/// A change of secret that the user accepted with an earlier release of veritar. That release stored only the
+/// identifiers of the old secrets, so the accepted change is assumed to be the first change away from them.
 struct ReleasedSecrets<'a> {
     ids: &'a BTreeSet<String>,
-    /// The oldest archive with another secret.
+    /// The oldest archive whose secret is not in `ids`.
     successor: &'a Receipt,
 }
 
@@ -258,14 +266,19 @@ impl<'a> ReleasedSecrets<'a> {
         Some(Self { ids, successor: &successor.receipt })
     }
 
+    /// Returns whether `old` is from before the accepted change, and `newer` has the secret from after it.
     fn allows(&self, newer: &Receipt, old: &Receipt) -> bool {
         let existed_before = old.order_in_series() < self.successor.order_in_series();
         existed_before && self.ids.contains(old.stored_secret_id()) && newer.secret_opens(self.successor)
     }
 }
 
-/// Whether `newer` holds less than half as much as `old`. If a content size is unknown, the files are compared.
+/// Returns whether `newer` holds less than half as much data as `old`. If either content size is unknown, the file
+/// sizes are compared instead.
 fn is_much_smaller(newer: &Receipt, old: &Receipt) -> bool {
-    let (new_bytes, old_bytes) = newer.content_size().zip(old.content_size()).unwrap_or((newer.bytes, old.bytes));
+    let (new_bytes, old_bytes) = match (newer.content_size(), old.content_size()) {
+        (Some(new_content), Some(old_content)) => (new_content, old_content),
+        _ => (newer.bytes, old.bytes),
+    };
     new_bytes.saturating_mul(2) < old_bytes
 }

@@ -1,6 +1,8 @@
-//! An open directory. All operations are relative to its descriptor, so they stay in it even if its path changes.
+//! Wraps an open directory. All operations are relative to its file descriptor, so they affect the same directory even
+//! if its path changes.
 //!
-//! Nothing is overwritten and no link is followed. New files are accessible to their owner only, unless the folder is shared.
+//! These operations never overwrite a file or follow a symbolic link. New files are accessible only to their owner,
+//! unless the directory is shared.
 
 use std::fs::File;
 use std::io;
@@ -11,15 +13,15 @@ use rustix::io::Errno;
 
 use super::PublishError;
 use super::files::Files as _;
-use super::lock::{self, FolderLock};
+use super::lock::{self, DirectoryLock};
 
 #[derive(Debug)]
 pub(super) struct Dir {
     pub(super) path: PathBuf,
     pub(super) file: File,
-    /// Held by runs that write archives.
-    pub(super) lock: Option<FolderLock>,
-    /// Whether all users may read new files, which need not survive a crash.
+    /// The lock of the directory, which only runs that write archives hold.
+    pub(super) lock: Option<DirectoryLock>,
+    /// Whether the directory is shared. New files are then readable by all users, and are not synced to the disk.
     pub(super) is_shared: bool,
 }
 
@@ -31,24 +33,25 @@ impl Dir {
         Ok(Self { path: path.to_owned(), file: File::from(file), lock: None, is_shared: false })
     }
 
-    /// Opens the folder for a run that writes archives.
+    /// Opens the directory for a run that writes archives.
     pub(super) fn lock(path: &Path) -> Result<Self, PublishError> {
         let mut dir = Self::open(path)?;
         dir.lock = Some(lock::take(&dir)?);
-        // Only a test: if fsync is not supported, this must not turn up at the end of a long run.
+        // This sync only tests that fsync is supported, so that the problem does not first appear at the end of a long
+        // run.
         dir.sync()?;
         Ok(dir)
     }
 
-    /// Whether the path still leads to this directory.
+    /// Returns whether the path still leads to this directory.
     pub(super) fn is_at_path(&self) -> io::Result<bool> {
-        Ok(is_same(&rustix::fs::fstat(&self.file)?, &rustix::fs::stat(&self.path)?))
+        Ok(is_same_inode(&rustix::fs::fstat(&self.file)?, &rustix::fs::stat(&self.path)?))
     }
 
-    /// Creates a file for reading and writing. It must not exist.
+    /// Creates a file for reading and writing. Fails if it already exists.
     pub(super) fn create(&self, name: &str) -> io::Result<File> {
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        // The umask applies, too.
+        // The umask can restrict this mode further.
         let readers = if self.is_shared { Mode::RGRP | Mode::ROTH } else { Mode::empty() };
         Ok(File::from(rustix::fs::openat(&self.file, name, flags, Mode::RUSR | Mode::WUSR | readers)?))
     }
@@ -58,13 +61,13 @@ impl Dir {
         Ok(File::from(rustix::fs::openat(&self.file, name, flags, Mode::RUSR | Mode::WUSR)?))
     }
 
-    /// Opens a file for reading. Does not block if it is a pipe.
+    /// Opens a file for reading, without blocking if it is a named pipe.
     pub(super) fn open_file(&self, name: &str) -> io::Result<File> {
         let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
         Ok(File::from(rustix::fs::openat(&self.file, name, flags, Mode::empty())?))
     }
 
-    /// `None` if the file does not exist.
+    /// Returns the metadata of a file, or `None` if it does not exist.
     pub(super) fn stat(&self, name: &str) -> io::Result<Option<Stat>> {
         match rustix::fs::statat(&self.file, name, AtFlags::SYMLINK_NOFOLLOW) {
             Ok(stat) => Ok(Some(stat)),
@@ -73,10 +76,10 @@ impl Dir {
         }
     }
 
-    /// Whether `name` is the open `file`.
+    /// Returns whether `name` refers to the open `file`.
     pub(super) fn is_same_file(&self, name: &str, file: &File) -> io::Result<bool> {
         let open = rustix::fs::fstat(file)?;
-        Ok(self.stat(name)?.is_some_and(|named| is_same(&open, &named)))
+        Ok(self.stat(name)?.is_some_and(|named| is_same_inode(&open, &named)))
     }
 
     /// Renames a file atomically. `to` must not exist.
@@ -89,12 +92,13 @@ impl Dir {
         }
     }
 
-    /// For file systems without `RENAME_NOREPLACE`, such as NFS.
+    /// Renames a file by linking and unlinking it, for file systems without `RENAME_NOREPLACE`, such as NFS.
     fn rename_by_link(&self, from: &str, to: &str) -> Result<(), PublishError> {
         match rustix::fs::linkat(&self.file, from, &self.file, to, AtFlags::empty()) {
             Ok(()) => {}
-            // An NFS server repeats a request whose answer was lost, and then finds the link that it made.
-            Err(Errno::EXIST) if self.are_same(from, to) => {}
+            // If the answer of an NFS server is lost, the request is repeated, and then fails on the link that it
+            // created itself.
+            Err(Errno::EXIST) if self.are_same_file(from, to) => {}
             Err(Errno::EXIST) => return Err(PublishError::Exists { path: self.path_of(to) }),
             Err(error @ (Errno::PERM | Errno::NOSYS | Errno::OPNOTSUPP | Errno::MLINK)) => {
                 let problem = "supports neither RENAME_NOREPLACE nor hard links";
@@ -106,6 +110,7 @@ impl Dir {
             }
             Err(error) => return Err(PublishError::io("rename a file to", self.path_of(to))(error.into())),
         }
+        // If the old name cannot be removed, the rename is undone.
         self.remove(from).map_err(|error| {
             let cause = PublishError::io("remove", self.path_of(from))(error);
             match self.remove(to) {
@@ -115,8 +120,8 @@ impl Dir {
         })
     }
 
-    fn are_same(&self, one: &str, other: &str) -> bool {
-        matches!((self.stat(one), self.stat(other)), (Ok(Some(one)), Ok(Some(other))) if is_same(&one, &other))
+    fn are_same_file(&self, first: &str, second: &str) -> bool {
+        matches!((self.stat(first), self.stat(second)), (Ok(Some(first)), Ok(Some(second))) if is_same_inode(&first, &second))
     }
 }
 
@@ -128,11 +133,11 @@ pub(super) fn size(stat: &Stat) -> u64 {
     u64::try_from(stat.st_size).unwrap_or(0)
 }
 
-/// Modification time in seconds since 1970.
+/// Returns the modification time in seconds since 1970.
 pub(super) fn modified(stat: &Stat) -> i64 {
     stat.st_mtime
 }
 
-fn is_same(one: &Stat, other: &Stat) -> bool {
-    (one.st_dev, one.st_ino) == (other.st_dev, other.st_ino)
+fn is_same_inode(first: &Stat, second: &Stat) -> bool {
+    (first.st_dev, first.st_ino) == (second.st_dev, second.st_ino)
 }

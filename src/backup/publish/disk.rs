@@ -1,4 +1,5 @@
-//! A folder on a disk. The hidden file of an archive gets its name once everything else has succeeded.
+//! Implements [`Files`] and publishing for a directory on a disk. An archive is written to a hidden file, which is
+//! renamed once everything else has succeeded.
 
 use std::fs::File;
 use std::io::{self, Read, Seek as _};
@@ -17,7 +18,7 @@ use super::writeback::Writeback;
 use super::writer::Output;
 use super::{
     ArchiveWriter, MAX_FAILED_ARCHIVES, PendingArchive, PublishError, PublishedArchive, RESERVE_BYTES, ReadBack,
-    Unpublished, WrittenArchive, check_receipt, compare, keep_report, names,
+    Unpublished, WrittenArchive, check_receipt, compare_read_back, keep_report, names,
 };
 
 impl Files for Dir {
@@ -57,14 +58,18 @@ impl Files for Dir {
 
     fn read_from_storage(&self, name: &str) -> io::Result<Box<dyn Read + Send>> {
         let file = self.open_file(name)?;
-        // Dropping the cached pages is only advice, which some file systems do not take.
+        // This asks the kernel to drop the cached pages. It is only advice, and some file systems ignore it.
         let _ = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed);
         Ok(Box::new(file))
     }
 
     fn free_bytes(&self) -> io::Result<Option<u64>> {
         let stat = rustix::fs::fstatvfs(&self.file)?;
-        Ok((stat.f_blocks > 0).then(|| stat.f_bavail.saturating_mul(stat.f_frsize)))
+        // Some file systems have no size, and report zero blocks.
+        if stat.f_blocks == 0 {
+            return Ok(None);
+        }
+        Ok(Some(stat.f_bavail.saturating_mul(stat.f_frsize)))
     }
 
     fn write_large(&self, name: &str, write: WriteContent<'_>) -> Result<(), PublishError> {
@@ -90,10 +95,13 @@ impl Files for Dir {
         Ok(rustix::fs::unlinkat(&self.file, name, AtFlags::empty())?)
     }
 
-    /// Never retried: after a failed fsync the kernel may have dropped the pages, and the next call succeeds all the same.
+    /// A failed fsync is never retried. The kernel may have dropped the unwritten pages, so a second call would succeed
+    /// although the data is lost.
     fn sync(&self) -> Result<(), PublishError> {
-        let synced = if self.is_shared { Ok(()) } else { self.file.sync_all() };
-        synced.map_err(PublishError::io("fsync folder", self.path.clone()))
+        if self.is_shared {
+            return Ok(());
+        }
+        self.file.sync_all().map_err(PublishError::io("fsync folder", self.path.clone()))
     }
 
     fn is_writable_by_all(&self) -> io::Result<bool> {
@@ -111,23 +119,29 @@ impl Files for Dir {
                 return Err(PublishError::Exists { path: self.path_of(file) });
             }
         }
+
         let required = expected_bytes.unwrap_or(0).saturating_add(RESERVE_BYTES);
-        match self.free_bytes().map_err(PublishError::io("get the free space of", self.path().to_owned()))? {
-            Some(free) if free < required => {
-                return Err(PublishError::NoSpace { folder: self.path().to_owned(), free, required });
-            }
-            _ => {}
+        let free = self.free_bytes().map_err(PublishError::io("get the free space of", self.path().to_owned()))?;
+        if let Some(free) = free
+            && free < required
+        {
+            return Err(PublishError::NoSpace { folder: self.path().to_owned(), free, required });
         }
+
         let (partial, file) = create_partial(&self, name)?;
         let output = file.try_clone();
         let locked = file.try_lock();
+        // The two results are checked only after `archive` exists, so that an error drops it and removes the file.
         let mut archive = HiddenArchive { dir: self, name: name.to_owned(), partial, file: Some(file) };
         let output = output.map_err(PublishError::io("open", archive.partial_path()))?;
         locked.map_err(|error| PublishError::io("lock", archive.partial_path())(error.into()))?;
-        // Only a test, as above: can this file system rename without overwriting?
+
+        // This rename only tests that the file system can rename without overwriting, so that the problem does not
+        // first appear at the end of a long run.
         let renamed = partial_name(name);
         archive.dir.rename_new(&archive.partial, &renamed)?;
         archive.partial = renamed;
+
         let path = archive.partial_path();
         let output = Output::File { writeback: Writeback::new(&output), file: output };
         Ok((Box::new(archive), ArchiveWriter::new(output, path, hashes)))
@@ -139,14 +153,16 @@ impl Files for Dir {
 struct HiddenArchive {
     dir: Arc<Dir>,
     name: String,
-    /// Name of the hidden file.
+    /// The name of the hidden file.
     partial: String,
-    /// The same file, opened when it was created; `None` once it has another name or was removed, because an open file keeps its space.
+    /// The handle from when the hidden file was created. It is closed once the file is renamed or removed, because an
+    /// open file keeps its space.
     file: Option<File>,
 }
 
 impl HiddenArchive {
-    /// Renames the archive back to its hidden name, because of `cause`.
+    /// Undoes the publication after the error `cause`, by renaming the archive back to its hidden name. Returns the
+    /// error to report.
     fn withdraw(&mut self, cause: PublishError) -> PublishError {
         match self.dir.rename_new(&self.name, &self.partial) {
             Ok(()) => cause,
@@ -194,15 +210,19 @@ impl HiddenArchive {
         }
         let io_error = || PublishError::io("read back", self.partial_path());
         let mut file = self.dir.open_file(&self.partial).map_err(io_error())?;
-        let is_ours = self.file.as_ref().map(|file| self.dir.is_same_file(&self.partial, file));
-        if !is_ours.transpose().map_err(io_error())?.unwrap_or(false) {
+        let is_ours = match &self.file {
+            Some(original) => self.dir.is_same_file(&self.partial, original).map_err(io_error())?,
+            None => false,
+        };
+        if !is_ours {
             return self.rejected("its partial file was replaced by another program");
         }
-        // Drops the page cache, so that the data comes from the disk.
+
+        // The cached pages are dropped, so that the data really comes from the disk.
         rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)
             .map_err(io::Error::from)
             .map_err(io_error())?;
-        if let Err(reason) = compare(&mut file, written, receipt).map_err(io_error())? {
+        if let Err(reason) = compare_read_back(&mut file, written, receipt).map_err(io_error())? {
             return self.rejected(reason);
         }
         if let ReadBack::With(inspect) = read_back {
@@ -214,7 +234,8 @@ impl HiddenArchive {
 
     fn remove(&mut self) -> Result<(), PublishError> {
         if let Some(file) = self.file.take() {
-            // A child process that is just starting has a copy of the open file, which would keep its space.
+            // The file is truncated first. A child process that is just starting has a copy of the descriptor, which
+            // would keep the space in use.
             let _ = file.set_len(0);
             drop(file);
             self.dir.remove(&self.partial).map_err(PublishError::io("remove", self.partial_path()))?;
@@ -235,22 +256,21 @@ impl Unpublished for HiddenArchive {
         read_back: ReadBack<'_>,
     ) -> Result<PublishedArchive, PublishError> {
         let dir = Arc::clone(&self.dir);
-        let data = self.check(&written, receipt)?;
-        let sync = self.file.as_ref().map_or(Ok(()), File::sync_all);
-        sync.map_err(PublishError::io("fsync", self.partial_path()))?;
-        self.read_back(&written, &data, read_back)?;
-        let sidecar_name = names::receipt(&self.name);
-        let sidecar_file = PartialFile::write(&dir, &sidecar_name, receipt)?;
-        // Again, because reading back takes long.
+        let parsed_receipt = self.check(&written, receipt)?;
+        if let Some(file) = &self.file {
+            file.sync_all().map_err(PublishError::io("fsync", self.partial_path()))?;
+        }
+        self.read_back(&written, &parsed_receipt, read_back)?;
+
+        let receipt_name = names::receipt(&self.name);
+        let receipt_file = PartialFile::write(&dir, &receipt_name, receipt)?;
+        // The check is repeated, because reading back can take a long time.
         self.check(&written, receipt)?;
         dir.rename_new(&self.partial, &self.name)?;
-        let published = dir.sync().and_then(|()| sidecar_file.publish()).and_then(|()| {
-            dir.sync().inspect_err(|_| {
-                // The archive loses its name next.
-                let _ = dir.remove(&sidecar_name);
-            })
-        });
-        published.map_err(|error| self.withdraw(error))?;
+        if let Err(error) = publish_receipt(&dir, &receipt_file, &receipt_name) {
+            return Err(self.withdraw(error));
+        }
+
         self.file = None;
         Ok(written.published(&*dir, &self.name))
     }
@@ -261,11 +281,14 @@ impl Unpublished for HiddenArchive {
         }
         let dir = Arc::clone(&self.dir);
         for number in 1..=MAX_FAILED_ARCHIVES {
-            let (archive, report_name) = (names::failed(&self.name, number), names::failed_report(&self.name, number));
+            let archive = names::failed(&self.name, number);
+            let report_name = names::failed_report(&self.name, number);
             if dir.exists(&report_name)? {
                 continue;
             }
-            // Before the archive is renamed, so that there is never a failed archive without a report.
+
+            // The report is written before the archive is renamed, so that a full disk cannot leave a failed archive
+            // without a report.
             let report_file = match PartialFile::write(&dir, &report_name, report) {
                 Err(error) if error.is_out_of_space() => return self.keep_report(report).map(Some),
                 file => file?,
@@ -293,10 +316,22 @@ impl Unpublished for HiddenArchive {
     }
 }
 
+/// Makes the new name of an archive durable, and then gives its receipt its final name.
+fn publish_receipt(dir: &Dir, receipt: &PartialFile<'_>, name: &str) -> Result<(), PublishError> {
+    dir.sync()?;
+    receipt.publish()?;
+    if let Err(error) = dir.sync() {
+        // The caller withdraws the archive, so its receipt must not remain.
+        let _ = dir.remove(name);
+        return Err(error);
+    }
+    Ok(())
+}
+
 impl Drop for HiddenArchive {
     fn drop(&mut self) {
         if self.file.is_some() {
-            // If this fails, the next run removes it.
+            // If this fails, the next run removes the file.
             let _ = self.dir.remove(&self.partial);
         }
     }

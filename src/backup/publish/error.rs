@@ -1,4 +1,4 @@
-//! Why an archive could not be published.
+//! Defines [`PublishError`], and the advice that its messages give for common I/O errors.
 
 use std::io;
 use std::path::PathBuf;
@@ -6,51 +6,51 @@ use std::path::PathBuf;
 use thiserror::Error;
 use veritar_core::{escaped_path, escaped_short};
 
-/// Why an archive could not be published, or its folder not be used.
+/// The reason why an archive could not be published, or its directory could not be used.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PublishError {
     /// The name of the archive is invalid.
     #[error("invalid archive name \"{}\": {reason}", escaped_short(.name.as_bytes()))]
     Name {
-        /// The name.
+        /// The invalid name.
         name: String,
-        /// The rule that it violates.
+        /// The rule that the name violates.
         reason: &'static str,
     },
-    /// Another run has locked the folder.
+    /// Another run has locked the directory.
     #[error("another run is using this folder: {} is locked by {holder}; wait for it to end, or set --retry-lock", escaped_path(.lock))]
     Locked {
         /// The lock file.
         lock: PathBuf,
-        /// What the lock file says about its holder.
+        /// The lock file's description of the process that holds it.
         holder: String,
     },
     /// The disk for the archives is not mounted.
     #[error("{} {problem}", escaped_path(.mount_point))]
     NotMounted {
-        /// Where it should be mounted.
+        /// The place where the disk should be mounted.
         mount_point: PathBuf,
-        /// The problem and the next step, to follow the path.
+        /// The rest of the message after the path, which states the problem and gives advice.
         problem: String,
     },
-    /// A file exists, and is not overwritten.
+    /// A file already exists, and veritar does not overwrite it.
     #[error("{} exists already; choose another name or move it away", escaped_path(.path))]
     Exists {
         /// The existing file.
         path: PathBuf,
     },
-    /// Not enough free space.
+    /// The target has too little free space.
     #[error(
         "not enough space in {}: {free} bytes free, {required} needed; free some space or choose another folder",
         escaped_path(.folder)
     )]
     NoSpace {
-        /// The target folder.
+        /// The target directory.
         folder: PathBuf,
-        /// Free bytes.
+        /// The number of free bytes.
         free: u64,
-        /// Required bytes.
+        /// The number of bytes that are needed.
         required: u64,
     },
     /// The file system lacks a feature.
@@ -59,7 +59,7 @@ pub enum PublishError {
         escaped_path(.folder)
     )]
     UnsupportedFileSystem {
-        /// The target folder.
+        /// The target directory.
         folder: PathBuf,
         /// The missing feature.
         problem: &'static str,
@@ -75,7 +75,7 @@ pub enum PublishError {
         /// The mismatch.
         reason: String,
     },
-    /// Publishing failed after the archive got its name, and the name could not be taken back.
+    /// Publishing failed after the archive got its final name, and the rename could not be undone.
     #[error("{cause}; {} could not be withdrawn ({error}): do not use it, move it away", escaped_path(.path))]
     NotWithdrawn {
         /// The archive.
@@ -91,7 +91,7 @@ pub enum PublishError {
     Io {
         /// The operation, as an imperative.
         operation: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// The system's error.
         #[source]
@@ -100,18 +100,18 @@ pub enum PublishError {
 }
 
 impl PublishError {
-    /// For `map_err`: `operation` failed on `path`.
+    /// Returns a function for `map_err` that reports a failure of `operation` on `path`.
     pub(super) fn io(operation: &'static str, path: PathBuf) -> impl FnOnce(io::Error) -> Self {
         move |error| Self::Io { operation, path, error }
     }
 
-    /// Whether the disk is full or the quota exceeded.
+    /// Returns whether the disk is full or the quota is exceeded.
     pub(crate) fn is_out_of_space(&self) -> bool {
         matches!(self, Self::NoSpace { .. })
             || matches!(self.kind(), Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
     }
 
-    /// The system's error, for messages that name the operation and the file themselves.
+    /// Returns the underlying I/O error, for messages that already name the operation and the file.
     pub fn into_source(self) -> io::Error {
         match self {
             Self::Io { error, .. } | Self::UnsupportedFileSystem { error, .. } => error,
@@ -119,7 +119,7 @@ impl PublishError {
         }
     }
 
-    /// The kind of the system's error, if there is one.
+    /// Returns the kind of the underlying I/O error, if there is one.
     pub fn kind(&self) -> Option<io::ErrorKind> {
         match self {
             Self::UnsupportedFileSystem { error, .. } | Self::NotWithdrawn { error, .. } | Self::Io { error, .. } => {
@@ -131,15 +131,15 @@ impl PublishError {
 }
 
 impl From<PublishError> for io::Error {
-    /// For implementations of [`io::Write`]; [`io::Error::downcast`] returns the original.
+    /// Wraps the error for implementations of [`io::Write`]. [`io::Error::downcast`] recovers it.
     fn from(error: PublishError) -> Self {
         Self::new(error.kind().unwrap_or(io::ErrorKind::Other), error)
     }
 }
 
-/// What to do about an I/O error, with a leading `; `, or nothing.
+/// Returns advice for an I/O error with a leading `; `, or an empty string if there is none.
 fn next_step(error: &io::Error) -> &'static str {
-    // An object store's error has its own next step.
+    // Errors of an object store have no OS error code, and already contain advice.
     let Some(code) = error.raw_os_error() else { return "" };
     // EIO has no `ErrorKind`.
     if code == rustix::io::Errno::IO.raw_os_error() {

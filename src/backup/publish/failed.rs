@@ -10,27 +10,27 @@ use super::receipts::{self, ArchiveState, History, archive_state};
 use super::retention::{Expired, delete};
 use super::{PublishError, Target, TargetFolder, names};
 
-/// The failed archives that [`TargetFolder::delete_expired_failed`] would delete. Takes no lock.
+/// Returns the failed archives that [`TargetFolder::delete_expired_failed`] would delete. Takes no lock.
 ///
 /// # Errors
-/// The directory cannot be opened.
+/// Fails if the directory cannot be opened.
 pub fn expired_failed(target: &Target, max_count: NonZeroUsize, series: &SeriesId) -> Result<Expired, PublishError> {
     Ok(expire(&*target.files()?, max_count, series, None, |_| Ok(())))
 }
 
 impl TargetFolder {
-    /// The highest sequence number in the failure reports of `series`, or 0 if there is none that can be read.
+    /// Returns the highest sequence number in the readable failure reports of `series`, or 0 if there are none.
     pub(crate) fn last_failed_sequence(&self, series: &SeriesId) -> u64 {
         let runs = failed_runs(&*self.files, series).unwrap_or_default();
         runs.iter().map(|run| run.receipt.sequence).max().unwrap_or(0)
     }
 
-    /// Deletes all but the newest `max_count` failed archives of `series`. `current` is the file that this run left; it
-    /// always counts as the newest.
+    /// Deletes all but the newest `max_count` failed archives of `series`. `current` is the file that this run left,
+    /// which always counts as the newest.
     pub fn delete_expired_failed(&self, max_count: NonZeroUsize, series: &SeriesId, current: Option<&Path>) -> Expired {
         expire(&*self.files, max_count, series, current, |run| {
-            let archive = (run.state == ArchiveState::Present).then_some(run.archive.as_str());
-            delete(&*self.files, archive.as_slice(), &run.report)
+            let contents: &[&str] = if run.state == ArchiveState::Present { &[&run.archive] } else { &[] };
+            delete(&*self.files, contents, &run.report)
         })
     }
 }
@@ -45,6 +45,7 @@ struct FailedRun {
     receipt: Receipt,
 }
 
+/// Calls `delete` for all but the newest `max_count` failed runs of `series`.
 fn expire(
     files: &dyn Files,
     max_count: NonZeroUsize,
@@ -58,7 +59,8 @@ fn expire(
         Vec::new()
     });
 
-    // Several failures in a row have one sequence number, so the current run is put last in case the clock was set back.
+    // Consecutive failures share one sequence number, so only their times order them. The current run is sorted last
+    // explicitly, in case the clock was set back.
     let current = current.and_then(Path::file_name);
     runs.sort_by_cached_key(|run| {
         let is_current = current.is_some_and(|name| name == run.archive.as_str() || name == run.report.as_str());
@@ -80,7 +82,7 @@ fn expire(
     expired
 }
 
-/// The failed runs of `series` that are not held.
+/// Returns the failed runs of `series`, except for those that the user has put a hold on.
 fn failed_runs(files: &dyn Files, series: &SeriesId) -> Result<Vec<FailedRun>, PublishError> {
     // Without a name, the product was never inspected, and the run belongs to no series.
     if series.name.is_empty() {
@@ -94,11 +96,17 @@ fn failed_runs(files: &dyn Files, series: &SeriesId) -> Result<Vec<FailedRun>, P
         let Ok(receipt) = receipts::read(files, report, name) else { continue };
         let archive = names::failed(name, number);
         // The report of an incomplete archive has no size.
-        let state = archive_state(files, &archive, (receipt.bytes > 0).then_some(receipt.bytes));
+        let expected_bytes = if receipt.bytes > 0 { Some(receipt.bytes) } else { None };
+        let state = archive_state(files, &archive, expected_bytes);
         runs.push(FailedRun { archive, report: report.clone(), number, state, receipt: receipt.without_details() });
     }
 
     let ids = history.decisions.ids(runs.iter().map(|run| &run.receipt).chain(&history.receipts));
-    let own = runs.into_iter().zip(ids).filter(|(run, id)| series.may_include(id) && !history.is_held(&run.archive));
-    Ok(own.map(|(run, _)| run).collect())
+    let mut selected = Vec::new();
+    for (run, id) in runs.into_iter().zip(ids) {
+        if series.may_include(&id) && !history.is_held(&run.archive) {
+            selected.push(run);
+        }
+    }
+    Ok(selected)
 }

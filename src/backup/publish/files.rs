@@ -1,4 +1,5 @@
-//! A folder of files with names, on a disk or in an object store: all that publishing, retention and the results of audits need of it.
+//! Defines [`Files`], the operations on a directory that publishing, retention and stored audit results need. It is
+//! implemented for disks and for object stores.
 
 use std::fmt::Debug;
 use std::io::{self, Read, Seek, Write};
@@ -10,59 +11,60 @@ use veritar_verify::HashAlgorithms;
 
 use super::{ArchiveWriter, PendingArchive, PublishError};
 
-/// What has a name in the folder.
+/// The result of looking up a name in the directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileState {
     Missing,
-    /// A regular file with this size, or an object.
+    /// A regular file or an object of this size.
     File(u64),
-    /// A directory, a link or the like.
+    /// Anything else, such as a directory or a symbolic link.
     Other,
 }
 
-/// A file that is written in any order.
+/// A file whose parts can be written in any order.
 pub trait SeekableWrite: Write + Seek + Send {}
 
 impl<T: Write + Seek + Send> SeekableWrite for T {}
 
-/// Writes the content of a file.
+/// A callback that writes the content of a file.
 pub(crate) type WriteContent<'a> = &'a mut dyn FnMut(&mut dyn SeekableWrite) -> io::Result<()>;
 
 /// The files in one directory, on a disk or in an object store.
 pub trait Files: Debug + Send + Sync {
-    /// The path or URL of the folder.
+    /// Returns the path or URL of the directory.
     fn path(&self) -> &Path;
 
-    /// The path or URL of a file, for messages.
+    /// Returns the path or URL of a file, for messages.
     fn path_of(&self, name: &str) -> PathBuf {
         self.path().join(name)
     }
 
-    /// All names that are UTF-8, sorted. veritar creates no others.
+    /// Returns the sorted names in the directory. Names that are not UTF-8 are skipped, because veritar never creates
+    /// them.
     fn names(&self) -> Result<Vec<String>, PublishError>;
 
-    /// What has this name.
+    /// Looks up a name without following symbolic links.
     fn state(&self, name: &str) -> io::Result<FileState>;
 
-    /// Whether anything has this name.
+    /// Returns whether anything in the directory has this name.
     fn exists(&self, name: &str) -> Result<bool, PublishError> {
         let state = self.state(name).map_err(PublishError::io("stat", self.path_of(name)))?;
         Ok(state != FileState::Missing)
     }
 
-    /// The first `limit` bytes of a file.
+    /// Reads at most `limit` bytes from the start of a file.
     fn read(&self, name: &str, limit: u64) -> io::Result<Vec<u8>>;
 
-    /// Opens a file of any size.
+    /// Opens a file of any size for random access.
     fn read_at(&self, name: &str) -> io::Result<Box<dyn ReadAt>>;
 
     /// Opens a file to read it from start to end, from the disk or store itself and not from a cache.
     fn read_from_storage(&self, name: &str) -> io::Result<Box<dyn Read + Send>>;
 
-    /// The free space for this user, if the storage has a size.
+    /// Returns the space that is available to this user, or `None` if the storage has no fixed size.
     fn free_bytes(&self) -> io::Result<Option<u64>>;
 
-    /// Writes a file of any size that does not exist yet. It gets its name only if `write` succeeds.
+    /// Creates a new file of any size. The file gets its name only if `write` succeeds.
     fn write_large(&self, name: &str, write: WriteContent<'_>) -> Result<(), PublishError>;
 
     /// Locks an object against deletion. A disk has no such locks.
@@ -70,10 +72,11 @@ pub trait Files: Debug + Send + Sync {
         Ok(())
     }
 
-    /// Writes a small file that does not exist yet. Its content is unlike that of any other run.
+    /// Creates a new small file. Its content must be unique to this run, because an object store recognises its own
+    /// repeated request by the content.
     fn write_new(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError>;
 
-    /// Writes a small file, or replaces it as a whole.
+    /// Writes a small file atomically, and replaces any existing one.
     fn write(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError>;
 
     /// Deletes a file.
@@ -82,7 +85,7 @@ pub trait Files: Debug + Send + Sync {
     /// Makes creations, renames and removals durable.
     fn sync(&self) -> Result<(), PublishError>;
 
-    /// Whether users other than the owner and the group can create files.
+    /// Returns whether users other than the owner and the group can create files.
     fn is_writable_by_all(&self) -> io::Result<bool>;
 
     /// See [`TargetFolder::create_archive`](super::TargetFolder::create_archive).

@@ -1,5 +1,8 @@
-//! Holds protect archives from deletion. A hold is the visible file `ARCHIVE.hold`, which contains the reason, so that
-//! it is copied together with the archive. It is also listed in the series decisions, where earlier releases look.
+//! Reads and writes holds, which protect archives from deletion.
+//!
+//! A hold is the file `ARCHIVE.hold`, which contains the reason. The file is not hidden, so that it is copied together
+//! with the archive. The hold is also listed in the series decisions, because earlier releases of veritar look only
+//! there.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +13,7 @@ use super::receipts::{History, read_file};
 use super::{PublishError, Target, TargetFolder, names};
 
 impl History {
-    /// Whether the archive has a hold file, or a hold in the series decisions.
+    /// Returns whether the archive has a hold file, or a hold in the series decisions.
     pub fn is_held(&self, archive: &str) -> bool {
         self.decisions.held.contains_key(archive) || self.has_file(&names::hold(archive))
     }
@@ -20,7 +23,7 @@ impl TargetFolder {
     /// Writes the hold file of an archive.
     ///
     /// # Errors
-    /// The directory cannot be written.
+    /// Fails if the directory cannot be written.
     pub fn write_hold(&self, archive: &str, reason: &str) -> Result<(), PublishError> {
         write_hold(&*self.files, archive, reason)
     }
@@ -28,7 +31,7 @@ impl TargetFolder {
     /// Removes the hold file of an archive, if there is one.
     ///
     /// # Errors
-    /// The file cannot be removed.
+    /// Fails if the file cannot be removed.
     pub fn remove_hold(&self, archive: &str) -> Result<(), PublishError> {
         let name = names::hold(archive);
         if self.files.exists(&name)? {
@@ -38,10 +41,10 @@ impl TargetFolder {
     }
 }
 
-/// The held archives in `target`, each with the reason.
+/// Returns the held archives in `target`, each with the reason for its hold.
 ///
 /// # Errors
-/// The directory cannot be read.
+/// Fails if the directory cannot be read.
 pub fn held_archives(target: &Target) -> Result<BTreeMap<String, String>, PublishError> {
     let files = target.files()?;
     let history = History::of(&*files)?;
@@ -58,7 +61,7 @@ pub fn held_archives(target: &Target) -> Result<BTreeMap<String, String>, Publis
 pub(super) fn add_missing_files(files: &dyn Files, history: &History) {
     for (archive, reason) in &history.decisions.held {
         if history.has_file(archive) && !history.has_file(&names::hold(archive)) {
-            // The decisions still protect the archive, and the next run tries again.
+            // If this fails, the decisions still protect the archive, and the next run tries again.
             let _ = write_hold(files, archive, reason);
         }
     }

@@ -1,4 +1,4 @@
-//! The retention policy: which archives the `--keep` options keep.
+//! Implements the retention policy, which decides which archives the `--keep` options keep.
 //!
 //! As in restic, an archive is kept if any option keeps it. Archives are only compared with each other, never with the
 //! current time, so nothing expires because backups stopped or a clock is wrong.
@@ -10,56 +10,57 @@ use jiff::tz::TimeZone;
 
 const DAY: i64 = 86_400;
 
-/// Which good archives of a series are kept. A count of 0 turns a rule off, and without any rule all archives are kept.
-/// The newest good archive is always kept.
+/// A policy that selects the good archives of a series to keep. A count of 0 turns a rule off. If all rules are off,
+/// all archives are kept. The newest good archive is always kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Retention {
-    /// The newest archives.
+    /// Keep this many of the newest archives.
     pub last: u32,
-    /// The newest archive of each day (UTC), for this many days that have one.
+    /// Keep the newest archive of each day (UTC), for this many days that have an archive.
     pub daily: u32,
-    /// The newest archive of each week, from Monday on.
+    /// Keep the newest archive of each week, for this many weeks. Weeks begin on Monday.
     pub weekly: u32,
-    /// The newest archive of each month.
+    /// Keep the newest archive of each month, for this many months.
     pub monthly: u32,
-    /// The newest archive of each year.
+    /// Keep the newest archive of each year, for this many years.
     pub yearly: u32,
-    /// Archives younger than this many days. The age is the time between an archive and the newest one, without what a wrong clock
-    /// or a pause may have added.
+    /// Keep the archives that are younger than this many days. The age of an archive is measured back from the newest
+    /// archive. Unusually long gaps between backups are shortened, because a wrong clock or a pause may have caused
+    /// them.
     pub within_days: u32,
 }
 
-/// Why an archive stays.
+/// The reason why an archive is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeepReason {
-    /// It is the newest.
+    /// The archive is the newest of its series.
     Newest,
-    /// [`Retention::last`].
+    /// [`Retention::last`] keeps the archive.
     Last,
-    /// [`Retention::daily`].
+    /// [`Retention::daily`] keeps the archive.
     Daily,
-    /// [`Retention::weekly`].
+    /// [`Retention::weekly`] keeps the archive.
     Weekly,
-    /// [`Retention::monthly`].
+    /// [`Retention::monthly`] keeps the archive.
     Monthly,
-    /// [`Retention::yearly`].
+    /// [`Retention::yearly`] keeps the archive.
     Yearly,
-    /// [`Retention::within_days`].
+    /// [`Retention::within_days`] keeps the archive.
     Within,
-    /// It has expired, but holds more than twice as much as any newer archive that could replace it.
+    /// The archive has expired, but holds more than twice as much data as any newer archive that could replace it.
     Larger,
-    /// It has expired, but no newer archive opens with the same secret.
+    /// The archive has expired, but no newer archive opens with the same secret.
     Secret,
-    /// It has expired, but is the newest archive of the previous host name.
+    /// The archive has expired, but is the newest one that was written under the previous host name.
     PreviousHost,
-    /// It has expired, but no archive that is certainly newer is known to be intact.
+    /// The archive has expired, but no archive is known to be both newer and intact.
     NoIntactSuccessor,
-    /// `veritar series --hold` keeps it.
+    /// The user has protected the archive with `veritar series --hold`.
     Held,
 }
 
 impl KeepReason {
-    /// A short name for output.
+    /// Returns a short name for output.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Newest => "newest",
@@ -78,7 +79,8 @@ impl KeepReason {
     }
 }
 
-/// The rules that keep each of the archives that were created at `times`, which lists the oldest archive first.
+/// Returns the reasons to keep each archive, given the creation `times` of the archives from oldest to newest. An
+/// archive without a reason has expired.
 fn keep(times: &[Timestamp], retention: &Retention) -> Vec<Vec<KeepReason>> {
     let calendar = [
         (KeepReason::Daily, retention.daily),
@@ -86,97 +88,128 @@ fn keep(times: &[Timestamp], retention: &Retention) -> Vec<Vec<KeepReason>> {
         (KeepReason::Monthly, retention.monthly),
         (KeepReason::Yearly, retention.yearly),
     ];
-    let mut seen = [const { BTreeSet::new() }; 4];
+    // For each calendar rule, these are the periods in which it already keeps an archive.
+    let mut covered_periods = [const { BTreeSet::new() }; 4];
     let max_age = i64::from(retention.within_days) * DAY;
+
     let mut reasons = Vec::new();
-    for ((newer, created), age) in (0_u32..).zip(times.iter().rev()).zip(ages(times)) {
-        let mut why = Vec::new();
-        why.extend((newer == 0).then_some(KeepReason::Newest));
-        why.extend((newer < retention.last).then_some(KeepReason::Last));
-        why.extend((age < max_age).then_some(KeepReason::Within));
-        for (((reason, count), seen), period) in calendar.iter().zip(&mut seen).zip(periods(*created)) {
-            let is_newest = seen.len() < *count as usize && seen.insert(period);
-            why.extend(is_newest.then_some(*reason));
+    let newest_first = times.iter().rev().zip(ages(times));
+    for (newer_count, (created, age)) in (0_u32..).zip(newest_first) {
+        let mut archive_reasons = Vec::new();
+        if newer_count == 0 {
+            archive_reasons.push(KeepReason::Newest);
         }
-        reasons.push(why);
+        if newer_count < retention.last {
+            archive_reasons.push(KeepReason::Last);
+        }
+        if age < max_age {
+            archive_reasons.push(KeepReason::Within);
+        }
+
+        let rules = calendar.iter().zip(&mut covered_periods);
+        for (((reason, count), covered), period) in rules.zip(periods(*created)) {
+            // The first archive that the loop meets in a period is the newest one of that period.
+            if covered.len() < *count as usize && covered.insert(period) {
+                archive_reasons.push(*reason);
+            }
+        }
+        reasons.push(archive_reasons);
     }
     reasons.reverse();
     reasons
 }
 
-/// As [`keep`], but in two orders: that of the sequence numbers, and that of the times. Where they disagree, because a clock was
-/// wrong or folders were merged, an archive stays if either order keeps it.
+/// Applies [`keep`] twice: in the order of the sequence numbers, which is the order of `times`, and in the order of the
+/// times themselves. The two differ if a clock was wrong or directories were merged. An archive is kept if either order
+/// keeps it.
 pub(super) fn keep_in_both_orders(times: &[Timestamp], retention: &Retention) -> Vec<Vec<KeepReason>> {
     let mut reasons = keep(times, retention);
     if times.is_sorted() {
         return reasons;
     }
+
     let mut by_time: Vec<(&mut Vec<KeepReason>, Timestamp)> = reasons.iter_mut().zip(times.iter().copied()).collect();
     by_time.sort_by_key(|(_, created)| *created);
     let sorted: Vec<Timestamp> = by_time.iter().map(|(_, created)| *created).collect();
-    for ((why, _), other) in by_time.into_iter().zip(keep(&sorted, retention)) {
-        if why.is_empty() {
-            *why = other;
+    for ((by_sequence, _), by_time_reasons) in by_time.into_iter().zip(keep(&sorted, retention)) {
+        if by_sequence.is_empty() {
+            *by_sequence = by_time_reasons;
         }
     }
     reasons
 }
 
-/// The day, week, month and year of a time.
+/// Identifies the day, week, month and year of a time. Each is a pair of a year and a number within that year.
 fn periods(time: Timestamp) -> [(i16, i16); 4] {
     let date = time.to_zoned_datetime(TimeZone::UTC).date();
-    let (year, week) = (date.year(), date.iso_week_date());
+    let year = date.year();
+    let week = date.iso_week_date();
     [(year, date.day_of_year()), (week.year(), week.week().into()), (year, date.month().into()), (year, 0)]
 }
 
-/// The age of each archive in seconds, as [`Retention::within_days`] counts it, from the newest on: rather too young than too old.
+/// Returns the age of each archive in seconds for [`Retention::within_days`], with the newest archive first. In case of
+/// doubt it underestimates an age, so that the archive is kept.
 ///
-/// An archive whose time does not fit the order had a wrong clock, and is as old as the next newer one. A clock that was wrong only
-/// from or until some run leaves one long gap, as a pause does. So the longest gap counts as the usual interval, and any other as two
-/// of them and a day at most.
+/// An archive whose time contradicts the order was made with a wrong clock, and gets the age of the next newer archive.
+///
+/// A clock that was wrong for all runs before or after some point leaves one long gap, just like a pause in the
+/// backups. The longest gap therefore counts only as the usual (median) interval. Any other gap counts as at most two
+/// usual intervals plus one day.
 fn ages(times: &[Timestamp]) -> Vec<i64> {
     let times: Vec<i64> = times.iter().map(|created| created.as_second()).collect();
-    let fits = longest_ascent(&times);
-    let ascent: Vec<i64> = times.iter().zip(&fits).filter_map(|(time, fits)| fits.then_some(*time)).collect();
-    let mut gaps: Vec<i64> = ascent.iter().zip(ascent.iter().skip(1)).map(|(older, newer)| newer - older).collect();
+    let is_trusted = longest_ascent(&times);
+    let trusted_times: Vec<i64> =
+        times.iter().zip(&is_trusted).filter(|(_, is_trusted)| **is_trusted).map(|(time, _)| *time).collect();
+
+    let mut gaps: Vec<i64> =
+        trusted_times.iter().zip(trusted_times.iter().skip(1)).map(|(older, newer)| newer - older).collect();
     gaps.sort_unstable();
+    // The longest gap is dropped, so that it does not affect the median.
     gaps.pop();
     let second_longest = gaps.last().copied().unwrap_or(0);
-    let usual = gaps.get(gaps.len().saturating_sub(1) / 2).copied().unwrap_or(0);
-    let count = |gap: i64| if gap > second_longest { usual } else { gap.min(2 * usual + DAY) };
-    let (mut age, mut newer) = (0_i64, None);
+    let median = gaps.get(gaps.len().saturating_sub(1) / 2).copied().unwrap_or(0);
+
+    let mut age = 0_i64;
+    let mut newer_time: Option<i64> = None;
     let mut ages = Vec::new();
-    for (time, fits) in times.iter().zip(&fits).rev() {
-        if *fits {
-            age = age.saturating_add(newer.map_or(0, |newer: i64| count(newer - time)));
-            newer = Some(*time);
+    for (time, is_trusted) in times.iter().zip(&is_trusted).rev() {
+        if *is_trusted {
+            if let Some(newer_time) = newer_time {
+                let gap = newer_time - time;
+                let counted_gap = if gap > second_longest { median } else { gap.min(2 * median + DAY) };
+                age = age.saturating_add(counted_gap);
+            }
+            newer_time = Some(*time);
         }
         ages.push(age);
     }
     ages
 }
 
-/// Marks the most times that are in ascending order; of several such choices, the one with the earliest times.
+/// Finds the longest subsequence of `times` that never decreases, and returns for each time whether it is part of it.
+/// If there are several, it chooses the one with the earliest times.
 fn longest_ascent(times: &[i64]) -> Vec<bool> {
-    // For each length, the ascent of that length that ends earliest: the index of its last time.
+    // Among the subsequences of length `n + 1` found so far, `ends[n]` is the last index of the one that ends earliest.
     let mut ends: Vec<usize> = Vec::new();
+    // `previous[i]` is the index that precedes `i` in its subsequence.
     let mut previous: Vec<Option<usize>> = Vec::new();
     let time = |index: usize| times.get(index).copied().unwrap_or(i64::MAX);
-    for (index, now) in times.iter().enumerate() {
-        let length = ends.partition_point(|end| time(*end) <= *now);
+    for (index, current) in times.iter().enumerate() {
+        let length = ends.partition_point(|end| time(*end) <= *current);
         previous.push(length.checked_sub(1).and_then(|shorter| ends.get(shorter).copied()));
         match ends.get_mut(length) {
             Some(end) => *end = index,
             None => ends.push(index),
         }
     }
-    let mut is_in = vec![false; times.len()];
+
+    let mut is_in_ascent = vec![false; times.len()];
     let mut next = ends.last().copied();
     while let Some(index) = next {
-        if let Some(mark) = is_in.get_mut(index) {
+        if let Some(mark) = is_in_ascent.get_mut(index) {
             *mark = true;
         }
         next = previous.get(index).copied().flatten();
     }
-    is_in
+    is_in_ascent
 }

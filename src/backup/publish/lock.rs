@@ -1,6 +1,6 @@
-//! The lock of the target folder, which allows only one run at a time.
+//! Locks the target directory, so that only one run uses it at a time.
 //!
-//! The system releases it when the process ends, even after a crash.
+//! The system releases the lock when the process ends, even after a crash.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, Read as _, Write as _};
@@ -12,25 +12,26 @@ use super::dir::Dir;
 use super::files::Files as _;
 use super::{PublishError, names};
 
-/// Limit for the text in the lock file.
+/// The maximum number of bytes that are read from the lock file.
 const MAX_HOLDER_BYTES: u64 = 512;
 
-/// Attempts when the lock file is replaced at the same time.
+/// The number of attempts to take the lock if another process keeps replacing the lock file.
 const MAX_ATTEMPTS: usize = 8;
 
-/// The lock. Dropping it releases it.
+/// The lock of a target directory, which is released when this value is dropped.
 #[derive(Debug)]
-pub(super) struct FolderLock(File);
+pub(super) struct DirectoryLock(File);
 
-impl Drop for FolderLock {
+impl Drop for DirectoryLock {
     fn drop(&mut self) {
-        // Closing the file is not enough: a child process that is just starting still has a copy.
+        // Closing the file is not enough, because a child process that is just starting still has a copy of the
+        // descriptor.
         let _ = self.0.unlock();
     }
 }
 
-/// Takes the lock.
-pub(super) fn take(dir: &Dir) -> Result<FolderLock, PublishError> {
+/// Takes the lock without waiting.
+pub(super) fn take(dir: &Dir) -> Result<DirectoryLock, PublishError> {
     let path = dir.path_of(names::LOCK);
     let io_error = |operation| PublishError::io(operation, path.clone());
     for _ in 0..MAX_ATTEMPTS {
@@ -41,15 +42,18 @@ pub(super) fn take(dir: &Dir) -> Result<FolderLock, PublishError> {
                 return Err(PublishError::Locked { lock: path, holder: read_holder(&file) });
             }
             Err(TryLockError::Error(error)) if is_unsupported(&error) => {
-                let (folder, problem) = (dir.path().to_owned(), "does not support file locks");
-                return Err(PublishError::UnsupportedFileSystem { folder, problem, error });
+                return Err(PublishError::UnsupportedFileSystem {
+                    folder: dir.path().to_owned(),
+                    problem: "does not support file locks",
+                    error,
+                });
             }
             Err(TryLockError::Error(error)) => return Err(io_error("lock")(error)),
         }
         // If the file was replaced before it was locked, another run may have locked the new one.
         if dir.is_same_file(names::LOCK, &file).map_err(io_error("stat"))? {
             write_holder(&mut file).map_err(io_error("write"))?;
-            return Ok(FolderLock(file));
+            return Ok(DirectoryLock(file));
         }
     }
     Err(PublishError::Locked { lock: path, holder: "a process that keeps replacing it".to_owned() })
@@ -64,12 +68,13 @@ fn is_unsupported(error: &io::Error) -> bool {
 
 /// Writes who holds the lock, for the error message of another run.
 fn write_holder(file: &mut File) -> io::Result<()> {
-    // In a folder that others can write to, the lock may be a link to another file.
+    // If others can write to the directory, the lock file may be a hard link to a file that must not be overwritten.
     if file.metadata()?.nlink() > 1 {
         return Ok(());
     }
     let system = rustix::system::uname();
-    let (pid, host) = (rustix::process::getpid(), system.nodename().to_string_lossy());
+    let pid = rustix::process::getpid();
+    let host = system.nodename().to_string_lossy();
     let since = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ");
     file.set_len(0)?;
     file.write_all(format!("process {pid} on {host} since {since}\n").as_bytes())
@@ -77,7 +82,7 @@ fn write_holder(file: &mut File) -> io::Result<()> {
 
 fn read_holder(file: &File) -> String {
     let mut text = Vec::new();
-    // Only for a message, so a read error does not matter.
+    // The text is only used in a message, so a read error does not matter.
     let _ = file.take(MAX_HOLDER_BYTES).read_to_end(&mut text);
     match String::from_utf8_lossy(&text).trim() {
         "" => "an unknown process".to_owned(),

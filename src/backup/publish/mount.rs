@@ -1,4 +1,5 @@
-//! Checks that the disk for the archives is mounted. Without it, they would fill the disk below the mount point.
+//! Checks that the disk for the archives is mounted. If it were not, the archives would fill the file system that
+//! contains its mount point.
 
 use std::ffi::OsString;
 use std::fs;
@@ -13,33 +14,35 @@ use super::dir::Dir;
 /// The mounts that this process sees.
 const MOUNTS: &str = "/proc/self/mountinfo";
 
-/// Checks that `folder` is not below a mount point that `fstab` lists and that is not mounted. `required` must be mounted too,
-/// and hold the folder.
+/// Checks that every mount point at or above `directory` that `fstab` lists is mounted. If `required` is given, it must
+/// also be mounted and must contain the directory.
 ///
 /// # Errors
-/// The disk is not mounted, or the mounts cannot be read.
-pub fn check_mounted(folder: &Path, fstab: &Path, required: Option<&Path>) -> Result<(), PublishError> {
-    // Opening the folder makes autofs mount it.
-    let _open = Dir::open(folder)?;
-    let folder = real_path(folder);
-    // Without an fstab, as in most containers, nothing is listed.
-    let fstab_bytes = fs::read(fstab).unwrap_or_default();
-    let listed = fstab_bytes.split(|byte| *byte == b'\n').filter_map(|line| {
-        let [source, mount_point, ..] = fields(line)[..] else { return None };
-        (!source.starts_with(b"#")).then(|| decode_mount_path(mount_point))
-    });
-    let listed = listed.filter(|listed| *listed != Path::new("/") && folder.starts_with(real_path(listed)));
-    let listed = listed.map(|listed| (listed, format!("although {} lists it", escaped_path(fstab))));
-    let required = required.map(|required| (required.to_owned(), "but required".to_owned()));
-    let mut expected = listed.chain(required).peekable();
-    if expected.peek().is_none() {
+/// Fails if the disk is not mounted, or the mounts cannot be read.
+pub fn check_mounted(directory: &Path, fstab: &Path, required: Option<&Path>) -> Result<(), PublishError> {
+    // Opening the directory makes autofs mount it.
+    let _open = Dir::open(directory)?;
+    let directory = real_path(directory);
+
+    // Each mount point that must be mounted comes with the reason, for the error message.
+    let mut expected = Vec::new();
+    for listed in fstab_mount_points(fstab) {
+        if listed != Path::new("/") && directory.starts_with(real_path(&listed)) {
+            expected.push((listed, format!("although {} lists it", escaped_path(fstab))));
+        }
+    }
+    if let Some(required) = required {
+        expected.push((required.to_owned(), "but required".to_owned()));
+    }
+    if expected.is_empty() {
         return Ok(());
     }
-    let mounted = mount_point_of(&folder).map_err(PublishError::io("read", MOUNTS.into()))?;
+
+    let mounted = mount_point_of(&directory).map_err(PublishError::io("read", MOUNTS.into()))?;
     for (mount_point, reason) in expected {
         let real = real_path(&mount_point);
-        let problem = if !folder.starts_with(&real) {
-            format!("does not hold {}: name the mount point above it", escaped_path(&folder))
+        let problem = if !directory.starts_with(&real) {
+            format!("does not hold {}: name the mount point above it", escaped_path(&directory))
         } else if !mounted.starts_with(&real) {
             format!("is not mounted, {reason}: mount it first")
         } else {
@@ -50,31 +53,62 @@ pub fn check_mounted(folder: &Path, fstab: &Path, required: Option<&Path>) -> Re
     Ok(())
 }
 
-/// The mount point of the file system that `folder` is on. Those of autofs do not count, because they are placeholders.
-fn mount_point_of(folder: &Path) -> std::io::Result<PathBuf> {
+/// Returns the mount points that `fstab` lists. Most containers have no fstab, and then the list is empty.
+fn fstab_mount_points(fstab: &Path) -> Vec<PathBuf> {
+    let content = fs::read(fstab).unwrap_or_default();
+    let mut mount_points = Vec::new();
+    for line in content.split(|byte| *byte == b'\n') {
+        if let [source, mount_point, ..] = fields(line)[..]
+            && !source.starts_with(b"#")
+        {
+            mount_points.push(decode_mount_path(mount_point));
+        }
+    }
+    mount_points
+}
+
+/// Returns the mount point of the file system that `directory` is on. Mounts of type autofs are ignored, because they
+/// are only placeholders.
+fn mount_point_of(directory: &Path) -> std::io::Result<PathBuf> {
     let mounts = fs::read(MOUNTS)?;
-    let lines = mounts.split(|byte| *byte == b'\n').map(fields);
-    let mount_point = |fields: Vec<&[u8]>| {
-        let type_index = fields.iter().position(|field| *field == b"-")? + 1;
-        let is_placeholder = fields.get(type_index).is_none_or(|name| *name == b"autofs");
-        fields.get(4).filter(|_| !is_placeholder).map(|field| decode_mount_path(field))
-    };
-    let above = lines.filter_map(mount_point).filter(|mount_point| folder.starts_with(mount_point));
+    let mount_points = mounts.split(|byte| *byte == b'\n').filter_map(parse_mount_point);
+    let above = mount_points.filter(|mount_point| directory.starts_with(mount_point));
     Ok(above.max_by_key(|mount_point| mount_point.components().count()).unwrap_or_default())
+}
+
+/// Parses a line of the form `ID PARENT DEVICE ROOT MOUNT_POINT … - TYPE …`. Returns `None` for an autofs mount.
+fn parse_mount_point(line: &[u8]) -> Option<PathBuf> {
+    const MOUNT_POINT_INDEX: usize = 4;
+
+    let fields = fields(line);
+    let separator_index = fields.iter().position(|field| *field == b"-")?;
+    let file_system_type = *fields.get(separator_index + 1)?;
+    if file_system_type == b"autofs" {
+        return None;
+    }
+    Some(decode_mount_path(fields.get(MOUNT_POINT_INDEX)?))
 }
 
 fn fields(line: &[u8]) -> Vec<&[u8]> {
     line.split(u8::is_ascii_whitespace).filter(|field| !field.is_empty()).collect()
 }
 
-/// Decodes a path, in which spaces and some other characters are written as `\040`.
+/// Decodes a path from fstab or mountinfo, where spaces and some other characters are written as octal escapes such as
+/// `\040`.
 pub(crate) fn decode_mount_path(mut field: &[u8]) -> PathBuf {
     let mut bytes = Vec::new();
     while let Some((first, rest)) = field.split_first() {
-        let code = rest.first_chunk::<3>().and_then(|digits| std::str::from_utf8(digits).ok());
-        let code = code.filter(|_| *first == b'\\').and_then(|digits| u8::from_str_radix(digits, 8).ok());
-        bytes.push(code.unwrap_or(*first));
-        field = rest.get(if code.is_some() { 3 } else { 0 }..).unwrap_or_default();
+        if *first == b'\\'
+            && let Some((digits, after_escape)) = rest.split_first_chunk::<3>()
+            && let Ok(digits) = std::str::from_utf8(digits)
+            && let Ok(byte) = u8::from_str_radix(digits, 8)
+        {
+            bytes.push(byte);
+            field = after_escape;
+        } else {
+            bytes.push(*first);
+            field = rest;
+        }
     }
     OsString::from_vec(bytes).into()
 }

@@ -1,4 +1,5 @@
-//! File names in the target folder: archives, receipts, failed archives, reports and partial files.
+//! Builds and recognises the file names in the target directory: those of archives, receipts, failed archives, reports
+//! and partial files.
 
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
@@ -10,18 +11,19 @@ use veritar_verify::{HOLD_SUFFIX, par2_base};
 use super::PublishError;
 use crate::naming::{hostname, sanitize};
 
-/// The folder's lock file.
+/// The name of the directory's lock file.
 pub(super) const LOCK: &str = ".veritar.lock";
 
 const FAILED_SUFFIX: &str = ".failed";
 const REFUSED_PREFIX: &str = ".veritar-refused-";
 const RESERVATION_SUFFIX: &str = ".upload";
 
-/// Precedes the host and the random digits of a partial file.
+/// In the name of a partial file, this precedes the host and the random digits.
 const PARTIAL_INFIX: &str = ".partial-";
 const PARTIAL_DIGITS: usize = 8;
 
-/// Leaves room for the suffixes in the 255 bytes that most file systems allow.
+/// The maximum length of an archive name. It leaves room for the suffixes within the 255 bytes that most file systems
+/// allow.
 const MAX_NAME_BYTES: usize = 200;
 
 /// Checks that an archive can have this name.
@@ -46,74 +48,76 @@ pub(super) fn check(name: &str) -> Result<(), PublishError> {
     Err(PublishError::Name { name: name.to_owned(), reason })
 }
 
-/// Whether this is a result of [`failed`] or [`failed_report`].
+/// Returns whether this is the name of a failed archive or of its report.
 fn is_failed(name: &str) -> bool {
     let name = name.strip_suffix(".json").unwrap_or(name);
     let numbered = name.rsplit_once('.').filter(|(_, digits)| digits.bytes().all(|digit| digit.is_ascii_digit()));
     name.ends_with(FAILED_SUFFIX) || numbered.is_some_and(|(name, _)| name.ends_with(FAILED_SUFFIX))
 }
 
-/// The receipt of an archive.
+/// Returns the name of an archive's receipt.
 pub(super) fn receipt(archive: &str) -> String {
     format!("{archive}{RECEIPT_SUFFIX}")
 }
 
-/// The archive of a receipt.
+/// Returns the name of the archive that a receipt belongs to, or `None` if this is not the name of a receipt.
 pub(super) fn archive_of(receipt: &str) -> Option<&str> {
     receipt.strip_suffix(RECEIPT_SUFFIX).filter(|name| check(name).is_ok())
 }
 
-/// The file that protects an archive from deletion.
+/// Returns the name of the hold file, which protects an archive from deletion.
 pub(super) fn hold(archive: &str) -> String {
     format!("{archive}{HOLD_SUFFIX}")
 }
 
-/// The archive of a [`hold`].
+/// Returns the name of the archive that a [`hold`] file belongs to.
 pub(super) fn held_archive_of(hold: &str) -> Option<&str> {
     hold.strip_suffix(HOLD_SUFFIX).filter(|archive| !archive.is_empty())
 }
 
-/// The PAR2 files that a receipt names. A changed receipt cannot make other files those of its archive.
+/// Returns the PAR2 files that a receipt lists. Names that do not belong to its archive are ignored, so that a
+/// manipulated receipt cannot get other files deleted.
 pub(super) fn parity(receipt: &Receipt) -> impl Iterator<Item = &String> {
     let files = receipt.redundancy.iter().flat_map(|redundancy| &redundancy.files);
     files.filter(|file| par2_base(file) == Some(&receipt.archive))
 }
 
-/// An object that reserves a name in a store while the archive is uploaded.
+/// Returns the name of the object that reserves an archive's name in a store during the upload.
 pub(super) fn reservation(archive: &str) -> String {
     format!(".{archive}{RESERVATION_SUFFIX}")
 }
 
-/// Whether this is a result of [`reservation`].
+/// Returns whether this is the name of a [`reservation`].
 pub(super) fn is_reservation(name: &str) -> bool {
     name.starts_with('.') && name.ends_with(RESERVATION_SUFFIX)
 }
 
-/// The name of a failed archive: `NAME.failed`, `NAME.failed.2` …
+/// Returns the name of a failed archive: `NAME.failed` for the first one, then `NAME.failed.2` and so on.
 pub(super) fn failed(archive: &str, number: u32) -> String {
     if number <= 1 { format!("{archive}{FAILED_SUFFIX}") } else { format!("{archive}{FAILED_SUFFIX}.{number}") }
 }
 
-/// The report on a run on this machine that was refused before it wrote anything.
+/// Returns the name of the report on a run on this machine that was refused before it wrote anything.
 pub(super) fn refused(receipt: &Receipt) -> String {
-    // Other products are looked up first, and have one series on a machine.
+    // A machine can have several command backups, so their name is included. Other products have only one series on a
+    // machine, and do not know its name before the inspection.
     let name = if receipt.product == "command" { last_name_str(&receipt.family) } else { "" };
     let name = receipt.plan_entry.as_deref().unwrap_or(name);
     let dash = if name.is_empty() { "" } else { "-" };
     format!("{REFUSED_PREFIX}{}-{}{dash}{}.json", receipt.product, sanitize(&hostname()), sanitize(name))
 }
 
-/// Whether this is a result of [`refused`].
+/// Returns whether this is the name of the report on a [`refused`] run.
 pub(super) fn is_refused(name: &str) -> bool {
     name.starts_with(REFUSED_PREFIX)
 }
 
-/// The report of a failed archive.
+/// Returns the name of the report on a failed archive.
 pub(super) fn failed_report(archive: &str, number: u32) -> String {
     format!("{}.json", failed(archive, number))
 }
 
-/// The archive name and number that belong to a [`failed_report`].
+/// Parses the name of a [`failed_report`] into the name of the archive and the number.
 pub(super) fn failed_of(report: &str) -> Option<(&str, u32)> {
     let failed = report.strip_suffix(".json")?;
     let (archive, number) = match failed.strip_suffix(FAILED_SUFFIX) {
@@ -123,18 +127,22 @@ pub(super) fn failed_of(report: &str) -> Option<(&str, u32)> {
             (failed.strip_suffix(FAILED_SUFFIX)?, digits.parse().ok()?)
         }
     };
-    // Other spellings of the number, such as `.failed.1` and `.failed.02`, are not ours.
-    (check(archive).is_ok() && failed_report(archive, number) == report).then_some((archive, number))
+    // veritar never writes other spellings of the number, such as `.failed.1` and `.failed.02`.
+    if check(archive).is_err() || failed_report(archive, number) != report {
+        return None;
+    }
+    Some((archive, number))
 }
 
-/// A new hidden name for a file that `host` (8 hexadecimal digits) writes and that will become `name`.
+/// Returns a new hidden name for a file that will later be renamed to `name`. `host` identifies the writing host with 8
+/// hexadecimal digits.
 pub(super) fn partial(name: &str, host: &str) -> String {
     // Each `RandomState` has its own random keys.
     let digits = RandomState::new().hash_one(name) & 0xffff_ffff;
     format!(".{name}{PARTIAL_INFIX}{host}-{digits:08x}")
 }
 
-/// The host in a result of [`partial`].
+/// Returns the host in the name of a [`partial`] file, or `None` for any other name.
 pub(super) fn host_of_partial(name: &str) -> Option<&str> {
     let is_hex = |digits: &str| {
         digits.len() == PARTIAL_DIGITS && digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))

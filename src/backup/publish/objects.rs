@@ -1,7 +1,8 @@
-//! Archives in an object store. An upload is no object before it is finished, so it needs no hidden name.
+//! Implements [`Files`] and publishing for an object store. An upload is invisible until it is finished, so it needs no
+//! hidden name.
 //!
-//! A store has no locks, and a finished upload replaces what has its name. So a small object reserves the name first, which only one run can
-//! write. The receipt is written last.
+//! A store cannot lock a directory, and finishing an upload replaces any object of the same name. A run therefore first
+//! reserves the name of its archive by creating a small object, which only one run can do. The receipt is written last.
 
 use std::collections::BTreeMap;
 use std::collections::hash_map::RandomState;
@@ -19,50 +20,56 @@ use super::files::{FileState, Files, WriteContent};
 use super::writer::Output;
 use super::{
     ArchiveWriter, Leftover, PendingArchive, PublishError, PublishedArchive, ReadBack, Unpublished, WrittenArchive,
-    check_receipt, compare, keep_report, names,
+    check_receipt, compare_read_back, keep_report, names,
 };
 
-/// After this time, the run that reserved a name has ended.
+/// A reservation that is older than this is assumed to belong to a run that has ended.
 const MAX_UPLOAD_SECONDS: i64 = 7 * 86_400;
 
-/// A larger file that is written in any order waits for its upload in a temporary file.
+/// A file that needs random access is buffered before its upload. Above this size, the buffer moves from memory to a
+/// temporary file.
 const MAX_SPOOLED_BYTES: usize = 128 << 20;
 
-/// A folder of objects.
+/// The objects under one prefix, treated as a directory.
 #[derive(Debug)]
-pub(super) struct ObjectFolder {
+pub(super) struct ObjectDirectory {
     url: ObjectUrl,
     path: PathBuf,
-    /// Name and size of each object, as last listed.
+    /// The name and size of each object, from the last listing.
     listed: Mutex<BTreeMap<String, u64>>,
-    /// Receipts that were read. They do not change, several steps need them, and each costs a request.
+    /// A cache of the receipts that were read. They do not change, several steps need them, and each read costs a
+    /// request.
     receipts: Mutex<BTreeMap<String, Vec<u8>>>,
 }
 
-impl ObjectFolder {
+impl ObjectDirectory {
     pub(super) fn new(url: &ObjectUrl) -> Self {
         let url = url.folder();
         Self { path: url.to_string().into(), url, listed: Mutex::default(), receipts: Mutex::default() }
     }
 
-    /// Lists the folder, which shows whether the store can be used.
+    /// Lists the directory, which shows whether the store can be used.
     pub(super) fn open(url: &ObjectUrl) -> Result<Self, PublishError> {
-        let folder = Self::new(url);
-        folder.list()?;
-        Ok(folder)
+        let directory = Self::new(url);
+        directory.list()?;
+        Ok(directory)
     }
 
-    /// Removes the reservations of crashed runs. The parts of their uploads cannot be listed: a rule of the bucket removes them.
+    /// Removes the reservations of crashed runs. veritar cannot list the parts of their uploads, so a lifecycle rule of
+    /// the bucket must remove those.
     pub(super) fn remove_leftovers(&self) -> Result<Vec<Leftover>, PublishError> {
         let now = Timestamp::now().as_second();
         let is_old =
             |info: &ObjectInfo| info.modified.is_some_and(|time| now.saturating_sub(time) > MAX_UPLOAD_SECONDS);
-        let found = self.list()?.into_iter().filter(|(name, info)| names::is_reservation(name) && is_old(info));
-        let remove = |(name, info): (String, ObjectInfo)| {
-            let kept = self.remove(&name).is_err().then_some("it cannot be removed");
-            Leftover { path: self.path_of(&name), bytes: info.bytes, kept }
-        };
-        Ok(found.map(remove).collect())
+
+        let mut leftovers = Vec::new();
+        for (name, info) in self.list()? {
+            if names::is_reservation(&name) && is_old(&info) {
+                let kept = if self.remove(&name).is_ok() { None } else { Some("it cannot be removed") };
+                leftovers.push(Leftover { path: self.path_of(&name), bytes: info.bytes, kept });
+            }
+        }
+        Ok(leftovers)
     }
 
     fn list(&self) -> Result<Vec<(String, ObjectInfo)>, PublishError> {
@@ -91,7 +98,7 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Files for ObjectFolder {
+impl Files for ObjectDirectory {
     fn path(&self) -> &Path {
         &self.path
     }
@@ -131,7 +138,7 @@ impl Files for ObjectFolder {
     fn write_large(&self, name: &str, write: WriteContent<'_>) -> Result<(), PublishError> {
         let mut spool = tempfile::spooled_tempfile(MAX_SPOOLED_BYTES);
         write(&mut spool).map_err(|error| {
-            // Errors of the store have no number.
+            // An error with an OS error code comes from the temporary file, because errors of the store have none.
             let error = match error.raw_os_error() {
                 Some(_) => io::Error::other(format!("temporary file: {error}; TMPDIR names the folder for it")),
                 None => error,
@@ -140,7 +147,9 @@ impl Files for ObjectFolder {
         })?;
         self.check_free(name)?;
         let mut upload = || {
-            let mut upload = self.url_of(name)?.upload(spool.seek(io::SeekFrom::End(0))?)?;
+            let url = self.url_of(name)?;
+            let size = spool.seek(io::SeekFrom::End(0))?;
+            let mut upload = url.upload(size)?;
             spool.rewind()?;
             io::copy(&mut io::BufReader::with_capacity(CHUNK_BYTES, &mut spool), &mut upload)?;
             upload.finish()
@@ -155,13 +164,12 @@ impl Files for ObjectFolder {
     fn write_new(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError> {
         let write = || {
             let url = self.url_of(name)?;
-            // If the answer to the first attempt was lost, a second one finds what the first has written.
+            // If the answer to a first attempt was lost, the retry finds the object that this attempt created. Its
+            // content shows that it is ours.
             Ok(url.put_new(bytes.to_vec())? || url.read_up_to(bytes.len() as u64 + 1)? == bytes)
         };
-        match write().map_err(PublishError::io("write", self.path_of(name)))? {
-            true => Ok(()),
-            false => Err(PublishError::Exists { path: self.path_of(name) }),
-        }
+        let is_ours = write().map_err(PublishError::io("write", self.path_of(name)))?;
+        if is_ours { Ok(()) } else { Err(PublishError::Exists { path: self.path_of(name) }) }
     }
 
     fn write(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError> {
@@ -177,12 +185,13 @@ impl Files for ObjectFolder {
         Ok(())
     }
 
-    /// A store answers after the change is durable.
+    /// Does nothing, because a store only answers a request after the change is durable.
     fn sync(&self) -> Result<(), PublishError> {
         Ok(())
     }
 
-    /// Who can write is decided by the rules of the bucket, which cannot be read with the rights of a backup.
+    /// Always returns `false`. The bucket's policy decides who can write, and the credentials of a backup cannot read
+    /// it.
     fn is_writable_by_all(&self) -> io::Result<bool> {
         Ok(false)
     }
@@ -193,9 +202,9 @@ impl Files for ObjectFolder {
         expected_bytes: Option<u64>,
         hashes: HashAlgorithms,
     ) -> Result<(PendingArchive, ArchiveWriter), PublishError> {
-        let run = format!("{} {:016x}\n", Timestamp::now(), RandomState::new().hash_one(name));
+        let unique_content = format!("{} {:016x}\n", Timestamp::now(), RandomState::new().hash_one(name));
         let reservation = names::reservation(name);
-        self.write_new(&reservation, run.as_bytes()).map_err(|error| match error {
+        self.write_new(&reservation, unique_content.as_bytes()).map_err(|error| match error {
             PublishError::Exists { path } => PublishError::Rejected {
                 path: self.path_of(name),
                 reason: format!(
@@ -205,33 +214,37 @@ impl Files for ObjectFolder {
             },
             error => error,
         })?;
+
         let upload = SharedUpload::default();
-        let pending = PendingUpload { folder: self, name: name.to_owned(), upload: upload.clone() };
+        // From here on, an error drops `pending`, which removes the reservation.
+        let pending = PendingUpload { directory: self, name: name.to_owned(), upload: upload.clone() };
         for name in [name, &names::receipt(name)] {
-            pending.folder.check_free(name)?;
+            pending.directory.check_free(name)?;
         }
-        let started = pending.folder.url_of(name).and_then(|url| url.upload(expected_bytes.unwrap_or_default()));
+
+        let started = pending.directory.url_of(name).and_then(|url| url.upload(expected_bytes.unwrap_or_default()));
         *lock(&upload) = Some(started.map_err(PublishError::io("write", pending.partial_path()))?);
         let writer = ArchiveWriter::new(Output::Store(upload), pending.partial_path(), hashes);
         Ok((Box::new(pending), writer))
     }
 }
 
-/// An upload that the writer fills, and that is finished or removed later.
+/// An upload that is shared between the [`ArchiveWriter`], which fills it, and the [`PendingUpload`], which finishes or
+/// aborts it.
 pub(super) type SharedUpload = Arc<Mutex<Option<Upload>>>;
 
 /// An archive that is being uploaded. Dropping this removes its parts, and releases its name.
 #[derive(Debug)]
 pub(super) struct PendingUpload {
-    folder: Arc<ObjectFolder>,
+    directory: Arc<ObjectDirectory>,
     name: String,
     upload: SharedUpload,
 }
 
 impl PendingUpload {
-    /// Removes the finished archive, because of `cause`.
+    /// Undoes the publication after the error `cause`, by removing the finished object. Returns the error to report.
     fn withdraw(&self, cause: PublishError) -> PublishError {
-        match self.folder.remove(&self.name) {
+        match self.directory.remove(&self.name) {
             Ok(()) => cause,
             Err(error) => PublishError::NotWithdrawn { path: self.partial_path(), cause: Box::new(cause), error },
         }
@@ -240,7 +253,7 @@ impl PendingUpload {
 
 impl Unpublished for PendingUpload {
     fn partial_path(&self) -> PathBuf {
-        self.folder.path_of(&self.name)
+        self.directory.path_of(&self.name)
     }
 
     fn publish(
@@ -250,12 +263,14 @@ impl Unpublished for PendingUpload {
         read_back: ReadBack<'_>,
     ) -> Result<PublishedArchive, PublishError> {
         let rejected = |reason: &str| PublishError::Rejected { path: self.partial_path(), reason: reason.to_owned() };
-        let data = check_receipt(&*self.folder, &self.name, receipt, &written)?;
-        self.folder.check_free(&self.name)?;
+        let parsed_receipt = check_receipt(&*self.directory, &self.name, receipt, &written)?;
+        self.directory.check_free(&self.name)?;
+
         let upload = lock(&self.upload).take().ok_or_else(|| rejected("it was published already"))?;
         let finished = upload.finish();
-        let object = match (finished, self.folder.url_of(&self.name).and_then(|url| url.object())) {
-            // Also if only the answer to the last request was lost.
+        let object = match (finished, self.directory.url_of(&self.name).and_then(|url| url.object())) {
+            // An object of the right size is accepted even after an error, because only the answer to the last request
+            // may have been lost.
             (_, Ok(object)) if object.info().bytes == written.bytes() => object,
             (Err(error), _) => return Err(PublishError::io("write", self.partial_path())(error)),
             (Ok(()), Ok(_)) => {
@@ -264,40 +279,41 @@ impl Unpublished for PendingUpload {
             (Ok(()), Err(error)) => return Err(self.withdraw(PublishError::io("find", self.partial_path())(error))),
         };
         let receipt_name = names::receipt(&self.name);
+
         let checked = if matches!(read_back, ReadBack::No) {
             Ok(())
         } else {
-            let read = compare(SourceReader(object.open().source), &written, &data);
+            let read = compare_read_back(SourceReader(object.open().source), &written, &parsed_receipt);
             read.map_err(PublishError::io("read back", self.partial_path())).and_then(|same| same.map_err(rejected))
         };
-        if let Err(error) = checked.and_then(|()| self.folder.write_new(&receipt_name, receipt)) {
+        if let Err(error) = checked.and_then(|()| self.directory.write_new(&receipt_name, receipt)) {
             return Err(self.withdraw(error));
         }
-        Ok(written.published(&*self.folder, &self.name))
+        Ok(written.published(&*self.directory, &self.name))
     }
 
     fn lock(&self, lock: ObjectLock, receipt: &mut dyn FnMut(Timestamp) -> Vec<u8>) -> Result<(), PublishError> {
         let receipt_name = names::receipt(&self.name);
-        let locked = self.folder.url_of(&self.name).and_then(|archive| archive.lock(lock));
+        let locked = self.directory.url_of(&self.name).and_then(|archive| archive.lock(lock));
         let end = locked.map_err(PublishError::io("lock", self.partial_path()))?;
-        let written = self.folder.url_of(&receipt_name).and_then(|url| {
+        let written = self.directory.url_of(&receipt_name).and_then(|url| {
             url.put(receipt(end))?;
             url.lock(lock)
         });
-        written.map(drop).map_err(PublishError::io("lock", self.folder.path_of(&receipt_name)))
+        written.map(drop).map_err(PublishError::io("lock", self.directory.path_of(&receipt_name)))
     }
 
-    /// Removes the parts, which are no object.
+    /// Aborts the upload, which removes its parts, and writes the report.
     fn keep_report(self: Box<Self>, report: &[u8]) -> Result<PathBuf, PublishError> {
         let _ = lock(&self.upload).take();
-        keep_report(&*self.folder, &self.name, report)
+        keep_report(&*self.directory, &self.name, report)
     }
 }
 
 impl Drop for PendingUpload {
     fn drop(&mut self) {
         let _ = lock(&self.upload).take();
-        // If this fails, a later run removes it.
-        let _ = self.folder.remove(&names::reservation(&self.name));
+        // If this fails, a later run removes the reservation.
+        let _ = self.directory.remove(&names::reservation(&self.name));
     }
 }

@@ -1,4 +1,5 @@
-//! Writes the PAR2 files of a published archive. Each gets its name when it is complete, the index last.
+//! Writes the PAR2 files of a published archive: a volume with the recovery data, and then an index. Each file gets its
+//! name only when it is complete.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,7 +13,8 @@ impl TargetFolder {
     /// Reads `archive` again, and writes its PAR2 files. Ends early if `stop` is set.
     ///
     /// # Errors
-    /// The archive cannot be read or has changed, or a file cannot be written or locked. The archive is not touched.
+    /// Fails if the archive cannot be read or has changed, or if a file cannot be written or locked. The archive itself
+    /// is never modified.
     pub(crate) fn write_parity(
         &self,
         archive: &PublishedArchive,
@@ -21,13 +23,15 @@ impl TargetFolder {
         threads: usize,
         stop: &AtomicBool,
     ) -> Result<(), PublishError> {
-        let (files, names) = (&*self.files, [layout.volume_name(), layout.index_name()]);
+        let files = &*self.files;
+        let names = [layout.volume_name(), layout.index_name()];
         let [volume_name, index_name] = &names;
         for name in &names {
             if files.exists(name)? {
                 return Err(PublishError::Exists { path: files.path_of(name) });
             }
         }
+
         let content = files.read_at(&layout.archive).map_err(PublishError::io("read", archive.archive.clone()))?;
         // One digest is enough, and BLAKE3 is faster.
         let blake3 = archive.digests.blake3.is_some();
@@ -39,7 +43,8 @@ impl TargetFolder {
                 if stop.load(Ordering::Relaxed) { Err(io::Error::other("interrupted")) } else { Ok(()) }
             })?;
             // PAR2 files of a damaged archive would preserve the damage.
-            let (read, written) = (hasher.finish(), archive.digests);
+            let read = hasher.finish();
+            let written = archive.digests;
             if read.blake3.or(read.sha256) != written.blake3.or(written.sha256) {
                 return Err(io::Error::other(
                     "the archive has changed since it was verified; check the disk or the store",
@@ -48,9 +53,12 @@ impl TargetFolder {
             Ok(())
         })?;
         files.write_new(index_name, &index)?;
-        let Some(lock) = lock else { return Ok(()) };
-        names
-            .iter()
-            .try_for_each(|name| files.protect(name, lock).map_err(PublishError::io("lock", files.path_of(name))))
+
+        if let Some(lock) = lock {
+            for name in &names {
+                files.protect(name, lock).map_err(PublishError::io("lock", files.path_of(name)))?;
+            }
+        }
+        Ok(())
     }
 }

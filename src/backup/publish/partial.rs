@@ -1,4 +1,5 @@
-//! Hidden files that are still being written, and those that crashed runs left behind.
+//! Creates partial files, which are hidden while they are being written, and removes those that crashed runs left
+//! behind.
 
 use std::fs::File;
 use std::io;
@@ -12,11 +13,12 @@ use super::dir::{self, Dir};
 use super::files::{Files as _, WriteContent};
 use super::{PublishError, names};
 
-/// Seconds after which an unchanged partial file of another host is a leftover. Locks may not reach over the network, so
-/// they do not tell whether its run is alive.
+/// Another host's partial file counts as abandoned after it has not changed for this long. File locks may not work
+/// across the network, so they cannot show whether that host's run is alive.
 const MAX_IDLE_SECONDS: i64 = 86_400;
 
-/// Identifies this host in the names of partial files. It contains the machine ID, because hosts can have the same name.
+/// A short digest that identifies this host in the names of partial files. It covers the machine ID, because hosts can
+/// have the same name.
 static HOST: LazyLock<String> = LazyLock::new(|| {
     let mut identity = std::fs::read("/etc/machine-id").unwrap_or_default();
     identity.extend(rustix::system::uname().nodename().to_bytes());
@@ -27,15 +29,15 @@ static HOST: LazyLock<String> = LazyLock::new(|| {
 /// A partial file of a crashed run, or of a run whose lock file was deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leftover {
-    /// Its path.
+    /// The path of the file.
     pub path: PathBuf,
-    /// Its size.
+    /// The size of the file.
     pub bytes: u64,
-    /// Why it was kept; `None` if it was removed.
+    /// The reason why the file was kept, or `None` if it was removed.
     pub kept: Option<&'static str>,
 }
 
-/// A new hidden name for a file that will become `name`.
+/// Returns a new hidden name for a file that will later be renamed to `name`.
 pub(super) fn partial_name(name: &str) -> String {
     names::partial(name, &HOST)
 }
@@ -47,34 +49,39 @@ pub(super) fn create_partial(dir: &Dir, name: &str) -> Result<(String, File), Pu
     Ok((partial, file))
 }
 
-/// Removes the partial files of crashed runs. The caller must hold the folder's lock.
+/// Removes the partial files of crashed runs. The caller must hold the directory's lock.
 pub(super) fn remove_leftovers(dir: &Dir) -> Result<Vec<Leftover>, PublishError> {
     let names = dir.names()?;
     let mut partials = names.iter().filter_map(|name| Some((name, names::host_of_partial(name)?))).peekable();
     if partials.peek().is_none() {
         return Ok(Vec::new());
     }
-    // A file server may map users, and has its own clock: a new file shows both. A full disk may refuse it.
-    let (own, now) = new_file_attributes(dir).unwrap_or((rustix::process::geteuid().as_raw(), i64::MIN));
+
+    // A file server may map user IDs and has its own clock, so both are taken from a new file. If a full disk refuses
+    // that file, the fallback time makes every other host's file look recent.
+    let (own_uid, now) = new_file_attributes(dir).unwrap_or((rustix::process::geteuid().as_raw(), i64::MIN));
     let mut leftovers = Vec::new();
     for (name, host) in partials {
         let Ok(Some(stat)) = dir.stat(name) else { continue };
-        let kept = if !dir::is_regular_file(&stat) || stat.st_uid != own {
+        let kept = if !dir::is_regular_file(&stat) || stat.st_uid != own_uid {
             Some("another user owns it")
         } else if host != *HOST && now.saturating_sub(dir::modified(&stat)) < MAX_IDLE_SECONDS {
             Some("another host may be writing it; it is removed when it has not changed for a day")
         } else if !dir.open_file(name).is_ok_and(|file| file.try_lock().is_ok()) {
-            // If the folder's lock file was deleted, another run may be alive; it holds a lock on its partial file.
+            // If the directory's lock file was deleted, another run may still be active. Such a run holds a lock on its
+            // partial file.
             Some("another process uses it")
+        } else if dir.remove(name).is_err() {
+            Some("it cannot be removed")
         } else {
-            dir.remove(name).is_err().then_some("it cannot be removed")
+            None
         };
         leftovers.push(Leftover { path: dir.path_of(name), bytes: dir::size(&stat), kept });
     }
     Ok(leftovers)
 }
 
-/// The owner and modification time that a new file gets.
+/// Returns the owner and the modification time that a new file gets.
 fn new_file_attributes(dir: &Dir) -> io::Result<(u32, i64)> {
     let name = partial_name("new");
     let stat = dir.create(&name).and_then(|file| Ok(rustix::fs::fstat(file)?));
@@ -82,7 +89,7 @@ fn new_file_attributes(dir: &Dir) -> io::Result<(u32, i64)> {
     stat.map(|stat| (stat.st_uid, dir::modified(&stat)))
 }
 
-/// A file that is written and synced, but still hidden. Dropping it removes it.
+/// A file that is written and synced, but still hidden. It is removed on drop unless it was published.
 pub(super) struct PartialFile<'a> {
     dir: &'a Dir,
     name: &'a str,
@@ -96,13 +103,13 @@ impl<'a> PartialFile<'a> {
 
     pub(super) fn write_with(dir: &'a Dir, name: &'a str, write: WriteContent<'_>) -> Result<Self, PublishError> {
         let (partial, mut file) = create_partial(dir, name)?;
-        let this = Self { dir, name, partial };
-        let path = || dir.path_of(&this.partial);
+        let partial_file = Self { dir, name, partial };
+        let path = || dir.path_of(&partial_file.partial);
         write(&mut file).map_err(PublishError::io("write", path()))?;
         if !dir.is_shared {
             file.sync_all().map_err(PublishError::io("fsync", path()))?;
         }
-        Ok(this)
+        Ok(partial_file)
     }
 
     /// Renames the file to its final name.
@@ -113,7 +120,7 @@ impl<'a> PartialFile<'a> {
 
 impl Drop for PartialFile<'_> {
     fn drop(&mut self) {
-        // Fails after `publish`, because the hidden name does not exist any more.
+        // After `publish`, this fails harmlessly, because the hidden name no longer exists.
         let _ = self.dir.remove(&self.partial);
     }
 }

@@ -13,7 +13,7 @@ use veritar_verify::{DigestHasher, HashAlgorithms};
 use super::{Files, PublishError, Target};
 use crate::naming::{hostname, sanitize};
 
-/// The most that is read of a record. Each crash adds at most one path of 4 KiB.
+/// The maximum number of bytes that are read from a record. Each crash adds at most one path of 4 KiB.
 const MAX_BYTES: u64 = 1 << 20;
 
 /// A path that a run intended to delete.
@@ -51,7 +51,7 @@ impl PathRecord {
         &self.paths
     }
 
-    /// The path or URL of the file, for messages.
+    /// Returns the path or URL of the file, for messages.
     pub(crate) fn location(&self) -> PathBuf {
         self.files.path_of(&self.file_name)
     }
@@ -74,7 +74,8 @@ impl PathRecord {
     }
 }
 
-/// The digest distinguishes names that are equal after they were shortened and sanitized.
+/// Returns the name of the record's file. It ends with a digest, which distinguishes names that become equal when they
+/// are shortened and sanitized.
 fn file_name(host: &str, backup_name: &str) -> String {
     let identity = format!("{host}\0{backup_name}");
     let digest = DigestHasher::of(HashAlgorithms::SHA256, identity.as_bytes()).sha256.unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Reads receipts and failure reports. Takes no lock and reads no archive.
+//! Reads the receipts and failure reports in a target. This takes no lock and reads no archive.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -19,42 +19,43 @@ pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {
     if receipt.archive != archive {
         return Err("its receipt is for another archive".to_owned());
     }
-    // Without it, a backup has no place among the others.
+    // Without a time, the backup cannot be ordered among the others.
     if receipt.created == Timestamp::default() {
         return Err("its receipt is invalid: it does not say when the backup was taken".to_owned());
     }
     Ok(receipt)
 }
 
-/// What people have decided about the series in a folder.
-pub(super) fn decisions(folder: &dyn Files) -> Result<SeriesDecisions, PublishError> {
-    let mut decisions: SeriesDecisions = read_decisions(folder, SeriesDecisions::FILE)?;
-    decisions.add_acceptances(read_decisions(folder, SeriesDecisions::ACCEPTANCES_FILE)?);
+/// Reads the decisions that the user has made with `veritar series`.
+pub(super) fn decisions(files: &dyn Files) -> Result<SeriesDecisions, PublishError> {
+    let mut decisions: SeriesDecisions = read_decisions(files, SeriesDecisions::FILE)?;
+    decisions.add_acceptances(read_decisions(files, SeriesDecisions::ACCEPTANCES_FILE)?);
     Ok(decisions)
 }
 
-/// Parses one of the files with decisions. A missing file has none.
-fn read_decisions<T: DeserializeOwned + Default>(folder: &dyn Files, name: &str) -> Result<T, PublishError> {
-    let Some(json) = read_file(folder, name)? else { return Ok(T::default()) };
+/// Parses one of the files with decisions. A missing file counts as empty.
+fn read_decisions<T: DeserializeOwned + Default>(files: &dyn Files, name: &str) -> Result<T, PublishError> {
+    let Some(json) = read_file(files, name)? else { return Ok(T::default()) };
     parse_json(&json).map_err(|error| {
         let reason = format!("{error}; mend it, or delete it if its decisions are no longer needed");
         let error = io::Error::new(io::ErrorKind::InvalidData, reason);
-        PublishError::io("read", folder.path_of(name))(error)
+        PublishError::io("read", files.path_of(name))(error)
     })
 }
 
-/// What the receipts in a folder say about earlier backups.
+/// The earlier backups in a directory, according to their receipts.
 #[derive(Debug, Default)]
 pub struct History {
     /// The names of all files in the directory, sorted.
     pub names: Vec<String>,
-    /// All that can be read, without details, the oldest first.
+    /// All readable receipts, oldest first and without their details.
     pub receipts: Vec<Receipt>,
-    /// One for each that cannot be read. It may be another host's, and must not prevent the backups of this one.
+    /// An error for each receipt that cannot be read. Such a receipt may belong to another host, so it must not prevent
+    /// this host's backups.
     pub unreadable: Vec<PublishError>,
-    /// What people have decided about the series.
+    /// The decisions that the user has made with `veritar series`.
     pub decisions: SeriesDecisions,
-    /// Why these cannot be read. That must not prevent a backup, but nothing may be deleted then.
+    /// The error from reading the decisions, if any. It must not prevent a backup, but it prevents all deletions.
     pub invalid_decisions: Option<PublishError>,
 }
 
@@ -62,22 +63,23 @@ impl History {
     /// Reads the receipts in `target`. Takes no lock.
     ///
     /// # Errors
-    /// The folder cannot be read.
+    /// Fails if the directory cannot be read.
     pub fn read(target: &Target) -> Result<Self, PublishError> {
         Self::of(&*target.files()?)
     }
 
-    pub(super) fn of(folder: &dyn Files) -> Result<Self, PublishError> {
-        // First, because a store answers questions about single files from its last listing.
-        let names = folder.names()?;
-        let (decisions, invalid_decisions) = match decisions(folder) {
+    pub(super) fn of(files: &dyn Files) -> Result<Self, PublishError> {
+        // The listing comes first, because an object store answers questions about single files from its last listing.
+        let names = files.names()?;
+        let (decisions, invalid_decisions) = match decisions(files) {
             Ok(decisions) => (decisions, None),
             Err(error) => (SeriesDecisions::default(), Some(error)),
         };
+
         let mut history = Self { names, decisions, invalid_decisions, ..Self::default() };
         for file in &history.names {
             let Some(archive) = names::archive_of(file) else { continue };
-            match read_file(folder, file) {
+            match read_file(files, file) {
                 Ok(json) => {
                     let receipt = json.and_then(|json| parse(archive, &json).ok());
                     history.receipts.extend(receipt.map(Receipt::without_details));
@@ -89,27 +91,31 @@ impl History {
         Ok(history)
     }
 
-    /// The history for people who decide about it.
+    /// Returns the history only if its decisions could be read. Callers that delete archives or change decisions need
+    /// this.
     ///
     /// # Errors
-    /// The earlier decisions cannot be read.
+    /// Returns the error from reading the decisions.
     pub fn with_decisions(self) -> Result<Self, PublishError> {
-        self.invalid_decisions.map_or(Ok(Self { invalid_decisions: None, ..self }), Err)
+        match self.invalid_decisions {
+            Some(error) => Err(error),
+            None => Ok(self),
+        }
     }
 
-    /// All series, sorted.
+    /// Returns all series in sorted order.
     pub fn series(&self) -> BTreeSet<SeriesId> {
         self.decisions.ids(self.receipts.iter()).into_iter().collect()
     }
 
-    /// The sequence number for the next archive of the series `name`. It is greater than all existing ones, including
-    /// those of other machines.
+    /// Returns the sequence number for the next archive of the series `name`. It is greater than all existing ones,
+    /// including those of other machines.
     pub fn next_sequence(&self, name: &str) -> u64 {
-        let own = self.receipts.iter().filter(|receipt| self.decisions.current_name(&receipt.family) == name);
-        own.map(|receipt| receipt.sequence.saturating_add(1)).max().unwrap_or(1)
+        let in_series = self.receipts.iter().filter(|receipt| self.decisions.current_name(&receipt.family) == name);
+        in_series.map(|receipt| receipt.sequence.saturating_add(1)).max().unwrap_or(1)
     }
 
-    /// Whether anything in the directory has this name.
+    /// Returns whether anything in the directory has this name.
     pub(super) fn has_file(&self, name: &str) -> bool {
         self.names.binary_search_by(|known| known.as_str().cmp(name)).is_ok()
     }
@@ -118,78 +124,88 @@ impl History {
 /// A receipt, or the report on a failed archive.
 #[derive(Debug)]
 pub(crate) struct FoundReceipt {
-    /// Its file name.
+    /// The name of the file.
     pub file: String,
-    /// Whether it is the report on a failed run.
+    /// Whether the file is the report on a failed run.
     pub is_failure: bool,
-    /// Whether it is an empty file, which a failed run leaves when it cannot write its report.
+    /// Whether the file is the empty report that a failed run leaves when it cannot write a real one.
     pub is_bare_failure: bool,
     /// Whether the archive of a receipt exists, and has the size that the receipt gives.
     pub has_archive: bool,
-    /// The PAR2 files that a receipt names, and that do not exist.
+    /// The PAR2 files that the receipt lists but that do not exist.
     pub missing_parity: Vec<String>,
-    /// Its content, or why it is of no use.
+    /// The parsed content, or the reason why it cannot be used.
     pub receipt: Result<Receipt, String>,
 }
 
-/// Each receipt and failure report in `target`, in no particular order, and what people have decided about the series, if that can be read.
+/// Reads every receipt and failure report in `target`, in no particular order. It also returns the user's decisions
+/// about the series, or the error from reading them.
 ///
 /// # Errors
-/// The folder cannot be read.
+/// Fails if the directory cannot be read.
 pub(crate) fn survey(
     target: &Target,
 ) -> Result<(Vec<FoundReceipt>, Result<SeriesDecisions, PublishError>), PublishError> {
-    let (folder, mut found) = (target.files()?, Vec::new());
-    for file in folder.names()? {
-        let of_failure = names::failed_of(&file).map(|(archive, _)| archive);
-        let of_failure = of_failure.or(names::is_refused(&file).then_some(""));
-        let Some(archive) = of_failure.or(names::archive_of(&file)) else { continue };
-        let (receipt, is_failure) = (read(&*folder, &file, archive), of_failure.is_some());
+    let files = target.files()?;
+    let mut found = Vec::new();
+    for file in files.names()? {
+        let (archive, is_failure) = if let Some((archive, _number)) = names::failed_of(&file) {
+            (archive, true)
+        } else if names::is_refused(&file) {
+            // A refused run has no archive.
+            ("", true)
+        } else if let Some(archive) = names::archive_of(&file) {
+            (archive, false)
+        } else {
+            continue;
+        };
+
+        let receipt = read(&*files, &file, archive);
         let is_present =
-            |receipt: &Receipt| archive_state(&*folder, archive, Some(receipt.bytes)) == ArchiveState::Present;
+            |receipt: &Receipt| archive_state(&*files, archive, Some(receipt.bytes)) == ArchiveState::Present;
         let has_archive = !is_failure && receipt.as_ref().is_ok_and(is_present);
         let parity = receipt.iter().flat_map(names::parity);
-        let missing_parity = parity.filter(|file| !is_file(&*folder, file)).cloned().collect();
-        let is_bare_failure = names::is_refused(&file) && matches!(folder.state(&file), Ok(FileState::File(0)));
+        let missing_parity = parity.filter(|file| !is_file(&*files, file)).cloned().collect();
+        let is_bare_failure = names::is_refused(&file) && matches!(files.state(&file), Ok(FileState::File(0)));
         found.push(FoundReceipt { file, is_failure, is_bare_failure, has_archive, missing_parity, receipt });
     }
-    Ok((found, decisions(&*folder)))
+    Ok((found, decisions(&*files)))
 }
 
-/// The receipt or report `file` on `archive`, or why it is of no use.
-pub(super) fn read(folder: &dyn Files, file: &str, archive: &str) -> Result<Receipt, String> {
-    let json = read_file(folder, file).map_err(|error| error.to_string())?;
+/// Reads the receipt or report `file`, which must describe `archive`. The error is the reason why it cannot be used.
+pub(super) fn read(files: &dyn Files, file: &str, archive: &str) -> Result<Receipt, String> {
+    let json = read_file(files, file).map_err(|error| error.to_string())?;
     parse(archive, &json.ok_or("not a regular file, or too large")?)
 }
 
-/// The content of a receipt or report; `None` if it is not a regular file, or is too large.
-pub(super) fn read_file(folder: &dyn Files, name: &str) -> Result<Option<Vec<u8>>, PublishError> {
-    let read = || match folder.state(name)? {
-        FileState::File(bytes) if bytes <= MAX_RECEIPT_BYTES => folder.read(name, MAX_RECEIPT_BYTES).map(Some),
+/// Reads a receipt or report. Returns `None` if it is not a regular file, or is too large.
+pub(super) fn read_file(files: &dyn Files, name: &str) -> Result<Option<Vec<u8>>, PublishError> {
+    let read = || match files.state(name)? {
+        FileState::File(bytes) if bytes <= MAX_RECEIPT_BYTES => files.read(name, MAX_RECEIPT_BYTES).map(Some),
         _ => Ok(None),
     };
-    read().map_err(PublishError::io("read", folder.path_of(name)))
+    read().map_err(PublishError::io("read", files.path_of(name)))
 }
 
-/// Whether a regular file has this name.
-pub(super) fn is_file(folder: &dyn Files, name: &str) -> bool {
-    matches!(folder.state(name), Ok(FileState::File(_)))
+/// Returns whether a regular file has this name.
+pub(super) fn is_file(files: &dyn Files, name: &str) -> bool {
+    matches!(files.state(name), Ok(FileState::File(_)))
 }
 
-/// An archive compared with its receipt.
+/// The result of comparing an archive's size with its receipt.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ArchiveState {
-    /// A regular file of the right size.
+    /// The archive is a regular file of the right size.
     Present,
-    /// It was deleted, or a run crashed between deleting it and its receipt.
+    /// The archive does not exist. Someone deleted it, or a run crashed between deleting it and deleting its receipt.
     Missing,
-    /// Not the file that the receipt describes, or it cannot be examined.
+    /// The file is not the one that the receipt describes, or it cannot be examined.
     Mismatched,
 }
 
-/// Compares an archive with the size in its receipt; `None` if that is unknown.
-pub(super) fn archive_state(folder: &dyn Files, archive: &str, bytes: Option<u64>) -> ArchiveState {
-    match folder.state(archive) {
+/// Compares an archive with the size in its receipt. If `bytes` is `None`, any size matches.
+pub(super) fn archive_state(files: &dyn Files, archive: &str, bytes: Option<u64>) -> ArchiveState {
+    match files.state(archive) {
         Ok(FileState::Missing) => ArchiveState::Missing,
         Ok(FileState::File(size)) if bytes.is_none_or(|bytes| size == bytes) => ArchiveState::Present,
         Ok(_) | Err(_) => ArchiveState::Mismatched,

@@ -18,8 +18,8 @@ use super::keep::{KeepReason, Retention};
 use super::receipts::{ArchiveState, History, archive_state, is_file};
 use super::{PublishError, Target, TargetFolder, holds, names, recheck};
 
-/// Stands for an archive that is not published yet. Its real name may still be taken by an existing archive, whereas no
-/// archive has a name that starts with a dot.
+/// The placeholder name of an archive that is not published yet. Its real name could still clash with an existing
+/// archive. This name cannot, because no archive name starts with a dot.
 const NEXT_ARCHIVE: &str = ".next";
 
 /// The result of applying a retention policy. All lists have the oldest archive first.
@@ -27,9 +27,9 @@ const NEXT_ARCHIVE: &str = ".next";
 pub struct Expired {
     /// Archives that were deleted together with their receipts and PAR2 files, or would be in a dry run.
     pub archives: Vec<PathBuf>,
-    /// Archives that are kept because they have another size than their receipts say.
+    /// Archives that are kept because their size differs from their receipt.
     pub mismatched: Vec<PathBuf>,
-    /// Archives that are kept because they have another digest than their receipts say.
+    /// Archives that are kept because their digest differs from their receipt.
     pub damaged: Vec<PathBuf>,
     /// Good archives that are kept, with the reasons.
     pub kept: Vec<(PathBuf, Vec<KeepReason>)>,
@@ -38,7 +38,7 @@ pub struct Expired {
 }
 
 impl Expired {
-    /// The warnings, and one more for each mismatched or damaged archive.
+    /// Returns [`Self::warnings`], plus a warning for each mismatched or damaged archive.
     pub fn all_warnings(&self) -> Vec<String> {
         let damaged = self.damaged.iter().map(|path| damage_warning(path));
         let mismatched = self.mismatched.iter().map(|path| {
@@ -65,6 +65,7 @@ pub struct Pruner {
     files: Arc<dyn Files>,
     policy: Retention,
     mode: Mode,
+    /// The condition of each archive that this run has read or written, by name.
     checked: BTreeMap<String, ArchiveCondition>,
     stop: Arc<AtomicBool>,
 }
@@ -76,15 +77,16 @@ enum Mode {
 }
 
 impl Pruner {
-    /// Creates a pruner for a directory that this run has opened for writing. Setting `stop` ends any reading.
-    pub fn new(folder: &TargetFolder, policy: Retention, stop: Arc<AtomicBool>) -> Self {
-        Self { files: Arc::clone(&folder.files), policy, mode: Mode::Delete, checked: BTreeMap::new(), stop }
+    /// Creates a pruner for a directory that this run has opened for writing. Setting `stop` interrupts the reading of
+    /// archives.
+    pub fn new(directory: &TargetFolder, policy: Retention, stop: Arc<AtomicBool>) -> Self {
+        Self { files: Arc::clone(&directory.files), policy, mode: Mode::Delete, checked: BTreeMap::new(), stop }
     }
 
     /// Creates a pruner that reports what it would delete, takes no lock and changes nothing.
     ///
     /// # Errors
-    /// The directory cannot be opened.
+    /// Fails if the directory cannot be opened.
     pub fn dry_run(target: &Target, policy: Retention, stop: Arc<AtomicBool>) -> Result<Self, PublishError> {
         Ok(Self { files: target.files()?.into(), policy, mode: Mode::DryRun, checked: BTreeMap::new(), stop })
     }
@@ -103,12 +105,13 @@ impl Pruner {
     /// Reports what [`Self::prune_after`] will do once `next` is published.
     pub(crate) fn predict_after(&mut self, next: &Receipt) -> Expired {
         let mut expired = self.run_with_next(Mode::DryRun, next, ArchiveCondition::Intact);
-        let own_path = self.files.path_of(NEXT_ARCHIVE);
-        expired.kept.retain(|(path, _)| *path != own_path);
+        let next_path = self.files.path_of(NEXT_ARCHIVE);
+        expired.kept.retain(|(path, _)| *path != next_path);
         expired
     }
 
-    /// Deletes the archives that expire when `next` is written, as far as existing archives are their witnesses.
+    /// Frees space before `next` is written. It deletes the archives that `next` will cause to expire, but only those
+    /// that already have a witness among the existing archives.
     pub(crate) fn make_room(&mut self, next: &Receipt) -> Expired {
         self.run_with_next(self.mode, next, ArchiveCondition::NotWritten)
     }
@@ -119,7 +122,7 @@ impl Pruner {
         checked.or_insert_with(|| recheck::compare_with_receipt(&*self.files, receipt, &self.stop))
     }
 
-    /// Whether the archive of `receipt` exists with the right size.
+    /// Returns whether the archive of `receipt` exists with the right size.
     pub(crate) fn is_present(&self, receipt: &Receipt) -> bool {
         archive_state(&*self.files, &receipt.archive, Some(receipt.bytes)) == ArchiveState::Present
     }
@@ -129,12 +132,13 @@ impl Pruner {
         History::of(&*self.files)
     }
 
-    /// A warning for each archive that [`Self::check`] found damaged.
+    /// Returns a warning for each archive that [`Self::check`] found damaged.
     pub(crate) fn damage_warnings(&self) -> Vec<String> {
         let damaged = self.checked.iter().filter(|(_, condition)| **condition == ArchiveCondition::Damaged);
         damaged.map(|(name, _)| damage_warning(&self.files.path_of(name))).collect()
     }
 
+    /// Applies the policy as if `next` already existed with this condition.
     fn run_with_next(&mut self, mode: Mode, next: &Receipt, condition: ArchiveCondition) -> Expired {
         let mut receipt = next.clone();
         NEXT_ARCHIVE.clone_into(&mut receipt.archive);
@@ -142,6 +146,7 @@ impl Pruner {
         self.run(mode, Some(next), |inventory| inventory.series_of(NEXT_ARCHIVE))
     }
 
+    /// Applies the policy to the series that `select` chooses, and reads archives until the plan needs no more checks.
     fn run(
         &mut self,
         mode: Mode,
@@ -164,7 +169,9 @@ impl Pruner {
         loop {
             let plan = plan_deletions(&inventory, &series, &self.policy);
             let Some(receipt) = plan.to_check.first() else { return self.apply(&plan, mode) };
-            let (name, condition) = (receipt.archive.clone(), self.check(receipt).clone());
+
+            let name = receipt.archive.clone();
+            let condition = self.check(receipt).clone();
             for stored in inventory.archives.iter_mut().filter(|stored| stored.receipt.archive == name) {
                 stored.condition = condition.clone();
             }
@@ -202,10 +209,12 @@ impl Pruner {
         Ok(Inventory { archives, decisions: history.decisions })
     }
 
+    /// Deletes what `plan` allows, unless this is a dry run, and reports what was deleted and what was kept.
     fn apply(&self, plan: &DeletionPlan<'_>, mode: Mode) -> Expired {
         let path_of = |receipt: &Receipt| self.files.path_of(&receipt.archive);
         let mut expired = Expired::default();
 
+        // Each removal is a receipt, together with the name of its archive if that still exists.
         let archives = plan.deletions.iter().map(|deletion| (deletion.receipt, Some(&deletion.receipt.archive)));
         let receipts_only = plan.obsolete_receipts.iter().map(|receipt| (*receipt, None));
         let mut removals: Vec<(&Receipt, Option<&String>)> = archives.chain(receipts_only).collect();

@@ -10,11 +10,11 @@ use super::names;
 use super::receipts::History;
 use crate::naming::has_time_suffix;
 
-/// The number of such archives that get a warning of their own.
+/// The maximum number of such archives that get a warning of their own.
 const MAX_NAMED: usize = 20;
 
 impl History {
-    /// A warning for each archive in `directory` whose receipt is missing or invalid.
+    /// Returns a warning for each archive in `directory` whose receipt is missing or invalid.
     pub fn unmanaged_warnings(&self, directory: &Path) -> Vec<String> {
         let managed: BTreeSet<&str> = self.receipts.iter().map(|receipt| receipt.archive.as_str()).collect();
         let is_unmanaged = |name: &&String| !managed.contains(name.as_str()) && self.is_archive(name);
@@ -33,7 +33,7 @@ impl History {
         warnings
     }
 
-    /// Whether a name is that of an archive, and not of a sidecar file, a failed archive or an unrelated file.
+    /// Returns whether a name is that of an archive, and not of a sidecar file, a failed archive or an unrelated file.
     fn is_archive(&self, name: &str) -> bool {
         if names::check(name).is_err() || names::held_archive_of(name).is_some() || par2_base(name).is_some() {
             return false;

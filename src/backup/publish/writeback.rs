@@ -5,18 +5,19 @@ use std::io;
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::thread::JoinHandle;
 
-/// Bytes between two fdatasync calls: enough that the calls cost nothing, few enough that the last one is short.
+/// The number of bytes between two fdatasync calls. It is large enough that the calls cost nothing, and small enough
+/// that the last one is short.
 pub(super) const SYNC_INTERVAL_BYTES: u64 = 32 << 20;
 
-/// Calls fdatasync for each message.
-type Thread = (SyncSender<()>, JoinHandle<io::Result<()>>);
+/// The channel to a thread that calls fdatasync for each message, and the handle of that thread.
+type SyncThread = (SyncSender<()>, JoinHandle<io::Result<()>>);
 
 #[derive(Debug)]
 pub(super) struct Writeback {
-    /// Bytes written since the last request.
+    /// The number of bytes that were written since the last request.
     unsynced: u64,
-    /// `None` if it could not be started, or its result was returned.
-    thread: Option<Thread>,
+    /// This is `None` if the thread could not be started, or has been joined.
+    thread: Option<SyncThread>,
 }
 
 impl Writeback {
@@ -24,10 +25,11 @@ impl Writeback {
         Self { unsynced: 0, thread: start(file).ok() }
     }
 
-    /// Call this after each write to the file. It does not block.
+    /// Notes that `bytes` were written to the file, and requests a sync if enough have accumulated. This does not
+    /// block.
     ///
     /// # Errors
-    /// An earlier fdatasync failed; returned once.
+    /// Fails if an earlier fdatasync failed. That error is returned only once.
     pub(super) fn written(&mut self, bytes: usize) -> io::Result<()> {
         self.unsynced = self.unsynced.saturating_add(bytes as u64);
         if self.unsynced < SYNC_INTERVAL_BYTES {
@@ -36,7 +38,7 @@ impl Writeback {
         self.unsynced = 0;
         match self.thread.as_ref().map(|(requests, _)| requests.try_send(())) {
             Some(Err(TrySendError::Disconnected(()))) => self.finish(),
-            // A full queue is fine: the pending request includes these bytes.
+            // A full queue is fine, because the pending request also covers these bytes.
             _ => Ok(()),
         }
     }
@@ -44,7 +46,7 @@ impl Writeback {
     /// Waits for the pending fdatasync.
     ///
     /// # Errors
-    /// It failed.
+    /// Fails if an fdatasync failed.
     pub(super) fn finish(&mut self) -> io::Result<()> {
         let Some((requests, thread)) = self.thread.take() else { return Ok(()) };
         drop(requests);
@@ -54,12 +56,12 @@ impl Writeback {
 
 impl Drop for Writeback {
     fn drop(&mut self) {
-        // Dropped without `finish`, the archive is discarded anyway.
+        // The error does not matter, because an archive that is dropped without `finish` is discarded.
         let _ = self.finish();
     }
 }
 
-fn start(file: &File) -> io::Result<Thread> {
+fn start(file: &File) -> io::Result<SyncThread> {
     let file = file.try_clone()?;
     let (requests, receiver) = sync_channel(1);
     let thread = std::thread::Builder::new().name("writeback".to_owned()).spawn(move || sync(&file, &receiver))?;

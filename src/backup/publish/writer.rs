@@ -1,4 +1,4 @@
-//! Writes an archive that has no name yet: buffered, counted, hashed, and synced in the background.
+//! Writes the bytes of an unpublished archive. They are buffered, counted, hashed, and synced in the background.
 //!
 //! After the first error nothing more is written, and [`ArchiveWriter::finish`] returns that error, even if the caller
 //! ignored it.
@@ -16,17 +16,18 @@ use super::{PublishError, PublishedArchive, names};
 
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// The start of the archive that is kept for its receipt: the session keys of a hundred recipients with RSA-4096.
+/// The number of bytes from the start of the archive that are remembered, so that the receipt can store the encryption
+/// header. This is enough for the session keys of a hundred recipients with RSA-4096.
 const START_BYTES: usize = 64 << 10;
 
-/// Where the bytes go.
+/// The destination of an archive's bytes.
 pub(super) enum Output {
     File { file: File, writeback: Writeback },
     Store(SharedUpload),
 }
 
 impl Output {
-    /// Writes all bytes. An error comes with its operation.
+    /// Writes all bytes. An error includes the name of the operation that failed.
     fn write_all(&mut self, bytes: &[u8]) -> Result<(), (&'static str, io::Error)> {
         match self {
             Self::File { file, writeback } => {
@@ -42,15 +43,15 @@ impl Output {
     }
 }
 
-/// The output of an archive. It writes nothing after the first error, and returns that again.
-struct Checked {
+/// An [`Output`] that stops writing after the first error, and then returns that error from every call.
+struct CheckedOutput {
     output: Output,
     path: PathBuf,
-    /// The first error, and its operation.
+    /// The name of the first operation that failed, and its error.
     failure: Option<(&'static str, io::Error)>,
 }
 
-impl Checked {
+impl CheckedOutput {
     fn check(&self) -> Result<(), PublishError> {
         match &self.failure {
             None => Ok(()),
@@ -59,7 +60,7 @@ impl Checked {
     }
 }
 
-impl Write for Checked {
+impl Write for CheckedOutput {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.failure.is_none() {
             self.failure = self.output.write_all(bytes).err();
@@ -73,9 +74,9 @@ impl Write for Checked {
     }
 }
 
-/// Writes an archive that has no name yet. The file of a failed backup may be kept, so it gets the rest of the buffer, too.
+/// Writes an unpublished archive. Dropping it flushes the buffer, because the file of a failed backup may be kept.
 pub struct ArchiveWriter {
-    out: BufWriter<Checked>,
+    out: BufWriter<CheckedOutput>,
     bytes: u64,
     hasher: DigestHasher,
     start: Vec<u8>,
@@ -90,23 +91,24 @@ pub struct WrittenArchive {
 }
 
 impl WrittenArchive {
-    /// Size of the archive.
+    /// Returns the size of the archive.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// The known digests of the archive.
+    /// Returns the digests of the archive that are known.
     pub fn digests(&self) -> Digests {
         self.digests
     }
 
-    /// The first bytes of the archive.
+    /// Returns the first bytes of the archive.
     pub(crate) fn start(&self) -> &[u8] {
         &self.start
     }
 
-    pub(super) fn published(&self, folder: &dyn Files, name: &str) -> PublishedArchive {
-        let [archive, receipt] = [name, &names::receipt(name)].map(|name| folder.path_of(name));
+    pub(super) fn published(&self, files: &dyn Files, name: &str) -> PublishedArchive {
+        let archive = files.path_of(name);
+        let receipt = files.path_of(&names::receipt(name));
         PublishedArchive { archive, receipt, bytes: self.bytes, digests: self.digests }
     }
 
@@ -118,11 +120,11 @@ impl WrittenArchive {
 
 impl ArchiveWriter {
     pub(super) fn new(output: Output, path: PathBuf, hashes: HashAlgorithms) -> Self {
-        let out = BufWriter::with_capacity(BUFFER_BYTES, Checked { output, path, failure: None });
+        let out = BufWriter::with_capacity(BUFFER_BYTES, CheckedOutput { output, path, failure: None });
         Self { out, bytes: 0, hasher: DigestHasher::new(hashes), start: Vec::new() }
     }
 
-    /// Bytes written so far, including the buffer.
+    /// Returns the number of bytes written so far, including those in the buffer.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -130,9 +132,9 @@ impl ArchiveWriter {
     /// Writes the rest of the buffer. The final fsync follows in [`Unpublished::publish`](super::Unpublished::publish).
     ///
     /// # Errors
-    /// This or an earlier write failed.
+    /// Fails if this or an earlier write failed.
     pub fn finish(mut self) -> Result<WrittenArchive, PublishError> {
-        // Its error is that of `check`.
+        // If the flush fails, `check` returns the error.
         let _ = self.out.flush();
         let out = self.out.get_mut();
         out.check()?;
@@ -158,7 +160,10 @@ impl Write for ArchiveWriter {
     }
 }
 
-/// [`io::Error`] is not `Clone`.
+/// Copies the code or kind of an error, because [`io::Error`] is not `Clone`.
 fn copy_error(error: &io::Error) -> io::Error {
-    error.raw_os_error().map_or_else(|| error.kind().into(), io::Error::from_raw_os_error)
+    match error.raw_os_error() {
+        Some(errno) => io::Error::from_raw_os_error(errno),
+        None => error.kind().into(),
+    }
 }

@@ -18,7 +18,7 @@ impl EarlierWarnings {
         Self { warnings: codes.chain(receipt.warnings.iter().cloned()).collect() }
     }
 
-    /// Whether that backup had this warning, or a finding with this code.
+    /// Returns whether the earlier backup had this warning, or a finding with this code.
     pub(super) fn had(&self, warning: &str) -> bool {
         self.warnings.contains(warning)
     }

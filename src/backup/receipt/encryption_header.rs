@@ -1,4 +1,8 @@
-//! Measures the start of an OpenPGP message that receipts keep: all before the first byte of ciphertext (RFC 9580, sections 5.13 and 10.3).
+//! Finds the encryption header of an OpenPGP message, which the receipt stores so that a damaged copy can be repaired.
+//!
+//! The header is everything before the first byte of ciphertext: the session-key packets, and the unencrypted
+//! parameters at the start of the encrypted packet (RFC 9580, sections 5.13 and 10.3). The body of a packet can be
+//! split into parts, each preceded by its own length.
 
 use sequoia_openpgp::packet::Tag;
 use sequoia_openpgp::packet::header::{BodyLength, Header};
@@ -7,17 +11,20 @@ use sequoia_openpgp::parse::{Cookie, Parse as _};
 use sequoia_openpgp::types::AEADAlgorithm;
 use veritar_core::to_usize;
 
+/// The tag of the standard encrypted data packet.
 const SEIPD: u8 = 18;
 
-/// GnuPG's AEAD packet.
+/// The tag of GnuPG's own AEAD packet.
 const GNUPG_AEAD: u8 = 20;
 
-/// Version, cipher, mode and chunk size.
+/// The size of the four parameters of an AEAD packet: version, cipher, mode and chunk size.
 const PARAMETER_BYTES: usize = 4;
 const SALT_BYTES: usize = 32;
 
-/// The header in `start`, the first bytes of an archive. `None` if the archive is no encrypted message, or its header is longer.
+/// Returns the encryption header within `start`, the first bytes of an archive. Returns `None` if the archive is not an
+/// encrypted message, or its header is longer than `start`.
 pub(super) fn encryption_header(start: &[u8]) -> Option<&[u8]> {
+    // The first loop skips the session-key packets, and stops behind the header of the next packet.
     let mut position = 0;
     let (tag, mut length) = loop {
         let (header, used) = parse_header(start.get(position..)?)?;
@@ -27,25 +34,30 @@ pub(super) fn encryption_header(start: &[u8]) -> Option<&[u8]> {
             (tag, length) => break (u8::from(tag), *length),
         }
     };
-    // Go's library gives the version a part of its own, so a length can follow any byte.
-    let mut body = Vec::new();
+
+    // The parameters are read byte by byte, because a new part can begin anywhere. For example, Go's library puts the
+    // version into a part of its own.
+    let mut parameters = Vec::new();
     loop {
         if length == BodyLength::Partial(0) {
-            let octets = start.get(position..)?.iter().take(5).copied();
-            let (header, used) = parse_header(&[0xc0 | SEIPD].into_iter().chain(octets).collect::<Vec<u8>>())?;
-            (length, position) = (*header.length(), position + used - 1);
+            let (next_length, used) = parse_part_length(start.get(position..)?)?;
+            length = next_length;
+            position += used;
         }
-        let wanted = match (tag, &body[..]) {
+
+        // The number of unencrypted bytes depends on the version and the mode, which are among these bytes.
+        let parameter_bytes = match (tag, &parameters[..]) {
             (SEIPD, [] | [1]) => 1,
             (SEIPD, [2, ..]) => PARAMETER_BYTES + SALT_BYTES,
             (GNUPG_AEAD, [_, _, mode, ..]) => PARAMETER_BYTES + AEADAlgorithm::from(*mode).nonce_size().ok()?,
             (GNUPG_AEAD, _) => PARAMETER_BYTES,
             _ => return None,
         };
-        if body.len() == wanted {
+        if parameters.len() == parameter_bytes {
             return start.get(..position);
         }
-        body.push(*start.get(position)?);
+
+        parameters.push(*start.get(position)?);
         position += 1;
         if let BodyLength::Partial(left) = &mut length {
             *left -= 1;
@@ -53,7 +65,19 @@ pub(super) fn encryption_header(start: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// A packet header and its size.
+/// Parses the length that precedes a part of a packet body, and returns it with its size.
+fn parse_part_length(bytes: &[u8]) -> Option<(BodyLength, usize)> {
+    const MAX_LENGTH_BYTES: usize = 5;
+    const NEW_FORMAT_BITS: u8 = 0xc0;
+
+    // The library only parses a length as part of a packet header, so a tag byte is put in front of it.
+    let mut packet = vec![NEW_FORMAT_BITS | SEIPD];
+    packet.extend(bytes.iter().take(MAX_LENGTH_BYTES));
+    let (header, used) = parse_header(&packet)?;
+    Some((*header.length(), used - 1))
+}
+
+/// Parses a packet header, and returns it with its size.
 fn parse_header(bytes: &[u8]) -> Option<(Header, usize)> {
     let mut reader = Memory::with_cookie(bytes, Cookie::default());
     let header = Header::from_buffered_reader(&mut reader).ok()?;
@@ -72,7 +96,7 @@ mod tests {
             &[&[0xd2, 0xff, 0, 1, 0, 0, 1]],
             &[&[0xd2, 0xe0, 1, 0xe4]],
             &[&[0xd2, 0xe1, 2, 9, 0xc5, 0xfb, 2, 16], &[5; 32]],
-            // The nonce of OCB.
+            // GnuPG's AEAD packet, with the 15-byte nonce of OCB.
             &[&[0xd4, 0xed, 1, 9, 2, 16], &[5; 15]],
         ];
         for packet in packets {
@@ -80,7 +104,7 @@ mod tests {
             assert_eq!(encryption_header(&[&header[..], b"ciphertext"].concat()), Some(&header[..]));
             assert_eq!(encryption_header(&header[..header.len() - 1]), None);
         }
-        // gzip, tar, and a message that is not encrypted.
+        // These are a gzip file, a tar, and an OpenPGP message that is not encrypted.
         for other in [&b"\x1f\x8b\x08\0\0\0"[..], b"swarm/\0\0\0", b"\xcb\x06b\0\0\0\0\0"] {
             assert_eq!(encryption_header(other), None);
         }

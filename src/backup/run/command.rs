@@ -1,4 +1,4 @@
-//! A command to run, which can be shown before it runs.
+//! Describes a command to run, and formats it as a shell command for messages and receipts.
 
 use std::ffi::{OsStr, OsString};
 use std::fmt::Write as _;
@@ -10,20 +10,20 @@ use rustix::fs::Access;
 use serde::{Deserialize, Serialize};
 use veritar_core::{Secret, escaped_message};
 
-/// Stands for a secret in messages.
+/// The text that replaces a secret in messages.
 pub const REDACTED: &str = "[secret]";
 
 const DEFAULT_STALL_TIMEOUT: Duration = Duration::from_mins(10);
 
-/// The same as `docker stop`.
+/// This matches the default of `docker stop`.
 const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// The value of an environment variable. Serializing a secret is an error.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum EnvValue {
-    /// Shown in messages.
+    /// A value that is shown in messages.
     Plain(OsString),
-    /// Not shown. The program's user and root can still read it in `/proc/PID/environ`.
+    /// A value that is hidden in messages. The program's user and root can still read it in `/proc/PID/environ`.
     #[serde(skip)]
     Secret(Secret),
 }
@@ -33,28 +33,28 @@ pub enum EnvValue {
 pub struct Command {
     /// A path, or a name that is looked up in `PATH`.
     pub program: OsString,
-    /// Arguments, which every user of the machine can see.
+    /// The arguments, which every user of the machine can see.
     pub args: Vec<OsString>,
     /// Environment variables in addition to veritar's own. `VERITAR_*` is never inherited, and `LC_ALL` is `C`.
     pub env: Vec<(OsString, EnvValue)>,
-    /// Content of stdin; `None` is `/dev/null`.
+    /// The content of stdin. If it is `None`, stdin is `/dev/null`.
     #[serde(skip)]
     pub stdin: Option<Secret>,
-    /// A file or folder that it writes: a change there counts as output, too.
+    /// A file or directory that the program writes. A change to it counts as output, and so prevents the stall timeout.
     #[serde(default)]
     pub output: Option<PathBuf>,
-    /// Stops the program when it writes nothing, to stdout or stderr, for this long.
+    /// The program is terminated if it writes nothing to stdout or stderr for this long.
     pub stall_timeout: Duration,
-    /// Time between SIGTERM and SIGKILL.
+    /// The time between SIGTERM and SIGKILL.
     pub grace_period: Duration,
     /// Whether a second process sends SIGTERM if veritar itself is killed.
     pub has_watchdog: bool,
-    /// Whether a timeout terminates only the program itself, because what it starts must survive it.
+    /// Whether a timeout terminates only the program itself, so that the processes it has started survive.
     pub keeps_descendants: bool,
 }
 
 impl Command {
-    /// A program without arguments.
+    /// Creates a command that runs `program` without arguments.
     pub fn new(program: impl Into<OsString>) -> Self {
         Self {
             program: program.into(),
@@ -99,7 +99,7 @@ impl Command {
         self
     }
 
-    /// Sets the file or folder that the program writes.
+    /// Sets the file or directory that the program writes.
     pub fn writing_to(mut self, path: &Path) -> Self {
         self.output = Some(path.to_owned());
         self
@@ -117,29 +117,29 @@ impl Command {
         self
     }
 
-    /// Has a second process send SIGTERM if veritar itself is killed.
+    /// Adds a watchdog process, which sends SIGTERM to the program if veritar itself is killed.
     pub fn with_watchdog(mut self) -> Self {
         self.has_watchdog = true;
         self
     }
 
-    /// Has a timeout terminate only the program itself, not what it started.
+    /// Makes a timeout terminate only the program itself, and not the processes that it has started.
     pub fn keeping_descendants(mut self) -> Self {
         self.keeps_descendants = true;
         self
     }
 
-    /// Whether the program exists and can be executed.
+    /// Returns whether the program exists and can be executed.
     pub fn is_installed(&self) -> bool {
         let is_executable = |path: &Path| path.is_file() && rustix::fs::access(path, Access::EXEC_OK).is_ok();
         if self.program.as_bytes().contains(&b'/') {
             return is_executable(Path::new(&self.program));
         }
-        let folders = std::env::var_os("PATH").unwrap_or_default();
-        std::env::split_paths(&folders).any(|folder| is_executable(&folder.join(&self.program)))
+        let search_path = std::env::var_os("PATH").unwrap_or_default();
+        std::env::split_paths(&search_path).any(|directory| is_executable(&directory.join(&self.program)))
     }
 
-    /// The command in shell syntax, on one line and escaped, with [`REDACTED`] in place of secrets.
+    /// Formats the command in shell syntax on one line, with [`REDACTED`] in place of secrets.
     pub fn describe(&self) -> String {
         let mut line = String::new();
         for (name, value) in &self.env {
@@ -156,13 +156,13 @@ impl Command {
             line.push_str(&quoted(arg));
         }
         if self.stdin.is_some() {
-            // Typed into a shell as it is, this fails with "no such file" rather than using a wrong passphrase.
+            // If someone pastes this into a shell, it fails with "no such file" instead of using a wrong passphrase.
             let _ = write!(line, " < {}", quoted(OsStr::new(REDACTED)));
         }
         line
     }
 
-    /// All secrets that the program gets.
+    /// Returns all secrets that the program receives.
     pub(super) fn secrets(&self) -> impl Iterator<Item = &Secret> {
         let variables = self.env.iter().filter_map(|(_, value)| match value {
             EnvValue::Secret(secret) => Some(secret),
@@ -191,7 +191,8 @@ fn quoted(word: &OsStr) -> String {
             b'\'' | b'\\' => write!(quoted, "\\{}", char::from(*byte)),
             b'\n' => write!(quoted, "\\n"),
             b' '..=b'~' => write!(quoted, "{}", char::from(*byte)),
-            // Three octal digits; `\x` would include hexadecimal digits that follow.
+            // An octal escape has exactly three digits, whereas `\x` would also consume any hexadecimal digits that
+            // follow.
             _ => write!(quoted, "\\{byte:03o}"),
         };
     }

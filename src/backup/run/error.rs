@@ -1,4 +1,4 @@
-//! Why a command failed.
+//! Defines the errors of external commands, and formats their messages.
 
 use std::time::Duration;
 use std::{fmt, io};
@@ -8,17 +8,17 @@ use veritar_core::escaped_short;
 
 use super::CommandRun;
 
-/// Lines of stderr in an error message.
+/// The number of lines of stderr that an error message quotes.
 const MAX_MESSAGE_LINES: usize = 3;
 
-/// A command that failed. The message has the command, the failure, the end of stderr and the next step.
+/// The error of a failed command. Its message contains the command, the failure, the end of stderr, and advice.
 #[derive(Debug)]
 pub struct CommandError {
     /// The shell command, without secrets.
     pub command: String,
-    /// What failed.
+    /// The way in which the command failed.
     pub cause: CommandFailure,
-    /// Its exit status and output, if it started.
+    /// The exit status and output, if the command started.
     pub run: Option<CommandRun>,
 }
 
@@ -32,17 +32,17 @@ pub enum CommandFailure {
     NotExecutable(io::Error),
     /// The system could not start a process.
     Spawn(io::Error),
-    /// Exit code other than 0.
+    /// The program exited with a code other than 0.
     Exit(i32),
-    /// Killed by a signal that veritar did not send.
+    /// The program was killed by a signal that veritar did not send.
     Signal(i32),
-    /// No output for this long; the program was terminated.
+    /// The program wrote no output for this long, and was terminated.
     TimedOut(Duration),
-    /// The stop flag was set; the program was terminated.
+    /// The stop flag was set, and the program was terminated.
     Stopped,
-    /// Its output could not be written; the program was terminated.
+    /// The program's output could not be written, and the program was terminated.
     Output(io::Error),
-    /// It could not be monitored; the program was terminated.
+    /// The program could not be monitored, and was terminated.
     Monitor(io::Error),
 }
 
@@ -117,16 +117,16 @@ impl std::error::Error for CommandError {
 /// How a program ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ExitStatus {
-    /// It exited with this code.
+    /// The program exited with this code.
     Code(i32),
-    /// It was killed by this signal.
+    /// The program was killed by this signal.
     Signal(i32),
-    /// It is still running after SIGKILL, or the system does not report its status.
+    /// The program is still running after SIGKILL, or the system does not report its status.
     Unknown,
 }
 
 impl CommandRun {
-    /// The non-empty lines of [`stderr_tail`](Self::stderr_tail), escaped.
+    /// Returns the non-empty lines of [`stderr_tail`](Self::stderr_tail), escaped.
     pub fn stderr_lines(&self) -> Vec<String> {
         self.last_stderr_lines(usize::MAX)
     }
@@ -140,7 +140,7 @@ impl CommandRun {
     }
 }
 
-/// Names of the common fatal signals.
+/// Returns the name of a common fatal signal in parentheses, or an empty string for other signals.
 fn signal_name(signal: i32) -> &'static str {
     match signal {
         libc::SIGHUP => " (SIGHUP)",

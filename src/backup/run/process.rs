@@ -1,7 +1,7 @@
-//! A child process that leads its own process group.
+//! Starts, monitors and terminates a child process that leads its own process group.
 //!
-//! Dropping it terminates the group and waits for it. The group is signalled only before its leader is reaped, because the
-//! ID could belong to another group afterwards.
+//! Dropping a [`ChildProcess`] terminates the group and waits for it. The group is only signalled before its leader is
+//! reaped, because its ID could belong to another group afterwards.
 
 use std::ffi::OsStr;
 use std::io::{self, Read as _, Write as _};
@@ -22,32 +22,40 @@ use super::command::{Command, EnvValue};
 use super::error::{CommandFailure, ExitStatus};
 use super::watchdog::Watchdog;
 
-/// Longest wait before the stop flag and the exit of the program are checked again.
+/// The longest wait before the stop flag and the exit of the program are checked again.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A larger pipe means fewer context switches.
+/// The size of the stdout pipe. A larger pipe means fewer context switches.
 const PIPE_BYTES: usize = 1 << 20;
 
 const DRAIN_BYTES: usize = 64 << 10;
 
+/// Says whether the caller of [`ChildProcess::wait`] has already seen the program exit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ProgramState {
+    Running,
+    Exited,
+}
+
 pub(super) struct ChildProcess {
     child: Child,
     pid: Pid,
-    /// Readable when the program exits; `None` before Linux 5.3, where the check every [`POLL_INTERVAL`] has to do.
+    /// A descriptor that becomes readable when the program exits. Linux before 5.3 has none, and the exit is then
+    /// noticed within [`POLL_INTERVAL`].
     pidfd: Option<OwnedFd>,
     stdout: Option<ChildStdout>,
-    /// Stdin and the input that was not written yet.
+    /// The pipe to stdin, and the input that has not been written to it yet.
     stdin: Option<(ChildStdin, Zeroizing<Vec<u8>>)>,
     grace_period: Duration,
     keeps_descendants: bool,
-    /// Whether the child was reaped, or given up.
+    /// Whether the child was reaped, or abandoned because it survived SIGKILL.
     is_finished: bool,
-    /// Dropped after the program has ended.
+    /// The watchdog is only held so that it is dropped after the program has ended.
     _watchdog: Option<Watchdog>,
 }
 
-/// A command in its own process group, without veritar's descriptors and environment variables. Its own group, so that a Ctrl+C in the
-/// terminal reaches only veritar, which then stops the program in order.
+/// Creates a command that inherits neither veritar's descriptors nor its `VERITAR_*` variables. It runs in its own
+/// process group, so that Ctrl+C in the terminal reaches only veritar, which then stops the program cleanly.
 pub fn isolated(program: &OsStr) -> std::process::Command {
     // veritar may have been started with descriptors that must not leak, such as a lock or a passphrase.
     close_fds::set_fds_cloexec_threadsafe(3, &[]);
@@ -55,7 +63,7 @@ pub fn isolated(program: &OsStr) -> std::process::Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"VERITAR_")) {
         command.env_remove(name);
     }
-    // Untranslated messages, which `known_errors` recognises.
+    // `known_errors` only recognises untranslated messages.
     command.env("LC_ALL", "C").env_remove("LANGUAGE").process_group(0);
     command
 }
@@ -72,6 +80,7 @@ impl ChildProcess {
         }
         let stdin = if command.stdin.is_some() { Stdio::piped() } else { Stdio::null() };
         builder.stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped());
+
         let mut child = builder.spawn().map_err(|error| match error.kind() {
             // The file exists, so what is missing is the interpreter in its first line.
             io::ErrorKind::NotFound if is_existing_path(&command.program) => CommandFailure::NotExecutable(error),
@@ -80,13 +89,15 @@ impl ChildProcess {
             _ if error.raw_os_error() == Some(libc::ENOEXEC) => CommandFailure::NotExecutable(error),
             _ => CommandFailure::Spawn(error),
         })?;
+
         let pid = Pid::from_child(&child);
         let pidfd = pidfd_open(pid, PidfdFlags::empty()).ok();
         let stdout = child.stdout.take();
         if let Some(stdout) = &stdout {
-            // Unprivileged users may have a lower limit; the default size works too.
+            // This can fail, because unprivileged users may have a lower limit. The default size also works.
             let _ = rustix::pipe::fcntl_setpipe_size(stdout, PIPE_BYTES);
         }
+
         let input = command.stdin.as_ref().map(|secret| Zeroizing::new(secret.reveal().to_vec()));
         let stdin = child.stdin.take().zip(input);
         let mut process = Self {
@@ -117,35 +128,47 @@ impl ChildProcess {
         self.child.stderr.take()
     }
 
-    /// Whether any process still holds the write end of stdout.
+    /// Returns whether any process may still hold the write end of stdout.
     pub(super) fn is_stdout_open(&self) -> bool {
         self.stdout.is_some()
     }
 
-    /// Bytes of stdout that can be read without waiting.
+    /// Returns the number of bytes of stdout that can be read without waiting.
     pub(super) fn buffered_bytes(&self) -> io::Result<u64> {
-        self.stdout.as_ref().map_or(Ok(0), |stdout| Ok(rustix::io::ioctl_fionread(stdout)?))
+        let Some(stdout) = &self.stdout else { return Ok(0) };
+        Ok(rustix::io::ioctl_fionread(stdout)?)
     }
 
-    /// Whether the program has exited. It is not reaped, so its ID stays valid.
+    /// Returns whether the program has exited. This does not reap it, so its ID stays valid.
     pub(super) fn has_exited(&self) -> io::Result<bool> {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         Ok(self.is_finished || waitid(WaitId::Pid(self.pid), options)?.is_some())
     }
 
-    /// Waits until stdout is readable, the program exits or `timeout` has passed, and writes to stdin meanwhile. Returns
-    /// whether stdout is readable. `has_exited`: do not wait for the exit, it is known.
-    pub(super) fn wait(&mut self, timeout: Duration, has_exited: bool) -> io::Result<bool> {
-        let flags = PollFlags::IN;
+    /// Waits until stdout is readable, the program exits or `timeout` has passed, and writes to stdin in the meantime.
+    /// Returns whether stdout is readable. If `state` says that the program has already exited, its exit does not end
+    /// the wait.
+    pub(super) fn wait(&mut self, timeout: Duration, state: ProgramState) -> io::Result<bool> {
+        // The code below relies on stdout being the first descriptor, and stdin the last.
         let mut fds: Vec<PollFd<'_>> = Vec::with_capacity(3);
-        fds.extend(self.stdout.as_ref().map(|stdout| PollFd::new(stdout, flags)));
-        fds.extend(self.pidfd.as_ref().filter(|_| !has_exited).map(|pidfd| PollFd::new(pidfd, flags)));
-        fds.extend(self.stdin.as_ref().map(|(stdin, _)| PollFd::new(stdin, PollFlags::OUT)));
+        if let Some(stdout) = &self.stdout {
+            fds.push(PollFd::new(stdout, PollFlags::IN));
+        }
+        if let Some(pidfd) = &self.pidfd
+            && state == ProgramState::Running
+        {
+            fds.push(PollFd::new(pidfd, PollFlags::IN));
+        }
+        if let Some((stdin, _)) = &self.stdin {
+            fds.push(PollFd::new(stdin, PollFlags::OUT));
+        }
+
         let timeout = Timespec::try_from(timeout.min(POLL_INTERVAL)).map_err(|_| io::ErrorKind::InvalidInput)?;
         match poll(&mut fds, Some(&timeout)) {
             Ok(_) | Err(rustix::io::Errno::INTR) => {}
             Err(error) => return Err(error.into()),
         }
+
         let is_ready = |fd: Option<&PollFd<'_>>| fd.is_some_and(|fd| !fd.revents().is_empty());
         let is_readable = self.stdout.is_some() && is_ready(fds.first());
         if self.stdin.is_some() && is_ready(fds.last()) {
@@ -155,7 +178,8 @@ impl ChildProcess {
         Ok(is_readable)
     }
 
-    /// Writes as much to stdin as fits. A program that does not read all of it has not failed; its exit code decides.
+    /// Writes as much to stdin as fits. It is not an error if the program does not read all its input, because only its
+    /// exit code decides.
     fn write_stdin(&mut self) {
         let Some((stdin, rest)) = &mut self.stdin else { return };
         match stdin.write(rest) {
@@ -168,7 +192,7 @@ impl ChildProcess {
         }
     }
 
-    /// Reads from stdout; 0 at its end. Blocks unless [`Self::wait`] returned `true`.
+    /// Reads from stdout, and returns 0 at its end. This blocks unless [`Self::wait`] returned `true`.
     pub(super) fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let Some(stdout) = &mut self.stdout else { return Ok(0) };
         let read = stdout.read(buffer)?;
@@ -185,7 +209,7 @@ impl ChildProcess {
         self.child.wait().map(ExitStatus::from)
     }
 
-    /// Terminates the process group: SIGTERM, the grace period, SIGKILL. Then reaps the program.
+    /// Sends SIGTERM to the process group, and SIGKILL after the grace period. Then reaps the program.
     pub(super) fn terminate(&mut self) -> ExitStatus {
         if self.is_finished {
             return ExitStatus::Unknown;
@@ -196,8 +220,9 @@ impl ChildProcess {
         self.signal(Signal::CONT);
         // An open stdout means that a background process is still running.
         self.drain(|process, has_exited| has_exited && (process.stdout.is_none() || process.keeps_descendants));
+
         self.signal(Signal::KILL);
-        // Limited as well: a process that hangs in a dead network file system does not even end at SIGKILL.
+        // This wait is also limited, because a process that hangs in a dead network file system survives even SIGKILL.
         if self.drain(|_, has_exited| has_exited) {
             return self.reap().unwrap_or(ExitStatus::Unknown);
         }
@@ -205,8 +230,8 @@ impl ChildProcess {
         ExitStatus::Unknown
     }
 
-    /// Discards stdout, so that no process blocks in a write, until `is_done` or the grace period is over. Returns whether
-    /// the program has exited.
+    /// Waits until `is_done` returns `true` or the grace period is over, and discards stdout so that no process blocks
+    /// in a write. `is_done` is told whether the program has exited, which is also the return value.
     fn drain(&mut self, is_done: impl Fn(&Self, bool) -> bool) -> bool {
         let deadline = Instant::now() + self.grace_period;
         let mut buffer = vec![0; DRAIN_BYTES];
@@ -217,7 +242,9 @@ impl ChildProcess {
             if is_done(self, has_exited) || left.is_zero() {
                 return has_exited;
             }
-            match self.wait(left, has_exited) {
+
+            let state = if has_exited { ProgramState::Exited } else { ProgramState::Running };
+            match self.wait(left, state) {
                 Ok(true) => {
                     if self.read(&mut buffer).is_err() {
                         self.stdout = None;

@@ -1,17 +1,17 @@
-//! Progress events of a backup.
+//! Defines the progress events that a backup reports while it runs.
 
 use std::fmt;
 use std::sync::Arc;
 
 use super::CommandRun;
 
-/// A progress event. Its `Display` is escaped and without secrets.
+/// A progress event. Its `Display` output is escaped and contains no secrets.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum CommandProgress<'a> {
     /// A command starts.
     Started {
-        /// Its purpose, as an imperative: "stop the engine".
+        /// The purpose of the command as an imperative, such as "stop the engine".
         action: &'a str,
         /// The shell command.
         command: &'a str,
@@ -20,12 +20,13 @@ pub enum CommandProgress<'a> {
     Message(&'a str),
     /// A command succeeded.
     Finished {
-        /// Its purpose.
+        /// The purpose of the command.
         action: &'a str,
-        /// Its exit status and run time.
+        /// The exit status and the run time of the command.
         run: &'a CommandRun,
     },
-    /// Someone must act now, such as start an engine by hand. Shown even if no progress is wanted.
+    /// The user must act now, for example by starting an engine by hand. This is shown even if progress output is
+    /// turned off.
     Alarm(&'a str),
 }
 

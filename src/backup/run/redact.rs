@@ -1,7 +1,7 @@
 //! Removes secrets from the output of a program.
 //!
-//! Finds a secret as it is, quoted as in JSON and Go, percent-encoded, and in base64. Each line of a multi-line secret is a
-//! secret of its own.
+//! A secret is found in its plain form, quoted as in JSON and Go, percent-encoded, and in base64. Each line of a
+//! multi-line secret is treated as a secret of its own.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -11,13 +11,13 @@ use zeroize::Zeroizing;
 
 use super::command::REDACTED;
 
-/// Shorter lines of a multi-line secret, such as a brace, are not redacted.
+/// Lines of a multi-line secret that are shorter than this, such as a single brace, are not redacted.
 const MIN_LINE_BYTES: usize = 4;
 
 /// Replaces secrets by [`REDACTED`].
 #[derive(Default)]
 pub(crate) struct Redactor {
-    /// What to search for. No pattern contains a line break.
+    /// The byte strings to search for. None of them contains a line break.
     patterns: Vec<Zeroizing<Vec<u8>>>,
 }
 
@@ -35,35 +35,38 @@ impl Redactor {
                     patterns.extend([text.to_vec(), quoted(text), percent_encoded(text)].map(Zeroizing::new));
                 }
             }
-            // Without the final line break; with it, the base64 differs only in its last characters.
+            // The final line break is left out. If the program encodes it, only the last characters of the base64
+            // differ.
             let whole = secret.reveal().trim_ascii_end();
             if whole.len() >= MIN_LINE_BYTES {
                 patterns.push(Zeroizing::new(STANDARD_NO_PAD.encode(whole).into_bytes()));
             }
         }
+
         patterns.sort_unstable_by(|a, b| a.as_slice().cmp(b.as_slice()));
         patterns.dedup_by(|a, b| a.as_slice() == b.as_slice());
         Self { patterns }
     }
 
-    /// Length of the longest pattern.
+    /// Returns the length of the longest pattern.
     pub(super) fn longest(&self) -> usize {
         self.patterns.iter().map(|pattern| pattern.len()).max().unwrap_or(0)
     }
 
-    /// Ranges of `line` with secrets, sorted and merged.
+    /// Returns the start and end of each secret in `line`. The ranges are sorted, and overlapping ones are merged.
     fn ranges(&self, line: &[u8]) -> Vec<(usize, usize)> {
         let mut ranges = Vec::new();
         for pattern in &self.patterns {
             let finder = Finder::new(pattern.as_slice());
             let mut from = 0;
-            // One byte at a time, because occurrences may overlap.
+            // The search resumes one byte after each match, because occurrences may overlap.
             while let Some(offset) = line.get(from..).and_then(|rest| finder.find(rest)) {
                 ranges.push((from + offset, from + offset + pattern.len()));
                 from += offset + 1;
             }
         }
         ranges.sort_unstable();
+
         let mut merged: Vec<(usize, usize)> = Vec::new();
         for (from, to) in ranges {
             match merged.last_mut() {
@@ -74,7 +77,8 @@ impl Redactor {
         merged
     }
 
-    /// Where to split an unfinished `line` so that no secret is split: at `position` or before it, but never at 0.
+    /// Returns a place near `position` at which an unfinished `line` can be split without splitting a secret. If
+    /// `position` is inside a secret, this is the start of the secret, or its end if it starts the line.
     pub(super) fn cut(&self, line: &[u8], position: usize) -> usize {
         match self.ranges(line).into_iter().find(|(from, to)| *from < position && position < *to) {
             Some((0, to)) => to,
@@ -83,7 +87,7 @@ impl Redactor {
         }
     }
 
-    /// `line` with [`REDACTED`] in place of secrets.
+    /// Returns `line` with [`REDACTED`] in place of secrets.
     pub(crate) fn redact(&self, line: &[u8]) -> Vec<u8> {
         let mut redacted = Vec::with_capacity(line.len());
         let mut position = 0;
@@ -97,13 +101,13 @@ impl Redactor {
     }
 }
 
-/// As in a JSON string, or with Go's `%q`.
+/// Escapes quotes and backslashes as in a JSON string, or as Go's `%q` does.
 fn quoted(bytes: &[u8]) -> Vec<u8> {
     let escape = |byte: &u8| if matches!(byte, b'"' | b'\\') { vec![b'\\', *byte] } else { vec![*byte] };
     bytes.iter().flat_map(escape).collect()
 }
 
-/// As in a URL.
+/// Percent-encodes bytes as in a URL.
 fn percent_encoded(bytes: &[u8]) -> Vec<u8> {
     let encode = |byte: &u8| {
         let is_unreserved = byte.is_ascii_alphanumeric() || b"-._~".contains(byte);
@@ -128,7 +132,7 @@ mod tests {
         assert_eq!(redacted("aba", "1ababa2"), "1[secret]2");
         assert_eq!(redacted("p\"w\\d", r#"bad "p\"w\\d" given"#), r#"bad "[secret]" given"#);
         assert_eq!(redacted("p@s/s", "https://me:p%40s%2Fs@host"), "https://me:[secret]@host");
-        // printf %s correct | base64
+        // The token is the output of `printf %s correct | base64`.
         assert_eq!(redacted("correct\n", "token Y29ycmVjdA=="), "token [secret]==");
         assert_eq!(redacted("first line\n}\nlast line\n", "{first line} last line"), "{[secret]} [secret]");
         assert_eq!(redacted("", "nothing to hide"), "nothing to hide");

@@ -1,6 +1,6 @@
 //! Reads the stderr of a program on its own thread, so that the program never blocks on it.
 //!
-//! Keeps the last [`MAX_STDERR_BYTES`], without secrets, and passes lines on as progress messages.
+//! The thread removes secrets, keeps the last [`MAX_STDERR_BYTES`], and passes each line on as a progress message.
 
 use std::collections::VecDeque;
 use std::io::Read as _;
@@ -19,27 +19,27 @@ use zeroize::Zeroizing;
 
 use super::redact::Redactor;
 
-/// Bytes of stderr that are kept.
+/// The number of bytes from the end of stderr that are kept.
 pub const MAX_STDERR_BYTES: usize = 64 << 10;
 
-/// Longer lines are split.
+/// Lines that are longer than this are split.
 const MAX_LINE_BYTES: usize = 16 << 10;
 
-/// Lines that wait to be shown; more are dropped.
+/// The maximum number of lines that wait to be shown. Further lines are dropped.
 const MAX_QUEUED_LINES: usize = 256;
 
-/// Limit for reading after the program has exited: more than a pipe holds, so that its own output is complete, but not
-/// everything that a background process writes.
+/// The maximum number of bytes that are read after the program has exited. This is more than a pipe holds, so the
+/// program's own output is complete, but a background process cannot keep the thread busy forever.
 const MAX_BYTES_AFTER_EXIT: usize = 2 << 20;
 
-/// The caller's side of the thread.
+/// The handle to the thread that reads stderr.
 pub(super) struct StderrReader {
     thread: Option<JoinHandle<Tail>>,
-    /// Write end of a pipe; closing it asks the thread to finish.
+    /// The write end of a pipe. Closing it asks the thread to finish.
     quit: Option<OwnedFd>,
     lines: Receiver<String>,
     started: Instant,
-    /// Time of the last output, in milliseconds since `started`.
+    /// The time of the last output, in milliseconds since `started`.
     last_activity: Arc<AtomicU64>,
 }
 
@@ -55,6 +55,7 @@ impl StderrReader {
             tail: Tail::default(),
             lines: sender,
         };
+
         let activity = Arc::clone(&last_activity);
         let thread = Builder::new().name("stderr".to_owned()).spawn(move || {
             let note_activity =
@@ -71,7 +72,7 @@ impl StderrReader {
         }
     }
 
-    /// When the program last wrote to stderr.
+    /// Returns the time at which the program last wrote to stderr.
     pub(super) fn last_activity(&self) -> Instant {
         self.started + Duration::from_millis(self.last_activity.load(Ordering::Relaxed))
     }
@@ -85,7 +86,7 @@ impl StderrReader {
     }
 }
 
-/// The last [`MAX_STDERR_BYTES`].
+/// The last [`MAX_STDERR_BYTES`] of the output.
 #[derive(Default)]
 struct Tail(VecDeque<u8>);
 
@@ -98,16 +99,17 @@ impl Tail {
     }
 }
 
-/// The thread's side.
+/// The state of the thread, which splits the output into lines and redacts them.
 struct LineSplitter {
     redactor: Redactor,
-    /// The current line, with secrets.
+    /// The unfinished line, which may still contain secrets.
     line: Zeroizing<Vec<u8>>,
     tail: Tail,
     lines: SyncSender<String>,
 }
 
 impl LineSplitter {
+    /// Reads until stderr ends. Once `quit` is closed, it only reads what is available without waiting.
     fn read_all(mut self, mut stderr: ChildStderr, quit: &OwnedFd, note_activity: &dyn Fn()) -> Tail {
         let mut buffer = Zeroizing::new(vec![0; MAX_LINE_BYTES]);
         let mut is_quitting = false;
@@ -116,7 +118,8 @@ impl LineSplitter {
             let (is_readable, is_quit_closed) = {
                 let mut fds = [PollFd::new(&stderr, PollFlags::IN), PollFd::new(quit, PollFlags::IN)];
                 let no_wait = Timespec { tv_sec: 0, tv_nsec: 0 };
-                match poll(&mut fds, is_quitting.then_some(&no_wait)) {
+                let timeout = if is_quitting { Some(&no_wait) } else { None };
+                match poll(&mut fds, timeout) {
                     Ok(_) => {}
                     Err(error) if error == rustix::io::Errno::INTR => continue,
                     Err(_) => break,
@@ -132,7 +135,9 @@ impl LineSplitter {
                 };
                 note_activity();
                 self.push(buffer.get(..read).unwrap_or_default());
-                bytes_after_exit += if is_quitting { read } else { 0 };
+                if is_quitting {
+                    bytes_after_exit += read;
+                }
             } else if is_quitting {
                 break;
             }
@@ -152,6 +157,8 @@ impl LineSplitter {
             bytes = rest;
         }
         self.line.extend_from_slice(bytes);
+
+        // An overlong line is split. Its end stays in the buffer, because it may be the start of a secret.
         let longest = self.redactor.longest();
         while self.line.len() > MAX_LINE_BYTES.saturating_add(2 * longest) {
             let cut = self.redactor.cut(&self.line, self.line.len() - longest.max(1));

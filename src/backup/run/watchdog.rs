@@ -1,7 +1,8 @@
-//! A second process that terminates a program if veritar is killed.
+//! Starts a second process that terminates a program if veritar is killed.
 //!
-//! It is a shell that reads from a pipe. If the pipe closes without a line, veritar was killed. It runs in its own process
-//! group, so a Ctrl+C in the terminal does not reach it.
+//! The watchdog is a shell that reads from a pipe. veritar writes a line to the pipe when the program has ended, so if
+//! the pipe closes without a line, veritar was killed. The watchdog runs in its own process group, so that Ctrl+C in
+//! the terminal does not reach it.
 
 use std::ffi::OsStr;
 use std::io::{self, Write as _};
@@ -11,17 +12,18 @@ use rustix::process::Pid;
 
 use super::process::isolated;
 
-/// Sends SIGTERM to the process group `$1` if stdin closes without a line.
+/// A script that sends SIGTERM to the process group `$1` if stdin closes without a line.
 const TERMINATE_GROUP: &str = "if read -r line; then exit 0; fi; kill -s TERM -- \"-$1\"";
 
-/// The waiting process. Dropping it ends it without an action.
+/// The watchdog process. Dropping this value ends the watchdog without signalling the program.
 pub(super) struct Watchdog {
     child: Child,
     pipe: Option<ChildStdin>,
 }
 
 impl Watchdog {
-    /// Watches over a process group. It acts right after veritar's end, before the ID is reused.
+    /// Starts a watchdog for a process group. It acts immediately after veritar dies, before the group's ID can be
+    /// reused.
     pub(super) fn for_group(group: Pid) -> io::Result<Self> {
         let mut shell = isolated(OsStr::new("sh"));
         shell.args(["-c", TERMINATE_GROUP, "veritar-watchdog"]).arg(group.as_raw_nonzero().to_string());

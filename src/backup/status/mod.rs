@@ -1,9 +1,13 @@
-//! The state of the backups in a folder, on a disk or in an object store, from the receipts beside the archives: when did each series last succeed?
+//! Implements `veritar status`, which reports when each series of backups last succeeded. It works from the receipts
+//! and failure reports in one or more targets.
 //!
 //! ```text
 //! receipts, failure reports ──► Run ──► Series, with a verdict ──► Status ──► text, JSON, Prometheus
 //! ```
-//! No archive is read. A folder without receipts, a series without a good backup and a time in the future never pass.
+//! No archive is read. The status never passes if a directory has no receipts, a series has no good backup, or the last
+//! good backup has a time in the future.
+//!
+//! The doc comments of the serialized types are the descriptions in the published JSON Schema.
 
 mod prometheus;
 mod receipts;
@@ -27,31 +31,31 @@ use crate::publish::Target;
 use receipts::{FoundRun, RunKind};
 use shrinkage::Shrinkage;
 
-/// The clocks of two machines can differ by this much.
+/// The number of seconds by which the clocks of two machines may differ.
 const MAX_CLOCK_DIFFERENCE: i64 = 5 * 60;
 
-/// The problem of a backup whose run was interrupted or refused before the lock.
+/// The message for a backup whose run was interrupted or refused before it applied the object lock.
 const NOT_LOCKED: &str =
     "the last good backup was to be protected with --object-lock, and is not; run the backup again";
 
-/// The problem of a backup whose run ended before its PAR2 files were written, or whose files were deleted.
+/// The message for a backup whose PAR2 files were never written, or were deleted.
 const NO_PARITY: &str = "the last good backup was to have PAR2 files, and they are missing; run the backup again";
 
-/// The problem of a series whose last run published no archive.
+/// The message for a series whose last run published no archive.
 const LAST_RUN_FAILED: &str = "the last run failed";
 
-/// What is expected of the backups.
+/// The conditions that the backups must meet, and the selection of the series to check.
 #[derive(Debug, Clone, Default)]
 pub struct Expectations {
-    /// The last good backup of each series must not be older.
+    /// The maximum age of the last good backup of each series.
     pub max_age: Option<Duration>,
-    /// Products or series that must exist.
+    /// The products or series that must exist.
     pub names: Vec<String>,
-    /// How many series must exist.
+    /// The minimum number of series.
     pub count: usize,
-    /// The only products, series, hosts, clusters or nodes, if there are any.
+    /// The products, series, hosts, clusters or nodes to check. If the list is empty, all are checked.
     pub selected: Vec<String>,
-    /// Those that are left out.
+    /// The products, series, hosts, clusters or nodes to leave out.
     pub ignored: Vec<String>,
 }
 
@@ -71,7 +75,7 @@ pub struct Status {
     problems: Vec<String>,
     #[serde(skip)]
     overall: Overall,
-    /// The selected and ignored names that a series has.
+    /// The names from [`Expectations::selected`] and [`Expectations::ignored`] that match at least one series.
     #[serde(skip)]
     known: BTreeSet<String>,
 }
@@ -117,7 +121,7 @@ struct Series {
     good_archives: usize,
     /// Number of receipts whose archive is missing or has another size.
     lost_archives: usize,
-    /// The newest of them.
+    /// The name of the newest archive that `lost_archives` counts.
     #[serde(skip)]
     last_lost: Option<String>,
     /// Number of failed runs after the last good one that left a report.
@@ -159,8 +163,8 @@ struct Run {
 }
 
 impl Status {
-    /// Reads the receipts in `folders`.
-    pub fn read(folders: &[Target], expected: &Expectations, now: jiff::Timestamp) -> Self {
+    /// Reads the receipts in `targets`, and checks them against `expected`.
+    pub fn read(targets: &[Target], expected: &Expectations, now: jiff::Timestamp) -> Self {
         let mut status = Self {
             schema: 1,
             tool: Tool::default(),
@@ -172,39 +176,40 @@ impl Status {
             overall: Overall::Pass,
             known: BTreeSet::new(),
         };
-        for folder in folders {
-            status.add_folder(folder, expected, now);
+        for target in targets {
+            status.add_target(target, expected, now);
         }
         status.check_expected(expected);
         status.verdict = status.overall.as_str();
         status
     }
 
-    /// The verdict on all series.
+    /// Returns the combined verdict of all series.
     pub fn overall(&self) -> Overall {
         self.overall
     }
 
-    /// Whether a series has this name, which the expectations select or ignore.
+    /// Returns whether `name`, one of the selected or ignored names, matches any series.
     pub fn is_known(&self, name: &str) -> bool {
         self.known.contains(name)
     }
 
-    /// The JSON Schema (draft 2020-12) of version 1. It allows unknown fields, because later releases may add some.
+    /// Returns the JSON Schema (draft 2020-12) of version 1 of the output. It allows unknown fields, because later
+    /// releases may add some.
     pub fn schema() -> serde_json::Value {
         schema_of::<Self>()
     }
 
-    /// Whether another machine writes a series with the same name into the same folder.
+    /// Returns whether another machine writes a series with the same name into the same directory.
     fn has_namesake(&self, series: &Series) -> bool {
         let key = |series: &Series| [&series.folder, &series.product, &series.name].map(String::clone);
         self.series.iter().filter(|other| key(other) == key(series)).count() > 1
     }
 
-    fn add_folder(&mut self, folder: &Target, expected: &Expectations, now: jiff::Timestamp) {
-        let path = escaped_path(&folder.path()).to_string();
+    fn add_target(&mut self, target: &Target, expected: &Expectations, now: jiff::Timestamp) {
+        let path = escaped_path(&target.path()).to_string();
         let mut problems = Vec::new();
-        let (found, decisions) = match receipts::read(folder, now, &mut problems) {
+        let (found, decisions) = match receipts::read(target, now, &mut problems) {
             Ok(found) => found,
             Err(error) => {
                 self.folders.push(Folder { path, series: 0 });
@@ -215,23 +220,17 @@ impl Status {
         for (verdict, problem) in problems {
             self.add_problem(verdict, problem);
         }
-        let series: Vec<Series> = found
-            .into_iter()
-            .filter(|((product, id), runs)| {
-                let facts = || runs.iter().map(|run| &run.facts);
-                let is_named = |name: &String| name == product || facts().any(|facts| is_origin(&id.name, facts, name));
-                let known = expected.selected.iter().chain(&expected.ignored).filter(|name| is_named(name));
-                self.known.extend(known.cloned());
-                (expected.selected.is_empty() || expected.selected.iter().any(is_named))
-                    && !expected.ignored.iter().any(is_named)
-            })
-            .map(|((product, id), runs)| {
+
+        let mut series = Vec::new();
+        for ((product, id), runs) in found {
+            if self.select(&product, &id, &runs, expected) {
                 let ended = decisions.on(&id.name).ended;
-                Series::new(&path, product, id, runs, ended, expected.max_age, now)
-            })
-            .collect();
+                series.push(Series::new(&path, product, id, runs, ended, expected.max_age, now));
+            }
+        }
+
         if is_empty {
-            let mounted = if folder.folder().is_some() { ", and mounted" } else { "" };
+            let mounted = if target.folder().is_some() { ", and mounted" } else { "" };
             let problem = format!(
                 "{path} has no receipts of backups; check that this is the right folder{mounted}; its subfolders are not searched. `veritar backup` writes \
                  receipts; `veritar audit` judges archives without them"
@@ -242,17 +241,32 @@ impl Status {
         }
         self.folders.push(Folder { path, series: series.len() });
         for series in series {
-            self.lower(series.overall);
+            self.combine_verdict(series.overall);
             self.series.push(series);
         }
     }
 
+    /// Returns whether `expected` selects this series, and records which of the user's names match it.
+    fn select(&mut self, product: &str, id: &SeriesId, runs: &[FoundRun], expected: &Expectations) -> bool {
+        let matches = |name: &String| name == product || runs.iter().any(|run| is_origin(&id.name, &run.facts, name));
+        for name in expected.selected.iter().chain(&expected.ignored) {
+            if matches(name) {
+                self.known.insert(name.clone());
+            }
+        }
+
+        let is_selected = expected.selected.is_empty() || expected.selected.iter().any(matches);
+        is_selected && !expected.ignored.iter().any(matches)
+    }
+
+    /// Checks that the required series exist.
     fn check_expected(&mut self, expected: &Expectations) {
         for name in &expected.names {
             if !self.series.iter().any(|series| series.product == *name || series.name == *name) {
                 self.add_problem(Overall::Fail, format!("no backup of {name} exists"));
             }
         }
+
         let mut names: Vec<_> = self.series.iter().map(|series| (&series.product, &series.name)).collect();
         names.sort_unstable();
         names.dedup();
@@ -263,14 +277,15 @@ impl Status {
     }
 
     fn add_problem(&mut self, verdict: Overall, problem: String) {
-        self.lower(verdict);
+        self.combine_verdict(verdict);
         self.problems.push(problem);
     }
 
-    /// Failures take precedence over errors, and these over unknown results.
-    fn lower(&mut self, verdict: Overall) {
+    /// Combines `verdict` with the overall verdict. A failure takes precedence over an error, and an error over an
+    /// inconclusive result.
+    fn combine_verdict(&mut self, verdict: Overall) {
         let by_precedence = [Overall::Fail, Overall::Error, Overall::Inconclusive, Overall::Pass];
-        let first = by_precedence.into_iter().find(|one| *one == verdict || *one == self.overall);
+        let first = by_precedence.into_iter().find(|candidate| *candidate == verdict || *candidate == self.overall);
         self.overall = first.unwrap_or(verdict);
     }
 }
@@ -285,45 +300,42 @@ impl Series {
         max_age: Option<Duration>,
         now: jiff::Timestamp,
     ) -> Self {
-        runs.sort_by(|one, other| one.run.archive.cmp(&other.run.archive));
-        let position =
-            |run: &FoundRun| SeriesPosition { numbered: Some(("", run.sequence)), taken: Some(run.receipt.created) };
-        let positions: Vec<SeriesPosition<'_>> = runs.iter().map(position).collect();
-        let runs: Vec<&FoundRun> = in_order(&positions, now).into_iter().filter_map(|index| runs.get(index)).collect();
-        let fact = |name: &str| runs.iter().rev().find_map(|run| run.facts.get(name).cloned());
-        let (host, cluster) = (clone_host.clone().or_else(|| fact("host")), fact("cluster"));
-        let count = |kind: RunKind| runs.iter().filter(|run| run.kind == kind).count();
-        let (good_archives, lost_archives) = (count(RunKind::Good), count(RunKind::Lost));
+        let runs = oldest_first(&mut runs, now);
+
+        let latest_fact = |name: &str| runs.iter().rev().find_map(|run| run.facts.get(name).cloned());
+        let host = clone_host.clone().or_else(|| latest_fact("host"));
+        let cluster = latest_fact("cluster");
+
+        let good_archives = runs.iter().filter(|run| run.kind == RunKind::Good).count();
+        let lost_archives = runs.iter().filter(|run| run.kind == RunKind::Lost).count();
         let last_lost = runs.iter().rfind(|run| run.kind == RunKind::Lost).map(|run| run.run.archive.clone());
         let last_good = runs.iter().copied().rfind(|run| run.kind == RunKind::Good);
         let failures = failures_after(&runs, |run| run.kind == RunKind::Good);
-        // An archive that passed and was moved away still ends a row of failures.
-        let has_last_run_failed = !failures_after(&runs, |run| run.kind != RunKind::Failed).is_empty();
-        let is_unlocked = last_good.is_some_and(|run| run.receipt.is_unlocked());
-        let lacks_parity = last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty());
-        // Secrets and sizes can only be compared within one entry of a plan.
+
+        // Secrets and sizes can only be compared within one entry of a backup plan.
         let plan_entry = last_good.and_then(|run| run.receipt.plan_entry.as_ref());
         let is_comparable =
             |run: &&FoundRun| run.kind == RunKind::Good && run.receipt.plan_entry.as_ref() == plan_entry;
-        let good_runs = || runs.iter().copied().filter(is_comparable);
-        let is_unopened = |run: &&FoundRun| last_good.is_some_and(|last| !last.receipt.secret_opens(&run.receipt));
-        let unopened = good_runs().filter(is_unopened).count();
-        let secret = last_good.and_then(|run| run.receipt.secret.as_ref());
-        let secret_changed =
-            secret.filter(|_| unopened > 0).map(|secret| secret.since.strftime("%Y-%m-%dT%H:%M:%SZ").to_string());
-        let shrank = Shrinkage::find(&good_runs().collect::<Vec<_>>());
-        // A backup after that continues the series.
-        let ended = ended.filter(|ended| last_good.is_none_or(|run| run.receipt.created <= *ended));
-        let last_good = last_good.map(|run| run.run.clone());
-        let (overall, problem) = match judge(last_good.as_ref(), max_age) {
-            _ if ended.is_some() => (Overall::Pass, None),
-            (Overall::Pass | Overall::Inconclusive, _) if has_last_run_failed => {
-                (Overall::Fail, Some(LAST_RUN_FAILED.to_owned()))
+        let comparable: Vec<&FoundRun> = runs.iter().copied().filter(is_comparable).collect();
+        let shrank = Shrinkage::find(&comparable);
+
+        let mut unopened = 0;
+        let mut secret_changed = None;
+        if let Some(last) = last_good {
+            unopened = comparable.iter().filter(|run| !last.receipt.secret_opens(&run.receipt)).count();
+            if unopened > 0
+                && let Some(secret) = &last.receipt.secret
+            {
+                secret_changed = Some(secret.since.strftime("%Y-%m-%dT%H:%M:%SZ").to_string());
             }
-            (Overall::Pass, _) if is_unlocked => (Overall::Fail, Some(NOT_LOCKED.to_owned())),
-            (Overall::Pass, _) if lacks_parity => (Overall::Fail, Some(NO_PARITY.to_owned())),
-            judged => judged,
-        };
+        }
+
+        // If there is a good backup after the user ended the series, the series is active again.
+        let ended = ended.filter(|ended| last_good.is_none_or(|run| run.receipt.created <= *ended));
+        let (overall, problem) =
+            if ended.is_some() { (Overall::Pass, None) } else { check_series(&runs, last_good, max_age) };
+        let last_good = last_good.map(|run| run.run.clone());
+
         Self {
             folder: folder.to_owned(),
             product,
@@ -349,7 +361,41 @@ impl Series {
     }
 }
 
-/// The failed runs that no success has followed. The success of one plan entry does not make up for another entry.
+/// Puts the runs of a series in order, oldest first.
+fn oldest_first(runs: &mut [FoundRun], now: jiff::Timestamp) -> Vec<&FoundRun> {
+    // The archive name breaks ties, because `in_order` is stable.
+    runs.sort_by(|first, second| first.run.archive.cmp(&second.run.archive));
+
+    // All runs are in one directory, so its name does not matter.
+    let position =
+        |run: &FoundRun| SeriesPosition { numbered: Some(("", run.sequence)), taken: Some(run.receipt.created) };
+    let positions: Vec<SeriesPosition<'_>> = runs.iter().map(position).collect();
+    in_order(&positions, now).into_iter().filter_map(|index| runs.get(index)).collect()
+}
+
+/// Returns the verdict on an active series, with the problem if there is one.
+fn check_series(
+    runs: &[&FoundRun],
+    last_good: Option<&FoundRun>,
+    max_age: Option<Duration>,
+) -> (Overall, Option<String>) {
+    // A backup that passed ends a sequence of failures even if its archive was moved away later.
+    let has_last_run_failed = !failures_after(runs, |run| run.kind != RunKind::Failed).is_empty();
+    let is_unlocked = last_good.is_some_and(|run| run.receipt.is_unlocked());
+    let lacks_parity = last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty());
+
+    match check_last_good(last_good.map(|run| &run.run), max_age) {
+        (Overall::Pass | Overall::Inconclusive, _) if has_last_run_failed => {
+            (Overall::Fail, Some(LAST_RUN_FAILED.to_owned()))
+        }
+        (Overall::Pass, _) if is_unlocked => (Overall::Fail, Some(NOT_LOCKED.to_owned())),
+        (Overall::Pass, _) if lacks_parity => (Overall::Fail, Some(NO_PARITY.to_owned())),
+        result => result,
+    }
+}
+
+/// Returns the failed runs that no success has followed. A success of one entry of a backup plan does not make up for
+/// the failure of another entry.
 fn failures_after<'r>(runs: &[&'r FoundRun], is_success: impl Fn(&FoundRun) -> bool) -> Vec<&'r FoundRun> {
     let is_unresolved = |failure: &&FoundRun| {
         let entry = &failure.receipt.plan_entry;
@@ -364,13 +410,14 @@ fn is_zero(count: &usize) -> bool {
     *count == 0
 }
 
-fn judge(last_good: Option<&Run>, max_age: Option<Duration>) -> (Overall, Option<String>) {
+/// Checks the last good backup of a series, and returns the verdict with the problem, if there is one.
+fn check_last_good(last_good: Option<&Run>, max_age: Option<Duration>) -> (Overall, Option<String>) {
     let Some(run) = last_good else { return (Overall::Fail, Some("no good backup".to_owned())) };
     if run.age_seconds < -MAX_CLOCK_DIFFERENCE {
         let problem = "the last good backup is from the future, so its age is unknown; check the clocks";
         return (Overall::Inconclusive, Some(problem.to_owned()));
     }
-    // Such as an engine that does not run again.
+    // For example, the engine may not have started again after the backup.
     if run.error.is_some() {
         return (Overall::Fail, Some("the archive is good, but its run ended with an error".to_owned()));
     }

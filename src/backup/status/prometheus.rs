@@ -1,4 +1,4 @@
-//! The state of backups as metrics.
+//! Writes the status of the backups as Prometheus metrics.
 
 use std::io::{self, Write};
 
@@ -6,7 +6,8 @@ use veritar_report::Metrics;
 
 use super::{Series, Status};
 
-/// A metric of each series: name, help text and value.
+/// A metric that is reported for each series. It consists of its name, its help text, and a function that returns its
+/// value.
 type Metric = (&'static str, &'static str, fn(&Series) -> Option<i64>);
 
 const METRICS: &[Metric] = &[
@@ -31,7 +32,7 @@ const METRICS: &[Metric] = &[
 /// Writes the state as metrics.
 ///
 /// # Errors
-/// The output could not be written.
+/// Fails if the output cannot be written.
 pub fn write_status_metrics(out: &mut dyn Write, status: &Status) -> io::Result<()> {
     let mut metrics = Metrics::default();
     for (name, help, value) in METRICS {
@@ -40,16 +41,25 @@ pub fn write_status_metrics(out: &mut dyn Write, status: &Status) -> io::Result<
             let Some(value) = value(series) else { continue };
             let mut labels =
                 vec![("folder", &*series.folder), ("product", &*series.product), ("series", &*series.name)];
-            // Two samples with the same labels are an error for Prometheus.
-            labels
-                .extend(status.has_namesake(series).then(|| ("machine", series.machine.as_deref().unwrap_or("none"))));
-            labels.extend(series.host.as_deref().filter(|_| series.is_clone).map(|host| ("host", host)));
+            // Prometheus rejects two samples with the same labels, so series with the same name need more labels.
+            if status.has_namesake(series) {
+                labels.push(("machine", series.machine.as_deref().unwrap_or("none")));
+            }
+            if series.is_clone
+                && let Some(host) = &series.host
+            {
+                labels.push(("host", host));
+            }
             metric.sample(&labels, value);
         }
     }
+
     let help = "Number of series of backups in a folder; 0 if it is empty or cannot be read.";
     let mut metric = metrics.gauge("backup_series", help);
-    status.folders.iter().for_each(|folder| metric.sample(&[("folder", &folder.path)], folder.series));
+    for directory in &status.folders {
+        metric.sample(&[("folder", &directory.path)], directory.series);
+    }
+
     out.write_all(metrics.into_text().as_bytes())?;
     out.flush()
 }

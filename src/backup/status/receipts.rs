@@ -1,4 +1,4 @@
-//! The runs of each series, from their receipts and failure reports.
+//! Collects the runs of each series from their receipts and failure reports.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,18 @@ use veritar_verify::document::{Overall, Receipt, SeriesDecisions, SeriesId};
 use super::Run;
 use crate::publish::{PublishError, Target, survey};
 
+/// A sequence number that sorts a refused run after all other runs.
+const AFTER_ALL_RUNS: u64 = u64::MAX;
+
 /// The runs of all series, by product and series.
 pub(super) type RunsBySeries = BTreeMap<(String, SeriesId), Vec<FoundRun>>;
 
+/// A run, with everything that is needed to order and check it.
 #[derive(Clone)]
 pub(super) struct FoundRun {
     pub(super) run: Run,
     pub(super) kind: RunKind,
-    /// Its number in the series.
+    /// The sequence number of the run, or [`AFTER_ALL_RUNS`] if it has none.
     pub(super) sequence: u64,
     pub(super) facts: BTreeMap<String, String>,
     pub(super) receipt: Receipt,
@@ -23,14 +27,14 @@ pub(super) struct FoundRun {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum RunKind {
-    /// It passed, and its archive exists.
+    /// The run passed, and its archive exists.
     Good,
-    /// It passed, but its archive is missing or has another size.
+    /// The run passed, but its archive is missing or has a different size.
     Lost,
     Failed,
 }
 
-/// Reads the receipts in `target`. Adds a verdict and a message to `problems` for each that belongs to no series.
+/// Reads the receipts in `target`. For each file that cannot be used, it adds a verdict and a message to `problems`.
 pub(super) fn read(
     target: &Target,
     now: jiff::Timestamp,
@@ -41,6 +45,7 @@ pub(super) fn read(
         problems.push((Overall::Error, error.to_string()));
         SeriesDecisions::default()
     });
+
     let mut receipts = Vec::new();
     for found in found {
         match found.receipt {
@@ -62,37 +67,37 @@ pub(super) fn read(
             }
         }
     }
+
     let ids = decisions.ids(receipts.iter().map(|(.., receipt)| receipt));
     let mut series = RunsBySeries::new();
     for ((kind, missing_parity, receipt), mut id) in receipts.into_iter().zip(ids) {
         id.name = escaped_message(&id.name);
         // The entries of a plan that share a series are reported together, under the name that the user gave them.
         id.plan_entry = None;
-        series.entry((escaped_message(&receipt.product), id)).or_default().push(FoundRun::new(
-            kind,
-            &missing_parity,
-            receipt,
-            now,
-        ));
+        let key = (escaped_message(&receipt.product), id);
+        let run = FoundRun::new(kind, &missing_parity, receipt, now);
+        series.entry(key).or_default().push(run);
     }
     add_refused(&mut series);
     Ok((series, decisions))
 }
 
-/// A run that was refused at once does not know its series. It counts for each that this machine has of the product, or as one of its own.
+/// Assigns the refused runs, which do not know their series. Such a run counts for every series of the same product on
+/// its machine. If there is none, it forms a series of its own.
 fn add_refused(series: &mut RunsBySeries) {
     let refused: Vec<_> = series.extract_if(.., |(_, id), _| id.name.is_empty()).collect();
     for ((product, id), runs) in refused {
-        let is_own = |(other, known): &(String, SeriesId)| {
-            *other == product && (known.machine.is_none() || id.machine.is_none() || known.machine == id.machine)
+        let is_affected = |(other_product, known): &(String, SeriesId)| {
+            *other_product == product
+                && (known.machine.is_none() || id.machine.is_none() || known.machine == id.machine)
         };
-        let mut own: Vec<&mut Vec<FoundRun>> =
-            series.iter_mut().filter(|(key, _)| is_own(key)).map(|(_, runs)| runs).collect();
-        if own.is_empty() {
+        let mut affected: Vec<&mut Vec<FoundRun>> =
+            series.iter_mut().filter(|(key, _)| is_affected(key)).map(|(_, runs)| runs).collect();
+        if affected.is_empty() {
             series.insert((product.clone(), SeriesId { name: product, ..id }), runs);
             continue;
         }
-        for known in &mut own {
+        for known in &mut affected {
             known.extend(runs.iter().cloned());
         }
     }
@@ -114,20 +119,20 @@ impl FoundRun {
                 redundancy_percent: receipt.redundancy.as_ref().map(|redundancy| redundancy.percent),
                 missing_par2_files: missing_parity.iter().map(|file| escaped_short(file.as_bytes())).collect(),
             },
-            // What has no archive is the last run.
-            sequence: if receipt.archive.is_empty() { u64::MAX } else { receipt.sequence },
+            // A refused run has no archive and no sequence number.
+            sequence: if receipt.archive.is_empty() { AFTER_ALL_RUNS } else { receipt.sequence },
             facts: receipt.origin(),
             receipt: receipt.without_details(),
         }
     }
 
-    /// Whether this run started after `other`. A run that was refused has no sequence number, so only its time can tell.
-    pub(super) fn is_after(&self, other: &Self) -> bool {
+    /// Returns whether this run started after `other`. A refused run has no sequence number, so it is compared by time.
+    pub(super) fn is_after(&self, other_product: &Self) -> bool {
         if self.receipt.archive.is_empty() {
-            self.receipt.created > other.receipt.created
+            self.receipt.created > other_product.receipt.created
         } else {
             // A failed run has the number that the next good one gets.
-            self.sequence > other.sequence
+            self.sequence > other_product.sequence
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Reports data that has shrunk, for as long as the receipts or a kept archive show it.
+//! Detects that the last good backup holds much less data than earlier ones. This is reported for as long as a receipt
+//! or a kept archive still shows the larger size.
 
 use std::fmt;
 
@@ -24,7 +25,10 @@ impl Shrinkage {
     /// Compares the last of the good `runs` with the others, and with the sizes that its receipt remembers.
     pub(super) fn find(runs: &[&FoundRun]) -> Option<Self> {
         let (last, earlier) = runs.split_last()?;
-        let content_bytes = last.receipt.content_size().filter(|_| last.receipt.has_steady_size())?;
+        let content_bytes = last.receipt.content_size()?;
+        if !last.receipt.has_steady_size() {
+            return None;
+        }
 
         for run in earlier.iter().rev() {
             let Some(earlier_content_bytes) = run.receipt.content_size() else { continue };
@@ -39,7 +43,8 @@ impl Shrinkage {
 
 impl fmt::Display for Shrinkage {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (now, before) = (human_bytes(self.content_bytes), human_bytes(self.earlier_content_bytes));
+        let now = human_bytes(self.content_bytes);
+        let before = human_bytes(self.earlier_content_bytes);
         write!(out, "the data shrank from {before} to {now}")?;
         match &self.archive {
             Some(archive) => write!(out, "; {archive} still has the larger data"),

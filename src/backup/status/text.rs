@@ -1,4 +1,4 @@
-//! The state of backups for people. The first and the last line are the verdict.
+//! Writes the status of the backups as text for people. Both the first and the last line state the verdict.
 
 use std::io::{self, Write};
 
@@ -12,10 +12,11 @@ const MINUTE: i64 = 60;
 const HOUR: i64 = 60 * MINUTE;
 const DAY: i64 = 24 * HOUR;
 
-/// Writes the state as text. It contains styles, which the caller strips if the output is no terminal.
+/// Writes the status as text. The text contains terminal styles, which the caller strips if the output is not a
+/// terminal.
 ///
 /// # Errors
-/// The output could not be written.
+/// Fails if the output cannot be written.
 pub fn write_status(out: &mut dyn Write, status: &Status) -> io::Result<()> {
     let good = status.series.iter().filter(|series| series.overall == Overall::Pass).count();
     let total = status.series.len();
@@ -46,26 +47,53 @@ fn write_series(out: &mut dyn Write, series: &Series, has_namesake: bool) -> io:
         Some(problem) => writeln!(out, ": {problem}")?,
         None => writeln!(out)?,
     }
-    let mut rows = Vec::new();
-    if let Some(run) = last_good {
-        let folder = series.folder.trim_end_matches('/');
-        rows.push(("archive", format!("{folder}/{}, {}", run.archive, human_bytes(run.bytes))));
-        rows.extend(run.redundancy_percent.map(|percent| match &run.missing_par2_files[..] {
-            [] => ("par2", format!("{percent}%")),
-            missing => ("par2", format!("missing: {}", missing.join(", "))),
-        }));
-        rows.extend(run.error.clone().map(|error| ("error", error)));
-        rows.extend(run.new_warnings.iter().map(|warning| ("warning", warning.clone())));
+
+    for (name, value) in detail_rows(series, has_namesake) {
+        writeln!(out, "  {name:<9} {value}")?;
     }
-    rows.extend(series.host.clone().map(|host| ("host", host)));
-    rows.extend(series.machine.clone().filter(|_| has_namesake).map(|machine| ("machine", machine)));
-    rows.extend(series.cluster.clone().map(|cluster| ("cluster", cluster)));
-    rows.extend(series.ended.clone().map(|time| ("ended", time)));
-    rows.extend(series.secret_changed.as_ref().map(|time| {
+    Ok(())
+}
+
+/// Returns the lines below the heading of a series, each as a label and a value.
+fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String)> {
+    let mut rows = Vec::new();
+    if let Some(run) = &series.last_good {
+        let directory = series.folder.trim_end_matches('/');
+        rows.push(("archive", format!("{directory}/{}, {}", run.archive, human_bytes(run.bytes))));
+        if let Some(percent) = run.redundancy_percent {
+            rows.push(match &run.missing_par2_files[..] {
+                [] => ("par2", format!("{percent}%")),
+                missing => ("par2", format!("missing: {}", missing.join(", "))),
+            });
+        }
+        if let Some(error) = &run.error {
+            rows.push(("error", error.clone()));
+        }
+        for warning in &run.new_warnings {
+            rows.push(("warning", warning.clone()));
+        }
+    }
+
+    if let Some(host) = &series.host {
+        rows.push(("host", host.clone()));
+    }
+    if has_namesake && let Some(machine) = &series.machine {
+        rows.push(("machine", machine.clone()));
+    }
+    if let Some(cluster) = &series.cluster {
+        rows.push(("cluster", cluster.clone()));
+    }
+    if let Some(time) = &series.ended {
+        rows.push(("ended", time.clone()));
+    }
+    if let Some(time) = &series.secret_changed {
         let archives_need = counted_as(series.unopened_archives, "archive needs", "archives need");
-        ("secret", format!("changed at {time}; {archives_need} an earlier one"))
-    }));
-    rows.extend(series.shrank.as_ref().map(|shrinkage| ("size", shrinkage.to_string())));
+        rows.push(("secret", format!("changed at {time}; {archives_need} an earlier one")));
+    }
+    if let Some(shrinkage) = &series.shrank {
+        rows.push(("size", shrinkage.to_string()));
+    }
+
     rows.push(("kept", counted(series.good_archives, "good archive")));
     if let Some(last) = &series.last_lost {
         let lost = series.lost_archives;
@@ -81,24 +109,24 @@ fn write_series(out: &mut dyn Write, series: &Series, has_namesake: bool) -> io:
             if series.failures_since > 1 { format!(" ({} since then)", series.failures_since) } else { String::new() };
         rows.push(("failed", format!("{}{since}: {error}", ago(run.age_seconds))));
     }
-    for (name, value) in rows {
-        writeln!(out, "  {name:<9} {value}")?;
-    }
-    Ok(())
+    rows
 }
 
 fn ago(seconds: i64) -> String {
     if seconds < 0 { format!("{} in the future", duration(-seconds)) } else { format!("{} ago", duration(seconds)) }
 }
 
-/// A duration in the largest unit of which it has at least two; days only from the fourth on, because limits such as 26 hours
-/// are common.
+/// Formats a duration in the largest unit that gives a count of at least two. Days are only used from three days on,
+/// because limits such as 26 hours are common.
 pub(super) fn duration(seconds: i64) -> String {
-    let (count, unit) = match seconds {
-        0..120 => (seconds, "second"),
-        120..7200 => (seconds / MINUTE, "minute"),
-        7200..259_200 => (seconds / HOUR, "hour"),
-        _ => (seconds / DAY, "day"),
+    let (count, unit) = if (0..2 * MINUTE).contains(&seconds) {
+        (seconds, "second")
+    } else if (2 * MINUTE..2 * HOUR).contains(&seconds) {
+        (seconds / MINUTE, "minute")
+    } else if (2 * HOUR..3 * DAY).contains(&seconds) {
+        (seconds / HOUR, "hour")
+    } else {
+        (seconds / DAY, "day")
     };
     counted(count, unit)
 }

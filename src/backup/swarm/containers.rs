@@ -1,4 +1,5 @@
-//! Containers that Docker does not start again with its engine: those without a restart policy, or with `on-failure`.
+//! Finds and restarts the containers that Docker does not restart together with its engine. These have no restart
+//! policy, or the policy `on-failure`.
 //!
 //! Tasks of services are left out, because the swarm replaces them.
 
@@ -11,18 +12,18 @@ use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::run::Command;
 
-/// Containers that a warning names.
+/// The maximum number of containers that a warning names.
 const MAX_NAMED: usize = 20;
 
-/// ID, name, whether Docker removes the container when it stops, and restart policy.
+/// A template that prints a container's ID, its name, whether Docker removes it when it stops, and its restart policy.
 const FORMAT: &str = "{{.ID}} {{.Name}} {{.HostConfig.AutoRemove}} {{.HostConfig.RestartPolicy.Name}}";
 
 /// The running containers that do not come back with the engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Containers {
-    /// ID and name of those that can be started again, the oldest first.
+    /// The ID and name of each container that can be started again, oldest first.
     stopped: Vec<(String, String)>,
-    /// Names of those that Docker removes when they stop (`--rm`).
+    /// The names of the containers that Docker removes when they stop (`--rm`).
     removed: Vec<String>,
 }
 
@@ -40,20 +41,25 @@ impl Containers {
             let inspect = docker.clone().args(["container", "inspect", "--format", FORMAT]).args(ids);
             context.capture(ACTION, &inspect).map(|output| Self::parse(&String::from_utf8_lossy(&output)))
         };
-        // Again after an error, because a container may have ended between the two commands.
-        query().or_else(|error: BackupError| if error.is_stopped() { Err(error) } else { query() })
+        // The query is retried once, because a container may have ended between its two commands.
+        match query() {
+            Err(error) if !BackupError::is_stopped(&error) => query(),
+            result => result,
+        }
     }
 
     fn parse(output: &str) -> Self {
         let mut containers = Self::default();
-        // Docker lists the newest first. Others can use its network or volumes.
+        // Docker lists the newest container first. The oldest must start first, because newer ones can use its network
+        // or volumes.
         for line in output.lines().rev() {
             let mut fields = line.split(' ');
             let (Some(id), Some(name), Some(is_removed)) = (fields.next(), fields.next(), fields.next()) else {
                 continue;
             };
             let name = escaped_short(name.trim_start_matches('/').as_bytes());
-            match fields.next() {
+            let restart_policy = fields.next();
+            match restart_policy {
                 Some("always" | "unless-stopped") => {}
                 _ if is_removed == "true" => containers.removed.push(name),
                 _ => containers.stopped.push((id.to_owned(), name)),
@@ -62,31 +68,39 @@ impl Containers {
         containers
     }
 
-    /// What happens to them when the engine stops.
+    /// Returns warnings that explain what happens to these containers when the engine stops.
     pub(super) fn warnings(&self) -> Vec<String> {
         let stopped: Vec<&str> = self.stopped.iter().map(|(_, name)| name.as_str()).collect();
         let removed: Vec<&str> = self.removed.iter().map(String::as_str).collect();
         let mut warnings = Vec::new();
-        warnings.extend((!stopped.is_empty()).then(|| {
+        if !stopped.is_empty() {
+            warnings.push(
             format!(
                 "containers that Docker does not start again with its engine, so veritar does after the backup: {}; give them a \
                  restart policy (`docker update --restart unless-stopped`)",
                 join(&stopped)
             )
-        }));
-        warnings.extend((!removed.is_empty()).then(|| {
+        );
+        }
+        if !removed.is_empty() {
+            warnings.push(
             format!(
                 "containers that are lost when the engine stops, because they were started with --rm: {}; start them again by hand",
                 join(&removed)
             )
-        }));
+        );
+        }
         warnings
     }
 
-    /// Starts those that were running; `None` if there are none. Has no effect on those that are running again.
+    /// Returns the command that starts the stopped containers, or `None` if there are none. The command has no effect
+    /// on containers that are already running.
     pub(super) fn start_command(&self, docker: &Command) -> Option<Command> {
+        if self.stopped.is_empty() {
+            return None;
+        }
         let ids = self.stopped.iter().map(|(id, _)| id);
-        (!self.stopped.is_empty()).then(|| docker.clone().args(["container", "start"]).args(ids))
+        Some(docker.clone().args(["container", "start"]).args(ids))
     }
 
     pub(super) fn start(&self, docker: &Command, context: &BackupContext) -> Result<(), BackupError> {

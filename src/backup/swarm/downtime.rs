@@ -1,11 +1,17 @@
-//! Runs work while the engine is stopped, and has the engine started again whatever happens.
+//! Stops the engine for a piece of work, and makes sure that it is started again whatever happens.
 //!
 //! ```text
-//! veritar ── plan ──► helper        veritar: stop the engine ─► work ── "restart" ──► helper: start, wait, unlock
-//!         ◄─ ready ──                                                 ◄── result ──
+//! veritar                       helper
+//!    │ ────── RestartPlan ──────► │
+//!    │ ◄───── Reply::Ready ────── │
+//! stop the engine, do the work    │
+//!    │ ─────── "restart" ───────► │
+//!    │                         start the engine, wait for it, unlock the swarm
+//!    │ ◄──── Reply::Restarted ─── │
 //! ```
-//! The helper is a second process. It starts the engine when it is asked to, when veritar has ended, and when the engine has
-//! been stopped for too long. systemd kills all processes of a unit together, so there the helper gets a unit of its own.
+//! The helper is a second process. It starts the engine when veritar asks it to, when veritar has ended, or when the
+//! engine has been stopped for too long. systemd kills all processes of a unit together, so under systemd the helper
+//! runs in a unit of its own.
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::fd::AsFd;
@@ -27,16 +33,17 @@ use crate::context::{BackupContext, CommandRecord};
 use crate::error::BackupError;
 use crate::run::{Command, CommandProgress, isolated};
 
-/// More than a plan with thousands of containers and an unlock key need.
+/// The maximum size of a serialized plan. This is enough for thousands of containers and an unlock key.
 const MAX_PLAN_BYTES: usize = 1 << 20;
 
-/// Time to terminate a start command that hangs, added to how long the helper can be silent.
+/// Extra time for which the helper may be silent, so that it can terminate a start command that hangs.
 const REPLY_MARGIN: Duration = Duration::from_secs(30);
 
-/// How often a stop request is noticed while the engine starts.
+/// The interval at which the stop flag is checked while the engine starts.
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Delay before checking again that the engine runs, after a start that veritar did not request.
+/// After a start that veritar did not request, the helper waits this long before it checks that the engine is still
+/// running.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
 
 /// Runs `work` between stopping and starting the engine. An engine that does not come back is reported to `context`.
@@ -49,20 +56,23 @@ pub(super) fn with_engine_stopped<T>(
     work: impl FnOnce() -> Result<T, BackupError>,
 ) -> Result<T, BackupError> {
     let helper = Helper::start(helper, plan)?;
-    let done = context.stream("stop the engine", stop, &mut io::sink()).and_then(|_| work());
-    let by_helper = match helper.restart(context) {
-        Ok(by_helper) => by_helper,
+    let work_result = context.stream("stop the engine", stop, &mut io::sink()).and_then(|_| work());
+    let helper_report = match helper.restart(context) {
+        Ok(helper_report) => helper_report,
         Err(stopped) => {
             context.notify("another process starts the engine again");
-            lock.into_iter().for_each(SwarmLock::hand_over);
+            if let Some(lock) = lock {
+                lock.hand_over();
+            }
             return Err(stopped);
         }
     };
-    let is_overdue = by_helper.as_ref().is_some_and(|restart| restart.is_overdue);
-    let failure = match by_helper {
+
+    let is_overdue = helper_report.as_ref().is_some_and(|restart| restart.is_overdue);
+    let failure = match helper_report {
         Some(restart) if !is_overdue => restart.failure,
-        // The helper was killed, or started the engine before the stop command had its effect. A stop request does not count
-        // here: the engine must come back.
+        // Either the helper was killed, or it may have started the engine before the stop command took effect. veritar
+        // restarts the engine itself, and ignores any stop request, because the engine must come back.
         _ => plan.restart(&context.ignoring_stop()).err(),
     };
     match failure {
@@ -77,6 +87,7 @@ pub(super) fn with_engine_stopped<T>(
             context.add_error(BackupError::Refused(error));
         }
     }
+
     if is_overdue {
         return Err(BackupError::Refused(format!(
             "the engine was stopped for {} seconds and was started again before the backup was complete; check what is \
@@ -84,49 +95,49 @@ pub(super) fn with_engine_stopped<T>(
             plan.max_downtime.as_secs()
         )));
     }
-    done
+    work_result
 }
 
-/// How the helper started the engine.
+/// The helper's report on restarting the engine.
 #[derive(Debug, Serialize, Deserialize)]
-struct Restart {
-    /// Whether it did so because the engine had been stopped for too long.
+struct RestartReport {
+    /// Whether the helper started the engine because it had been stopped for too long.
     is_overdue: bool,
     commands: Vec<CommandRecord>,
     warnings: Vec<String>,
     failure: Option<RestartFailure>,
 }
 
-/// What the helper sends: one line of JSON each.
+/// A message from the helper to veritar. Each is sent as one line of JSON.
 #[derive(Debug, Serialize, Deserialize)]
 enum Reply {
     /// The engine can be stopped.
     Ready,
     Progress(String),
     Alarm(String),
-    Restarted(Restart),
+    Restarted(RestartReport),
 }
 
-/// The helper, as veritar sees it. Dropping it closes its input, and it starts the engine.
+/// veritar's handle to the helper process. Dropping it closes the helper's input, which makes the helper start the
+/// engine.
 struct Helper {
     process: Child,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
-    /// How long it can be silent.
-    start_timeout: Duration,
+    /// The longest time for which the helper may be silent.
+    reply_timeout: Duration,
 }
 
 impl Helper {
     fn start(program: &Command, plan: &RestartPlan) -> Result<Self, BackupError> {
         let start = || -> io::Result<Self> {
-            let mut command = match has_systemd() {
-                true => {
-                    let mut command = isolated("systemd-run".as_ref());
-                    command.args(["--scope", "--quiet", "--description=Starts the Docker engine after its backup"]);
-                    command.arg(&program.program);
-                    command
-                }
-                false => isolated(&program.program),
+            let mut command = if has_systemd() {
+                let mut command = isolated("systemd-run".as_ref());
+                command.args(["--scope", "--quiet", "--description=Starts the Docker engine after its backup"]);
+                command.arg(&program.program);
+                command
+            } else {
+                isolated(&program.program)
             };
             let mut process = command.args(&program.args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
             let (input, output) = (process.stdin.take(), process.stdout.take());
@@ -136,7 +147,7 @@ impl Helper {
                 process,
                 input,
                 output: BufReader::new(output),
-                start_timeout: plan.start_timeout * 2 + REPLY_MARGIN,
+                reply_timeout: plan.start_timeout * 2 + REPLY_MARGIN,
             })
         };
         let refused = |reason: &str| {
@@ -145,8 +156,9 @@ impl Helper {
                 program.describe()
             ))
         };
+
         let mut helper = start().map_err(|error| refused(&format!("could not be started: {error}")))?;
-        if helper.has_reply(helper.start_timeout) && matches!(helper.read_reply(), Some(Reply::Ready)) {
+        if helper.has_reply(helper.reply_timeout) && matches!(helper.read_reply(), Some(Reply::Ready)) {
             return Ok(helper);
         }
         let _ = helper.process.kill();
@@ -154,14 +166,15 @@ impl Helper {
         Err(refused("did not get ready"))
     }
 
-    /// Has the engine started. `None` if the helper was killed.
+    /// Asks the helper to start the engine, and waits for its report. Returns `None` if the helper died or stopped
+    /// answering.
     ///
-    /// An error means that veritar was asked to stop, and the helper goes on alone. If veritar's unit is ordered after
-    /// docker.service, systemd starts the engine only when veritar has ended.
-    fn restart(mut self, context: &BackupContext) -> Result<Option<Restart>, BackupError> {
+    /// An error means that veritar was asked to stop, and that the helper continues alone. veritar must not wait in
+    /// that case: if its unit is ordered after docker.service, systemd only starts the engine after veritar has ended.
+    fn restart(mut self, context: &BackupContext) -> Result<Option<RestartReport>, BackupError> {
         let can_go_on_alone = self.input.write_all(b"restart\n").is_ok() && has_systemd();
         let mut last_reply = Instant::now();
-        while last_reply.elapsed() < self.start_timeout {
+        while last_reply.elapsed() < self.reply_timeout {
             if can_go_on_alone {
                 context.check_stop()?;
             }
@@ -172,7 +185,9 @@ impl Helper {
                 Some(Reply::Restarted(restart)) => {
                     let _ = self.process.wait();
                     context.add_commands(restart.commands.clone());
-                    restart.warnings.iter().for_each(|warning| context.add_warning(warning.clone()));
+                    for warning in &restart.warnings {
+                        context.add_warning(warning.clone());
+                    }
                     return Ok(Some(restart));
                 }
                 Some(Reply::Progress(message)) => context.notify(&message),
@@ -191,7 +206,7 @@ impl Helper {
         !self.output.buffer().is_empty() || wait_readable(self.output.get_ref(), timeout)
     }
 
-    /// `None` if the helper has ended.
+    /// Reads the next reply. Returns `None` if the helper has ended.
     fn read_reply(&mut self) -> Option<Reply> {
         let mut line = String::new();
         self.output.read_line(&mut line).ok()?;
@@ -199,22 +214,25 @@ impl Helper {
     }
 }
 
-/// The helper process: waits for the request, the end of veritar or the time limit, then starts the engine.
-/// `print` gets the messages that veritar cannot receive.
+/// Runs the helper process. It waits until veritar requests the restart, veritar ends or the time limit expires, and
+/// then starts the engine. `print` receives the messages that cannot be delivered to veritar.
 ///
 /// # Errors
-/// Standard input has no plan. Or the engine does not start, and veritar has ended.
+/// Fails if standard input contains no plan. Also fails if the restart fails and veritar is no longer there to report
+/// it.
 pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Result<(), BackupError> {
-    // So that `killall veritar` does not end the helper, too.
+    // The process is renamed, so that `killall veritar` does not also kill the helper.
     let _ = rustix::thread::set_name(c"restart-engine");
     let input = io::stdin();
     let plan = RestartPlan::read_from(&input)
         .map_err(|error| BackupError::Usage(format!("only veritar itself runs this command: {error}")))?;
     send(&Reply::Ready);
+
     let is_overdue = !wait_readable(&input, plan.max_downtime);
     let is_requested = !is_overdue && rustix::io::read(&input, &mut [0; 1]).is_ok_and(|read| read > 0);
-    // Standard error can block, and must not keep the engine down.
-    let (unreceived, lines) = channel::<String>();
+
+    // Messages are printed on another thread, because a blocked standard error must not keep the engine down.
+    let (undelivered, lines) = channel::<String>();
     std::thread::spawn(move || lines.iter().for_each(|line| print(&line)));
     let context = BackupContext::new(
         Arc::default(),
@@ -225,20 +243,24 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
                 event => Reply::Progress(event.to_string()),
             };
             if !send(&reply) {
-                let _ = unreceived.send(event.to_string());
+                let _ = undelivered.send(event.to_string());
             }
         }),
     );
+
     if !is_requested {
         let reason = if is_overdue { "the engine has been stopped for too long" } else { "veritar has ended" };
         context.notify(&format!("{reason}: starting the engine"));
     }
     let mut restarted = plan.restart(&context);
-    // The stop command may still have been running, and its effect may follow. If veritar lives, it checks again itself.
+
+    // After an unrequested start, the stop command may still be running and stop the engine again, so the helper keeps
+    // checking. If the restart was overdue, one check is enough, because veritar is alive and checks again itself.
     let started = Instant::now();
     while !is_requested && restarted.is_ok() {
         std::thread::sleep(SETTLE_TIME);
-        // The next backup of this node has a helper of its own, and needs its engine stopped.
+        // If the node is locked, its next backup has begun. That backup has its own helper, and needs the engine to
+        // stay stopped.
         if !is_overdue && NodeDirectory::lock(&plan.directory).is_err() {
             break;
         }
@@ -247,9 +269,12 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
             break;
         }
     }
+
     let failure = restarted.err();
-    let (commands, warnings) = (context.commands(), context.take_warnings());
-    let is_received = send(&Reply::Restarted(Restart { is_overdue, commands, warnings, failure: failure.clone() }));
+    let commands = context.commands();
+    let warnings = context.take_warnings();
+    let is_received =
+        send(&Reply::Restarted(RestartReport { is_overdue, commands, warnings, failure: failure.clone() }));
     if !is_received && let Some(release) = &plan.release_lock {
         // If this fails, the next backup finds the lock abandoned.
         let _ = context.stream("release the swarm's backup lock", release, &mut io::sink());
@@ -264,7 +289,7 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
     }
 }
 
-/// Whether veritar still receives replies.
+/// Sends a reply to veritar, and returns whether that succeeded.
 fn send(reply: &Reply) -> bool {
     let mut line = serde_json::to_vec(reply).unwrap_or_default();
     line.push(b'\n');
@@ -282,7 +307,7 @@ impl RestartPlan {
     }
 
     fn read_from(input: &impl AsFd) -> io::Result<Self> {
-        // Read without a buffer of its own, because that would keep the unlock key.
+        // The input is read directly, because a buffered reader would keep a copy of the unlock key.
         let mut bytes = Zeroizing::new(vec![0; MAX_PLAN_BYTES]);
         let mut length = 0;
         while memchr::memchr_iter(b'\n', bytes.get(..length).unwrap_or_default()).count() < 2 {
@@ -291,6 +316,7 @@ impl RestartPlan {
                 read => length += read,
             }
         }
+
         let mut lines = bytes.split(|byte| *byte == b'\n');
         let mut plan: Self = serde_json::from_slice(lines.next().unwrap_or_default())?;
         plan.unlock_key = lines.next().filter(|key| !key.is_empty()).map(|key| Secret::new(key.to_vec()));
@@ -298,7 +324,7 @@ impl RestartPlan {
     }
 }
 
-/// Waits until `input` is readable or closed. `false` after `timeout`.
+/// Waits until `input` is readable or closed. Returns `false` if `timeout` expires first.
 fn wait_readable(input: &impl AsFd, timeout: Duration) -> bool {
     let end = Instant::now() + timeout;
     loop {
@@ -311,7 +337,7 @@ fn wait_readable(input: &impl AsFd, timeout: Duration) -> bool {
     }
 }
 
-/// Whether systemd runs this machine and accepts requests from this process.
+/// Returns whether systemd runs this machine and accepts requests from this process.
 fn has_systemd() -> bool {
     Path::new("/run/systemd/system").exists() && rustix::process::geteuid().is_root()
 }

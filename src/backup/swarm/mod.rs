@@ -1,12 +1,19 @@
 //! Backs up the state directory of a Swarm manager.
 //!
 //! ```text
-//! node: whose directory? ─► quorum: can the swarm spare this node? ─► downtime: stop, pack, start ─► copy to the target
-//!                           containers: which stay stopped?                            └─► restart: engine, node, containers
+//! node        identifies the node that the directory belongs to
+//! quorum      checks that the swarm can spare this node, and lets only one manager stop at a time
+//! containers  finds the containers that would stay stopped
+//! downtime    stops the engine while the directory is packed
+//! restart     starts the engine, brings the node back into the swarm, and starts the containers
 //! ```
-//! The steps follow "Back up the swarm" in the Docker manual: stop the engine, archive the directory, start the engine again,
-//! and unlock an autolocked swarm. While the engine is stopped, only its own disk is used: the directory is packed into a file
-//! without a name beside it. So a target that hangs cannot keep the engine down.
+//! The steps follow "Back up the swarm" in the Docker manual: stop the engine, archive the directory, start the engine
+//! again, and unlock the swarm if it is autolocked. An autolocked swarm encrypts its keys, and a manager needs the
+//! unlock key after every start.
+//!
+//! While the engine is stopped, veritar uses only the engine's own disk. It packs the directory into an unnamed
+//! temporary file there (the spool), and copies that file to the target after the restart. A target that hangs
+//! therefore cannot keep the engine down.
 
 mod containers;
 mod downtime;
@@ -40,10 +47,11 @@ use restart::{RestartPlan, check_command, check_configuration, unlock_command};
 
 pub use downtime::run_restart_helper;
 
-/// Members are small, so writes are buffered.
+/// The size of the write buffer, which is needed because most members are small.
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// Space on the engine's disk that must stay free beside the temporary archive, or the engine may not start.
+/// The space on the engine's disk that must remain free in addition to the temporary archive. Without it, the engine
+/// may not start.
 const ENGINE_RESERVE_BYTES: u64 = 64 << 20;
 
 /// Options for a backup of a Swarm.
@@ -51,32 +59,33 @@ const ENGINE_RESERVE_BYTES: u64 = 64 << 20;
 pub struct SwarmOptions {
     /// The `docker` client with options that every call needs, such as `-H unix:///…`.
     pub docker: Command,
-    /// Stops the engine.
+    /// The command that stops the engine.
     pub stop: Command,
-    /// Starts the engine.
+    /// The command that starts the engine.
     pub start: Command,
-    /// Starts [`run_restart_helper`] in another process: `veritar backup restart-engine`.
+    /// The command that runs [`run_restart_helper`] in another process, normally `veritar backup restart-engine`.
     pub restart_helper: Command,
-    /// The Swarm directory; `None` asks the engine.
+    /// The Swarm directory. By default, veritar asks the engine for it.
     pub directory: Option<PathBuf>,
-    /// Path of the directory in the archive; `None` is its own path, as with `tar` in the manual.
+    /// The path of the directory inside the archive. The default is its real path, as with the `tar` command in the
+    /// manual.
     pub prefix: Option<Vec<u8>>,
-    /// Keep the engine running during the backup.
+    /// Whether to keep the engine running during the backup.
     pub live: bool,
     /// Candidates for the unlock key of an autolocked swarm.
     pub unlock_keys: Vec<Secret>,
-    /// Leave an autolocked swarm locked after the restart.
+    /// Whether to leave an autolocked swarm locked after the restart.
     pub leave_locked: bool,
     /// How long the engine can take to answer after its start.
     pub start_timeout: Duration,
-    /// How long the engine can be stopped. After that it is started, and the backup fails.
+    /// The longest time for which the engine may be stopped. After that it is started again, and the backup fails.
     pub max_downtime: Duration,
-    /// Stop the engine even if the swarm loses its quorum.
+    /// Whether to stop the engine even if the swarm then loses its quorum.
     pub allow_quorum_loss: bool,
 }
 
 impl Default for SwarmOptions {
-    /// The engine of this machine, stopped and started by systemd.
+    /// Returns options for the engine of this machine, which systemd stops and starts.
     fn default() -> Self {
         Self {
             docker: Command::new("docker"),
@@ -99,13 +108,13 @@ impl Default for SwarmOptions {
 #[derive(Debug)]
 pub struct Swarm {
     options: SwarmOptions,
-    /// Set by [`inspect`](Product::inspect).
-    source: Option<Source>,
+    /// This is `None` until [`inspect`](Product::inspect) has succeeded.
+    inspected: Option<InspectedNode>,
 }
 
-/// What [`inspect`](Product::inspect) found: what to pack, and how to unlock the node.
+/// The result of [`inspect`](Product::inspect), which says what to pack and how to restart the node.
 #[derive(Debug, Clone)]
-struct Source {
+struct InspectedNode {
     node: NodeDirectory,
     prefix: Vec<u8>,
     expected_bytes: u64,
@@ -114,14 +123,14 @@ struct Source {
     has_other_managers: bool,
     /// Whether the swarm has a leader.
     has_quorum: bool,
-    /// Those that Docker does not start again with the engine.
+    /// The containers that Docker does not start again with the engine.
     containers: Containers,
 }
 
-/// What [`Swarm::check_downtime`] found.
-struct Downtime {
-    /// Number of managers; 0 if unknown.
-    managers: usize,
+/// The result of [`Swarm::check_downtime`].
+struct DowntimeCheck {
+    /// The number of managers, if it is known.
+    managers: Option<usize>,
     has_quorum: bool,
     containers: Containers,
     warnings: Vec<String>,
@@ -130,61 +139,97 @@ struct Downtime {
 impl Swarm {
     /// Creates the backup with these options.
     pub fn new(options: SwarmOptions) -> Self {
-        Self { options, source: None }
+        Self { options, inspected: None }
     }
 
-    /// Packs the directory while the engine is stopped, and copies the archive to `out` when it is running again.
+    /// Packs the directory while the engine is stopped, and copies the archive to `out` once the engine is running
+    /// again.
     fn pack_stopped(
         &self,
-        source: &Source,
+        inspected: &InspectedNode,
         context: &BackupContext,
         out: &mut dyn Write,
     ) -> Result<PackSummary, BackupError> {
         let SwarmOptions { stop, restart_helper, .. } = &self.options;
-        let _node_lock = NodeDirectory::lock(&source.node.path)?;
-        let spool = source.create_spool()?;
-        let swarm_lock = source.has_other_managers.then(|| self.take_swarm_lock(source, context)).transpose()?;
+        let _node_lock = NodeDirectory::lock(&inspected.node.path)?;
+        let spool = inspected.create_spool()?;
+        let swarm_lock =
+            if inspected.has_other_managers { Some(self.take_swarm_lock(inspected, context)?) } else { None };
         let release_lock = swarm_lock.as_ref().map(SwarmLock::release_command);
-        // Again, because waiting for the backups of other managers can take long.
-        let containers = Containers::query(&self.options.docker, context).unwrap_or_else(|_| source.containers.clone());
-        containers.warnings().iter().for_each(|warning| context.notify(warning));
-        let plan = RestartPlan { release_lock, containers, ..self.restart_plan(source) };
-        // Releases the lock before the copy, which can take long.
+
+        // The containers are queried again, because waiting for the backups of other managers can take a long time.
+        let containers =
+            Containers::query(&self.options.docker, context).unwrap_or_else(|_| inspected.containers.clone());
+        for warning in containers.warnings() {
+            context.notify(&warning);
+        }
+        let plan = RestartPlan { release_lock, containers, ..self.restart_plan(inspected) };
+        // This call consumes the swarm's lock, so the lock is released before the slow copy to the target.
         let packed = with_engine_stopped(stop, restart_helper, &plan, swarm_lock, context, || {
-            source.node.wait_until_unused()?;
-            let packed = source.pack_into(&spool, context)?;
-            source.node.check_unused()?;
+            inspected.node.wait_until_unused()?;
+            let packed = inspected.pack_into(&spool, context)?;
+            inspected.node.check_unused()?;
             Ok(packed)
         })?;
-        (&spool).rewind().map_err(|error| spool_error("read a temporary archive in", source.spool_folder(), error))?;
-        product_file::copy(&source.node.path, &spool, context, out)?;
+
+        (&spool)
+            .rewind()
+            .map_err(|error| spool_error("read a temporary archive in", inspected.spool_directory(), error))?;
+        product_file::copy(&inspected.node.path, &spool, context, out)?;
         Ok(packed)
     }
 
-    fn take_swarm_lock(&self, source: &Source, context: &BackupContext) -> Result<SwarmLock, BackupError> {
+    fn take_swarm_lock(&self, inspected: &InspectedNode, context: &BackupContext) -> Result<SwarmLock, BackupError> {
         let SwarmOptions { docker, start_timeout, max_downtime, .. } = &self.options;
         let max_hold = *max_downtime + RestartPlan::max_duration(*start_timeout);
-        let lock = SwarmLock::take(docker, &source.node.node_id, max_hold, *start_timeout, context)?;
+        let lock = SwarmLock::take(docker, &inspected.node.node_id, max_hold, *start_timeout, context)?;
         if !self.options.allow_quorum_loss {
-            lock.wait_for_others(&source.node.node_id, context)?;
+            lock.wait_for_others(&inspected.node.node_id, context)?;
         }
         Ok(lock)
     }
 
-    fn restart_plan(&self, source: &Source) -> RestartPlan {
+    fn restart_plan(&self, inspected: &InspectedNode) -> RestartPlan {
         let SwarmOptions { start, docker, start_timeout, max_downtime, leave_locked, .. } = &self.options;
         RestartPlan {
             start: start.clone().keeping_descendants(),
             docker: docker.clone(),
             start_timeout: *start_timeout,
             max_downtime: *max_downtime,
-            directory: source.node.path.clone(),
-            has_quorum: source.has_quorum,
-            containers: source.containers.clone(),
+            directory: inspected.node.path.clone(),
+            has_quorum: inspected.has_quorum,
+            containers: inspected.containers.clone(),
             release_lock: None,
-            unlock_key: source.unlock_key.clone().filter(|_| !leave_locked),
+            unlock_key: if *leave_locked { None } else { inspected.unlock_key.clone() },
             leave_locked: *leave_locked,
         }
+    }
+
+    /// Checks that the engine is a manager whose state allows a backup.
+    fn check_manager(&self, info: &EngineInfo) -> Result<(), BackupError> {
+        let state = info.swarm.local_node_state;
+        let is_manager = info.swarm.control_available == Some(true);
+        // A manager that was started without a quorum waits for the others forever.
+        let is_waiting = state.is_transient() && is_manager;
+        let is_usable =
+            matches!(state, NodeState::Active | NodeState::Locked) || (is_waiting && self.options.allow_quorum_loss);
+        if !is_usable {
+            let next_step = if is_waiting {
+                "bring the other managers back first, or back up this one with --allow-quorum-loss if they are lost"
+            } else {
+                "run veritar on an active manager (`docker node ls` lists them)"
+            };
+            return Err(BackupError::Refused(format!(
+                "this engine is not active in a swarm (state {state}); {next_step}"
+            )));
+        }
+
+        if state == NodeState::Active && !is_manager {
+            return Err(BackupError::Refused(
+                "this node is a worker, which has no data to restore a swarm from; run veritar on a manager".to_owned(),
+            ));
+        }
+        Ok(())
     }
 
     /// Checks that the engine that answers is the one that uses the directory of `node`.
@@ -208,36 +253,40 @@ impl Swarm {
         node: &NodeDirectory,
         info: &EngineInfo,
         context: &BackupContext,
-    ) -> Result<Downtime, BackupError> {
+    ) -> Result<DowntimeCheck, BackupError> {
         let SwarmOptions { docker, stop, start, leave_locked, allow_quorum_loss, .. } = &self.options;
         check_command("--stop-command", stop, context)?;
         check_command("--start-command", start, context)?;
         check_configuration(node, &info.server_version, context)?;
-        let containers = match Containers::query(docker, context) {
+
+        let (containers, mut warnings) = match Containers::query(docker, context) {
+            Ok(containers) => {
+                let warnings = containers.warnings();
+                (containers, warnings)
+            }
             Err(error) if error.is_stopped() => return Err(error),
-            containers => containers,
+            Err(error) => {
+                let warning = format!(
+                    "containers without restart policy stay stopped after the backup, and are unknown: {error}"
+                );
+                (Containers::default(), vec![warning])
+            }
         };
-        let mut warnings = match &containers {
-            Ok(containers) => containers.warnings(),
-            Err(error) => vec![format!(
-                "containers without restart policy stay stopped after the backup, and are unknown: {error}"
-            )],
-        };
-        let containers = containers.unwrap_or_default();
         if node.is_autolocked && *leave_locked {
             warnings.push("the node stays locked after the restart; unlock it with `docker swarm unlock`".to_owned());
         }
         if info.swarm.local_node_state == NodeState::Locked {
             warnings.push("the node was already locked before the backup and is not connected to its swarm".to_owned());
-            return Ok(Downtime { managers: 0, has_quorum: true, containers, warnings });
+            return Ok(DowntimeCheck { managers: None, has_quorum: true, containers, warnings });
         }
+
         let Some(managers) = Managers::query_if_quorum(docker, *allow_quorum_loss, context)? else {
             warnings.push(
                 "the swarm has no leader, and cannot be changed; if its other managers are lost, `docker swarm init \
                  --force-new-cluster` on this node makes a new one from its state"
                     .to_owned(),
             );
-            return Ok(Downtime { managers: 0, has_quorum: false, containers, warnings });
+            return Ok(DowntimeCheck { managers: None, has_quorum: false, containers, warnings });
         };
         if !allow_quorum_loss {
             managers.check_without(&node.node_id)?;
@@ -248,45 +297,47 @@ impl Swarm {
                     .to_owned(),
             );
         }
-        Ok(Downtime { managers: managers.count(), has_quorum: true, containers, warnings })
+        Ok(DowntimeCheck { managers: Some(managers.count()), has_quorum: true, containers, warnings })
     }
 }
 
-impl Source {
+impl InspectedNode {
     fn pack_options<'a>(&self, context: &'a BackupContext) -> PackOptions<'a> {
         PackOptions { prefix: self.prefix.clone(), stop: Some(&context.stop), ..PackOptions::default() }
     }
 
-    fn spool_folder(&self) -> &Path {
+    fn spool_directory(&self) -> &Path {
         self.node.path.parent().unwrap_or(Path::new("/"))
     }
 
-    /// An unnamed temporary file on the engine's disk, which the kernel deletes when veritar exits. It contains nothing that
-    /// is not on this disk already. Its space is reserved before anything is stopped.
+    /// Creates an unnamed temporary file on the engine's disk, which the kernel deletes when veritar exits. The file
+    /// exposes nothing, because all its content is already on this disk. Its space is reserved before the engine is
+    /// stopped.
     fn create_spool(&self) -> Result<File, BackupError> {
-        let folder = self.spool_folder();
+        let directory = self.spool_directory();
         let reserve = || {
-            let file = tempfile::tempfile_in(folder)?;
+            let file = tempfile::tempfile_in(directory)?;
             match rustix::fs::fallocate(&file, FallocateFlags::KEEP_SIZE, 0, self.expected_bytes + ENGINE_RESERVE_BYTES)
             {
-                // Not every file system can.
+                // Not every file system can reserve space.
                 Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => Ok(file),
                 Err(error) => Err(io::Error::from(error)),
             }
         };
-        reserve().map_err(|error| spool_error("reserve space in", folder, error))
+        reserve().map_err(|error| spool_error("reserve space in", directory, error))
     }
 
     fn pack_into(&self, spool: &File, context: &BackupContext) -> Result<PackSummary, BackupError> {
-        let write_error = |error| spool_error("write a temporary archive to", self.spool_folder(), error);
+        let write_error = |error| spool_error("write a temporary archive to", self.spool_directory(), error);
         let mut writer = BufWriter::with_capacity(BUFFER_BYTES, spool);
         let packed = match pack(&self.node.path, &self.pack_options(context), &mut writer) {
             Err(PackError::Write(error)) => return Err(write_error(error)),
             packed => packed?,
         };
         writer.flush().map_err(write_error)?;
-        // Releases the rest of the reserved space.
+        // Truncating the file releases the rest of the reserved space.
         spool.set_len(packed.bytes).map_err(write_error)?;
+
         match packed.changed.first() {
             None => Ok(packed),
             Some(first) => Err(BackupError::Refused(format!(
@@ -307,60 +358,61 @@ impl Product for Swarm {
 
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
         let info = EngineInfo::query(&self.options.docker, context)?;
-        let (swarm, state) = (&info.swarm, info.swarm.local_node_state);
-        // A manager that was started without a quorum waits for the others forever.
-        let is_waiting = state.is_transient() && swarm.control_available == Some(true);
-        let is_usable = matches!(state, NodeState::Active | NodeState::Locked);
-        if !is_usable && (!is_waiting || !self.options.allow_quorum_loss) {
-            let next_step = match is_waiting {
-                true => {
-                    "bring the other managers back first, or back up this one with --allow-quorum-loss if they are lost"
-                }
-                false => "run veritar on an active manager (`docker node ls` lists them)",
-            };
-            return Err(BackupError::Refused(format!(
-                "this engine is not active in a swarm (state {state}); {next_step}"
-            )));
-        }
-        if state == NodeState::Active && swarm.control_available != Some(true) {
-            return Err(BackupError::Refused(
-                "this node is a worker, which has no data to restore a swarm from; run veritar on a manager".to_owned(),
-            ));
-        }
+        self.check_manager(&info)?;
+
         let directory = self.options.directory.clone().unwrap_or_else(|| info.docker_root_dir.join("swarm"));
         let node = NodeDirectory::read(directory)?;
         self.check_engine(&info, &node)?;
         let unlock_key = node.find_unlock_key(&self.options.unlock_keys)?;
+
         let downtime = if self.options.live {
             let warning = "the engine keeps running during the backup (--live), so files can be inconsistent; the manual \
                            supports only backups of a stopped engine";
-            let (containers, warnings) = (Containers::default(), vec![warning.to_owned()]);
-            Downtime { managers: 0, has_quorum: true, containers, warnings }
+            DowntimeCheck {
+                managers: None,
+                has_quorum: true,
+                containers: Containers::default(),
+                warnings: vec![warning.to_owned()],
+            }
         } else {
             self.check_downtime(&node, &info, context)?
         };
-        let Downtime { managers, has_quorum, containers, warnings } = downtime;
-        let (host, version) = (sanitize(&info.name), sanitize(&info.server_version));
+        let DowntimeCheck { managers, has_quorum, containers, warnings } = downtime;
+
+        let host = sanitize(&info.name);
+        let version = sanitize(&info.server_version);
         let mut facts = vec![
             ("engine", version.clone()),
             ("host", host.clone()),
             ("node", escaped_short(node.node_id.as_bytes())),
             ("cluster", escaped_short(node.cluster_id.as_bytes())),
-            ("advertise-address", escaped_short(swarm.node_addr.as_bytes())),
+            ("advertise-address", escaped_short(info.swarm.node_addr.as_bytes())),
             ("directory", escaped_path(&node.path).to_string()),
             ("autolock", if node.is_autolocked { "yes" } else { "no" }.to_owned()),
         ];
-        facts.extend((managers > 0).then(|| ("managers", managers.to_string())));
-        let family = format!("swarm-{}-{}", sanitize(&node.cluster_id), sanitize(&node.node_id));
+        if let Some(count) = managers
+            && count > 0
+        {
+            facts.push(("managers", count.to_string()));
+        }
+
+        let series = format!("swarm-{}-{}", sanitize(&node.cluster_id), sanitize(&node.node_id));
         let expected_bytes = estimate_size(&node.path, &PackOptions::default()).unwrap_or_default();
         let prefix = self.options.prefix.clone().unwrap_or_else(|| without_root(&node.path));
-        let has_other_managers = managers > 1;
+        let has_other_managers = managers.is_some_and(|count| count > 1);
         let unlock_key_of_content = unlock_key.clone();
-        self.source =
-            Some(Source { node, prefix, expected_bytes, unlock_key, has_other_managers, has_quorum, containers });
+        self.inspected = Some(InspectedNode {
+            node,
+            prefix,
+            expected_bytes,
+            unlock_key,
+            has_other_managers,
+            has_quorum,
+            containers,
+        });
         Ok(Inspection {
             name: archive_name(&["swarm", &version, &host], context),
-            family,
+            family: series,
             facts,
             warnings,
             expected_bytes: Some(expected_bytes),
@@ -371,7 +423,7 @@ impl Product for Swarm {
 
     fn plan(&self) -> Vec<PlannedStep> {
         let SwarmOptions { docker, stop, start, live, .. } = &self.options;
-        let Some(source) = &self.source else {
+        let Some(inspected) = &self.inspected else {
             let pack = PlannedStep::internal("pack the Swarm directory of the engine");
             let stop = PlannedStep::command("stop the engine", stop);
             let start = PlannedStep::command("start the engine again, even after an error", start);
@@ -379,15 +431,16 @@ impl Product for Swarm {
         };
         let pack = PlannedStep::internal(format!(
             "pack {} as {}",
-            escaped_path(&source.node.path),
-            escaped_short(&source.prefix)
+            escaped_path(&inspected.node.path),
+            escaped_short(&inspected.prefix)
         ));
         if *live {
             return vec![pack];
         }
+
         let mut steps = Vec::new();
-        if source.has_other_managers {
-            let command = lock_command(docker, &source.node.node_id);
+        if inspected.has_other_managers {
+            let command = lock_command(docker, &inspected.node.node_id);
             steps.push(PlannedStep::command("take the swarm's backup lock, and release it at the end", &command));
         }
         steps.extend([
@@ -396,20 +449,21 @@ impl Product for Swarm {
             PlannedStep::command("start the engine again, even after an error", start),
             PlannedStep::command("wait for the engine", &EngineInfo::command(docker)),
         ]);
-        if let Some(key) = self.restart_plan(source).unlock_key {
+        if let Some(key) = self.restart_plan(inspected).unlock_key {
             steps.push(PlannedStep::command("unlock the swarm", &unlock_command(docker, &key)));
         }
-        let start = source.containers.start_command(docker);
-        steps.extend(start.map(|start| PlannedStep::command("start the containers again that were running", &start)));
+        if let Some(start) = inspected.containers.start_command(docker) {
+            steps.push(PlannedStep::command("start the containers again that were running", &start));
+        }
         steps
     }
 
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
-        let source = self.source.as_ref().ok_or_else(BackupError::not_inspected)?;
+        let inspected = self.inspected.as_ref().ok_or_else(BackupError::not_inspected)?;
         let packed = if self.options.live {
-            pack(&source.node.path, &source.pack_options(context), out)?
+            pack(&inspected.node.path, &inspected.pack_options(context), out)?
         } else {
-            self.pack_stopped(source, context, out)?
+            self.pack_stopped(inspected, context, out)?
         };
         let mut report = ProductReport::default();
         report.add_packed(&packed);
@@ -417,11 +471,11 @@ impl Product for Swarm {
     }
 }
 
-fn spool_error(operation: &'static str, folder: &Path, error: io::Error) -> BackupError {
-    PublishError::Io { operation, path: folder.to_owned(), error }.into()
+fn spool_error(operation: &'static str, directory: &Path, error: io::Error) -> BackupError {
+    PublishError::Io { operation, path: directory.to_owned(), error }.into()
 }
 
-/// An absolute path without its leading slashes, as GNU tar stores it.
+/// Returns an absolute path without its leading slashes, as GNU tar stores it.
 fn without_root(path: &Path) -> Vec<u8> {
     let bytes = path.as_os_str().as_encoded_bytes();
     let start = bytes.iter().position(|byte| *byte != b'/').unwrap_or(bytes.len());

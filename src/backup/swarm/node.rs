@@ -1,4 +1,5 @@
-//! The Swarm directory of this machine's engine, and the node that it belongs to.
+//! Reads the identity of a node from its Swarm directory, and checks whether an engine or another backup is using that
+//! directory.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, Read as _};
@@ -12,7 +13,7 @@ use zeroize::Zeroizing;
 
 use crate::error::BackupError;
 
-/// Limit for the size of a node's certificate and key file.
+/// The maximum size of a node's certificate and key file.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// How long an engine can take to end after its stop command.
@@ -22,9 +23,9 @@ const STOP_DELAY: Duration = Duration::from_secs(10);
 #[derive(Debug, Clone)]
 pub(super) struct NodeDirectory {
     pub(super) path: PathBuf,
-    /// ID of the node, from its certificate.
+    /// The ID of the node, from its certificate.
     pub(super) node_id: String,
-    /// ID of the swarm, from the certificate.
+    /// The ID of the swarm, from the node's certificate.
     pub(super) cluster_id: String,
     /// Whether the node must be unlocked after each start of its engine.
     pub(super) is_autolocked: bool,
@@ -32,7 +33,8 @@ pub(super) struct NodeDirectory {
 
 impl NodeDirectory {
     pub(super) fn read(path: PathBuf) -> Result<Self, BackupError> {
-        let (certificate_path, key_path) = (certificate_path(&path), key_path(&path));
+        let certificate_path = certificate_path(&path);
+        let key_path = key_path(&path);
         let certificate = Certificate::from_pem(read_secret(&certificate_path)?.reveal());
         let attribute = |name| certificate.as_ref().and_then(|certificate| certificate.subject_attribute(name));
         let (Some(node_id), Some(cluster_id)) = (attribute("CN"), attribute("O")) else {
@@ -43,15 +45,16 @@ impl NodeDirectory {
         Ok(Self { path, node_id, cluster_id, is_autolocked: key.is_locked() })
     }
 
-    /// The unlock key that fits. `None` if the node needs none.
+    /// Returns the candidate that unlocks this node, or `None` if the node is not autolocked.
     pub(super) fn find_unlock_key(&self, candidates: &[Secret]) -> Result<Option<Secret>, BackupError> {
         if !self.is_autolocked {
             return Ok(None);
         }
         let path = key_path(&self.path);
         let key = SwarmKeyFile::parse(read_secret(&path)?.reveal()).ok_or_else(|| unusable(&path, "key file"))?;
-        let fits = |secret: &&Secret| UnlockKey::parse(secret).is_some_and(|unlock_key| key.is_opened_by(&unlock_key));
-        match candidates.iter().find(fits) {
+        let opens_key =
+            |secret: &&Secret| UnlockKey::parse(secret).is_some_and(|unlock_key| key.is_opened_by(&unlock_key));
+        match candidates.iter().find(opens_key) {
             Some(unlock_key) => Ok(Some(unlock_key.clone())),
             None if candidates.is_empty() => Err(BackupError::Usage(
                 "the swarm is autolocked, so its unlock key is needed to verify the archive and to unlock this manager \
@@ -65,28 +68,31 @@ impl NodeDirectory {
         }
     }
 
-    /// Allows only one backup of this node at a time, whatever its target. Closing the file releases the lock.
+    /// Locks the directory, so that only one backup of this node runs at a time, even with different targets. Closing
+    /// the returned file releases the lock.
     pub(super) fn lock(path: &Path) -> Result<File, BackupError> {
         let file = File::open(path).map_err(|error| unreadable(path, &error))?;
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => {
                 Err(BackupError::Refused("another backup of this node is running; wait for it to end".to_owned()))
             }
-            // Without support for locks, the target's lock has to do.
+            // If the file system does not support locks, the lock of the target is the only protection.
             Ok(()) | Err(TryLockError::Error(_)) => Ok(file),
         }
     }
 
-    /// The process of the engine: while it runs, it keeps its database of tasks locked.
+    /// Returns the process ID of the engine. It is found through the lock that a running engine holds on its task
+    /// database.
     pub(super) fn engine_process(&self) -> Option<String> {
         let inode = std::fs::metadata(self.path.join("worker/tasks.db")).ok()?.ino();
         let locks = std::fs::read_to_string("/proc/locks").ok()?;
-        // 7: FLOCK ADVISORY WRITE 1234 fe:00:10068452 0 EOF
+        // A line looks like `7: FLOCK ADVISORY WRITE 1234 fe:00:10068452 0 EOF`. Its fifth field is the process ID, and
+        // the sixth ends with the inode number.
         let lock = locks.lines().find(|line| line.contains(&format!(":{inode} ")))?;
         lock.split_whitespace().nth(4).map(str::to_owned)
     }
 
-    /// Waits until no engine uses the directory: a stop command can return before its effect.
+    /// Waits until no engine uses the directory, because a stop command can return before the engine has ended.
     pub(super) fn wait_until_unused(&self) -> Result<(), BackupError> {
         let start = Instant::now();
         while self.check_unused().is_err() && start.elapsed() < STOP_DELAY {
@@ -135,7 +141,7 @@ fn unreadable(path: &Path, error: &io::Error) -> BackupError {
 fn read_secret(path: &Path) -> Result<Secret, BackupError> {
     let read = || {
         let file = File::open(path)?;
-        // Allocate once: a buffer that grows leaves copies of the secret in memory.
+        // The buffer is allocated once, because a growing buffer would leave copies of the secret in memory.
         let length = file.metadata()?.len().min(MAX_FILE_BYTES);
         let mut bytes = Zeroizing::new(Vec::with_capacity(usize::try_from(length).unwrap_or_default() + 1));
         file.take(length).read_to_end(&mut bytes)?;

@@ -1,7 +1,9 @@
-//! Keeps the quorum: backups stop one manager at a time, and only if the others can do without it.
+//! Protects the quorum, which is the majority of managers that a swarm needs to work. Backups stop only one manager at
+//! a time, and only if the others still form a quorum.
 //!
-//! Managers often start their backups in the same minute. The swarm itself admits one of them: it has room for one config of
-//! a given name. The config is also in the archive, where it does no harm.
+//! Managers often start their backups in the same minute, so they take turns with a lock. The lock is a Docker config
+//! object, because a swarm allows only one config with a given name. The config ends up in the archive, where it does
+//! no harm.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,13 +17,13 @@ use crate::docker::parse_json;
 use crate::error::BackupError;
 use crate::run::Command;
 
-/// Name of the config that is the lock.
+/// The name of the config that serves as the lock.
 const LOCK: &str = "veritar-backup";
 
-/// Label with the ID of the node that holds the lock.
+/// The label that stores the ID of the node that holds the lock.
 const NODE_LABEL: &str = "veritar.node";
 
-/// How many backups of other managers are waited for.
+/// The maximum number of backups of other managers that a run waits for.
 const MAX_TURNS: usize = 32;
 
 /// The managers of a swarm.
@@ -47,14 +49,14 @@ impl Managers {
         inspect_all("list the managers", docker, "node", "role=manager", context).map(Self)
     }
 
-    /// `None` if the swarm has lost its quorum, and that is allowed.
+    /// Queries the managers. Returns `None` if the swarm has lost its quorum and `allow_quorum_loss` is set.
     pub(super) fn query_if_quorum(
         docker: &Command,
         allow_quorum_loss: bool,
         context: &BackupContext,
     ) -> Result<Option<Self>, BackupError> {
         match Self::query(docker, context) {
-            // Without a leader, the swarm answers no question.
+            // Without a leader, every query of the swarm fails.
             Err(error) if exited_with_error(&error) && allow_quorum_loss => Ok(None),
             Err(error) => Err(with_hint(
                 error,
@@ -68,7 +70,7 @@ impl Managers {
         self.0.len()
     }
 
-    /// Whether the others are a quorum without `node_id`.
+    /// Returns whether the other managers form a quorum without `node_id`.
     fn can_spare(&self, node_id: &str) -> bool {
         self.reachable_without(node_id) > self.0.len() / 2
     }
@@ -80,7 +82,8 @@ impl Managers {
         self.0.iter().filter(|manager| manager.id != node_id && is_reachable(manager)).count()
     }
 
-    /// Checks that the swarm keeps its quorum without `node_id`. Swarms of one or two managers never do.
+    /// Checks that the swarm keeps its quorum without `node_id`. A swarm of one or two managers always passes, because
+    /// it could otherwise never be backed up.
     pub(super) fn check_without(&self, node_id: &str) -> Result<(), BackupError> {
         if self.0.len() < 3 || self.can_spare(node_id) {
             return Ok(());
@@ -94,20 +97,20 @@ impl Managers {
     }
 }
 
-/// Allows only one backup of a swarm's managers at a time. Dropping it releases the lock.
+/// The lock that allows only one manager of a swarm to be backed up at a time. It is released on drop.
 #[derive(Debug)]
 pub(super) struct SwarmLock {
     docker: Command,
     id: String,
     start_timeout: Duration,
     context: BackupContext,
-    /// Whether another process releases it.
+    /// Whether another process is responsible for releasing the lock.
     is_handed_over: bool,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Config {
+struct LockConfig {
     #[serde(rename = "ID")]
     id: String,
     spec: ConfigSpec,
@@ -121,23 +124,19 @@ struct ConfigSpec {
     labels: BTreeMap<String, String>,
 }
 
-impl Config {
-    /// Waits until this lock is released. `false` after `timeout`.
+impl LockConfig {
+    /// Waits until this lock is released. Returns `false` if `timeout` expires first.
     fn wait_for_release(
         &self,
         docker: &Command,
         timeout: Duration,
         context: &BackupContext,
     ) -> Result<bool, BackupError> {
-        let released = context.poll(
-            "wait for the backup of another manager",
-            &list(docker, "config", &filter()),
-            timeout,
-            |ids| {
-                let ids = String::from_utf8_lossy(ids);
-                (!ids.split_whitespace().any(|id| id == self.id)).then_some(())
-            },
-        );
+        let list_locks = list(docker, "config", &lock_filter());
+        let released = context.poll("wait for the backup of another manager", &list_locks, timeout, |output| {
+            let is_still_held = String::from_utf8_lossy(output).split_whitespace().any(|id| id == self.id);
+            if is_still_held { None } else { Some(()) }
+        });
         match released {
             Ok(()) => Ok(true),
             Err(error) if error.is_stopped() => Err(error),
@@ -147,8 +146,8 @@ impl Config {
 }
 
 impl SwarmLock {
-    /// Takes the lock for `node_id`, and waits for the backups of other managers. A lock that one holder keeps for longer
-    /// than `max_hold` is abandoned.
+    /// Takes the lock for `node_id`, after waiting for the backups of other managers. If one holder keeps the lock for
+    /// longer than `max_hold`, the lock counts as abandoned and is removed.
     pub(super) fn take(
         docker: &Command,
         node_id: &str,
@@ -161,7 +160,9 @@ impl SwarmLock {
                 match context.capture("take the swarm's backup lock", &lock_command(docker, node_id)) {
                     Ok(id) => {
                         let id = String::from_utf8_lossy(&id).trim().to_owned();
-                        let (docker, context) = (docker.clone(), context.ignoring_stop());
+                        let docker = docker.clone();
+                        // The lock must still be released after a stop request.
+                        let context = context.ignoring_stop();
                         return Ok(Self { docker, id, start_timeout, context, is_handed_over: false });
                     }
                     // Another manager was faster.
@@ -169,7 +170,7 @@ impl SwarmLock {
                     Err(error) => return Err(error),
                 }
             };
-            // This node has one backup at a time, so its own lock is of a run that was killed.
+            // This node runs only one backup at a time, so a lock with its ID was left by a run that was killed.
             let is_own = lock.spec.labels.get(NODE_LABEL).is_some_and(|id| id == node_id);
             if is_own || !lock.wait_for_release(docker, max_hold, context)? {
                 let remove = docker.clone().args(["config", "rm", &lock.id]);
@@ -186,7 +187,8 @@ impl SwarmLock {
         )))
     }
 
-    /// Waits until the swarm can spare `node_id`: a manager that was just started needs some seconds to be reachable.
+    /// Waits until the swarm can spare `node_id`. A manager that was just restarted needs a few seconds to become
+    /// reachable.
     pub(super) fn wait_for_others(&self, node_id: &str, context: &BackupContext) -> Result<(), BackupError> {
         let start = Instant::now();
         loop {
@@ -220,13 +222,13 @@ impl Drop for SwarmLock {
     }
 }
 
-/// Creates the lock. Its content must not be empty; it is the name of the host.
+/// Returns the command that creates the lock. A config must not be empty, so the host name is used as its content.
 pub(super) fn lock_command(docker: &Command, node_id: &str) -> Command {
     let label = format!("{NODE_LABEL}={node_id}");
     docker.clone().args(["config", "create", "--label", &label, LOCK, "/proc/sys/kernel/hostname"])
 }
 
-fn filter() -> String {
+fn lock_filter() -> String {
     format!("name={LOCK}")
 }
 
@@ -234,15 +236,17 @@ fn list(docker: &Command, kind: &str, filter: &str) -> Command {
     docker.clone().args([kind, "ls", "--quiet", "--filter", filter])
 }
 
-fn find_lock(docker: &Command, context: &BackupContext) -> Result<Option<Config>, BackupError> {
-    let find = || inspect_all::<Config>("look for the swarm's backup lock", docker, "config", &filter(), context);
-    // Again after an error, because the lock may have been released between the two commands.
+fn find_lock(docker: &Command, context: &BackupContext) -> Result<Option<LockConfig>, BackupError> {
+    let find =
+        || inspect_all::<LockConfig>("look for the swarm's backup lock", docker, "config", &lock_filter(), context);
+    // The query is retried once, because the lock may have been released between its two commands.
     let configs = find().or_else(|_| find())?;
     // The filter also selects longer names.
     Ok(configs.into_iter().find(|config| config.spec.name == LOCK))
 }
 
-/// Describes all objects of a kind that match `filter`. Two commands, because old clients cannot format lists.
+/// Returns the descriptions of all objects of a kind that match `filter`. This takes two commands, because old clients
+/// cannot format lists.
 fn inspect_all<T: DeserializeOwned>(
     action: &str,
     docker: &Command,

@@ -1,7 +1,7 @@
 //! Starts the engine, brings its node back into the swarm, and starts the containers that the engine leaves stopped.
 //!
-//! One start is not enough: systemd limits starts per minute, and an engine can take longer than expected. So the engine is
-//! started until its node is back, or the time for all attempts is over.
+//! A single start can fail, because systemd limits the starts per minute and an engine can take longer than expected.
+//! The start is therefore repeated until the node is back, or the total time limit expires.
 
 use std::cell::Cell;
 use std::ffi::OsString;
@@ -21,22 +21,30 @@ use crate::error::BackupError;
 use crate::known_errors::find_line;
 use crate::run::Command;
 
-/// Time limit for all attempts, as a multiple of the limit for one.
+/// The time limit for all attempts together, as a multiple of the limit for one attempt.
 const TOTAL_TIMEOUT_FACTOR: u32 = 5;
+
+/// The number of steps in one attempt, each of which can take as long as the start timeout.
+const STEPS_PER_ATTEMPT: u32 = 5;
+
+/// The first major version of the engine that supports `dockerd --validate`.
+const FIRST_VALIDATING_VERSION: u32 = 23;
 
 /// How long to wait for an engine whose start command failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-/// An engine that is not back after this time and a failure is reported at once. A start limit of systemd ends earlier.
+/// A failed attempt raises an alarm once the restart has taken this long. The delay avoids an alarm for systemd's start
+/// limit, which is cleared sooner.
 const ALARM_DELAY: Duration = Duration::from_secs(5);
 
-/// How long to wait for `docker swarm unlock` if the swarm has no quorum: the key has its effect at once, but the command does not end.
+/// How long to wait for `docker swarm unlock` if the swarm has no quorum. The key takes effect at once, but the command
+/// never ends.
 const UNLOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How to start the engine, and what to expect of it.
+/// Describes how to start the engine, and which state it must reach.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct RestartPlan {
-    /// Starts the engine.
+    /// The command that starts the engine.
     pub(super) start: Command,
     /// The `docker` client.
     pub(super) docker: Command,
@@ -50,19 +58,21 @@ pub(super) struct RestartPlan {
     pub(super) has_quorum: bool,
     /// The containers to start after the engine.
     pub(super) containers: Containers,
-    /// Releases the backup lock of the swarm. Runs after the start, if veritar has ended by then.
+    /// The command that releases the backup lock of the swarm. The helper runs it after the start if veritar has ended
+    /// by then.
     pub(super) release_lock: Option<Command>,
     /// Whether an autolocked node stays locked.
     pub(super) leave_locked: bool,
-    /// Unlocks an autolocked node.
+    /// The key that unlocks an autolocked node.
     #[serde(skip)]
     pub(super) unlock_key: Option<Secret>,
 }
 
-/// What is not as it was before the engine was stopped.
+/// Describes what a restart failed to bring back.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct RestartFailure {
-    /// Whether the engine does not answer. Otherwise its node is not back in the swarm, or a container is not running.
+    /// Whether the engine does not answer. If this is `false`, either its node is not back in the swarm or a container
+    /// is not running.
     pub(super) is_engine_down: bool,
     /// Whether another start may help.
     can_retry: bool,
@@ -70,17 +80,19 @@ pub(super) struct RestartFailure {
 }
 
 impl RestartPlan {
-    /// Upper limit for a restart with this limit for one attempt: the last one can begin at the end, and has five steps.
+    /// Returns the longest time that a restart can take. The last attempt can begin just before the total limit
+    /// expires, and each of its steps can take `start_timeout`.
     pub(super) fn max_duration(start_timeout: Duration) -> Duration {
-        start_timeout * (TOTAL_TIMEOUT_FACTOR + 5)
+        start_timeout * (TOTAL_TIMEOUT_FACTOR + STEPS_PER_ATTEMPT)
     }
 
-    /// Starts the engine until its node is back in the swarm, and then the containers.
+    /// Starts the engine, repeatedly if necessary, until its node is back in the swarm. Then starts the containers.
     pub(super) fn restart(&self, context: &BackupContext) -> Result<(), RestartFailure> {
         let restarted = self.start_engine(context);
         if restarted.as_ref().is_err_and(|failure| failure.is_engine_down) {
             return restarted;
         }
+
         let Err(not_started) = self.containers.start(&self.docker, context) else { return restarted };
         let not_back = restarted.err().map(|failure| format!("{}; ", failure.error)).unwrap_or_default();
         let error = format!("{not_back}containers that were running did not start again: {not_started}");
@@ -97,10 +109,12 @@ impl RestartPlan {
         let mut is_alarmed = false;
         loop {
             let started = context.stream("start the engine again", &self.start, &mut io::sink());
-            // A failed start command proves little: the engine may be running.
+            // The engine may be running even if the start command failed, so it is still checked briefly.
             let timeout = if started.is_ok() { self.start_timeout } else { RETRY_PAUSE };
             let start_error = started.err().map(|error| error.to_string());
-            // In two steps, so that an engine that does not answer is reported before the time is over.
+
+            // The wait is split in two halves, so that an engine that does not answer is reported before the whole
+            // timeout has passed.
             for _ in 0..2 {
                 let Err(mut failure) = self.rejoin(timeout / 2, context) else {
                     if is_alarmed {
@@ -112,17 +126,21 @@ impl RestartPlan {
                 if !failure.can_retry {
                     return Err(failure);
                 }
-                if let Some(error) = start_error.as_ref().filter(|_| failure.is_engine_down) {
+                if failure.is_engine_down
+                    && let Some(error) = &start_error
+                {
                     failure.error.clone_from(error);
                 }
-                if begin.elapsed() >= ALARM_DELAY && !std::mem::replace(&mut is_alarmed, true) {
-                    context.alarm(&self.alarm(&failure));
+                if begin.elapsed() >= ALARM_DELAY && !is_alarmed {
+                    is_alarmed = true;
+                    context.alarm(&self.alarm_message(&failure));
                 }
                 if begin.elapsed() >= self.start_timeout * TOTAL_TIMEOUT_FACTOR {
                     return Err(failure);
                 }
                 context.notify(&format!("{}; trying again", failure.error));
             }
+
             let units = systemd_units(&self.start);
             if !units.is_empty() {
                 let reset = Command::new("systemctl").arg("reset-failed").args(units);
@@ -132,7 +150,7 @@ impl RestartPlan {
         }
     }
 
-    fn alarm(&self, failure: &RestartFailure) -> String {
+    fn alarm_message(&self, failure: &RestartFailure) -> String {
         let state = if failure.is_engine_down {
             "THE ENGINE IS DOWN and does not start again"
         } else {
@@ -152,6 +170,7 @@ impl RestartPlan {
         let (can_retry, error) = match self.wait_and_unlock(timeout, &has_answered, context) {
             Ok(NodeState::Active) => return Ok(()),
             Ok(NodeState::Locked) if self.leave_locked => return Ok(()),
+            // A transient state is only returned if the swarm had no quorum, and then no better state can be expected.
             Ok(state) if state.is_transient() => return Ok(()),
             Ok(NodeState::Locked) => {
                 let next_step = "run `docker swarm unlock`, and set --unlock-key-file";
@@ -166,7 +185,8 @@ impl RestartPlan {
         Err(RestartFailure { is_engine_down: !has_answered.get(), can_retry, error })
     }
 
-    /// The state of the node. Without a quorum, it can be a transient one.
+    /// Waits for the engine, unlocks the node if necessary, and returns its state. If the swarm has no quorum, the
+    /// state can be a transient one.
     fn wait_and_unlock(
         &self,
         timeout: Duration,
@@ -178,16 +198,18 @@ impl RestartPlan {
             context.poll(action, &info, timeout, |output| {
                 let state = EngineInfo::parse(output)?.swarm.local_node_state;
                 has_answered.set(true);
-                (!state.is_transient() || !self.has_quorum).then_some(state)
+                let must_keep_waiting = state.is_transient() && self.has_quorum;
+                if must_keep_waiting { None } else { Some(state) }
             })
         };
+
         let state = wait("wait for the engine")?;
         let (NodeState::Locked, Some(key)) = (state, &self.unlock_key) else { return Ok(state) };
         let unlock = unlock_command(&self.docker, key);
         if self.has_quorum {
             context.stream("unlock the swarm", &unlock, &mut io::sink())?;
         } else {
-            // Fails even if the key has unlocked the node.
+            // The error is ignored, because this command fails even if the key has unlocked the node.
             let _ = context.stream("unlock the node", &unlock.stall_timeout(UNLOCK_TIMEOUT), &mut io::sink());
         }
         wait("wait for the swarm")
@@ -226,17 +248,21 @@ pub(super) fn check_command(option: &str, command: &Command, context: &BackupCon
     Ok(())
 }
 
-/// Has the engine check its configuration file: with an invalid one, it would not start again. Engines before 23.0 cannot.
+/// Asks the engine to validate its configuration file, because it would not start again with an invalid one. Engines
+/// before version 23.0 cannot do this, and are not checked.
 pub(super) fn check_configuration(
     node: &NodeDirectory,
     version: &str,
     context: &BackupContext,
 ) -> Result<(), BackupError> {
-    if version.split('.').next().and_then(|major| major.parse().ok()).is_some_and(|major: u32| major < 23) {
+    let major_version: Option<u32> = version.split('.').next().and_then(|major| major.parse().ok());
+    if major_version.is_some_and(|major| major < FIRST_VALIDATING_VERSION) {
         return Ok(());
     }
+
     let validate = match node.engine_process() {
-        // With its options, because some exclude keys of the file. They can contain passwords, which the receipt must not have.
+        // The check uses the options of the running engine, because some options conflict with keys in the file. A
+        // shell reads them, because they can contain passwords that must not appear in the receipt.
         Some(process) => {
             let script = format!("tail -z -n +2 /proc/{process}/cmdline | xargs -0 dockerd --validate");
             Command::new("sh").args(["-c", &script])
@@ -255,7 +281,7 @@ pub(super) fn check_configuration(
     }
 }
 
-/// The units in `systemctl start UNIT…` and `systemctl stop UNIT…`; empty for other commands.
+/// Returns the units of a command such as `systemctl start UNIT…`, or an empty list for other commands.
 fn systemd_units(command: &Command) -> &[OsString] {
     let is_systemctl = Path::new(&command.program).file_name().is_some_and(|name| name == "systemctl");
     match command.args.as_slice() {

@@ -1,7 +1,9 @@
-//! Encrypts an archive that UCP was to encrypt and did not.
+//! Encrypts the archive if UCP was asked to encrypt it but did not.
 //!
-//! Old versions take the passphrase from a variable; the manuals of 3.x name only an argument, which everyone on the machine could
-//! read. So the first byte decides: what is no OpenPGP message is encrypted here, with the same passphrase and format.
+//! Old versions of UCP read the passphrase from an environment variable. The manuals of 3.x only mention an argument,
+//! which veritar avoids because every user of the machine could read it. The first byte of UCP's output shows whether
+//! it used the variable. If the output is not an OpenPGP message, this module encrypts it with the same passphrase and
+//! format.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,7 +13,7 @@ use veritar_core::Secret;
 use crate::encrypt::{ArchiveEncoder, ArchiveEncoding, Encryption};
 use crate::product_file::begins_unencrypted;
 
-/// Writes an encrypted archive to `out`, whether it gets one or not.
+/// A writer that passes encrypted input through to `out`, and encrypts any other input.
 pub(super) struct EncryptedOutput<'a> {
     out: &'a mut dyn Write,
     passphrase: &'a Secret,
@@ -21,15 +23,16 @@ pub(super) struct EncryptedOutput<'a> {
 enum State {
     /// Nothing was written yet.
     Empty,
-    /// UCP encrypts.
+    /// UCP has encrypted the archive.
     ByProduct,
-    /// The encoder, and what it has written.
-    Here(ArchiveEncoder<Encrypted>, Encrypted),
+    /// veritar encrypts the archive. The encoder writes into the buffer, which is then moved to `out`.
+    ByVeritar(ArchiveEncoder<SharedBuffer>, SharedBuffer),
 }
 
-/// Shared with the encoder, which needs a writer of its own.
+/// A buffer for the encoder's output. The encoder must own its writer, so it cannot write to the borrowed `out`
+/// directly.
 #[derive(Clone, Default)]
-struct Encrypted(Arc<Mutex<Vec<u8>>>);
+struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
 
 impl<'a> EncryptedOutput<'a> {
     pub(super) fn new(out: &'a mut dyn Write, passphrase: &'a Secret) -> Self {
@@ -40,11 +43,11 @@ impl<'a> EncryptedOutput<'a> {
         matches!(self.state, State::Empty)
     }
 
-    /// Ends the archive. Returns whether it was encrypted here.
+    /// Ends the archive. Returns whether veritar encrypted it.
     pub(super) fn finish(self) -> io::Result<bool> {
-        let State::Here(encoder, encrypted) = self.state else { return Ok(false) };
+        let State::ByVeritar(encoder, buffer) = self.state else { return Ok(false) };
         encoder.finish()?;
-        encrypted.move_to(self.out)?;
+        buffer.move_to(self.out)?;
         Ok(true)
     }
 
@@ -54,9 +57,9 @@ impl<'a> EncryptedOutput<'a> {
         }
         let encryption = Encryption { passphrases: vec![self.passphrase.clone()], ..Encryption::default() };
         let encoding = ArchiveEncoding { encryption: Some(encryption), ..ArchiveEncoding::default() };
-        let encrypted = Encrypted::default();
-        let encoder = encoding.encoder(encrypted.clone()).map_err(io::Error::other)?;
-        Ok(State::Here(encoder, encrypted))
+        let buffer = SharedBuffer::default();
+        let encoder = encoding.encoder(buffer.clone()).map_err(io::Error::other)?;
+        Ok(State::ByVeritar(encoder, buffer))
     }
 }
 
@@ -65,9 +68,9 @@ impl Write for EncryptedOutput<'_> {
         if let (State::Empty, Some(first)) = (&self.state, bytes.first()) {
             self.state = self.start(*first)?;
         }
-        let State::Here(encoder, encrypted) = &mut self.state else { return self.out.write(bytes) };
+        let State::ByVeritar(encoder, buffer) = &mut self.state else { return self.out.write(bytes) };
         encoder.write_all(bytes)?;
-        encrypted.move_to(self.out)?;
+        buffer.move_to(self.out)?;
         Ok(bytes.len())
     }
 
@@ -76,14 +79,14 @@ impl Write for EncryptedOutput<'_> {
     }
 }
 
-impl Encrypted {
+impl SharedBuffer {
     fn move_to(&self, out: &mut dyn Write) -> io::Result<()> {
         let bytes = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         out.write_all(&bytes)
     }
 }
 
-impl Write for Encrypted {
+impl Write for SharedBuffer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).extend_from_slice(bytes);
         Ok(bytes.len())

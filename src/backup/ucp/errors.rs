@@ -18,15 +18,17 @@ const KNOWN_ERRORS: &[KnownError] = &[
 const IN_PROGRESS: &str = "another backup is in progress, and UCP runs one at a time; find it with `docker container \
                            ls --all --filter name=ucp`, and retry when it has finished";
 
-/// Adds the next step to an error if its reason is known. `output_dir` is the directory that UCP was to write to.
+/// Converts the error, and adds an explanation and advice if stderr shows a known cause. `output_dir` is the directory
+/// that UCP was told to write to.
 pub(super) fn explain(error: CommandError, output_dir: Option<&Path>) -> BackupError {
     let refused =
         |line: &str, reason: &str| BackupError::Refused(format!("`{}` failed: {line}; {reason}", error.command));
     if let Some((line, reason)) = known_errors::find(&error, KNOWN_ERRORS) {
         return refused(&line, reason);
     }
-    let mut write_errors = [&["permission denied"][..], &["read-only file system"][..]].into_iter();
-    let line = write_errors.find_map(|words| known_errors::find_line(&error, words));
+
+    let line = known_errors::find_line(&error, &["permission denied"])
+        .or_else(|| known_errors::find_line(&error, &["read-only file system"]));
     match (output_dir, line) {
         (Some(directory), Some(line)) => {
             let directory = escaped_path(directory);
@@ -40,7 +42,7 @@ pub(super) fn explain(error: CommandError, output_dir: Option<&Path>) -> BackupE
     }
 }
 
-/// Whether UCP's backup command refused to run because of the passphrase.
+/// Returns whether UCP's backup command refused to run because of the passphrase.
 pub(super) fn is_about_passphrase(error: &BackupError) -> bool {
     matches!(error, BackupError::Command(error) if known_errors::find_line(error, &["passphrase"]).is_some())
 }

@@ -1,11 +1,12 @@
-//! Backs up UCP (later MKE) with its own backup command, run in a container on a manager.
+//! Backs up UCP (Universal Control Plane, later MKE) by running its own backup command in a container on a manager.
 //!
 //! ```text
 //! docker info, container ls, container inspect ──► image, version, SELinux, instance ID
 //! docker container run … backup                ──► archive, on standard output or in a file (--file)
 //! ```
-//! A passphrase is passed in the environment of the Docker client, never as an argument. A UCP that does not take it from there gets
-//! `--no-passphrase`, and its archive is encrypted here. If the client is stopped, its container is stopped as well.
+//! A passphrase is passed in the environment of the Docker client, never as an argument. If UCP does not read it from
+//! there, the command is run again with `--no-passphrase`, and veritar encrypts the archive itself. If the client is
+//! terminated, veritar also stops its container.
 
 mod encryption;
 mod errors;
@@ -19,7 +20,7 @@ use veritar_core::{Secret, escaped_path, escaped_short};
 
 use crate::client::logged_errors;
 use crate::context::BackupContext;
-use crate::docker::{self, Container, EngineInfo, Version, container_names};
+use crate::docker::{self, Container, ContainerScope, EngineInfo, Version, container_names};
 use crate::error::BackupError;
 use crate::naming::archive_name;
 use crate::product::{Inspection, PlannedStep, Product, ProductFormat, ProductReport};
@@ -28,16 +29,25 @@ use crate::run::{Command, CommandFailure};
 use encryption::EncryptedOutput;
 use output_dir::{OutputDir, OutputFile};
 
-/// Name that UCP requires for the container of its backup command.
+/// The name that UCP requires for the container of its backup command.
 const CONTAINER: &str = "ucp";
 
-/// Containers on every manager that carry the version of UCP.
+/// These containers run on every manager, and reveal the version of UCP.
 const VERSIONED_CONTAINERS: [&str; 2] = ["ucp-proxy", "ucp-controller"];
 
 const BACKUP_ACTION: &str = "run UCP's backup command";
 
-/// Environment variable that the backup command reads the passphrase from.
+/// The environment variable that the backup command reads the passphrase from.
 const PASSPHRASE_VARIABLE: &str = "UCP_PASSPHRASE";
+
+/// The first version that accepts `--no-passphrase`.
+const FIRST_WITH_NO_PASSPHRASE: (u32, u32, u32) = (3, 1, 0);
+
+/// The first version that supports `--file`, needs no instance ID, and keeps running during a backup.
+const FIRST_WITH_LIVE_BACKUP: (u32, u32, u32) = (3, 2, 0);
+
+/// The first version whose public image is `mirantis/ucp` instead of `docker/ucp`.
+const FIRST_MIRANTIS_VERSION: (u32, u32, u32) = (3, 3, 0);
 
 const REMOVAL_ATTEMPTS: usize = 3;
 const REMOVAL_PAUSE: Duration = Duration::from_secs(1);
@@ -45,19 +55,20 @@ const REMOVAL_PAUSE: Duration = Duration::from_secs(1);
 /// Options for a backup of UCP.
 #[derive(Debug, Clone)]
 pub struct UcpOptions {
-    /// The `docker` client with options that every call needs, and the limit for how long UCP can be silent.
+    /// The `docker` client with the options that every call needs. Its stall timeout limits how long UCP can be silent.
     pub docker: Command,
-    /// Image without tag, `docker/ucp` or `mirantis/ucp`; `None` is that of the running UCP.
+    /// The image without its tag, such as `docker/ucp` or `mirantis/ucp`. The default is that of the running UCP.
     pub image: Option<String>,
-    /// Version; `None` is that of the running UCP.
+    /// The version of UCP. The default is that of the running UCP.
     pub version: Option<String>,
-    /// Instance ID, which versions before 3.2 require; `None` is that of the running UCP.
+    /// The instance ID, which versions before 3.2 require. The default is that of the running UCP.
     pub id: Option<String>,
-    /// Whether to turn off SELinux labels for the container; `None` asks the engine.
+    /// Whether to turn off SELinux labels for the container. By default, this is done if the engine uses SELinux.
     pub selinux: Option<bool>,
-    /// Passphrase for UCP to encrypt the archive with; `None` has it write an unencrypted archive.
+    /// The passphrase with which UCP encrypts the archive. Without one, UCP writes an unencrypted archive.
     pub passphrase: Option<Secret>,
-    /// Directory for UCP to write a file into, which is read and removed; `None` uses standard output.
+    /// A directory into which UCP writes the archive, for veritar to read and remove it. By default, UCP writes to
+    /// standard output.
     pub output_dir: Option<PathBuf>,
 }
 
@@ -79,28 +90,28 @@ impl Default for UcpOptions {
 #[derive(Debug)]
 pub struct Ucp {
     options: UcpOptions,
-    /// Set by [`inspect`](Product::inspect).
-    source: Option<Source>,
+    /// This is `None` until [`inspect`](Product::inspect) has succeeded.
+    inspected: Option<InspectedUcp>,
 }
 
 /// The UCP to back up.
 #[derive(Debug, Clone)]
-struct Source {
+struct InspectedUcp {
     image: String,
     version: Version,
     id: Option<String>,
     has_selinux: bool,
-    /// The directory, and the name of the file in it.
+    /// The output directory and the name of the file in it, or `None` for standard output.
     output: Option<(OutputDir, String)>,
 }
 
 impl Ucp {
     /// Creates the backup with these options.
     pub fn new(options: UcpOptions) -> Self {
-        Self { options, source: None }
+        Self { options, inspected: None }
     }
 
-    /// Determines image, version and instance ID from the options and the running UCP.
+    /// Determines the image, the version and the instance ID from the options and the running UCP.
     fn identify(
         &self,
         containers: &[String],
@@ -109,8 +120,13 @@ impl Ucp {
     ) -> Result<(String, Version, Option<String>), BackupError> {
         let UcpOptions { docker, image, id, .. } = &self.options;
         let given_version = Version::from_option(self.options.version.as_deref())?;
-        image.as_deref().map_or(Ok(()), docker::validate_image)?;
-        id.as_deref().map_or(Ok(()), validate_id)?;
+        if let Some(image) = image {
+            docker::validate_image(image)?;
+        }
+        if let Some(id) = id {
+            validate_id(id)?;
+        }
+
         let name = VERSIONED_CONTAINERS.iter().find(|known| containers.iter().any(|name| name == **known));
         let container = name.map(|name| Container::inspect(docker, name, context)).transpose()?;
         if let (Some(name), Some(container)) = (name, &container)
@@ -121,6 +137,7 @@ impl Ucp {
                  is healthy"
             ));
         }
+
         let running_version = container.as_ref().and_then(|container| {
             let label = container.label("com.docker.ucp.version").and_then(Version::parse);
             label.or_else(|| container.image_tag().and_then(Version::parse))
@@ -132,11 +149,21 @@ impl Ucp {
                 docker.describe()
             ))
         })?;
-        let image = docker::choose_image("ucp", image.as_deref(), container.as_ref(), &version, (3, 3, 0), warnings)?;
+        let image = docker::choose_image(
+            "ucp",
+            image.as_deref(),
+            container.as_ref(),
+            &version,
+            FIRST_MIRANTIS_VERSION,
+            warnings,
+        )?;
+
         let label = container.as_ref().and_then(|container| container.label("com.docker.ucp.InstanceID"));
         let id = id.as_deref().or(label);
-        id.map_or(Ok(()), validate_id)?;
-        if id.is_none() && !version.is_at_least((3, 2, 0)) {
+        if let Some(id) = id {
+            validate_id(id)?;
+        }
+        if id.is_none() && !version.is_at_least(FIRST_WITH_LIVE_BACKUP) {
             return Err(BackupError::Usage(format!(
                 "UCP {version} requires its instance ID, which was not found; set --id to the output of `docker \
                  container run --rm --name ucp -v /var/run/docker.sock:/var/run/docker.sock {image}:{version} id`"
@@ -148,7 +175,7 @@ impl Ucp {
     /// Checks the options that depend on the version.
     fn check_version(&self, version: &Version, warnings: &mut Vec<String>) -> Result<(), BackupError> {
         let UcpOptions { passphrase, output_dir, .. } = &self.options;
-        if !version.is_at_least((3, 2, 0)) {
+        if !version.is_at_least(FIRST_WITH_LIVE_BACKUP) {
             if output_dir.is_some() {
                 return Err(BackupError::Usage(format!(
                     "UCP {version} cannot write to a file, --file requires 3.2; leave out --via-folder"
@@ -159,7 +186,7 @@ impl Ucp {
                  check that they run again with `docker container ls --all --filter name=ucp-`"
             ));
         }
-        if passphrase.is_none() && !version.is_at_least((3, 1, 0)) {
+        if passphrase.is_none() && !version.is_at_least(FIRST_WITH_NO_PASSPHRASE) {
             warnings.push(format!(
                 "UCP {version} does not support --no-passphrase; it does not encrypt the archive because it gets no \
                  passphrase"
@@ -181,8 +208,8 @@ impl Ucp {
         Ok(())
     }
 
-    fn backup_command(&self, source: &Source, passphrase: Option<&Secret>) -> Command {
-        let Source { image, version, id, has_selinux, output } = source;
+    fn backup_command(&self, inspected: &InspectedUcp, passphrase: Option<&Secret>) -> Command {
+        let InspectedUcp { image, version, id, has_selinux, output } = inspected;
         let mut command = self.options.docker.clone().with_watchdog();
         command = command.args(["container", "run", "--rm", "--log-driver", "none", "--name", CONTAINER]);
         command = command.args(["-v", "/var/run/docker.sock:/var/run/docker.sock"]);
@@ -196,15 +223,18 @@ impl Ucp {
             // Without a value, the client passes on the environment variable of its own process.
             command = command.args(["--env", PASSPHRASE_VARIABLE]).secret_env(PASSPHRASE_VARIABLE, passphrase.clone());
         }
+
         command = command.arg(format!("{image}:{version}")).arg("backup");
-        if let Some(id) = id.as_ref().filter(|_| !version.is_at_least((3, 2, 0))) {
+        if let Some(id) = id
+            && !version.is_at_least(FIRST_WITH_LIVE_BACKUP)
+        {
             command = command.args(["--id", id]);
         }
-        if passphrase.is_none() && version.is_at_least((3, 1, 0)) {
+        if passphrase.is_none() && version.is_at_least(FIRST_WITH_NO_PASSPHRASE) {
             command = command.arg("--no-passphrase");
         }
         if let Some((_, file)) = output {
-            // UCP accepts the value of --include-logs only after `=`; otherwise it writes logs.
+            // UCP only accepts the value of --include-logs after `=`. Otherwise, it writes logs.
             command = command.args(["--file", file, "--include-logs=false"]);
         }
         command
@@ -213,18 +243,21 @@ impl Ucp {
     /// Runs the backup command, and writes the archive to `out`.
     fn run_backup(
         &self,
-        source: &Source,
+        inspected: &InspectedUcp,
         passphrase: Option<&Secret>,
         context: &BackupContext,
         out: &mut dyn Write,
         report: &mut ProductReport,
     ) -> Result<(), BackupError> {
-        let command = self.backup_command(source, passphrase);
-        let Some((directory, file)) = &source.output else { return self.run_command(&command, context, out, report) };
+        let command = self.backup_command(inspected, passphrase);
+        let Some((directory, file)) = &inspected.output else {
+            return self.run_command(&command, context, out, report);
+        };
         let file = OutputFile::new(directory.unused_path(file)?);
         let result = self
             .run_command(&command, context, &mut io::sink(), report)
             .and_then(|()| file.copy_to(context, out).map(drop));
+
         let removed = file.remove();
         if let Err(error) = result {
             if let Err(remove_error) = removed {
@@ -238,22 +271,24 @@ impl Ucp {
         Ok(())
     }
 
-    /// Has UCP encrypt the archive, and encrypts it here if UCP does not.
+    /// Asks UCP to encrypt the archive. If UCP does not, veritar encrypts it instead.
     fn run_encrypted_backup(
         &self,
-        source: &Source,
+        inspected: &InspectedUcp,
         passphrase: &Secret,
         context: &BackupContext,
         out: &mut dyn Write,
         report: &mut ProductReport,
     ) -> Result<(), BackupError> {
         let mut out = EncryptedOutput::new(out, passphrase);
-        match self.run_backup(source, Some(passphrase), context, &mut out, report) {
+        match self.run_backup(inspected, Some(passphrase), context, &mut out, report) {
             Err(error)
-                if errors::is_about_passphrase(&error) && out.is_empty() && source.version.is_at_least((3, 1, 0)) =>
+                if errors::is_about_passphrase(&error)
+                    && out.is_empty()
+                    && inspected.version.is_at_least(FIRST_WITH_NO_PASSPHRASE) =>
             {
                 context.notify("UCP does not take the passphrase; running its backup command without one");
-                self.run_backup(source, None, context, &mut out, report)?;
+                self.run_backup(inspected, None, context, &mut out, report)?;
             }
             result => result?,
         }
@@ -289,19 +324,20 @@ impl Ucp {
         }
     }
 
-    /// Stops and removes the container of the backup command. [`inspect`](Product::inspect) made sure that no other one
-    /// has its name.
+    /// Stops and removes the container of the backup command. [`inspect`](Product::inspect) has made sure that no other
+    /// container has this name.
     fn remove_container(&self, context: &BackupContext) {
         const ACTION: &str = "remove the container that was left";
         let docker = &self.options.docker;
-        let is_left = || {
-            container_names(docker, CONTAINER, true, context)
-                .map_or(true, |names| names.iter().any(|name| name == CONTAINER))
+        let may_exist = || match container_names(docker, CONTAINER, ContainerScope::All, context) {
+            Ok(names) => names.iter().any(|name| name == CONTAINER),
+            Err(_) => true,
         };
         let stop = docker.clone().args(["container", "stop", CONTAINER]);
         let remove = docker.clone().args(["container", "rm", "--force", "--volumes", CONTAINER]);
+
         for _ in 0..REMOVAL_ATTEMPTS {
-            if is_left() {
+            if may_exist() {
                 // The engine removes a container when it stops, but not one that was created and never started.
                 // Either command fails if the engine is already removing it, so only the list of containers counts.
                 let _ = context.capture(ACTION, &stop);
@@ -309,7 +345,7 @@ impl Ucp {
             }
             // The engine may still be creating the container when its client is killed.
             std::thread::sleep(REMOVAL_PAUSE);
-            if !is_left() {
+            if !may_exist() {
                 return;
             }
         }
@@ -334,7 +370,8 @@ impl Product for Ucp {
                 "{host} is not a Swarm manager, and only managers can back up UCP; run veritar on a manager"
             )));
         }
-        let containers = container_names(docker, CONTAINER, true, context)?;
+
+        let containers = container_names(docker, CONTAINER, ContainerScope::All, context)?;
         if let Some(remote) = containers.iter().find(|name| name.contains('/')) {
             return Err(BackupError::Refused(format!(
                 "the Docker client is connected to UCP instead of an engine, it lists the container {}; unset \
@@ -348,6 +385,7 @@ impl Product for Ucp {
                  `docker container ls --all --filter name={CONTAINER}`, and retry when it is gone"
             )));
         }
+
         let mut warnings = Vec::new();
         let (image, version, id) = self.identify(&containers, context, &mut warnings)?;
         self.check_version(&version, &mut warnings)?;
@@ -361,6 +399,7 @@ impl Product for Ucp {
                 Some((directory, file))
             }
         };
+
         let mut facts = vec![
             ("host", host.clone()),
             ("engine", escaped_short(engine.server_version.as_bytes())),
@@ -368,15 +407,24 @@ impl Product for Ucp {
             ("image", image.clone()),
         ];
         let cluster = engine.cluster_id().map(crate::naming::sanitize);
-        facts.extend(cluster.clone().map(|id| ("cluster", id)));
-        facts.extend(id.clone().map(|id| ("ucp-instance", id)));
+        if let Some(cluster) = &cluster {
+            facts.push(("cluster", cluster.clone()));
+        }
+        if let Some(id) = &id {
+            facts.push(("ucp-instance", id.clone()));
+        }
+
+        // Hosts of different clusters can have the same name.
+        let series = match cluster {
+            Some(cluster) => format!("ucp-{cluster}-{host}"),
+            None => format!("ucp-{host}"),
+        };
         let name = archive_name(&[self.name(), version.as_str(), &engine.name], context);
         let has_selinux = self.options.selinux.unwrap_or_else(|| engine.has_selinux());
-        self.source = Some(Source { image, version, id, has_selinux, output });
+        self.inspected = Some(InspectedUcp { image, version, id, has_selinux, output });
         Ok(Inspection {
             name,
-            // Hosts of different clusters can have the same name.
-            family: cluster.map_or_else(|| format!("ucp-{host}"), |cluster| format!("ucp-{cluster}-{host}")),
+            family: series,
             facts,
             warnings,
             format: if self.options.passphrase.is_some() { ProductFormat::OpenPgp } else { ProductFormat::Tar },
@@ -385,12 +433,14 @@ impl Product for Ucp {
     }
 
     fn plan(&self) -> Vec<PlannedStep> {
-        let Some(source) = &self.source else {
+        let Some(inspected) = &self.inspected else {
             return vec![PlannedStep::internal("run `backup` of the installed version of UCP in a container")];
         };
-        let mut steps =
-            vec![PlannedStep::command(BACKUP_ACTION, &self.backup_command(source, self.options.passphrase.as_ref()))];
-        if let Some((directory, file)) = &source.output {
+        let mut steps = vec![PlannedStep::command(
+            BACKUP_ACTION,
+            &self.backup_command(inspected, self.options.passphrase.as_ref()),
+        )];
+        if let Some((directory, file)) = &inspected.output {
             let path = directory.path().join(file);
             steps.push(PlannedStep::internal(format!("read {} and remove it", escaped_path(&path))));
         }
@@ -398,17 +448,17 @@ impl Product for Ucp {
     }
 
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
-        let source = self.source.as_ref().ok_or_else(BackupError::not_inspected)?;
+        let inspected = self.inspected.as_ref().ok_or_else(BackupError::not_inspected)?;
         let mut report = ProductReport::default();
         match &self.options.passphrase {
-            Some(passphrase) => self.run_encrypted_backup(source, passphrase, context, out, &mut report)?,
-            None => self.run_backup(source, None, context, out, &mut report)?,
+            Some(passphrase) => self.run_encrypted_backup(inspected, passphrase, context, out, &mut report)?,
+            None => self.run_backup(inspected, None, context, out, &mut report)?,
         }
         Ok(report)
     }
 }
 
-/// Checks the format of an instance ID, because it becomes an argument.
+/// Checks the format of an instance ID, because it becomes a command-line argument.
 fn validate_id(id: &str) -> Result<(), BackupError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b":_-".contains(&byte);
     if !id.is_empty() && !id.starts_with('-') && id.len() <= 128 && id.bytes().all(is_allowed) {

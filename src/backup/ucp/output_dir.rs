@@ -1,4 +1,4 @@
-//! A directory that UCP writes its archive into, for veritar to read and remove it.
+//! Manages the directory that UCP writes its archive into. veritar reads the file from there, and then removes it.
 
 use std::ffi::OsString;
 use std::fs;
@@ -12,7 +12,7 @@ use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::product_file;
 
-/// User and group ID of `nobody:nogroup`, as which UCP can write.
+/// The user and group ID of `nobody:nogroup`, which UCP may use to write the file.
 const NOBODY: u32 = 65534;
 
 /// File names are `veritar-<nanoseconds>.tar`.
@@ -26,7 +26,7 @@ pub(super) struct OutputDir {
 }
 
 impl OutputDir {
-    /// Checks the directory at `path`; also returns warnings.
+    /// Checks the directory at `path`, and returns it together with any warnings.
     pub(super) fn open(path: &Path) -> Result<(Self, Vec<String>), BackupError> {
         let display = escaped_path(path);
         let resolved = fs::canonicalize(path).and_then(|path| Ok((fs::metadata(&path)?, path)));
@@ -49,6 +49,8 @@ impl OutputDir {
                  another directory"
             )));
         }
+
+        // Creating a file needs both write and search permission, as the owner, the group or any other user.
         let mode = metadata.mode();
         let is_writable = (metadata.uid() == NOBODY && mode & 0o300 == 0o300)
             || (metadata.gid() == NOBODY && mode & 0o030 == 0o030)
@@ -59,6 +61,7 @@ impl OutputDir {
                 "nobody:nogroup cannot write to {display}; if UCP does not run as root, run: chown nobody:nogroup {display}"
             ));
         }
+
         let leftovers = find_leftovers(&path).map_err(|error| {
             BackupError::Usage(format!("failed to list directory {display}: {error}; check its permissions"))
         })?;
@@ -71,12 +74,12 @@ impl OutputDir {
         Ok((Self { path }, warnings))
     }
 
-    /// A new file name for this run.
+    /// Returns a new file name for this run.
     pub(super) fn file_name(context: &BackupContext) -> String {
         format!("{PREFIX}{}{SUFFIX}", context.now.timestamp().as_nanosecond())
     }
 
-    /// Argument for `docker run -v` that mounts the directory as `/backup`.
+    /// Returns the argument for `docker run -v` that mounts the directory as `/backup`.
     pub(super) fn volume_argument(&self) -> OsString {
         let mut argument = self.path.clone().into_os_string();
         argument.push(":/backup");
@@ -87,7 +90,8 @@ impl OutputDir {
         &self.path
     }
 
-    /// The path of a file that must not exist yet: UCP appends to or overwrites an existing one.
+    /// Returns the path of `name` after checking that it does not exist yet. UCP would append to an existing file, or
+    /// overwrite it.
     pub(super) fn unused_path(&self, name: &str) -> Result<PathBuf, BackupError> {
         let path = self.path.join(name);
         match fs::symlink_metadata(&path) {
@@ -143,13 +147,13 @@ impl OutputFile {
 impl Drop for OutputFile {
     fn drop(&mut self) {
         if !self.is_removed {
-            // Another error is being returned already.
+            // The error is ignored, because the caller is already returning another one.
             let _ = fs::remove_file(&self.path);
         }
     }
 }
 
-/// Files that other runs created.
+/// Returns the archive files that other runs created in `directory`.
 fn find_leftovers(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut leftovers = Vec::new();
     for entry in fs::read_dir(directory)? {

@@ -1,4 +1,4 @@
-//! UCP's API for backups.
+//! Implements the calls to UCP's backup API, and turns their failures into messages.
 //!
 //! ```text
 //! POST /api/ucp/backup       {passphrase | noPassphrase, fileName, includeLogs, hostPath} ─► ID of the backup
@@ -18,17 +18,23 @@ use crate::run::Redactor;
 
 const MAX_ID_BYTES: usize = 64;
 
-/// Upper limit for text from the server in a message.
+/// If an error response is not JSON, only this many bytes of it are used.
+const MAX_PLAIN_ERROR_BYTES: usize = 4096;
+
+/// The space that is reserved for the fixed parts of a request.
+const FIXED_REQUEST_BYTES: usize = 1024;
+
+/// The maximum length of text from the server in a message.
 const MAX_TEXT_CHARS: usize = 300;
 
-/// Path of the list of backups.
+/// The path of the list of backups.
 pub(super) const LIST_PATH: &str = "/api/ucp/backups";
-/// Path that starts a backup.
+/// The path of the request that starts a backup.
 pub(super) const START_PATH: &str = "/api/ucp/backup";
 
 const NO_BACKUP_API: &str = "this UCP has no backup API, which requires 3.2, or this is not a UCP";
 
-/// The API with an administrator's token.
+/// A client for the API, authenticated with an administrator's token.
 pub(super) struct Api {
     pub(super) client: Client,
     pub(super) token: Secret,
@@ -42,7 +48,7 @@ pub(super) struct BackupInfo {
     pub(super) id: String,
     pub(super) encrypted: Option<bool>,
     pub(super) file_name: String,
-    /// Directory on the node.
+    /// The directory on the node that holds the file.
     pub(super) backup_path: String,
     pub(super) backup_state: String,
     pub(super) node_location: String,
@@ -59,7 +65,7 @@ impl BackupInfo {
     }
 }
 
-/// Parameters of a new backup.
+/// The parameters of a new backup.
 pub(super) struct BackupRequest<'a> {
     pub(super) file_name: &'a str,
     pub(super) passphrase: Option<&'a str>,
@@ -92,7 +98,7 @@ impl From<ApiError> for BackupError {
 }
 
 impl Api {
-    /// Names a request in messages: `GET https://…`.
+    /// Describes a request for messages, as in `GET https://…`.
     pub(super) fn describe(&self, method: &str, path: &str) -> String {
         format!("`{method} {}{path}`", self.client.origin)
     }
@@ -110,7 +116,7 @@ impl Api {
         self.parse(&path, &body)
     }
 
-    /// The version of UCP, if the server reports it.
+    /// Returns the version of UCP, if the server reports it.
     pub(super) fn version(&self) -> Result<Option<String>, ApiError> {
         let body = self.get("/version", "the version is not available")?;
         Ok(parse_version(&body))
@@ -175,11 +181,12 @@ impl Api {
         })
     }
 
-    /// Serializes a request. It contains the token.
+    /// Serializes a request. The result contains the token, so it is zeroed on drop.
     fn request(&self, method: &str, path: &str, body: Option<&Zeroizing<Vec<u8>>>) -> Zeroizing<Vec<u8>> {
         let length = body.map_or(0, |body| body.len());
-        // Allocate once: a buffer that grows leaves copies of the secrets in memory.
-        let mut request = Zeroizing::new(Vec::with_capacity(1024 + path.len() + self.token.reveal().len() + length));
+        // The buffer is allocated once, because a growing buffer would leave copies of the secrets in memory.
+        let mut request =
+            Zeroizing::new(Vec::with_capacity(FIXED_REQUEST_BYTES + path.len() + self.token.reveal().len() + length));
         let authority = self.client.origin.authority();
         let version = env!("CARGO_PKG_VERSION");
         let head = format!(
@@ -198,7 +205,7 @@ impl Api {
         request
     }
 
-    /// Explains an unexpected status; `not_found` is the next step for 404.
+    /// Builds the error for an unexpected status. `not_found` is the advice to give for status 404.
     fn status_error(&self, method: &str, path: &str, response: &Response, not_found: &str) -> ApiError {
         let mut kind = ErrorKind::Permanent;
         let next_step = match response.status {
@@ -233,18 +240,19 @@ impl Api {
         ApiError { kind, message, may_have_succeeded: kind == ErrorKind::Temporary }
     }
 
-    /// The error message in a body, as `: MESSAGE`, or nothing.
+    /// Returns the error message in a body as `: MESSAGE`, or an empty string if there is none.
     fn error_text(&self, body: &[u8]) -> String {
-        let text = parse_error(body).map(|text| self.sanitize(&text)).filter(|text| !text.is_empty());
-        text.map_or_else(String::new, |text| format!(": {text}"))
+        let Some(text) = parse_error(body) else { return String::new() };
+        let text = self.sanitize(&text);
+        if text.is_empty() { String::new() } else { format!(": {text}") }
     }
 }
 
 impl BackupRequest<'_> {
     fn to_json(&self) -> Zeroizing<Vec<u8>> {
         let passphrase = self.passphrase.unwrap_or_default();
-        // Allocate once, see `Api::request`. An escaped byte takes up to six.
-        let capacity = 1024 + 6 * (passphrase.len() + self.host_path.map_or(0, str::len));
+        // The buffer is allocated once, as in `Api::request`. In JSON, an escaped byte takes up to six bytes.
+        let capacity = FIXED_REQUEST_BYTES + 6 * (passphrase.len() + self.host_path.map_or(0, str::len));
         let mut json = Zeroizing::new(Vec::with_capacity(capacity));
         json.push(b'{');
         if self.passphrase.is_some() {
@@ -269,7 +277,7 @@ impl BackupRequest<'_> {
     }
 }
 
-/// Path of one backup.
+/// Returns the path of one backup.
 pub(super) fn backup_path(id: &str) -> String {
     format!("/api/ucp/backup/{id}")
 }
@@ -279,7 +287,8 @@ fn push_string(json: &mut Vec<u8>, text: &str) {
     let _ = serde_json::to_writer(json, text);
 }
 
-/// Finds the ID in a response: plain, as a JSON string, or as `backupId` or `id` of an object.
+/// Finds the ID of a backup in a response. It can be plain text, a JSON string, or the field `backupId` or `id` of an
+/// object.
 fn parse_id(body: &[u8]) -> Option<String> {
     let id = match serde_json::from_slice(body) {
         Ok(serde_json::Value::String(id)) => id,
@@ -292,7 +301,7 @@ fn parse_id(body: &[u8]) -> Option<String> {
     is_id(&id).then_some(id)
 }
 
-/// Whether `text` is a valid ID, and safe in a URL.
+/// Returns whether `text` is a valid ID, and therefore safe in a URL.
 pub(super) fn is_id(text: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
     !text.is_empty() && text.len() <= MAX_ID_BYTES && text.bytes().all(is_allowed)
@@ -301,31 +310,46 @@ pub(super) fn is_id(text: &str) -> bool {
 /// Finds the message in the body of an error response.
 fn parse_error(body: &[u8]) -> Option<String> {
     let Ok(value) = serde_json::from_slice::<serde_json::Value>(body) else {
-        return Some(String::from_utf8_lossy(body.get(..body.len().min(4096)).unwrap_or_default()).into_owned());
+        return Some(
+            String::from_utf8_lossy(body.get(..body.len().min(MAX_PLAIN_ERROR_BYTES)).unwrap_or_default()).into_owned(),
+        );
     };
     let message = |value: &serde_json::Value| {
         ["message", "error", "shortError"].iter().find_map(|key| value.get(*key)?.as_str().map(str::to_owned))
     };
-    let first = value.get("errors").and_then(|errors| errors.get(0));
-    let found = message(&value).or_else(|| first.and_then(message)).or_else(|| value.as_str().map(str::to_owned));
-    Some(found.unwrap_or_else(|| value.to_string()))
+
+    if let Some(text) = message(&value) {
+        return Some(text);
+    }
+    let first_error = value.get("errors").and_then(|errors| errors.get(0));
+    if let Some(text) = first_error.and_then(message) {
+        return Some(text);
+    }
+    match value {
+        serde_json::Value::String(text) => Some(text),
+        other => Some(other.to_string()),
+    }
 }
 
-/// Finds the version of UCP in the response to `GET /version`, which also has that of the engine.
+/// Finds the version of UCP in the response to `GET /version`, which also contains the version of the engine.
 fn parse_version(body: &[u8]) -> Option<String> {
     let value: serde_json::Value = serde_json::from_slice(body).ok()?;
     let is_ucp = |component: &&serde_json::Value| {
         let name = component.get("Name").and_then(serde_json::Value::as_str).unwrap_or_default();
         ["Universal Control Plane", "Mirantis Kubernetes Engine"].iter().any(|product| name.contains(product))
     };
-    let main = value.get("Version").and_then(serde_json::Value::as_str).and_then(|text| text.strip_prefix("ucp/"));
+
+    let top_level = value.get("Version").and_then(serde_json::Value::as_str);
+    let top_level_version = top_level.and_then(|text| text.strip_prefix("ucp/"));
     let components = value.get("Components").and_then(serde_json::Value::as_array);
-    let component = components.and_then(|all| all.iter().find(is_ucp)).and_then(|ucp| ucp.get("Version")?.as_str());
-    let version = main.or(component)?;
+    let ucp_component = components.and_then(|components| components.iter().find(is_ucp));
+    let component_version = ucp_component.and_then(|component| component.get("Version")?.as_str());
+
+    let version = top_level_version.or(component_version)?;
     is_version(version).then(|| version.to_owned())
 }
 
-/// Whether `text` looks like a version, and is safe in a file name.
+/// Returns whether `text` looks like a version, and is safe in a file name.
 pub(super) fn is_version(text: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
     text.len() <= 32 && text.starts_with(|first: char| first.is_ascii_digit()) && text.bytes().all(is_allowed)

@@ -1,8 +1,8 @@
-//! One backup: requests it, waits until it is complete, and reads its file.
+//! Requests one backup from UCP, waits until it is complete, and reads its file.
 //!
 //! The backup is requested only once. If the response is lost, the list of backups shows whether it was started.
-//! Temporary errors are tolerated for a while. UCP cannot cancel a backup, so every error after the start says where it
-//! continues or is stored.
+//! Temporary errors are tolerated for a while. UCP cannot cancel a backup, so every error after the start tells the
+//! user where the backup continues or is stored.
 
 use std::io::Write;
 use std::time::{Duration, Instant};
@@ -20,19 +20,22 @@ use crate::product_file;
 const STOPPED: &str = "veritar was asked to stop before it read the file; verify it there";
 
 /// A backup that is being made.
-pub(super) struct Job<'a> {
+pub(super) struct BackupJob<'a> {
     pub(super) options: &'a UcpApiOptions,
     pub(super) session: &'a Session,
     pub(super) context: &'a BackupContext,
 }
 
-impl Job<'_> {
+impl BackupJob<'_> {
     /// Waits until no other backup is running.
     pub(super) fn wait_for_other_backup(&self) -> Result<(), BackupError> {
         let (Some(other), Some(max_wait)) = (&self.session.other_backup, self.options.wait) else { return Ok(()) };
-        let (api, timing) = (&self.session.api, &self.options.timing);
+        let api = &self.session.api;
+        let timing = &self.options.timing;
         self.context.notify(&format!("waiting for {}, because UCP runs one backup at a time", describe(api, other)));
-        let (start, mut last_response, mut last_message) = (Instant::now(), Instant::now(), String::new());
+        let start = Instant::now();
+        let mut last_response = Instant::now();
+        let mut last_message = String::new();
         loop {
             match api.list_backups() {
                 Ok(backups) => {
@@ -71,6 +74,8 @@ impl Job<'_> {
             Err(error) if !error.may_have_succeeded => return Err(error.into()),
             Err(error) => error,
         };
+
+        // The request failed, but UCP may have received it. The list of backups shows whether it did.
         let list = api.describe("GET", LIST_PATH);
         let backups = if error.kind == ErrorKind::Stopped { None } else { api.list_backups().ok() };
         let Some(backups) = backups else {
@@ -99,7 +104,8 @@ impl Job<'_> {
 
     /// Waits until the backup is complete.
     pub(super) fn wait(&self, id: &str) -> Result<BackupInfo, BackupError> {
-        let (api, timing) = (&self.session.api, &self.options.timing);
+        let api = &self.session.api;
+        let timing = &self.options.timing;
         let request = api.describe("GET", &backup_path(id));
         let refused = |reason: &str| {
             BackupError::Refused(format!(
@@ -108,7 +114,9 @@ impl Job<'_> {
             ))
         };
         let stopped = || refused("veritar was asked to stop");
-        let (start, mut last_response, mut last_message) = (Instant::now(), Instant::now(), String::new());
+        let start = Instant::now();
+        let mut last_response = Instant::now();
+        let mut last_message = String::new();
         loop {
             match api.backup(id) {
                 Ok(info) => {
@@ -149,7 +157,8 @@ impl Job<'_> {
 
     /// Explains a backup that failed in UCP.
     fn failure(&self, id: &str, info: &BackupInfo) -> BackupError {
-        let (api, error) = (&self.session.api, info.short_error.to_lowercase());
+        let api = &self.session.api;
+        let error = info.short_error.to_lowercase();
         let next_step = if error.contains("permission") || error.contains("denied") {
             "run chown nobody:nogroup on the host path of that node, and check that SELinux lets containers write to it"
         } else if error.contains("space") || error.contains("quota") {
@@ -170,7 +179,8 @@ impl Job<'_> {
         ))
     }
 
-    /// Copies the file of a complete backup to `out`. `own_copy` is set as soon as the file is known to be UCP's.
+    /// Copies the file of a complete backup to `out`. `own_copy` is set as soon as the file is known to be the one that
+    /// UCP wrote, so that the caller can report it even after an error.
     pub(super) fn collect(
         &self,
         id: &str,
@@ -179,7 +189,8 @@ impl Job<'_> {
         own_copy: &mut Option<OwnCopy>,
     ) -> Result<ProductReport, BackupError> {
         let Session { api, file_name, .. } = self.session;
-        let (node, remote_path) = (node(api, info), self.remote_path(info));
+        let node = node(api, info);
+        let remote_path = self.remote_path(info);
         let is_encrypted = self.options.passphrase.is_some();
         let refused = |reason: &str| {
             BackupError::Refused(format!("UCP completed backup {id}, unverified on {node} at {remote_path}; {reason}"))
@@ -190,6 +201,7 @@ impl Job<'_> {
         if info.encrypted.is_some_and(|encrypted| encrypted != is_encrypted) {
             return Err(refused("UCP reports that its encryption is not as requested, so check it there"));
         }
+
         let Some(path) = self.options.local_path(file_name) else {
             return Err(refused(&format!(
                 "run `veritar verify {remote_path}` on that node, or mount the directory here and set --collect"
@@ -211,11 +223,14 @@ impl Job<'_> {
             }
             sleep(self.context, STOP_CHECK_INTERVAL).map_err(|_| refused(STOPPED))?;
         };
+
         self.context.notify(&format!("reading {}", escaped_path(&path)));
-        // The name of the archive would claim that it is encrypted, so the report of UCP is not enough.
+        // The archive's name will say that it is encrypted, so veritar checks this itself instead of trusting UCP's
+        // report.
         if is_encrypted && product_file::is_unencrypted(&file) {
             return Err(refused("it is not encrypted although UCP got a passphrase, so remove it there and check UCP"));
         }
+
         let file_id = product_file::id(&file).map_err(|error| refused(&error.to_string()))?;
         let unencrypted = if is_encrypted { "" } else { ", unencrypted" };
         let own_copy = own_copy.insert(OwnCopy {
@@ -223,6 +238,7 @@ impl Job<'_> {
             id: file_id,
             location: format!("{node} at {remote_path}{unencrypted}"),
         });
+
         let bytes = match product_file::copy(&path, &file, self.context, out) {
             Ok(0) => {
                 return Err(BackupError::Refused(format!(
@@ -243,11 +259,11 @@ impl Job<'_> {
                 ("completed", api.sanitize(&info.completed)),
                 ("ucp-bytes", bytes.to_string()),
             ],
-            warnings: self.options.keep_copy.then(|| own_copy.remains()).into_iter().collect(),
+            warnings: if self.options.keep_copy { vec![own_copy.remains()] } else { Vec::new() },
         })
     }
 
-    /// Path of the file on its node.
+    /// Returns the path of the file on its node.
     fn remote_path(&self, info: &BackupInfo) -> String {
         let directory = if info.backup_path.is_empty() {
             self.options.host_path.as_deref().unwrap_or("UCP's backup volume")
@@ -273,7 +289,7 @@ fn sleep(context: &BackupContext, duration: Duration) -> Result<(), BackupError>
     context.check_stop()
 }
 
-/// Names a backup in messages.
+/// Describes a backup for messages.
 pub(super) fn describe(api: &Api, backup: &BackupInfo) -> String {
     let mut text = format!("backup {} on {}", api.sanitize(&backup.id), node(api, backup));
     if !backup.created.is_empty() {

@@ -1,5 +1,5 @@
-//! Backs up UCP through its HTTPS API: UCP writes a file on one of its managers, and veritar reads it from a mounted
-//! directory.
+//! Backs up UCP through its HTTPS API. UCP writes a file on one of its managers, and veritar reads that file from a
+//! mounted directory.
 //!
 //! ```text
 //! inspect        GET /api/ucp/backups (token valid? another backup running?), GET /version
@@ -31,59 +31,60 @@ use crate::product::{Inspection, PlannedStep, Product, ProductFormat, ProductRep
 use crate::product_file;
 use crate::run::{REDACTED, Redactor};
 use api::{Api, BackupInfo, ErrorKind, LIST_PATH, START_PATH, backup_path};
-use job::{Job, describe};
+use job::{BackupJob, describe};
 use own_copy::OwnCopy;
 
 /// Options for a backup through UCP's API.
 #[derive(Debug, Clone)]
 pub struct UcpApiOptions {
-    /// `https://HOST[:PORT]` of UCP.
+    /// The URL of UCP, in the form `https://HOST[:PORT]`.
     pub url: String,
-    /// Token of an administrator (`auth_token` from `POST /auth/login`).
+    /// The token of an administrator (`auth_token` from `POST /auth/login`).
     pub token: Secret,
     /// The CAs that can issue UCP's certificate.
     pub trusted_cas: TrustedCas,
-    /// UCP's version, for the name of the archive; `None` asks UCP.
+    /// UCP's version, for the name of the archive. By default, veritar asks UCP for it.
     pub version: Option<String>,
-    /// Passphrase for UCP to encrypt the archive with; `None` has it write an unencrypted archive.
+    /// The passphrase with which UCP encrypts the archive. Without one, UCP writes an unencrypted archive.
     pub passphrase: Option<Secret>,
-    /// Have UCP write a log beside the archive.
+    /// Whether UCP also writes a log file next to the archive.
     pub include_logs: bool,
-    /// Directory on the manager that UCP writes to; `None` is UCP's own volume.
+    /// The directory on the manager that UCP writes to. The default is UCP's own volume.
     pub host_path: Option<String>,
-    /// Where that directory is mounted here; `None` leaves the archive on the manager, unverified.
+    /// The local mount of that directory. Without it, the archive stays on the manager and is not verified.
     pub collect: Option<PathBuf>,
-    /// Keep UCP's own copy after the archive was published.
+    /// Whether to keep UCP's own copy after the archive is published.
     pub keep_copy: bool,
-    /// How long to wait for another backup that is running; `None` is an error instead.
+    /// How long to wait for another backup that is running. If this is `None`, such a backup is an error.
     pub wait: Option<Duration>,
-    /// Timeouts and intervals.
+    /// The timeouts and polling intervals for the API.
     pub timing: UcpApiTiming,
 }
 
 impl UcpApiOptions {
-    /// Where the archive appears on this machine.
+    /// Returns the path at which UCP's file appears on this machine.
     fn local_path(&self, file_name: &str) -> Option<PathBuf> {
         self.collect.as_ref().map(|directory| directory.join(file_name))
     }
 }
 
-/// Timeouts and intervals.
+/// The timeouts and polling intervals for the API.
 #[derive(Debug, Clone, Copy)]
 pub struct UcpApiTiming {
-    /// Timeout for connecting.
+    /// The timeout for connecting.
     pub connect: Duration,
-    /// Timeout for a request without any data sent or received.
+    /// The timeout for a pause in which no data is sent or received.
     pub idle: Duration,
-    /// Timeout for a whole request.
+    /// The timeout for a whole request.
     pub request: Duration,
-    /// Interval between requests for the state of a backup.
+    /// The interval between requests for the state of a backup.
     pub poll_interval: Duration,
     /// How long temporary errors are tolerated, for example while managers restart.
     pub outage: Duration,
-    /// Timeout for a whole backup.
+    /// The timeout for a whole backup.
     pub backup: Duration,
-    /// How long a complete file can take to appear here: network file systems cache that it did not exist.
+    /// How long a complete file can take to appear on this machine. Network file systems cache the fact that a file did
+    /// not exist.
     pub file_delay: Duration,
 }
 
@@ -104,13 +105,13 @@ impl Default for UcpApiTiming {
 /// Backs up UCP through its API.
 pub struct UcpApi {
     options: UcpApiOptions,
-    /// Set by [`inspect`](Product::inspect).
+    /// This is `None` until [`inspect`](Product::inspect) has succeeded.
     session: Option<Session>,
-    /// Set by [`write_archive`](Product::write_archive).
+    /// The file that UCP wrote, once [`write_archive`](Product::write_archive) has found it.
     own_copy: Option<OwnCopy>,
 }
 
-/// The checked connection, and what was found through it.
+/// The API client, and what the inspection found out with it.
 struct Session {
     api: Api,
     file_name: String,
@@ -129,6 +130,7 @@ impl UcpApi {
         let invalid = |message: &str| Err(BackupError::Usage(message.to_owned()));
         let options = &self.options;
         let origin = url::parse(&options.url)?;
+
         let token = options.token.reveal().trim_ascii();
         if token.is_empty() || !token.iter().all(u8::is_ascii_graphic) {
             return invalid(
@@ -154,6 +156,7 @@ impl UcpApi {
         if let Some(directory) = &options.collect {
             product_file::check_directory(directory)?;
         }
+
         let Ok(server_name) = ServerName::try_from(origin.host.clone()) else {
             let host = escaped_short(origin.host.as_bytes());
             return Err(BackupError::Usage(format!("invalid host `{host}`; give the name or address of UCP")));
@@ -195,7 +198,9 @@ impl Product for UcpApi {
         let api = self.api(context)?;
         let backups = api.list_backups()?;
         let other_backup = backups.iter().find(|backup| backup.is_in_progress()).cloned();
-        if let Some(other) = other_backup.as_ref().filter(|_| self.options.wait.is_none()) {
+        if let Some(other) = &other_backup
+            && self.options.wait.is_none()
+        {
             return Err(BackupError::Refused(format!(
                 "{} shows that {} is running, and UCP runs one backup at a time; wait for it with --wait, or check the \
                  log of ucp-controller on that node if it hangs",
@@ -203,6 +208,7 @@ impl Product for UcpApi {
                 describe(&api, other)
             )));
         }
+
         let mut warnings = Vec::new();
         let version = self.version(&api, &mut warnings)?;
         let host = url::file_name_part(&api.client.origin);
@@ -213,6 +219,7 @@ impl Product for UcpApi {
                 "UCP already has a file {file_name} and would overwrite it; check the clock of this machine, then retry"
             )));
         }
+
         if self.options.collect.is_none() {
             warnings.push(
                 "without --collect, the archive stays on the manager, unverified and not \
@@ -227,6 +234,7 @@ impl Product for UcpApi {
                     .to_owned(),
             );
         }
+
         let inspection = Inspection {
             name: format!("ucp-{version}-{host}-{}", context.now.strftime("%s%z")),
             family: format!("ucp-{host}"),
@@ -247,6 +255,7 @@ impl Product for UcpApi {
             let request = api.describe("GET", &backup_path(&api.sanitize(&other.id)));
             steps.push(format!("wait for {}: {request}", describe(api, other)));
         }
+
         let mut start = format!(
             "start a backup: {} with fileName {file_name}, includeLogs {}",
             api.describe("POST", START_PATH),
@@ -268,7 +277,9 @@ impl Product for UcpApi {
             Some(path) => format!("read {}", escaped_path(&path)),
             None => "report where the unverified archive is stored".to_owned(),
         });
-        if let Some(path) = options.local_path(file_name).filter(|_| !options.keep_copy) {
+        if let Some(path) = options.local_path(file_name)
+            && !options.keep_copy
+        {
             steps.push(format!("remove {} after the archive was published", escaped_path(&path)));
         }
         steps.into_iter().map(PlannedStep::internal).collect()
@@ -276,7 +287,7 @@ impl Product for UcpApi {
 
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let session = self.session.as_ref().ok_or_else(BackupError::not_inspected)?;
-        let job = Job { options: &self.options, session, context };
+        let job = BackupJob { options: &self.options, session, context };
         job.wait_for_other_backup()?;
         context.check_stop()?;
         let id = job.start()?;
@@ -286,10 +297,15 @@ impl Product for UcpApi {
     }
 
     fn clean_up(&mut self, context: &BackupContext, is_published: bool) -> ProductReport {
-        match self.own_copy.take().filter(|_| !self.options.keep_copy) {
-            Some(own_copy) if is_published => own_copy.remove(context),
-            Some(own_copy) => ProductReport { warnings: vec![own_copy.remains()], ..ProductReport::default() },
-            None => ProductReport::default(),
+        let Some(own_copy) = self.own_copy.take() else { return ProductReport::default() };
+        if self.options.keep_copy {
+            return ProductReport::default();
+        }
+
+        if is_published {
+            own_copy.remove(context)
+        } else {
+            ProductReport { warnings: vec![own_copy.remains()], ..ProductReport::default() }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What to do when a request to UCP got no response.
+//! Chooses the advice to give when a request to UCP got no usable response.
 
 use std::io;
 
@@ -6,7 +6,7 @@ use rustls::CertificateError as Certificate;
 
 use crate::http::{RequestFailure, is_ca_certificate};
 
-/// The next step after this failure.
+/// Returns what the user should do after this failure.
 pub(super) fn next_step(failure: &RequestFailure) -> &'static str {
     match failure {
         RequestFailure::Stopped => "retry later",
@@ -30,7 +30,8 @@ pub(super) fn next_step(failure: &RequestFailure) -> &'static str {
 fn after_tls_error(error: &rustls::Error) -> &'static str {
     match error {
         rustls::Error::InvalidCertificate(certificate) => match certificate {
-            // All UCPs give their CA the same name, so the CA of another UCP shows as a bad signature.
+            // Every UCP gives its CA the same name, so the CA of a different UCP causes a bad signature instead of an
+            // unknown issuer.
             Certificate::UnknownIssuer | Certificate::BadSignature => {
                 "get the CA certificate of this UCP from a manager, or from https://HOST/ca over a trusted channel, and \
                  set --ca"

@@ -1,4 +1,5 @@
-//! The file that UCP wrote: once veritar has published the archive, it is a second copy of all keys.
+//! Removes or reports the file that UCP wrote. Once veritar has published the archive, that file is a needless second
+//! copy of all the cluster's keys.
 
 use std::path::PathBuf;
 
@@ -9,22 +10,22 @@ use crate::error::BackupError;
 use crate::product::ProductReport;
 use crate::product_file::{self, FileId};
 
-/// The file, as mounted here.
+/// The file that UCP wrote, as seen through the local mount.
 pub(super) struct OwnCopy {
     pub(super) path: PathBuf,
-    /// The file that was read.
+    /// The identity of the file that was read, so that no other file is removed.
     pub(super) id: FileId,
-    /// `NODE at PATH`, and whether it is encrypted.
+    /// A description for messages, of the form `NODE at PATH`. It also says if the file is unencrypted.
     pub(super) location: String,
 }
 
 impl OwnCopy {
-    /// The warning for a copy that is not removed.
+    /// Returns the warning for a copy that is not removed.
     pub(super) fn remains(&self) -> String {
         format!("UCP's own copy remains on {}; remove it there when you no longer need it", self.location)
     }
 
-    /// Removes the file. A file that does not exist any more is no error.
+    /// Removes the file. It is not an error if the file no longer exists.
     pub(super) fn remove(&self, context: &BackupContext) -> ProductReport {
         let path = escaped_path(&self.path);
         let mut report = ProductReport::default();

@@ -1,4 +1,4 @@
-//! URL of a UCP: `https://HOST[:PORT]`.
+//! Parses the URL of a UCP, which must have the form `https://HOST[:PORT]`.
 
 use veritar_core::escaped_short;
 
@@ -26,7 +26,7 @@ pub(super) fn parse(text: &str) -> Result<Origin, BackupError> {
     )))
 }
 
-/// The host, in a form that is safe in file names.
+/// Returns the host in a form that is safe in file names.
 pub(super) fn file_name_part(origin: &Origin) -> String {
     origin.host.replace(':', "-")
 }
