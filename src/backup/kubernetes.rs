@@ -141,12 +141,19 @@ impl Volume {
     /// Parses the output for [`VOLUME_FIELDS`].
     fn parse(name: &str, output: &[u8]) -> Option<Self> {
         let fields = lines(output);
-        let [host_path, local, server, path, driver, nodes, ..] = fields.as_slice() else { return None };
-        let source = match (host_path.as_str(), local.as_str(), server.as_str(), driver.as_str()) {
-            ("", "", "", "") => VolumeSource::Other,
-            ("", "", "", driver) => VolumeSource::Csi(driver.to_owned()),
-            ("", "", server, _) => VolumeSource::Nfs { server: server.to_owned(), path: path.clone() },
-            ("", path, _, _) | (path, _, _, _) => VolumeSource::Directory(path.into()),
+        let [host_path, local_path, nfs_server, nfs_path, csi_driver, nodes, ..] = fields.as_slice() else {
+            return None;
+        };
+        let source = if !host_path.is_empty() {
+            VolumeSource::Directory(host_path.into())
+        } else if !local_path.is_empty() {
+            VolumeSource::Directory(local_path.into())
+        } else if !nfs_server.is_empty() {
+            VolumeSource::Nfs { server: nfs_server.clone(), path: nfs_path.clone() }
+        } else if !csi_driver.is_empty() {
+            VolumeSource::Csi(csi_driver.clone())
+        } else {
+            VolumeSource::Other
         };
         let nodes = nodes.split_ascii_whitespace().map(str::to_owned).collect();
         Some(Self { name: name.to_owned(), nodes, source })
@@ -200,33 +207,47 @@ impl Volume {
 /// specific one is used. The format of `mountinfo` is described in proc(5).
 fn find_nfs_mount(mountinfo: &[u8], server: &str, path: &str) -> Option<PathBuf> {
     let path = Path::new(path);
-    let mut best: Option<(usize, PathBuf)> = None;
+    let mut best_length = None;
+    let mut local_path = None;
     for line in mountinfo.split(|byte| *byte == b'\n') {
-        // A line has the form `ID PARENT DEVICE ROOT MOUNT_POINT … - TYPE SOURCE …`.
-        let line = std::str::from_utf8(line).unwrap_or_default();
-        let Some((before, after)) = line.split_once(" - ") else { continue };
-        let mut before = before.split(' ').skip(3);
-        let (Some(root), Some(mount_point)) = (before.next(), before.next()) else { continue };
-        let mut after = after.split(' ');
-        let (Some(file_system), Some(source)) = (after.next(), after.next()) else { continue };
-        let Some(export) = source.strip_prefix(server).and_then(|rest| rest.strip_prefix(':')) else { continue };
-        if !file_system.starts_with("nfs") {
-            continue;
-        }
+        let Some(NfsMount { remote_directory, mount_point }) = NfsMount::parse(line, server) else { continue };
+        let prefix = if remote_directory.is_empty() { "/" } else { &remote_directory };
+        let Ok(rest) = path.strip_prefix(prefix) else { continue };
 
-        // A bind mount of a subdirectory has that subdirectory as its root.
-        let export = unescape_octal(export);
-        let root = unescape_octal(root);
-        let mounted = format!("{}{}", export.trim_end_matches('/'), root.trim_end_matches('/'));
-        let Ok(rest) = path.strip_prefix(if mounted.is_empty() { "/" } else { &mounted }) else { continue };
-
-        if best.as_ref().is_none_or(|(best_length, _)| *best_length < mounted.len()) {
-            let mount_point = PathBuf::from(unescape_octal(mount_point));
-            let local_path = if rest.as_os_str().is_empty() { mount_point } else { mount_point.join(rest) };
-            best = Some((mounted.len(), local_path));
+        if best_length.is_none_or(|length| length < remote_directory.len()) {
+            best_length = Some(remote_directory.len());
+            local_path = Some(if rest.as_os_str().is_empty() { mount_point } else { mount_point.join(rest) });
         }
     }
-    best.map(|(_, path)| path)
+    local_path
+}
+
+/// A directory of an NFS server that is mounted on this machine.
+struct NfsMount {
+    /// The path on the server without a trailing slash, so the server's root directory is an empty string.
+    remote_directory: String,
+    mount_point: PathBuf,
+}
+
+impl NfsMount {
+    /// Parses a line of the form `ID PARENT DEVICE ROOT MOUNT_POINT … - TYPE SOURCE …`. Returns `None` unless it
+    /// describes an NFS mount from `server`.
+    fn parse(line: &[u8], server: &str) -> Option<Self> {
+        let (mount_fields, source_fields) = std::str::from_utf8(line).ok()?.split_once(" - ")?;
+        let mount_fields: Vec<&str> = mount_fields.split(' ').collect();
+        let source_fields: Vec<&str> = source_fields.split(' ').collect();
+        let [_id, _parent, _device, root, mount_point, ..] = mount_fields[..] else { return None };
+        let [file_system, source, ..] = source_fields[..] else { return None };
+        if !file_system.starts_with("nfs") {
+            return None;
+        }
+
+        // The source is `SERVER:EXPORT`. The root is `/`, unless this is a bind mount of a subdirectory.
+        let export = unescape_octal(source.strip_prefix(server)?.strip_prefix(':')?);
+        let root = unescape_octal(root);
+        let remote_directory = format!("{}{}", export.trim_end_matches('/'), root.trim_end_matches('/'));
+        Some(Self { remote_directory, mount_point: unescape_octal(mount_point).into() })
+    }
 }
 
 /// Decodes the octal escapes that the kernel uses for white space and backslashes in mountinfo.

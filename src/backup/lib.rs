@@ -77,9 +77,9 @@
 //! Each deletion needs a *witness*: a newer archive that is kept, is intact now, backs up the same thing, opens with
 //! the same secret and is not much smaller.
 //!
-//! **Renamed hosts and clones.** A renamed host cannot be told apart from a clone until a backup appears under the
-//! earlier host name again. Each receipt therefore records its *lineage*, which identifies the host across renames.
-//! This keeps the distinction even after older receipts are pruned.
+//! **Renamed hosts and clones.** A new host name with a known machine identifier is either a renamed host or a clone.
+//! veritar assumes a rename, until the earlier name writes another backup. Each receipt records the result as its
+//! *lineage*, a number that identifies the host across renames, so pruning older receipts does not lose it.
 //!
 //! **The output path of a command.** veritar deletes `--path` only if it can prove that everything in it was created
 //! during the run, and that no mount at, above or below it has changed (`command/created.rs`). After a crash there is

@@ -78,12 +78,14 @@ struct NumberedBackup {
 /// Returns the longest subsequence of `backups` whose times never decrease. If there are several, it returns one that
 /// ends late in the series.
 fn longest_ascent(backups: &[NumberedBackup]) -> Vec<NumberedBackup> {
-    // Among the subsequences of length `n + 1` found so far, `ends[n]` is the last index of the one that ends earliest.
+    // This is the standard algorithm for the longest increasing subsequence (patience sorting). `ends[n]` is the index
+    // of the earliest time that ends a subsequence of length `n + 1`.
     let mut ends: Vec<usize> = Vec::new();
     // `predecessors[i]` is the index of the backup that precedes backup `i` in its subsequence.
     let mut predecessors: Vec<Option<usize>> = Vec::new();
     let time = |index: usize| backups.get(index).map(|backup| backup.taken);
     for index in 0..backups.len() {
+        // The current time can extend a subsequence of this length, but no longer one.
         let length = ends.partition_point(|end| time(*end) <= time(index));
         predecessors.push(length.checked_sub(1).and_then(|shorter| ends.get(shorter).copied()));
         match ends.get_mut(length) {

@@ -17,6 +17,7 @@ const MAX_LISTED_FILES: usize = 100;
 /// backup cannot pass by looking like the backup of a different product.
 pub fn rules_for(product: &str, id: &str) -> bool {
     let is_images = matches!(id, "registry" | "dtr-images" | "dtr-images-id");
+    // The rule sets for images begin with `dtr`, but do not apply to a backup of DTR's metadata.
     let has_prefix = |prefixes: &[&str]| prefixes.iter().any(|prefix| id.starts_with(prefix)) && !is_images;
     match product {
         "images" => is_images,

@@ -83,19 +83,20 @@ impl PathState {
     /// Summarises `path`, and skips entries that cannot be read. Returns `None` if the path does not exist.
     pub(crate) fn at(path: &Path) -> Option<Self> {
         std::fs::symlink_metadata(path).ok()?;
-        let mut written = Self::default();
+        let mut state = Self::default();
         let mut paths = vec![path.to_owned()];
         while let Some(path) = paths.pop() {
             let Ok(metadata) = std::fs::symlink_metadata(&path) else { continue };
-            written.entries = written.entries.saturating_add(1);
-            written.bytes = written.bytes.saturating_add(metadata.len());
-            written.changed = written.changed.max((metadata.ctime(), metadata.ctime_nsec()));
-            if metadata.is_dir() {
-                let entries = std::fs::read_dir(&path).into_iter().flatten().flatten();
-                paths.extend(entries.map(|entry| entry.path()));
+            state.entries = state.entries.saturating_add(1);
+            state.bytes = state.bytes.saturating_add(metadata.len());
+            state.changed = state.changed.max((metadata.ctime(), metadata.ctime_nsec()));
+            if metadata.is_dir()
+                && let Ok(entries) = std::fs::read_dir(&path)
+            {
+                paths.extend(entries.flatten().map(|entry| entry.path()));
             }
         }
-        Some(written)
+        Some(state)
     }
 }
 

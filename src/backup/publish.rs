@@ -301,8 +301,8 @@ pub trait Unpublished: Debug + Send {
         read_back: ReadBack<'_>,
     ) -> Result<PublishedArchive, PublishError>;
 
-    /// Applies an object lock to the published archive and its receipt. The receipt is first replaced by the result of
-    /// the callback, which is given the time at which the lock ends. On a disk, this does nothing.
+    /// Applies an object lock to the published archive and its receipt. The receipt must state when the lock ends, so
+    /// the callback is given that time and returns the updated receipt. On a disk, this does nothing.
     ///
     /// # Errors
     /// Fails if the store refuses the lock, or does not answer.
@@ -342,7 +342,7 @@ pub trait Unpublished: Debug + Send {
 /// failure.
 ///
 /// The target holds one such report for each product and machine, or for each series if the series is known. Nothing is
-/// written if the disk of the target is not mounted.
+/// written if the disk of the target is not mounted. This report is called a *trace*.
 pub fn leave_trace(mut receipt: Receipt, target: &Target, required_mount: Option<&Path>) {
     let is_mounted =
         target.folder().is_none_or(|path| check_mounted(path, Path::new("/etc/fstab"), required_mount).is_ok());

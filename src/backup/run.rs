@@ -113,8 +113,9 @@ pub fn run_command(
     }
 }
 
-/// Copies stdout until the program has exited and all its output has been read. Once the program has exited, nothing is
-/// terminated any more, because a process that it left in the background may be an engine that it was meant to start.
+/// Copies stdout until the program has exited and all its output has been read. Processes that the program leaves in
+/// the background are not terminated, because they may be wanted: the start command of a Docker engine leaves the
+/// engine running.
 fn stream(
     command: &Command,
     process: &mut ChildProcess,

@@ -1,7 +1,9 @@
 //! Finds out which earlier archives of a series can be opened with the secrets of a new backup.
 //!
-//! Archives share a [secret identifier](SecretId::id) only on evidence: an archive was opened, or the receipts name a
-//! common key. An archive that is missing, damaged or unreadable proves nothing, so the next older one is tried.
+//! Each receipt has a [secret identifier](SecretId::id), and archives with the same identifier open with the same
+//! secrets. A new backup only inherits an identifier if its secrets have opened an archive with that identifier, or if
+//! the receipts list a common key. An archive that is missing, damaged or unreadable proves nothing, so the next older
+//! one is tried.
 
 use std::borrow::Cow;
 use std::collections::hash_map::RandomState;
@@ -58,8 +60,8 @@ pub fn compare_secrets(series: &[Receipt], archives: &mut dyn EarlierArchives, n
     let mut changed_since = None;
     let mut attempts = 0;
     for group in group_by_secret(series) {
-        // Only the first conclusive answer decides whether to warn. Reading a whole archive to rule out damage is only
-        // worthwhile for that answer.
+        // The newest group that gives an answer decides whether the secrets have changed. An archive can also fail to
+        // open because it is damaged. Ruling that out means reading all of it, so it is only done for this group.
         let is_first_answer = opened.is_empty() && changed_since.is_none();
         for receipt in group {
             if attempts == MAX_ATTEMPTS {
@@ -84,8 +86,8 @@ pub fn compare_secrets(series: &[Receipt], archives: &mut dyn EarlierArchives, n
     }
 
     let mut ids = opened.iter().map(|receipt| receipt.secret_id().into_owned());
-    // The backup inherits the identifier of the newest archive that it opens. Otherwise it gets a random one, for which
-    // each `RandomState` has its own random keys.
+    // The backup inherits the identifier of the newest archive that it opens. Otherwise it gets a random one.
+    // `RandomState` is the source of randomness.
     let id = ids.next().unwrap_or_else(|| format!("{:016x}", RandomState::new().hash_one(now.as_second())));
     let since = match opened.first() {
         Some(newest) if changed_since.is_none() => newest.secret.as_ref().map_or(newest.created, |secret| secret.since),
@@ -98,8 +100,9 @@ pub fn compare_secrets(series: &[Receipt], archives: &mut dyn EarlierArchives, n
 /// Groups the good archives by their secret identifier. The groups, and the archives in each group, are sorted newest
 /// first.
 ///
-/// When encryption or a recipient is added, the new archive inherits the identifier. Opening an archive from before
-/// that change says nothing about the newer ones, so such archives are left out.
+/// A group only includes the archives that are encrypted in the same way as its newest one. An identifier stays the
+/// same when the user turns on encryption or adds a recipient, so opening an older archive would not prove that the
+/// newer ones open.
 fn group_by_secret(series: &[Receipt]) -> Vec<Vec<&Receipt>> {
     let mut groups: Vec<(Cow<'_, str>, Vec<&Receipt>)> = Vec::new();
     for receipt in series.iter().rev().filter(|receipt| receipt.has_passed()) {
@@ -170,6 +173,7 @@ impl BackupSecrets {
     /// Tries the passphrases on an archive. It reads no further than the first member.
     pub(crate) fn try_on(&self, archive: Archive, options: &ReadOptions) -> Opening {
         let mut secrets = KnownSecrets { passphrases: self.passphrases.clone(), ..KnownSecrets::default() };
+        // The callback aborts the read at the first member. `Error::Receiver` thus means that a member was decrypted.
         match read_members(archive, options, &mut secrets, |_| Err(io::ErrorKind::Interrupted.into())) {
             Ok(()) | Err(Error::Receiver(_)) => Opening::Opens,
             Err(Error::Damaged(_)) => Opening::Failed,

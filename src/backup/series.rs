@@ -1,9 +1,11 @@
 //! Finds the series that a new backup continues, and warns when the host that writes it has changed.
 //!
 //! The name of a series often contains the host name, as in `command/HOST/shop`. A renamed host should continue its old
-//! series, but a clone with the same `/etc/machine-id` must not. Receipts therefore record a *lineage*: a number that
-//! stays the same when a host is renamed, and differs between clones. In a receipt, the name of the series is stored in
-//! the field `family`.
+//! series, but a clone with the same `/etc/machine-id` must not. Receipts therefore record a *lineage*, which is one
+//! host under all the names that it has had. A renamed host keeps the number of its lineage, and a clone gets a new
+//! number.
+//!
+//! In a receipt, the name of the series is stored in the field `family`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -15,8 +17,8 @@ use veritar_verify::document::{Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, 
 use crate::naming::hostname;
 use crate::publish::History;
 
-/// The maximum number of former host names in a receipt. Once the receipts of a clone are pruned, it is only recognised
-/// by its name in this list, so this also limits how many clones can be told apart.
+/// The maximum number of former host names in a receipt. The list is needed after older receipts are pruned: if a name
+/// from it writes again, that host is a clone and was not renamed.
 const MAX_FORMER_HOSTS: usize = 100;
 
 /// The clocks of two machines can differ by this much.
@@ -67,12 +69,10 @@ pub fn join_series(
         None => set_series(receipt, &receipt.family.clone(), history),
     }
 
-    // The new receipt is added at the end, so the last identifier is that of its series.
-    let mut ids = history.decisions.ids(history.receipts.iter().chain([&*receipt]));
-    let id = ids.pop().unwrap_or_default();
+    let (id, earlier_ids) = series_ids(receipt, history);
     let mut receipts: Vec<Receipt> = Vec::new();
     let mut others = Vec::new();
-    for (earlier, earlier_id) in history.receipts.iter().zip(&ids) {
+    for (earlier, earlier_id) in history.receipts.iter().zip(&earlier_ids) {
         if *earlier_id == id {
             receipts.push(earlier.clone());
         } else {
@@ -80,15 +80,27 @@ pub fn join_series(
         }
     }
 
-    // Receipts without a machine belong to the first machine that continues their series.
+    // Some receipts do not name the machine that wrote them. The first machine that continues their series adopts them.
+    // Its later receipts repeat the claim, so that the claim survives pruning.
     if let Some(machine) = &mut receipt.machine {
-        machine.owns_unnamed =
-            receipts.iter().any(|earlier| earlier.machine.as_ref().is_none_or(|writer| writer.owns_unnamed));
+        let has_unnamed = receipts.iter().any(|earlier| earlier.machine.is_none());
+        let has_adopted =
+            receipts.iter().filter_map(|earlier| earlier.machine.as_ref()).any(|writer| writer.owns_unnamed);
+        machine.owns_unnamed = has_unnamed || has_adopted;
     }
-    warn_about_other_series(receipt, &id, &others, history, directory);
+    warn_about_other_machines(receipt, &id, &others, directory);
+    warn_about_abandoned_series(receipt, &id, &others, history, directory);
 
     receipts.sort_by(|first, second| first.order_in_series().cmp(&second.order_in_series()));
     JoinedSeries { id, receipts }
+}
+
+/// Returns the series of the new `receipt`, and the series of each receipt in `history`. They are computed together,
+/// because the series of one receipt can depend on the other receipts.
+fn series_ids(receipt: &Receipt, history: &History) -> (SeriesId, Vec<SeriesId>) {
+    let mut ids = history.decisions.ids(history.receipts.iter().chain([receipt]));
+    let new_id = ids.pop().unwrap_or_default();
+    (new_id, ids)
 }
 
 /// Sets the series name and the next sequence number in `receipt`. The user may have renamed the series.
@@ -97,39 +109,66 @@ fn set_series(receipt: &mut Receipt, series_name: &str, history: &History) {
     receipt.sequence = history.next_sequence(&receipt.family);
 }
 
-/// Decides whether this host continues a lineage, under its present name or a former one, or starts a new lineage.
-fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &History, directory: &Path) {
-    let decisions = &history.decisions;
-    let all_lineages = decisions.lineages(history.receipts.iter());
-    let own_series_name = decisions.current_name(&receipt.family).to_owned();
-    let candidates: Vec<(&str, &Lineages<'_>)> = candidate_series(receipt, &machine, history)
-        .into_iter()
-        .filter_map(|series_name| Some((series_name, all_lineages.get(&(series_name, machine.id.as_str()))?)))
-        .collect();
+/// A series that the new backup may continue, with the hosts that have written it under this machine identifier.
+#[derive(Clone, Copy)]
+struct Candidate<'h> {
+    series_name: &'h str,
+    lineages: &'h Lineages<'h>,
+}
 
-    let written_by_this_host = candidates.iter().find(|(_, lineages)| lineages.last_backup_of(&machine.host).is_some());
-    let only_candidate = if candidates.len() == 1 { candidates.first() } else { None };
-    let succession = match written_by_this_host.or(only_candidate) {
-        Some((_, lineages)) => lineages.succession(&machine.host),
-        None if candidates.is_empty() => Succession::First,
-        None => Succession::OtherHost,
-    };
-    let succession = match succession {
-        Succession::Renamed(last) if was_running_during(&machine, last.machine, last.receipt) => Succession::OtherHost,
-        succession => succession,
-    };
+/// The place of this host among the earlier hosts with the same machine identifier.
+struct Placement<'h> {
+    succession: Succession<'h>,
+    /// The series that the backup continues. If it is `None`, the backup goes to the series named after this host.
+    continued: Option<Candidate<'h>>,
+}
 
-    // The backup continues a series if this host name has written to it before, or if the host was renamed. Otherwise,
-    // it starts the series that is named after this host.
-    let is_renamed = matches!(succession, Succession::Renamed(_));
-    let continued = if is_renamed { written_by_this_host.or(only_candidate) } else { written_by_this_host };
-    set_series(receipt, continued.map_or(&own_series_name, |(series_name, _)| series_name), history);
-    let is_new_series =
-        continued.is_none() && candidates.iter().all(|(series_name, _)| *series_name != own_series_name);
-    machine.lineage = Some(if is_new_series { FIRST_LINEAGE } else { succession.lineage(receipt.sequence) });
-    if let Some((_, lineages)) = continued {
-        machine.former_hosts = former_hosts(&machine.host, succession, lineages);
+impl<'h> Placement<'h> {
+    fn choose(candidates: &[Candidate<'h>], machine: &Machine) -> Self {
+        // A host name that has written to a series before stays with that series.
+        for candidate in candidates {
+            if candidate.lineages.last_backup_of(&machine.host).is_some() {
+                return Self { succession: candidate.lineages.succession(&machine.host), continued: Some(*candidate) };
+            }
+        }
+
+        // The host name is new. It only counts as a rename if there is exactly one series that it could continue.
+        let only = match candidates {
+            [] => return Self { succession: Succession::First, continued: None },
+            [only] => *only,
+            _ => return Self { succession: Succession::OtherHost, continued: None },
+        };
+        match only.lineages.succession(&machine.host) {
+            Succession::Renamed(last) if ran_at_the_same_time(machine, last.machine, last.receipt.created) => {
+                Self { succession: Succession::OtherHost, continued: None }
+            }
+            succession @ Succession::Renamed(_) => Self { succession, continued: Some(only) },
+            succession => Self { succession, continued: None },
+        }
     }
+}
+
+/// Chooses the series and the lineage of a backup that `machine` writes, and records both in `receipt`.
+fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &History, directory: &Path) {
+    let all_lineages = history.decisions.lineages(history.receipts.iter());
+    let mut candidates = Vec::new();
+    for series_name in candidate_series(receipt, &machine, history) {
+        if let Some(lineages) = all_lineages.get(&(series_name, machine.id.as_str())) {
+            candidates.push(Candidate { series_name, lineages });
+        }
+    }
+    let Placement { succession, continued } = Placement::choose(&candidates, &machine);
+
+    let is_new_series = if let Some(continued) = continued {
+        set_series(receipt, continued.series_name, history);
+        machine.former_hosts = former_hosts(&machine.host, succession, continued.lineages);
+        false
+    } else {
+        let own_series_name = history.decisions.current_name(&receipt.family).to_owned();
+        set_series(receipt, &own_series_name, history);
+        candidates.iter().all(|candidate| candidate.series_name != own_series_name)
+    };
+    machine.lineage = Some(if is_new_series { FIRST_LINEAGE } else { succession.lineage(receipt.sequence) });
 
     let directory = escaped_path(directory);
     let name = escaped_short(receipt.family.as_bytes());
@@ -150,15 +189,16 @@ fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &History, di
     receipt.machine = Some(machine);
 }
 
-/// Returns the names of the series to which this machine has written the same backup under any host name. The series
-/// that is named after the current host comes first.
+/// Returns the existing series of this machine identifier that the backup may continue. For `command/web2/shop`, these
+/// are that series itself, which comes first, and series that differ only in the host name, such as
+/// `command/web1/shop`.
 fn candidate_series<'h>(receipt: &Receipt, machine: &Machine, history: &'h History) -> Vec<&'h str> {
     let decisions = &history.decisions;
     let own_series_name = decisions.current_name(&receipt.family);
     let pattern = SeriesPattern::of(receipt, &machine.host);
     let mut series_names = Vec::new();
     for other in history.receipts.iter().rev().filter(|other| other.product == receipt.product) {
-        let Some(other_machine) = other.machine.as_ref().filter(|other| other.id == machine.id) else { continue };
+        let Some(other_machine) = other.machine.as_ref().filter(|writer| writer.id == machine.id) else { continue };
         let series_name = decisions.current_name(&other.family);
         if series_names.contains(&series_name) {
             continue;
@@ -200,22 +240,23 @@ impl<'a> SeriesPattern<'a> {
         if writer.host == name || writer.former_hosts.iter().any(|former| former == name) {
             return true;
         }
-        // Earlier releases did not record former host names. For their receipts, any text between the same two slashes
-        // counts as a host name.
-        let is_between_slashes = self.before.ends_with('/') && self.after.starts_with('/') && !name.contains('/');
-        writer.lineage.is_none() && writer.host == self.host && is_between_slashes
+
+        // Earlier releases did not record former host names, so `name` may be one that is not listed. It is accepted if
+        // this host wrote the receipt, and `name` is one complete component, as in `command/NAME/shop`.
+        let is_from_earlier_release = writer.lineage.is_none();
+        let is_one_component = self.before.ends_with('/') && self.after.starts_with('/') && !name.contains('/');
+        is_from_earlier_release && writer.host == self.host && is_one_component
     }
 }
 
-/// Returns whether `machine` was already running when `writer` made the backup of `receipt` under a different boot ID.
-/// In that case, they are two machines and not one that was renamed.
-fn was_running_during(machine: &Machine, writer: &Machine, receipt: &Receipt) -> bool {
-    let Some((boot, other_boot)) = machine.boot.as_ref().zip(writer.boot.as_ref()) else { return false };
-    boot.id != other_boot.id && receipt.created.duration_since(boot.started) > CLOCK_TOLERANCE
+/// Returns whether two hosts were running at the same time, which proves that one is not the other under a new name.
+/// This is the case if `other` made a backup after `machine` had booted, but with a different boot ID.
+fn ran_at_the_same_time(machine: &Machine, other: &Machine, other_backup_time: Timestamp) -> bool {
+    let (Some(boot), Some(other_boot)) = (&machine.boot, &other.boot) else { return false };
+    boot.id != other_boot.id && other_backup_time.duration_since(boot.started) > CLOCK_TOLERANCE
 }
 
-/// Returns the names that `host` had before. If there are too many, the first one is still kept, because the series is
-/// named after it.
+/// Returns the names that `host` had before. The list begins with the oldest name.
 fn former_hosts(host: &str, succession: Succession<'_>, lineages: &Lineages<'_>) -> Vec<String> {
     let previous = match succession {
         Succession::Continues(last) | Succession::Renamed(last) => Some(last),
@@ -229,28 +270,26 @@ fn former_hosts(host: &str, succession: Succession<'_>, lineages: &Lineages<'_>)
             names.push(name.to_owned());
         }
     }
-    if names.len() > MAX_FORMER_HOSTS {
-        names.drain(1..=names.len() - MAX_FORMER_HOSTS);
+
+    // If there are too many names, the oldest are dropped. The very first one stays, because the series is named after
+    // it.
+    while names.len() > MAX_FORMER_HOSTS {
+        names.remove(1);
     }
     names
 }
 
-/// Warns if another machine writes a series of the same name, or if this host has archives in another series.
-fn warn_about_other_series(
+/// Warns if another machine writes a series of the same name. `others` are the receipts of all other series.
+fn warn_about_other_machines(
     receipt: &mut Receipt,
     series: &SeriesId,
     others: &[(&Receipt, &SeriesId)],
-    history: &History,
     directory: &Path,
 ) {
     let mut other_hosts = BTreeSet::new();
-    let mut replaced = BTreeMap::<&str, usize>::new();
     for (other, id) in others {
-        if id.name != series.name {
-            if is_of_same_host(receipt, other) && history.decisions.on(&id.name).ended.is_none() {
-                *replaced.entry(&other.family).or_default() += 1;
-            }
-        } else if (&id.machine, &id.host) != (&series.machine, &series.host) {
+        let is_other_machine = id.machine != series.machine || id.host != series.host;
+        if id.name == series.name && is_other_machine {
             other_hosts.extend(id.host.as_deref().or(other.host()));
         }
     }
@@ -264,7 +303,26 @@ fn warn_about_other_series(
              replaces it, run `veritar series {directory} --accept {name}`"
         ));
     }
-    for (other, count) in replaced {
+}
+
+/// Warns if this host has archives of the same product in another series that the user has not ended. This happens when
+/// its cluster was replaced. `others` are the receipts of all other series.
+fn warn_about_abandoned_series(
+    receipt: &mut Receipt,
+    series: &SeriesId,
+    others: &[(&Receipt, &SeriesId)],
+    history: &History,
+    directory: &Path,
+) {
+    let mut archive_counts = BTreeMap::<&str, usize>::new();
+    for (other, id) in others {
+        if id.name != series.name && is_of_same_host(receipt, other) && history.decisions.on(&id.name).ended.is_none() {
+            *archive_counts.entry(&other.family).or_default() += 1;
+        }
+    }
+
+    let directory = escaped_path(directory);
+    for (other, count) in archive_counts {
         let other = escaped_short(other.as_bytes());
         receipt.add_warning(format!(
             "archives of this host in another series, {other}: {count}; they are never deleted: if the cluster was replaced on purpose, \

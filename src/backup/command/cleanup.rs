@@ -41,8 +41,8 @@ impl Cleanup {
         Ok(Self { record: Some(record), leftovers, postponed: None })
     }
 
-    /// Returns a warning for each path that an earlier run left behind. The warning contains a counter, so its text is
-    /// new in every run. `--quiet` and notifications therefore repeat it until the user deletes the path or the record.
+    /// Returns a warning for each path that an earlier run left behind. `--quiet` and notifications only show warnings
+    /// that are new, so the text contains a counter that makes it new in every run.
     pub(super) fn warnings(&self) -> Vec<String> {
         let Some(record) = &self.record else { return Vec::new() };
         let warning = |leftover: &RecordedPath| {

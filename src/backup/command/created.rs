@@ -4,7 +4,8 @@
 //! AbsentPath::observe ──► the command runs ──► AbsentPath::prove_created ──► CreatedPath::remove
 //! ```
 //! A path that did not exist before the command is not necessarily new data. The command may have mounted, moved or
-//! linked existing data there. Only a [`CreatedPath`] can be deleted, and it can only be built from evidence.
+//! linked existing data there. Only a [`CreatedPath`] can be deleted, and the only way to get one is to pass the checks
+//! of [`AbsentPath::prove_created`].
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
@@ -159,7 +160,8 @@ struct Tree {
     /// The mount that every entry must be on.
     mount_id: u64,
     start: SystemTime,
-    /// The latest acceptable creation time. A later one means that the clock was set back, so the entry may be old.
+    /// The time at which the command had ended. An entry that seems to be created after it may really be old, if the
+    /// clock was set back.
     end: SystemTime,
 }
 

@@ -22,9 +22,11 @@ pub(super) fn now(directory: &Path) -> SystemTime {
     }
 }
 
-/// Returns a time such that existing files were created at or before it, and files created after this call are later.
+/// Returns a time that separates old files from new ones. Files that exist now were created at or before it. The
+/// function waits until the clock has advanced, so that files created afterwards get a later time.
 pub(super) fn boundary(directory: &Path) -> SystemTime {
-    // A file that was created a moment ago can have a more precise, and therefore later, time than a new one.
+    // The kernel gives some files an exact time, which can be ahead of its coarse clock. This pause lets the coarse
+    // clock catch up with any such file.
     std::thread::sleep(KERNEL_STEP);
     let boundary = now(directory);
 

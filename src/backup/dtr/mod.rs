@@ -45,7 +45,8 @@ const FIRST_MIRANTIS_VERSION: (u32, u32, u32) = (2, 8, 0);
 /// Options for a backup of DTR's metadata.
 #[derive(Debug, Clone)]
 pub struct DtrOptions {
-    /// The `docker` client with the options that every call needs. Its stall timeout limits how long DTR can be silent.
+    /// The `docker` client with the options that every call needs. Its stall timeout also applies to DTR's backup
+    /// command.
     pub docker: Command,
     /// The image without its tag, such as `docker/dtr` or `mirantis/dtr`. The default is that of the running replica.
     pub image: Option<String>,

@@ -74,11 +74,20 @@ fn keys_of(certificate: &Cert, seipd: SeipdVersion) -> Result<Vec<EncryptionKey>
         return Err(CertificateError::NoSeipdV2 { certificate: label });
     }
 
+    usable_keys(certificate, &policy, label)
+}
+
+/// Returns the keys of a valid certificate that can encrypt now. `label` describes the certificate in the error.
+fn usable_keys(
+    certificate: &Cert,
+    policy: &StandardPolicy<'_>,
+    label: String,
+) -> Result<Vec<EncryptionKey>, CertificateError> {
     let mut keys = Vec::new();
     let mut rejected_keys = Vec::new();
     for key in certificate.keys() {
         let id = key.key().keyid();
-        let valid = match key.with_policy(&policy, None) {
+        let valid = match key.with_policy(policy, None) {
             Ok(valid) => valid,
             Err(error) => {
                 rejected_keys.push(format!("{id}: {}", error_chain(&error)));

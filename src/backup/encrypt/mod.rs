@@ -107,8 +107,8 @@ impl ArchiveEncoding {
         self.compression.check()?;
         let keys = self.encryption.as_ref().map(MessageKeys::new).transpose()?;
 
-        // The encoder is created first. If a later step fails, dropping it closes the writer, so that the other
-        // encoders cannot write their trailers.
+        // `encoder` is created before its stages, so that an error below drops it. That closes the writer, and the
+        // unfinished stages cannot write their trailers.
         let mut encoder = ArchiveEncoder { writer: SharedWriter::new(out), compressor: None };
         let encryptor = match keys {
             None => Encryptor::None(encoder.writer.share()),

@@ -6,10 +6,12 @@
 //! ```text
 //! bytes ─► literal packet ─► random prefix + literal packet + MDC ─► CFB ─► SEIPD packet
 //! ```
-//! This module replaces sequoia's writer for speed, because a stopped Docker engine may be waiting. A backup of 1 GiB
-//! took 2.0 times as long as `tar | gpg` with sequoia's writer, and takes 0.9 times as long with this one. sequoia's
-//! SHA-1 detects collision attacks, which the random prefix prevents anyway. This module uses plain SHA-1 on another
-//! thread, so only the sequential AES limits the throughput, to 0.85 GB/s.
+//! sequoia has a writer for this packet, but it is too slow: a backup of 1 GiB took 2.0 times as long as `tar | gpg`,
+//! compared with 0.9 times for this module. Speed matters because a service may be down during the backup.
+//!
+//! The difference is the hash. sequoia uses a slow variant of SHA-1 that detects collision attacks. The random prefix
+//! already prevents such attacks, so this module uses plain SHA-1, on another thread. AES then limits the throughput,
+//! to 0.85 GB/s.
 
 use std::io::{self, Write};
 

@@ -65,6 +65,7 @@ impl<W: Write> SharedWriter<W> {
             return first;
         }
         let failure = *state.failure.get_or_insert_with(|| ErrorCode::from(&error));
+        // If an earlier failure of another kind is recorded, `error` is only a consequence of it.
         if failure.kind == error.kind() { error } else { failure.into() }
     }
 
@@ -83,7 +84,7 @@ impl<W: Write> SharedWriter<W> {
     }
 
     fn state(&self) -> MutexGuard<'_, State<W>> {
-        // A panic during a write has set `failure`, so the state is consistent.
+        // A poisoned lock is safe to use, because `State::call` leaves the writer closed if a write panics.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -10,10 +10,12 @@
 //! archive.
 //!
 //! The registry can accept pushes during the backup. A push writes the blobs first, and then the links to the layers,
-//! the manifest and the tag. The directory is packed in reverse name order, which reads these files in the opposite
-//! order: `repositories` before `blobs`, `tags` before `revisions`, and `_manifests` before `_layers`. Whatever an
-//! archived link refers to therefore already exists, and is archived later. If a link or manifest is being written,
-//! veritar waits until it is complete. Deletions and garbage collection must not run during the backup.
+//! the manifest and the tag. veritar reads them in the opposite order, so every link that it archives points to a file
+//! that it has yet to read and that already exists. Packing in reverse name order achieves this: `repositories` comes
+//! before `blobs`, `tags` before `revisions`, and `_manifests` before `_layers`.
+//!
+//! If a link or manifest is being written, veritar waits until it is complete. Deletions and garbage collection must
+//! not run during the backup.
 
 mod layout;
 mod volume;

@@ -80,7 +80,9 @@ impl BackupResult {
     /// Replaces the result of an earlier round of deletions with that of a later one, but keeps the deleted archives of
     /// both.
     fn add_expired(&mut self, mut later: Expired) {
-        later.archives.splice(..0, std::mem::take(&mut self.expired.archives));
+        let mut deleted = std::mem::take(&mut self.expired.archives);
+        deleted.append(&mut later.archives);
+        later.archives = deleted;
         self.expired = later;
     }
 
@@ -198,8 +200,8 @@ fn lock_and_inspect(
 
     let pruner = Pruner::new(&directory, options.retention, Arc::clone(&context.stop));
     let series = join_series(receipt, &inspection, &pruner, options, context)?;
-    // If receipts were moved away after a run failed, the failure report can have a higher sequence number than this
-    // run. That would make the old failure look newer than this run.
+    // This run must sort after every earlier failure. Its number normally ensures that, but the number is derived from
+    // the receipts, and is too low if the user has moved some of them away.
     receipt.sequence = receipt.sequence.max(directory.last_failed_sequence(&series.id));
     Ok(InspectedBackup { inspection, directory, series, pruner })
 }
@@ -271,15 +273,19 @@ fn prepare(
     receipt.sealed = Some(encoding_info(&encoding, inspection.format));
     receipt.set_verified(verified);
 
-    // The verifier compares the size with that of the latest comparable archive that still exists.
-    if verify.previous_bytes.is_none() {
-        let mut present = series.receipts.iter().rev().filter(|previous| pruner.is_present(previous));
-        if let Some(previous) = present.find(|previous| receipt.comparable_bytes(previous).is_some()) {
-            verify.previous_bytes = receipt.comparable_bytes(previous);
-            receipt.add_fact("previous", escaped_short(previous.archive.as_bytes()));
-        }
+    if verify.previous_bytes.is_none()
+        && let Some(previous) = latest_comparable(receipt, series, pruner)
+    {
+        verify.previous_bytes = receipt.comparable_bytes(previous);
+        receipt.add_fact("previous", escaped_short(previous.archive.as_bytes()));
     }
     Ok(PreparedBackup { archive, writer, encoding, verified, verify })
+}
+
+/// Returns the archive whose size the verifier compares with that of the new one. This is the latest archive that still
+/// exists and has a comparable size.
+fn latest_comparable<'s>(receipt: &Receipt, series: &'s JoinedSeries, pruner: &Pruner) -> Option<&'s Receipt> {
+    series.receipts.iter().rfind(|previous| pruner.is_present(previous) && receipt.comparable_bytes(previous).is_some())
 }
 
 /// Creates the hidden file of the archive. Several backups of a host can start in the same second, so if the name is
@@ -374,7 +380,8 @@ fn keep_or_discard_failed(
     result.finish_receipt(context);
     let report = result.receipt.to_json();
 
-    // In three cases only the report is kept. If the product wrote nothing, the file has only the encoder's headers.
+    // In the following three cases, the report is kept without the archive.
+    // If the product wrote nothing, the file has only the encoder's headers.
     let is_empty = product_bytes == 0;
     // Data that the product failed to encrypt must not remain in the target.
     let is_unencrypted = format == ProductFormat::OpenPgp
@@ -419,14 +426,15 @@ fn write_parity(
 fn delete_expired(inspected: &mut InspectedBackup, options: &BackupOptions, result: &mut BackupResult) {
     let InspectedBackup { directory, series, pruner, .. } = inspected;
     let is_out_of_space = result.published.is_none() && result.is_out_of_space();
-    // After any other error, such as a failed object lock on the new archive, the older archives may still be needed.
+    // Archives are only deleted after a complete success, or to free a full disk. After any other error, such as a
+    // failed object lock on the new archive, the older archives may still be needed.
     if result.is_success() {
         result.add_expired(pruner.prune_after(&result.receipt));
     } else if is_out_of_space {
         result.add_expired(pruner.make_room(&assume_passed(&result.receipt, series)));
     }
 
-    // A run that left no file deletes no failed archives, unless they may be what fills the disk.
+    // Older failed archives are deleted if this run has added an archive or a report, or if the disk is full.
     if let OnFailure::KeepNewest(max_count) = options.on_failure
         && (result.published.is_some() || result.failed_file.is_some() || is_out_of_space)
     {

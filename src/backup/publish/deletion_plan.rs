@@ -186,14 +186,15 @@ enum WitnessSearch<'i> {
 /// The conditions that a witness must meet within one series.
 struct WitnessConditions<'a> {
     decisions: &'a SeriesDecisions,
-    /// The name that the host had before its last rename. It may be another host that has not written again yet.
+    /// The host name before the last rename. The rename is only assumed: the old name may belong to a clone that still
+    /// exists, so archives under the new name must not replace its archives.
     previous_host: Option<&'a str>,
     released: Option<ReleasedSecrets<'a>>,
 }
 
 impl<'a> WitnessConditions<'a> {
     fn new(archives: &[&'a StoredArchive], decisions: &'a SeriesDecisions, series: &SeriesId) -> Self {
-        // Only published archives determine the host names, because the run that is making room may still fail.
+        // The archive that is about to be written is ignored, because its run may still fail.
         let published = archives.iter().filter(|archive| archive.condition != ArchiveCondition::NotWritten);
         let mut hosts_newest_first = published.rev().filter_map(|archive| decisions.host_of(&archive.receipt));
         let current_host = hosts_newest_first.next();
@@ -202,11 +203,12 @@ impl<'a> WitnessConditions<'a> {
         Self { decisions, previous_host, released: ReleasedSecrets::new(archives, decisions, series) }
     }
 
-    /// Looks for a witness among `survivors`, which lists the newest archive first.
+    /// Looks for a witness for `old` among `survivors`, which are the newer archives that are kept, newest first.
     fn find_witness<'i>(&self, old: &Receipt, survivors: &[&'i StoredArchive]) -> WitnessSearch<'i> {
         let mut candidates = survivors.to_vec();
 
-        // The survivors have higher sequence numbers. If their times disagree, it is unknown which archive is newer.
+        // All survivors are newer than `old` by their sequence numbers. A witness must also be newer by its time,
+        // because otherwise the order is in doubt.
         candidates.retain(|newer| newer.receipt.created >= old.created);
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::NoIntactSuccessor);
@@ -235,7 +237,7 @@ impl<'a> WitnessConditions<'a> {
     /// older archive was written under the previous host name.
     fn backs_up_the_same(&self, newer: &Receipt, old: &Receipt) -> bool {
         let Some((new_machine, old_machine)) = newer.machine.as_ref().zip(old.machine.as_ref()) else { return true };
-        // Two machine identifiers are only in one series if the user has joined them.
+        // Different machine identifiers in one series mean that the user has declared them to be the same host.
         let are_joined = new_machine.id != old_machine.id;
         let old_host = self.decisions.host_of(old);
         are_joined || old_host == self.decisions.host_of(newer) || old_host != self.previous_host
@@ -250,8 +252,9 @@ impl<'a> WitnessConditions<'a> {
     }
 }
 
-/// A change of secret that the user accepted with an earlier release of veritar. That release stored only the
-/// identifiers of the old secrets, so the accepted change is assumed to be the first change away from them.
+/// A change of secret that the user accepted with an earlier release of veritar. That release stored the identifiers of
+/// the old ("released") secrets, but not of the new one. The new secret is assumed to be that of the oldest archive
+/// that has none of the old secrets.
 struct ReleasedSecrets<'a> {
     ids: &'a BTreeSet<String>,
     /// The oldest archive whose secret is not in `ids`.

@@ -96,8 +96,8 @@ impl Dir {
     fn rename_by_link(&self, from: &str, to: &str) -> Result<(), PublishError> {
         match rustix::fs::linkat(&self.file, from, &self.file, to, AtFlags::empty()) {
             Ok(()) => {}
-            // If the answer of an NFS server is lost, the request is repeated, and then fails on the link that it
-            // created itself.
+            // If the answer of an NFS server is lost, the client repeats the request. The second request then fails,
+            // because the first one has already created the link.
             Err(Errno::EXIST) if self.are_same_file(from, to) => {}
             Err(Errno::EXIST) => return Err(PublishError::Exists { path: self.path_of(to) }),
             Err(error @ (Errno::PERM | Errno::NOSYS | Errno::OPNOTSUPP | Errno::MLINK)) => {
@@ -121,7 +121,10 @@ impl Dir {
     }
 
     fn are_same_file(&self, first: &str, second: &str) -> bool {
-        matches!((self.stat(first), self.stat(second)), (Ok(Some(first)), Ok(Some(second))) if is_same_inode(&first, &second))
+        match (self.stat(first), self.stat(second)) {
+            (Ok(Some(first)), Ok(Some(second))) => is_same_inode(&first, &second),
+            _ => false,
+        }
     }
 }
 

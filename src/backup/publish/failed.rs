@@ -101,6 +101,7 @@ fn failed_runs(files: &dyn Files, series: &SeriesId) -> Result<Vec<FailedRun>, P
         runs.push(FailedRun { archive, report: report.clone(), number, state, receipt: receipt.without_details() });
     }
 
+    // The series of a report can depend on the receipts, so both are passed. `zip` below ignores the receipts' IDs.
     let ids = history.decisions.ids(runs.iter().map(|run| &run.receipt).chain(&history.receipts));
     let mut selected = Vec::new();
     for (run, id) in runs.into_iter().zip(ids) {

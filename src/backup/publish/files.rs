@@ -72,8 +72,8 @@ pub trait Files: Debug + Send + Sync {
         Ok(())
     }
 
-    /// Creates a new small file. Its content must be unique to this run, because an object store recognises its own
-    /// repeated request by the content.
+    /// Creates a new small file. Its content must be unique to this run. If a request to an object store is retried and
+    /// finds the file, the content shows whether the first attempt created it.
     fn write_new(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError>;
 
     /// Writes a small file atomically, and replaces any existing one.

@@ -152,22 +152,13 @@ fn periods(time: Timestamp) -> [(i16, i16); 4] {
 ///
 /// An archive whose time contradicts the order was made with a wrong clock, and gets the age of the next newer archive.
 ///
-/// A clock that was wrong for all runs before or after some point leaves one long gap, just like a pause in the
-/// backups. The longest gap therefore counts only as the usual (median) interval. Any other gap counts as at most two
-/// usual intervals plus one day.
+/// The age is the sum of the gaps between the backups, with long gaps [shortened](Gaps::shorten).
 fn ages(times: &[Timestamp]) -> Vec<i64> {
     let times: Vec<i64> = times.iter().map(|created| created.as_second()).collect();
     let is_trusted = longest_ascent(&times);
     let trusted_times: Vec<i64> =
         times.iter().zip(&is_trusted).filter(|(_, is_trusted)| **is_trusted).map(|(time, _)| *time).collect();
-
-    let mut gaps: Vec<i64> =
-        trusted_times.iter().zip(trusted_times.iter().skip(1)).map(|(older, newer)| newer - older).collect();
-    gaps.sort_unstable();
-    // The longest gap is dropped, so that it does not affect the median.
-    gaps.pop();
-    let second_longest = gaps.last().copied().unwrap_or(0);
-    let median = gaps.get(gaps.len().saturating_sub(1) / 2).copied().unwrap_or(0);
+    let gaps = Gaps::between(&trusted_times);
 
     let mut age = 0_i64;
     let mut newer_time: Option<i64> = None;
@@ -175,9 +166,7 @@ fn ages(times: &[Timestamp]) -> Vec<i64> {
     for (time, is_trusted) in times.iter().zip(&is_trusted).rev() {
         if *is_trusted {
             if let Some(newer_time) = newer_time {
-                let gap = newer_time - time;
-                let counted_gap = if gap > second_longest { median } else { gap.min(2 * median + DAY) };
-                age = age.saturating_add(counted_gap);
+                age = age.saturating_add(gaps.shorten(newer_time - time));
             }
             newer_time = Some(*time);
         }
@@ -186,15 +175,45 @@ fn ages(times: &[Timestamp]) -> Vec<i64> {
     ages
 }
 
+/// Statistics of the gaps between consecutive backups, in seconds.
+struct Gaps {
+    /// The median of all gaps except the longest.
+    usual: i64,
+    second_longest: i64,
+}
+
+impl Gaps {
+    fn between(times: &[i64]) -> Self {
+        let mut gaps: Vec<i64> = times.iter().zip(times.iter().skip(1)).map(|(older, newer)| newer - older).collect();
+        gaps.sort_unstable();
+        // The longest gap is dropped, so that it does not affect the median.
+        gaps.pop();
+        let usual = gaps.get(gaps.len().saturating_sub(1) / 2).copied().unwrap_or(0);
+        Self { usual, second_longest: gaps.last().copied().unwrap_or(0) }
+    }
+
+    /// Returns how much of `gap` counts towards the age of the archives before it.
+    ///
+    /// A clock that jumped leaves one long gap, just like a pause in the backups, and that must not make all earlier
+    /// archives expire. The longest gap therefore counts as one usual gap. Any other gap counts as at most two usual
+    /// gaps plus one day.
+    fn shorten(&self, gap: i64) -> i64 {
+        let is_longest = gap > self.second_longest;
+        if is_longest { self.usual } else { gap.min(2 * self.usual + DAY) }
+    }
+}
+
 /// Finds the longest subsequence of `times` that never decreases, and returns for each time whether it is part of it.
 /// If there are several, it chooses the one with the earliest times.
 fn longest_ascent(times: &[i64]) -> Vec<bool> {
-    // Among the subsequences of length `n + 1` found so far, `ends[n]` is the last index of the one that ends earliest.
+    // This is the standard algorithm for the longest increasing subsequence (patience sorting). `ends[n]` is the index
+    // of the earliest time that ends a subsequence of length `n + 1`.
     let mut ends: Vec<usize> = Vec::new();
     // `previous[i]` is the index that precedes `i` in its subsequence.
     let mut previous: Vec<Option<usize>> = Vec::new();
     let time = |index: usize| times.get(index).copied().unwrap_or(i64::MAX);
     for (index, current) in times.iter().enumerate() {
+        // The current time can extend a subsequence of this length, but no longer one.
         let length = ends.partition_point(|end| time(*end) <= *current);
         previous.push(length.checked_sub(1).and_then(|shorter| ends.get(shorter).copied()));
         match ends.get_mut(length) {

@@ -99,8 +99,8 @@ pub(super) fn failed(archive: &str, number: u32) -> String {
 
 /// Returns the name of the report on a run on this machine that was refused before it wrote anything.
 pub(super) fn refused(receipt: &Receipt) -> String {
-    // A machine can have several command backups, so their name is included. Other products have only one series on a
-    // machine, and do not know its name before the inspection.
+    // A machine can have several command backups, so the file name includes the name of the backup. For every other
+    // product, a machine has only one series, so the product and the host are enough.
     let name = if receipt.product == "command" { last_name_str(&receipt.family) } else { "" };
     let name = receipt.plan_entry.as_deref().unwrap_or(name);
     let dash = if name.is_empty() { "" } else { "-" };

@@ -164,8 +164,7 @@ impl Files for ObjectDirectory {
     fn write_new(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError> {
         let write = || {
             let url = self.url_of(name)?;
-            // If the answer to a first attempt was lost, the retry finds the object that this attempt created. Its
-            // content shows that it is ours.
+            // The object may exist because this request was retried after a lost answer. It then has our content.
             Ok(url.put_new(bytes.to_vec())? || url.read_up_to(bytes.len() as u64 + 1)? == bytes)
         };
         let is_ours = write().map_err(PublishError::io("write", self.path_of(name)))?;
@@ -269,8 +268,8 @@ impl Unpublished for PendingUpload {
         let upload = lock(&self.upload).take().ok_or_else(|| rejected("it was published already"))?;
         let finished = upload.finish();
         let object = match (finished, self.directory.url_of(&self.name).and_then(|url| url.object())) {
-            // An object of the right size is accepted even after an error, because only the answer to the last request
-            // may have been lost.
+            // An object of the right size is accepted even after an error, because the upload may have succeeded and
+            // only its confirmation was lost.
             (_, Ok(object)) if object.info().bytes == written.bytes() => object,
             (Err(error), _) => return Err(PublishError::io("write", self.partial_path())(error)),
             (Ok(()), Ok(_)) => {

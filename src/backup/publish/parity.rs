@@ -34,10 +34,10 @@ impl TargetFolder {
 
         let content = files.read_at(&layout.archive).map_err(PublishError::io("read", archive.archive.clone()))?;
         // One digest is enough, and BLAKE3 is faster.
-        let blake3 = archive.digests.blake3.is_some();
+        let use_blake3 = archive.digests.blake3.is_some();
         let mut index = Vec::new();
         files.write_large(volume_name, &mut |mut volume| {
-            let mut hasher = DigestHasher::new(HashAlgorithms { sha256: !blake3, blake3 });
+            let mut hasher = DigestHasher::new(HashAlgorithms { sha256: !use_blake3, blake3: use_blake3 });
             index = veritar_verify::write_parity(&*content, layout, &mut volume, threads, &mut |bytes| {
                 hasher.update(bytes);
                 if stop.load(Ordering::Relaxed) { Err(io::Error::other("interrupted")) } else { Ok(()) }

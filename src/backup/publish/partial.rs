@@ -57,8 +57,8 @@ pub(super) fn remove_leftovers(dir: &Dir) -> Result<Vec<Leftover>, PublishError>
         return Ok(Vec::new());
     }
 
-    // A file server may map user IDs and has its own clock, so both are taken from a new file. If a full disk refuses
-    // that file, the fallback time makes every other host's file look recent.
+    // A file server may map user IDs and has its own clock, so the user ID and the time are taken from a new file. If
+    // that file cannot be created, `now` is the earliest possible time, so no other host's file counts as abandoned.
     let (own_uid, now) = new_file_attributes(dir).unwrap_or((rustix::process::geteuid().as_raw(), i64::MIN));
     let mut leftovers = Vec::new();
     for (name, host) in partials {

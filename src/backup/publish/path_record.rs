@@ -1,4 +1,7 @@
-//! Records in the target which paths a run intends to delete, so that later runs can report what a crash left behind.
+//! Records the temporary output path of a backup command (`--path`) in the target.
+//!
+//! veritar normally deletes that path at the end of the run. If the run crashes, the record remains, and later runs
+//! warn that the path was left behind.
 //!
 //! There is one hidden file for each host and backup name. It exists only while it lists a path. Each item is a number,
 //! a space, the absolute path and a NUL byte, because paths need not be UTF-8 and may contain line breaks.

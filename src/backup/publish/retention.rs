@@ -18,8 +18,8 @@ use super::keep::{KeepReason, Retention};
 use super::receipts::{ArchiveState, History, archive_state, is_file};
 use super::{PublishError, Target, TargetFolder, holds, names, recheck};
 
-/// The placeholder name of an archive that is not published yet. Its real name could still clash with an existing
-/// archive. This name cannot, because no archive name starts with a dot.
+/// The placeholder name of an archive that is not published yet. The real name is not used, because an existing archive
+/// may have it. No archive can have the placeholder name, because it starts with a dot.
 const NEXT_ARCHIVE: &str = ".next";
 
 /// The result of applying a retention policy. All lists have the oldest archive first.

@@ -39,21 +39,14 @@ pub(super) fn encryption_header(start: &[u8]) -> Option<&[u8]> {
     // version into a part of its own.
     let mut parameters = Vec::new();
     loop {
+        // `length` counts down the bytes of the current part. At 0, the length of the next part follows.
         if length == BodyLength::Partial(0) {
             let (next_length, used) = parse_part_length(start.get(position..)?)?;
             length = next_length;
             position += used;
         }
 
-        // The number of unencrypted bytes depends on the version and the mode, which are among these bytes.
-        let parameter_bytes = match (tag, &parameters[..]) {
-            (SEIPD, [] | [1]) => 1,
-            (SEIPD, [2, ..]) => PARAMETER_BYTES + SALT_BYTES,
-            (GNUPG_AEAD, [_, _, mode, ..]) => PARAMETER_BYTES + AEADAlgorithm::from(*mode).nonce_size().ok()?,
-            (GNUPG_AEAD, _) => PARAMETER_BYTES,
-            _ => return None,
-        };
-        if parameters.len() == parameter_bytes {
+        if parameters.len() == parameter_bytes(tag, &parameters)? {
             return start.get(..position);
         }
 
@@ -62,6 +55,22 @@ pub(super) fn encryption_header(start: &[u8]) -> Option<&[u8]> {
         if let BodyLength::Partial(left) = &mut length {
             *left -= 1;
         }
+    }
+}
+
+/// Returns the number of unencrypted bytes at the start of an encrypted packet, or `None` for an unknown kind of
+/// packet. The number depends on the version and the mode, so it can grow until `known`, the bytes read so far,
+/// includes them.
+fn parameter_bytes(tag: u8, known: &[u8]) -> Option<usize> {
+    match (tag, known) {
+        // The first byte is the version. Version 1 has no other parameters.
+        (SEIPD, [] | [1]) => Some(1),
+        (SEIPD, [2, ..]) => Some(PARAMETER_BYTES + SALT_BYTES),
+        (GNUPG_AEAD, [_version, _cipher, mode, ..]) => {
+            Some(PARAMETER_BYTES + AEADAlgorithm::from(*mode).nonce_size().ok()?)
+        }
+        (GNUPG_AEAD, _) => Some(PARAMETER_BYTES),
+        _ => None,
     }
 }
 

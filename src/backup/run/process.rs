@@ -230,8 +230,10 @@ impl ChildProcess {
         ExitStatus::Unknown
     }
 
-    /// Waits until `is_done` returns `true` or the grace period is over, and discards stdout so that no process blocks
-    /// in a write. `is_done` is told whether the program has exited, which is also the return value.
+    /// Waits until `is_done` returns `true` or the grace period is over, and returns whether the program has exited.
+    /// The second argument of `is_done` is whether the program has exited so far.
+    ///
+    /// Meanwhile, stdout is read and discarded, so that no process blocks in a write.
     fn drain(&mut self, is_done: impl Fn(&Self, bool) -> bool) -> bool {
         let deadline = Instant::now() + self.grace_period;
         let mut buffer = vec![0; DRAIN_BYTES];

@@ -35,8 +35,8 @@ impl Redactor {
                     patterns.extend([text.to_vec(), quoted(text), percent_encoded(text)].map(Zeroizing::new));
                 }
             }
-            // The final line break is left out. If the program encodes it, only the last characters of the base64
-            // differ.
+            // The base64 pattern omits the final line break of the secret. A program that encodes the line break
+            // produces the same base64, except for the last characters.
             let whole = secret.reveal().trim_ascii_end();
             if whole.len() >= MIN_LINE_BYTES {
                 patterns.push(Zeroizing::new(STANDARD_NO_PAD.encode(whole).into_bytes()));

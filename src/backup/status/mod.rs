@@ -64,8 +64,8 @@ pub struct Expectations {
 pub struct Status {
     schema: u32,
     tool: Tool,
-    /// `fail` if a series is missing, or has no good backup that is recent enough, or its last run failed; `error` if a folder or receipt could not be
-    /// read; `inconclusive` if a folder has no receipts, or an age is unknown.
+    /// `fail` if a series is missing, or has no good backup that is recent enough, or its last run failed; `error` if a
+    /// folder or receipt could not be read; `inconclusive` if a folder has no receipts, or an age is unknown.
     verdict: &'static str,
     /// When the receipts were read.
     checked: String,
@@ -397,6 +397,7 @@ fn check_series(
 /// Returns the failed runs that no success has followed. A success of one entry of a backup plan does not make up for
 /// the failure of another entry.
 fn failures_after<'r>(runs: &[&'r FoundRun], is_success: impl Fn(&FoundRun) -> bool) -> Vec<&'r FoundRun> {
+    // A failure without a plan entry is resolved by a success of any entry.
     let is_unresolved = |failure: &&FoundRun| {
         let entry = &failure.receipt.plan_entry;
         let success = runs.iter().rfind(|run| is_success(run) && (entry.is_none() || run.receipt.plan_entry == *entry));

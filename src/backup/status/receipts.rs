@@ -82,8 +82,8 @@ pub(super) fn read(
     Ok((series, decisions))
 }
 
-/// Assigns the refused runs, which do not know their series. Such a run counts for every series of the same product on
-/// its machine. If there is none, it forms a series of its own.
+/// Assigns the refused runs to series. They ended before the inspection, so their reports name no series. Such a run
+/// counts for every series of the same product on its machine. If there is none, it forms a series of its own.
 fn add_refused(series: &mut RunsBySeries) {
     let refused: Vec<_> = series.extract_if(.., |(_, id), _| id.name.is_empty()).collect();
     for ((product, id), runs) in refused {
@@ -127,12 +127,12 @@ impl FoundRun {
     }
 
     /// Returns whether this run started after `other`. A refused run has no sequence number, so it is compared by time.
-    pub(super) fn is_after(&self, other_product: &Self) -> bool {
+    pub(super) fn is_after(&self, other: &Self) -> bool {
         if self.receipt.archive.is_empty() {
-            self.receipt.created > other_product.receipt.created
+            self.receipt.created > other.receipt.created
         } else {
-            // A failed run has the number that the next good one gets.
-            self.sequence > other_product.sequence
+            // A failed run shares its number with the next good run, so an equal number means that it came earlier.
+            self.sequence > other.sequence
         }
     }
 }

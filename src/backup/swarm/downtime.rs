@@ -42,8 +42,8 @@ const REPLY_MARGIN: Duration = Duration::from_secs(30);
 /// The interval at which the stop flag is checked while the engine starts.
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// After a start that veritar did not request, the helper waits this long before it checks that the engine is still
-/// running.
+/// If the helper has started the engine without a request from veritar, it waits this long before it checks that the
+/// engine is still running.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
 
 /// Runs `work` between stopping and starting the engine. An engine that does not come back is reported to `context`.
@@ -169,8 +169,8 @@ impl Helper {
     /// Asks the helper to start the engine, and waits for its report. Returns `None` if the helper died or stopped
     /// answering.
     ///
-    /// An error means that veritar was asked to stop, and that the helper continues alone. veritar must not wait in
-    /// that case: if its unit is ordered after docker.service, systemd only starts the engine after veritar has ended.
+    /// An error means that veritar was asked to stop, and that the helper continues alone. Waiting could then deadlock:
+    /// if veritar's unit is ordered after docker.service, systemd only starts the engine after veritar has ended.
     fn restart(mut self, context: &BackupContext) -> Result<Option<RestartReport>, BackupError> {
         let can_go_on_alone = self.input.write_all(b"restart\n").is_ok() && has_systemd();
         let mut last_reply = Instant::now();
@@ -254,20 +254,8 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
     }
     let mut restarted = plan.restart(&context);
 
-    // After an unrequested start, the stop command may still be running and stop the engine again, so the helper keeps
-    // checking. If the restart was overdue, one check is enough, because veritar is alive and checks again itself.
-    let started = Instant::now();
-    while !is_requested && restarted.is_ok() {
-        std::thread::sleep(SETTLE_TIME);
-        // If the node is locked, its next backup has begun. That backup has its own helper, and needs the engine to
-        // stay stopped.
-        if !is_overdue && NodeDirectory::lock(&plan.directory).is_err() {
-            break;
-        }
-        restarted = plan.ensure_running(&context);
-        if is_overdue || started.elapsed() >= plan.start_timeout {
-            break;
-        }
+    if !is_requested && restarted.is_ok() {
+        restarted = keep_engine_running(&plan, is_overdue, &context);
     }
 
     let failure = restarted.err();
@@ -286,6 +274,30 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
         ))),
         Some(RestartFailure { error, .. }) if !is_received => Err(BackupError::Refused(error)),
         _ => Ok(()),
+    }
+}
+
+/// Watches an engine that the helper has started without a request. The stop command may still be running at that
+/// point, and may stop the engine again.
+fn keep_engine_running(plan: &RestartPlan, is_overdue: bool, context: &BackupContext) -> Result<(), RestartFailure> {
+    if is_overdue {
+        // One check is enough, because veritar is alive and checks again itself.
+        std::thread::sleep(SETTLE_TIME);
+        return plan.ensure_running(context);
+    }
+
+    let started = Instant::now();
+    loop {
+        std::thread::sleep(SETTLE_TIME);
+        // If the directory is locked, the next backup of this node has begun. That backup has its own helper, and needs
+        // the engine to stay stopped.
+        if NodeDirectory::lock(&plan.directory).is_err() {
+            return Ok(());
+        }
+        plan.ensure_running(context)?;
+        if started.elapsed() >= plan.start_timeout {
+            return Ok(());
+        }
     }
 }
 

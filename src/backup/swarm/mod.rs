@@ -311,7 +311,7 @@ impl InspectedNode {
     }
 
     /// Creates an unnamed temporary file on the engine's disk, which the kernel deletes when veritar exits. The file
-    /// exposes nothing, because all its content is already on this disk. Its space is reserved before the engine is
+    /// needs no encryption, because all its content is already on this disk. Its space is reserved before the engine is
     /// stopped.
     fn create_spool(&self) -> Result<File, BackupError> {
         let directory = self.spool_directory();

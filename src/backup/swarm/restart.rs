@@ -33,8 +33,8 @@ const FIRST_VALIDATING_VERSION: u32 = 23;
 /// How long to wait for an engine whose start command failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-/// A failed attempt raises an alarm once the restart has taken this long. The delay avoids an alarm for systemd's start
-/// limit, which is cleared sooner.
+/// A failed attempt raises an alarm once the restart has taken this long. An earlier failure may only be due to
+/// systemd's limit on starts per minute, which the next attempt resets.
 const ALARM_DELAY: Duration = Duration::from_secs(5);
 
 /// How long to wait for `docker swarm unlock` if the swarm has no quorum. The key takes effect at once, but the command
@@ -126,6 +126,7 @@ impl RestartPlan {
                 if !failure.can_retry {
                     return Err(failure);
                 }
+                // If the engine is down, the error of its start command explains more than the timeout does.
                 if failure.is_engine_down
                     && let Some(error) = &start_error
                 {
@@ -141,12 +142,17 @@ impl RestartPlan {
                 context.notify(&format!("{}; trying again", failure.error));
             }
 
-            let units = systemd_units(&self.start);
-            if !units.is_empty() {
-                let reset = Command::new("systemctl").arg("reset-failed").args(units);
-                let _ = context.capture("reset the start limit", &reset);
-            }
+            self.reset_start_limit(context);
             std::thread::sleep(RETRY_PAUSE);
+        }
+    }
+
+    /// Makes systemd forget the failed starts, because it refuses to start a unit that has failed too often.
+    fn reset_start_limit(&self, context: &BackupContext) {
+        let units = systemd_units(&self.start);
+        if !units.is_empty() {
+            let reset = Command::new("systemctl").arg("reset-failed").args(units);
+            let _ = context.capture("reset the start limit", &reset);
         }
     }
 
@@ -261,8 +267,9 @@ pub(super) fn check_configuration(
     }
 
     let validate = match node.engine_process() {
-        // The check uses the options of the running engine, because some options conflict with keys in the file. A
-        // shell reads them, because they can contain passwords that must not appear in the receipt.
+        // The check uses the options of the running engine, because some options conflict with keys in the file. The
+        // options can contain passwords, and the receipt records every command line. A shell therefore reads them from
+        // /proc.
         Some(process) => {
             let script = format!("tail -z -n +2 /proc/{process}/cmdline | xargs -0 dockerd --validate");
             Command::new("sh").args(["-c", &script])

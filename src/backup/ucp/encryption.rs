@@ -1,9 +1,9 @@
 //! Encrypts the archive if UCP was asked to encrypt it but did not.
 //!
-//! Old versions of UCP read the passphrase from an environment variable. The manuals of 3.x only mention an argument,
-//! which veritar avoids because every user of the machine could read it. The first byte of UCP's output shows whether
-//! it used the variable. If the output is not an OpenPGP message, this module encrypts it with the same passphrase and
-//! format.
+//! Old versions of UCP read the passphrase from an environment variable. Version 3.x may ignore that variable, because
+//! its manuals only mention a command-line argument. veritar never uses the argument, because every user of the machine
+//! could read it. The first byte of UCP's output shows whether UCP used the variable. If the output is not an OpenPGP
+//! message, this module encrypts it with the same passphrase and format.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, PoisonError};

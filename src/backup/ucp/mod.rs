@@ -55,7 +55,8 @@ const REMOVAL_PAUSE: Duration = Duration::from_secs(1);
 /// Options for a backup of UCP.
 #[derive(Debug, Clone)]
 pub struct UcpOptions {
-    /// The `docker` client with the options that every call needs. Its stall timeout limits how long UCP can be silent.
+    /// The `docker` client with the options that every call needs. Its stall timeout also applies to UCP's backup
+    /// command.
     pub docker: Command,
     /// The image without its tag, such as `docker/ucp` or `mirantis/ucp`. The default is that of the running UCP.
     pub image: Option<String>,
@@ -292,7 +293,8 @@ impl Ucp {
             }
             result => result?,
         }
-        if out.finish().map_err(|error| product_file::write_error(error, context))? {
+        let is_encrypted_by_veritar = out.finish().map_err(|error| product_file::write_error(error, context))?;
+        if is_encrypted_by_veritar {
             report.facts.push(("encrypted-by", "veritar".to_owned()));
             report.warnings.push(
                 "UCP did not encrypt the archive, so veritar did, with the same passphrase; leave out --encrypt-by-product".to_owned(),
@@ -315,7 +317,8 @@ impl Ucp {
                 Ok(())
             }
             Err(BackupError::Command(error)) => {
-                if error.run.is_some() && !matches!(error.cause, CommandFailure::Exit(_)) {
+                let was_killed = error.run.is_some() && !matches!(error.cause, CommandFailure::Exit(_));
+                if was_killed {
                     self.remove_container(&context.ignoring_stop());
                 }
                 Err(errors::explain(error, self.options.output_dir.as_deref()))
@@ -338,8 +341,8 @@ impl Ucp {
 
         for _ in 0..REMOVAL_ATTEMPTS {
             if may_exist() {
-                // The engine removes a container when it stops, but not one that was created and never started.
-                // Either command fails if the engine is already removing it, so only the list of containers counts.
+                // `stop` is enough for a running container because of `--rm`, but one that never started needs `rm`.
+                // Errors are ignored, because both commands fail if the engine is already removing the container.
                 let _ = context.capture(ACTION, &stop);
                 let _ = context.capture(ACTION, &remove);
             }
