@@ -21,6 +21,9 @@ use veritar_rule::BUILT_IN_FILES;
 /// Longest source file, without its tests.
 const MAX_LINES: usize = 600;
 
+/// The width to which rustfmt wraps code. It does not wrap comments.
+const MAX_COLUMNS: usize = 120;
+
 /// Files that may be longer: `code.rs` is a table with an entry for each finding code.
 const LONG_FILES: &[&str] = &["core/code.rs"];
 
@@ -39,7 +42,13 @@ impl SourceFile {
 }
 
 fn source_files() -> Vec<SourceFile> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let files = rust_files("src");
+    assert!(files.len() > 50, "only {} source files found", files.len());
+    files
+}
+
+fn rust_files(directory: &str) -> Vec<SourceFile> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(directory);
     let mut folders = vec![root.clone()];
     let mut files = Vec::new();
     while let Some(folder) = folders.pop() {
@@ -54,7 +63,6 @@ fn source_files() -> Vec<SourceFile> {
         }
     }
     files.sort_by(|a, b| a.name.cmp(&b.name));
-    assert!(files.len() > 50, "only {} source files found", files.len());
     files
 }
 
@@ -212,6 +220,22 @@ fn files_have_a_module_comment_and_are_short() {
         let max_lines = if file.name == "main.rs" { 40 } else { MAX_LINES };
         if lines > max_lines && !LONG_FILES.contains(&file.name.as_str()) {
             writeln!(problems, "{} has {lines} lines, more than {max_lines}", file.name).unwrap();
+        }
+    }
+    assert!(problems.is_empty(), "{problems}");
+}
+
+#[test]
+fn comments_are_wrapped() {
+    let mut problems = String::new();
+    for directory in ["src", "tests/it", "tests/tidy", "benches", "fuzz/src", "examples"] {
+        for file in rust_files(directory) {
+            for (number, line) in (1..).zip(file.text.lines()) {
+                if line.trim_start().starts_with("//") && line.chars().count() > MAX_COLUMNS {
+                    writeln!(problems, "{directory}/{}:{number} is wider than {MAX_COLUMNS} columns", file.name)
+                        .unwrap();
+                }
+            }
         }
     }
     assert!(problems.is_empty(), "{problems}");

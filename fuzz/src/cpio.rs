@@ -11,7 +11,8 @@ use veritar_io::{Chunk, Source, SplitSource};
 use crate::limits;
 use crate::pieces::{pieces, whole};
 
-/// Reads the input in pieces of any size. Entries, content and findings must always be the same, and every byte must be counted.
+/// Reads the input in pieces of any size. Entries, content and findings must always be the same, and every byte must be
+/// counted.
 pub fn cpio_frames(data: &[u8]) {
     let bytes = Bytes::copy_from_slice(data);
     for salvage in [true, false] {

@@ -1,4 +1,5 @@
-//! An initramfs is any sequence of zeros, plain archives and compressed archives. Long runs of zeros may hide a lost part.
+//! An initramfs is any sequence of zeros, plain archives and compressed archives. Long runs of zeros may hide a lost
+//! part.
 
 use crate::support::random::Random;
 use crate::support::shell::Shell;

@@ -11,6 +11,7 @@ use crate::build::mangled::random;
 use crate::build::products::{self, databases, pack};
 use crate::build::tarball::Tarball;
 use crate::build::{encrypt, gzip};
+use crate::support::finding_codes;
 use crate::support::launch::veritar;
 use crate::support::members::add;
 use crate::support::{by_tier, options, pieces, program, secrets, whole};
@@ -19,10 +20,6 @@ fn verify_members(source: Box<dyn Source>, members: &[&str], threads: usize) -> 
     let members: Vec<Vec<u8>> = members.iter().map(|member| member.as_bytes().to_vec()).collect();
     let archive = Archive::from_source("outer", source);
     verify_inside(archive, &members, &options(threads), &mut secrets()).unwrap()
-}
-
-fn codes(outcome: &Outcome) -> Vec<&'static str> {
-    outcome.findings.iter().map(|finding| finding.code.id).collect()
 }
 
 /// A tar with `bytes` as its member `backup`, a small member before it, and one larger than any queue after it.
@@ -55,7 +52,9 @@ fn inner_archives_are_judged_like_files() {
                     let [container, inner] = &outcomes[..] else { panic!("{outcomes:?}") };
                     assert_eq!(*inner, expected);
                     assert_eq!((container.verdict, &*container.source), (Verdict::Pass, "outer"));
-                    assert!(codes(container).contains(&code::NESTED_CONTAINER.id) && container.rules.is_empty());
+                    assert!(
+                        finding_codes(container).contains(&code::NESTED_CONTAINER.id) && container.rules.is_empty()
+                    );
                     assert_eq!(container.inventory.entries, 3);
                 }
             }
@@ -77,7 +76,7 @@ fn logs_beside_databases_are_reported() {
             assert_eq!(outcomes[1].verdict, Verdict::Pass);
         }
         let outcomes = verify_members(whole(&pack(&members)), &["data/shop.db"], 1);
-        codes(&outcomes[1]).contains(&code::SQLITE_LOG.id)
+        finding_codes(&outcomes[1]).contains(&code::SQLITE_LOG.id)
     };
     assert!(found("./data/shop.db-wal", b"changes"));
     assert!(!found("./data/shop.db-wal", b""));
@@ -110,12 +109,12 @@ fn missing_and_duplicate_members_are_reported() {
 
     let folder = Tarball::default().directory("backup/").end();
     let outcomes = verify_members(whole(&folder), &["backup"], 2);
-    assert!(codes(&outcomes[0]).contains(&code::NESTED_MISSING.id), "{outcomes:?}");
+    assert!(finding_codes(&outcomes[0]).contains(&code::NESTED_MISSING.id), "{outcomes:?}");
     assert_eq!(outcomes.len(), 1);
 
     let twice = [&archive_with(&dtr)[..archive_with(&dtr).len() - 1024], &archive_with(b"other")].concat();
     let outcomes = verify_members(whole(&twice), &["backup"], 2);
-    assert!(codes(&outcomes[0]).contains(&code::NESTED_TWICE.id));
+    assert!(finding_codes(&outcomes[0]).contains(&code::NESTED_TWICE.id));
     assert_eq!(
         (outcomes[0].verdict, outcomes[1].verdict),
         (Verdict::Fail, Verdict::Pass),
@@ -166,7 +165,7 @@ fn replaced_members_fail() {
     ];
     for (members, is_replaced) in cases {
         let outcomes = verify_members(whole(&container(members)), &["b"], 1);
-        let found = codes(&outcomes[0]).contains(&code::NESTED_TWICE.id);
+        let found = finding_codes(&outcomes[0]).contains(&code::NESTED_TWICE.id);
         assert_eq!((outcomes.len(), found), (2, *is_replaced), "{members:?}: {:#?}", outcomes[0].findings);
         assert_eq!(outcomes[0].verdict == Verdict::Fail, *is_replaced, "{members:?}");
     }
@@ -176,7 +175,7 @@ fn replaced_members_fail() {
         let parts = [extraction::pack(before), Tarball::default().file("d/b", &inner).end(), extraction::pack(after)];
         let mut bytes: Vec<u8> = parts.iter().flat_map(|part| &part[..part.len() - 1024]).copied().collect();
         bytes.resize(bytes.len() + 1024, 0);
-        codes(&verify_members(whole(&bytes), &["d/b"], 1)[0]).contains(&code::NESTED_TWICE.id)
+        finding_codes(&verify_members(whole(&bytes), &["d/b"], 1)[0]).contains(&code::NESTED_TWICE.id)
     };
     assert!(!with(&[('l', "d", "e")], &[('f', "e/c", "")]));
     assert!(with(&[('l', "d", "e")], &[('f', "e/b", "")]));
@@ -193,7 +192,7 @@ fn damage_of_the_outer_archive_is_reported() {
     flipped[at] ^= 1;
     for (outer, expected) in [(flipped, "gzip/checksum"), (good[..good.len() - 2_000].to_vec(), "gzip/truncated")] {
         let outcomes = verify_members(whole(&outer), &["backup"], 2);
-        assert!(codes(&outcomes[0]).contains(&expected), "{outcomes:?}");
+        assert!(finding_codes(&outcomes[0]).contains(&expected), "{outcomes:?}");
         assert_eq!((outcomes[0].verdict, outcomes[1].verdict), (Verdict::Fail, Verdict::Pass));
     }
     // Nothing is reported about the content of a forged message, wherever it was changed.

@@ -4,7 +4,8 @@ use veritar_verify::Verdict;
 
 use crate::support::{program, run_with_paths, verify_file};
 
-/// Program, arguments, and a part of the message. `OUT` stands for the file to write, `IN` for a tar and `DIR` for a folder.
+/// Program, arguments, and a part of the message. `OUT` stands for the file to write, `IN` for a tar and `DIR` for a
+/// folder.
 const WRITERS: &[(&str, &str, &str)] = &[
     ("genisoimage", "-quiet -o OUT DIR", "ISO 9660"),
     ("genisoimage", "-quiet -J -R -udf -o OUT DIR", "ISO 9660"),

@@ -117,9 +117,10 @@ fn incremental_archives_say_how_to_restore_them() {
         command.arg(folder.path().join("snapshot")).arg("-C").arg(folder.path()).arg("data").status().unwrap()
     };
     assert!(run("full.tar").success());
-    // GNU tar compares times in whole seconds.
-    std::thread::sleep(std::time::Duration::from_millis(1100));
+    // GNU tar only stores files that are newer than the previous run.
     std::fs::write(data.join("new"), "new").unwrap();
+    let later = std::time::SystemTime::now() + std::time::Duration::from_secs(2);
+    std::fs::File::open(data.join("new")).unwrap().set_modified(later).unwrap();
     assert!(run("later.tar").success());
     for (archive, needs_earlier) in [("full.tar", false), ("later.tar", true)] {
         let path = folder.path().join(archive);
@@ -141,7 +142,8 @@ fn incremental_archives_say_how_to_restore_them() {
     }
 }
 
-/// GNU tar restores both formats in the same way: it removes what the list does not name, and needs the archives before.
+/// GNU tar restores both formats in the same way: it removes what the list does not name, and needs the archives
+/// before.
 #[test]
 fn incremental_archives_in_pax_format_are_reported_like_those_in_gnu_format() {
     if !program("incremental_archives_in_pax_format_are_reported_like_those_in_gnu_format", "tar") {
@@ -165,7 +167,8 @@ fn incremental_archives_in_pax_format_are_reported_like_those_in_gnu_format() {
     assert_eq!(gnu, posix);
 }
 
-/// After a crash, the last members can be zeros. Writers fill the last record with zeros, too, and a record has one of few sizes.
+/// After a crash, the last members can be zeros. Writers fill the last record with zeros, too, and a record has one of
+/// few sizes.
 #[test]
 fn zeros_at_the_end_must_fill_a_record() {
     for (kib, zeros_kib, is_usual) in [
@@ -210,8 +213,8 @@ fn anomalies(head: &[u8], bytes: u64, tail: &[u8]) -> Vec<AnomalyKind> {
     }
 }
 
-/// Files of 8 GiB and more do not fit into the size field. Old versions of tar-stream write its greatest number, those of .NET and
-/// squashfs-tools-ng leave out the upper bits.
+/// Files of 8 GiB and more do not fit into the size field. Old versions of tar-stream write its greatest number, those
+/// of .NET and squashfs-tools-ng leave out the upper bits.
 #[test]
 fn sizes_that_do_not_fit_are_named() {
     const GIB: u64 = 1 << 30;
@@ -234,7 +237,8 @@ fn sizes_that_do_not_fit_are_named() {
     assert_eq!(sizes(&member(1024), size + 20_480, &after), []);
 }
 
-/// GNU tar numbers the label of each volume. A first volume without a label looks like an archive whose writer was killed, so it fails.
+/// GNU tar numbers the label of each volume. A first volume without a label looks like an archive whose writer was
+/// killed, so it fails.
 #[test]
 fn volumes_are_told_from_damage() {
     if !program("volumes_are_told_from_damage", "tar") {

@@ -1,4 +1,5 @@
-//! Folders of backups as the years leave them, made by chance. `status`, `audit` and `rehearse` must name the same newest archive.
+//! Folders of backups as the years leave them, made by chance. `status`, `audit` and `rehearse` must name the same
+//! newest archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

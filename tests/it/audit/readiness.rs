@@ -375,7 +375,8 @@ const CASES: &[Case] = &[
 fn a_complete_set_is_ready() {
     let (verdict, codes) = Set::ready().audit();
     assert_eq!(verdict, "ready", "{codes:?}");
-    // All of them are properties of the archives: UCP's own encryption, and an autolocked Swarm beside unencrypted metadata.
+    // All of them are properties of the archives: UCP's own encryption, and an autolocked Swarm beside unencrypted
+    // metadata.
     assert_eq!(codes, ["swarm/autolocked", "rule/not-encrypted", "openpgp/weak-s2k", "rule/not-encrypted"]);
 }
 

@@ -10,8 +10,9 @@ use crate::backup::swarm_live::objects;
 use crate::build::openpgp::{Chunks, Message};
 use crate::build::products::{self, Member, images, successors, ucp};
 use crate::probe::{etcd_damage_live, etcd_snapshot, registry};
-use crate::support::engine::{Engine, port};
+use crate::support::engine::Engine;
 use crate::support::launch::{VERITAR, veritar, wrapper};
+use crate::support::ports::port;
 use crate::support::{corpus, executable, program, scratch};
 
 pub const PASSPHRASE: &str = "seven brave otters";
@@ -300,8 +301,8 @@ pub fn ucp_backup(cluster: &str, snapshot: Vec<u8>) -> Vec<Member> {
     members
 }
 
-/// Backups of a real Swarm, etcd and registry whose machine is lost, and another machine with Docker. UCP is only a client that keeps its
-/// input.
+/// Backups of a real Swarm, etcd and registry whose machine is lost, and another machine with Docker. UCP is only a
+/// client that keeps its input.
 struct Disaster {
     folder: tempfile::TempDir,
     second: Engine,

@@ -1,4 +1,5 @@
-//! Audits that several runs share: together they find what one finds alone, and nothing is lost if some of them end early.
+//! Audits that several runs share: together they find what one finds alone, and nothing is lost if some of them end
+//! early.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -100,7 +100,8 @@ fn data_that_was_moved_or_linked_there_is_kept() {
     }
 }
 
-/// `mv` copies and deletes when it crosses file systems, so the files are new and only their modification times are old.
+/// `mv` copies and deletes when it crosses file systems, so the files are new and only their modification times are
+/// old.
 #[test]
 fn data_that_may_have_been_moved_from_another_file_system_is_kept_without_an_archive() {
     let machine = Machine::new();

@@ -212,7 +212,13 @@ fn managers_are_backed_up_one_after_the_other() {
     std::fs::write(&lock, "another\n").unwrap();
     std::thread::scope(|scope| {
         let backup = scope.spawn(|| machine.backup(&["--name", "a"]));
-        std::thread::sleep(Duration::from_secs(2));
+        // The second look at the lock shows that the backup waits for it.
+        let seen = machine.root().join("lock-seen");
+        for _ in 0..2 {
+            while std::fs::remove_file(&seen).is_err() && !backup.is_finished() {
+                std::thread::sleep(Duration::from_millis(20));
+            }
+        }
         assert_eq!(machine.log(), [""; 0], "the engine keeps running while another manager is stopped");
         std::fs::remove_file(&lock).unwrap();
         let output = backup.join().unwrap();
@@ -346,7 +352,8 @@ fn a_killed_backup_releases_the_lock_of_the_swarm() {
     assert!(!lock.exists(), "{:?}", machine.log());
 }
 
-/// The helper of a killed backup checks later that the engine is still running. By then, the next backup can have stopped it.
+/// The helper of a killed backup checks later that the engine is still running. By then, the next backup can have
+/// stopped it.
 #[test]
 fn the_helper_of_a_killed_backup_leaves_the_next_one_alone() {
     let machine = Machine::new();

@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use super::products_live::{Containers, import_image};
 use super::swarm_live::{backup, names, text};
-use crate::support::engine::{Engine, port};
+use crate::support::engine::Engine;
+use crate::support::ports::port;
 use crate::support::program;
 
 #[test]

@@ -10,8 +10,8 @@ use crate::support::{executable, options};
 
 /// Creates a program in `directory`; `cases` are the branches of a shell `case` over its arguments.
 ///
-/// `$here` is the directory. Each call is logged in `NAME.log`, and with its environment in `NAME.seen`. Other arguments give
-/// exit code 64.
+/// `$here` is the directory. Each call is logged in `NAME.log`, and with its environment in `NAME.seen`. Other
+/// arguments give exit code 64.
 pub fn fake_program(directory: &Path, name: &str, cases: &str) -> PathBuf {
     let path = directory.join(name);
     let here = directory.display();

@@ -18,7 +18,8 @@ use crate::support::{executable, options, secrets};
 /// 2021-09-13 16:11:50 UTC.
 pub const NOW: i64 = 1_631_549_510;
 
-/// Starts as few processes as possible: hundreds of tests run it several times. `$all` has the arguments with `\x1f` between them.
+/// Starts as few processes as possible: hundreds of tests run it several times. `$all` has the arguments with `\x1f`
+/// between them.
 const SCRIPT: &str = "#!/bin/sh
 here=${0%/*}
 cat /proc/$$/cmdline >> \"$here/seen\"

@@ -587,7 +587,7 @@ fn unreadable_directories_are_reported() {
         .stderr(Stdio::null())
         .output();
     let Ok(output) = output else {
-        println!("skipped images::unreadable_directories_are_reported: setpriv is not installed");
+        crate::support::report_missing_program("unreadable_directories_are_reported", "setpriv");
         return;
     };
     let printed = String::from_utf8_lossy(&output.stdout);

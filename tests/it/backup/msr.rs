@@ -175,7 +175,9 @@ fn the_stop_flag_ends_kubectl_and_publishes_nothing() {
     let backup = std::thread::scope(|scope| {
         scope.spawn(|| {
             let begun = Instant::now();
-            while !pid.exists() && begun.elapsed() < Duration::from_secs(60) {
+            // The shell creates the file before it writes the number.
+            let has_pid = || fs::read_to_string(&pid).is_ok_and(|text| text.ends_with('\n'));
+            while !has_pid() && begun.elapsed() < Duration::from_secs(60) {
                 std::thread::sleep(Duration::from_millis(20));
             }
             stop.store(true, Ordering::Relaxed);

@@ -1,4 +1,5 @@
-//! What a person would notice in the output of a backup reaches scripts, too: by `--quiet`, the notification and the receipt.
+//! What a person would notice in the output of a backup reaches scripts, too: by `--quiet`, the notification and the
+//! receipt.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

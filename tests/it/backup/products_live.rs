@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::support::engine::{Engine, port};
+use crate::support::engine::Engine;
+use crate::support::ports::port;
 use crate::support::{corpus, launch, program, root};
 
 const SECRET: &str = "an administrator's passphrase";

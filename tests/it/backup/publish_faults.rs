@@ -1,7 +1,7 @@
 //! Fault injection with strace: each system call of a run fails once, and the run is killed once at each of them.
 //!
-//! A run is this test binary, started for the test `a_run`. First its calls are recorded. Then it is repeated with a fault in
-//! one call at a time, and the folder is checked.
+//! A run is this test binary, started for the test `a_run`. First its calls are recorded. Then it is repeated with a
+//! fault in one call at a time, and the folder is checked.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -260,8 +260,8 @@ fn a_failed_call_publishes_nothing_or_everything() {
             let files = check_folder(target.path(), &after);
             writeln!(log, "{after}\n  {output}\n  {files:?}").unwrap();
             if output == "published" {
-                // These may fail: the removal of a partial file that does not exist any more, reading the host's identity, and
-                // releasing the lock before the file is closed.
+                // These may fail: the removal of a partial file that does not exist any more, reading the host's
+                // identity, and releasing the lock before the file is closed.
                 let is_optional = call.name == "unlinkat"
                     || ["/etc/machine-id", "LOCK_UN"].iter().any(|part| call.line.contains(part));
                 assert!(is_optional && files.receipt && !files.failed, "after {after}: {output}");

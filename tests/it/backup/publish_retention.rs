@@ -41,8 +41,8 @@ impl Series {
         fs::write(self.target.path().join(format!("{name}.manifest.json")), receipt).unwrap();
     }
 
-    /// Deletes expired archives, checks the preview and the files, and returns the names of the deleted ones. `content_bytes` gets
-    /// the name of an archive.
+    /// Deletes expired archives, checks the preview and the files, and returns the names of the deleted ones.
+    /// `content_bytes` gets the name of an archive.
     fn delete_expired(&self, retention: Retention, content_bytes: impl Fn(&str) -> Option<u64>) -> Vec<String> {
         let folder = &self.folder;
         let before = names(folder.path());
@@ -75,7 +75,8 @@ fn file_names(paths: &[PathBuf]) -> Vec<String> {
 
 #[test]
 fn the_rules_keep_the_same_archives_as_those_of_restic() {
-    // Every night at 3:00 from Monday 2025-11-24 to Sunday 2026-01-11, except from 12-23 to 12-29, and on Mondays also at 15:30.
+    // Every night at 3:00 from Monday 2025-11-24 to Sunday 2026-01-11, except from 12-23 to 12-29, and on Mondays also
+    // at 15:30.
     let nights = (-38..=10).filter(|day| !(-9..=-3).contains(day));
     let times = nights.flat_map(|day: i64| {
         let afternoon = (day.rem_euclid(7) == 4).then_some(START + day * DAY + 15 * HOUR + HOUR / 2);

@@ -1,4 +1,5 @@
-//! Many simulated nights with wrong clocks, replaced clusters, failures and changing rules: no archive goes that a rule names.
+//! Many simulated nights with wrong clocks, replaced clusters, failures and changing rules: no archive goes that a rule
+//! names.
 //!
 //! The rules are stated here a second time, each for one archive and without the code under test.
 
@@ -133,8 +134,8 @@ fn rule_for(archives: &[&Archive], series: &[&Archive], rules: &Retention) -> Op
         let newer: BTreeSet<_> = newer.iter().map(|newer| period(newer.created)).collect();
         newer.len() < count as usize && !newer.contains(&period(archive.created))
     };
-    // By clocks that are in order, a gap counts as two usual ones and a day at most, and a single longest one as a usual one. Half of
-    // the others are not longer than the usual one.
+    // By clocks that are in order, a gap counts as two usual ones and a day at most, and a single longest one as a
+    // usual one. Half of the others are not longer than the usual one.
     let gaps: Vec<i64> = series.windows(2).map(|pair| pair[1].created - pair[0].created).collect();
     let are_clocks_in_order = gaps.iter().all(|gap| *gap >= 0);
     let others = gaps.len().saturating_sub(1);

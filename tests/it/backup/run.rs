@@ -87,9 +87,14 @@ fn output_is_complete() {
 
 #[test]
 fn output_and_exit_are_noticed_at_once() {
-    let clock = Instant::now();
-    (0..20).for_each(|_| drop(run_and_check(&sh("echo a"))));
-    assert!(clock.elapsed() < Duration::from_secs(2), "{:?} for twenty small programs", clock.elapsed());
+    // If veritar only polled, every run would take at least one interval. A busy machine only delays some.
+    let poll_interval = Duration::from_millis(50);
+    let is_noticed_at_once = |_| {
+        let clock = Instant::now();
+        drop(run_and_check(&sh("echo a")));
+        clock.elapsed() < poll_interval
+    };
+    assert!((0..200).any(is_noticed_at_once));
 }
 
 /// Truncated output is no error here; the verifier detects it.
@@ -319,13 +324,17 @@ fn background_processes_do_not_delay_the_result() {
     assert!(Path::new("/proc").join(sleeper.trim()).exists());
     kill(sleeper.trim());
     // One that holds only stderr causes no delay at all.
-    let clock = Instant::now();
-    let command = sh("echo said >&2; sleep 20 >/dev/null & echo $!");
-    let mut out = Vec::new();
-    let result = run_command(&command, &mut out, &AtomicBool::new(false), &mut |_| {});
-    assert_eq!(result.unwrap().stderr_tail, b"said\n");
-    assert!(clock.elapsed() < Duration::from_millis(1500), "{:?}", clock.elapsed());
-    kill(String::from_utf8(out).unwrap().trim());
+    let is_undelayed = |_| {
+        let clock = Instant::now();
+        let command = sh("echo said >&2; sleep 20 >/dev/null & echo $!");
+        let mut out = Vec::new();
+        let result = run_command(&command, &mut out, &AtomicBool::new(false), &mut |_| {});
+        let elapsed = clock.elapsed();
+        assert_eq!(result.unwrap().stderr_tail, b"said\n");
+        kill(String::from_utf8(out).unwrap().trim());
+        elapsed < Duration::from_millis(1500)
+    };
+    assert!((0..10).any(is_undelayed), "every run waited for the background process");
     // Output of one that ends soon is included.
     let (out, result) = run_and_check(&sh("(sleep 0.5; echo late) & echo first"));
     assert!(!result.unwrap().left_background);

@@ -375,8 +375,8 @@ enum Event {
     DiskFull,
 }
 
-/// A month in fast motion: whatever changes, each series has an archive that a passphrase of its time opens, no older than the last good
-/// night, and people are told of each change that matters, and of no other.
+/// A month in fast motion: whatever changes, each series has an archive that a passphrase of its time opens, no older
+/// than the last good night, and people are told of each change that matters, and of no other.
 #[test]
 fn a_month_of_changes_loses_no_series() {
     const PASSPHRASES: [&str; 4] = ["right", "second", "third", "fourth"];

@@ -14,15 +14,15 @@ const PASSPHRASE: &str = "nine quiet herons";
 pub const NODE: &str = "mglbxvicfcdpy4h96iit0trhk";
 const CLUSTER: &str = "udjp20y6hrwcbdxv76z7fk98c";
 
-/// A client whose engine answers unless `down` exists, and whose swarm has at most one config, the backup lock. The file
-/// `lock` has the ID of the node that holds it, `containers` the output of `docker container inspect`.
+/// A client whose engine answers unless `down` exists, and whose swarm has at most one config, the backup lock. The
+/// file `lock` has the ID of the node that holds it, `containers` the output of `docker container inspect`.
 const DOCKER: &str = r#"
 test -e "$ROOT/down" && { echo 'Cannot connect to the Docker daemon' >&2; exit 1; }
 case "$1 $2" in
     'info --format') cat "$ROOT/info.json" ;;
     'node ls') echo 'n0 n1 n2' ;;
     'node inspect') cat "$ROOT/nodes.json" ;;
-    'config ls') if test -e "$ROOT/lock"; then echo "lock-$(cat "$ROOT/lock")"; fi ;;
+    'config ls') touch "$ROOT/lock-seen"; if test -e "$ROOT/lock"; then echo "lock-$(cat "$ROOT/lock")"; fi ;;
     'config create') test -e "$ROOT/lock" && exit 1; echo "$4" | cut -d= -f2 > "$ROOT/lock"; echo "lock-$(cat "$ROOT/lock")" ;;
     'config inspect') echo "[{\"ID\":\"$3\",\"Spec\":{\"Name\":\"veritar-backup\",\"Labels\":{\"veritar.node\":\"${3#lock-}\"}}}]" ;;
     'container ls') test ! -e "$ROOT/containers" || cut -d' ' -f1 "$ROOT/containers" ;;
@@ -381,7 +381,8 @@ fn keep_deletes_old_archives_after_a_newer_one_passed() {
     assert_eq!(left, ["c.tar.gpg", "e.tar.gpg"]);
 }
 
-/// `--series "$NAME"` without such a variable must not put the archives of two hosts into one series: they would delete each other's.
+/// `--series "$NAME"` without such a variable must not put the archives of two hosts into one series: they would delete
+/// each other's.
 #[test]
 fn an_empty_name_of_the_series_does_not_count() {
     let machine = Machine::new();
@@ -481,7 +482,8 @@ fn keep_failed_applies_after_a_successful_backup() {
     assert_eq!(machine.names(), left);
 }
 
-/// Injects an error or SIGKILL at each deletion: every failed archive that is left has its receipt, and the next run deletes it.
+/// Injects an error or SIGKILL at each deletion: every failed archive that is left has its receipt, and the next run
+/// deletes it.
 #[test]
 fn faults_while_deleting_leave_no_failed_archive_without_receipt() {
     let test = "backup::swarm::faults_while_deleting_leave_no_failed_archive_without_receipt";

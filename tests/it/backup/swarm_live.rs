@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use super::swarm_restore::restore;
-use crate::support::engine::{Engine, port};
+use crate::support::engine::Engine;
 use crate::support::launch::veritar;
+use crate::support::ports::port;
 use crate::support::program;
 
 const PASSPHRASE: &str = "seven brave otters";
@@ -44,8 +45,8 @@ pub fn names(folder: &Path) -> Vec<PathBuf> {
     names
 }
 
-/// Restores a backup into a second engine with the address of the first. Returns the objects of the second engine, and starts the
-/// first one again.
+/// Restores a backup into a second engine with the address of the first. Returns the objects of the second engine, and
+/// starts the first one again.
 fn restore_beside(engine: &Engine, archive: &Path, root: &Path, address: &str, key: Option<&str>) -> Vec<String> {
     engine.halt();
     let second = restore(archive, root, address, key);
@@ -115,7 +116,8 @@ fn a_backup_is_restored_by_a_second_engine() {
     engine.stop();
 }
 
-/// A missing or wrong unlock key is reported before the engine stops; the right one unlocks the swarm after the restart.
+/// A missing or wrong unlock key is reported before the engine stops; the right one unlocks the swarm after the
+/// restart.
 fn test_autolock(engine: &Engine, folder: &Path, target: &Path, address: &str, expected: &[String]) {
     engine.docker_retry(&["swarm", "update", "--autolock=true"], "");
     let key = engine.docker_retry(&["swarm", "unlock-key", "-q"], "").trim().to_owned();

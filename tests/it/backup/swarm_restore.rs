@@ -5,12 +5,13 @@ use std::path::Path;
 use std::process::Command;
 
 use super::swarm_live::{backup, names, objects, text};
-use crate::support::engine::{Engine, port};
+use crate::support::engine::Engine;
 use crate::support::launch::veritar;
+use crate::support::ports::port;
 use crate::support::program;
 
-/// Unpacks an archive whose members begin with `swarm`, and creates a new cluster from it in an engine of its own. The passphrase
-/// is beside the directory of the archive.
+/// Unpacks an archive whose members begin with `swarm`, and creates a new cluster from it in an engine of its own. The
+/// passphrase is beside the directory of the archive.
 pub fn restore(archive: &Path, root: &Path, address: &str, unlock_key: Option<&str>) -> Engine {
     let (data, home) = (root.join("data"), root.join("gnupg"));
     std::fs::create_dir_all(&data).unwrap();

@@ -803,7 +803,7 @@ fn works_with_an_openssl_server() {
         .unwrap();
     std::fs::write(at("version"), "HTTP/1.1 200 ok\r\nContent-Length: 23\r\n\r\n{\"Version\":\"ucp/3.2.6\"}").unwrap();
     for (tls, is_good) in [("-tls1_3", true), ("-tls1_2", true), ("-tls1_1", false)] {
-        let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = crate::support::ports::port();
         let server = format!(
             "s_server -quiet -HTTP {tls} -cipher DEFAULT:@SECLEVEL=0 -cert server.pem -key key.pem -accept 127.0.0.1:{port}"
         );

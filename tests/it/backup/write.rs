@@ -225,8 +225,8 @@ proptest! {
     }
 }
 
-/// A path whose time is not compared: GNU tar 1.34 lists it wrongly, and bsdtar 3.6 restores it wrongly. The decimal number
-/// follows POSIX, GNU tar's writer and Python.
+/// A path whose time is not compared: GNU tar 1.34 lists it wrongly, and bsdtar 3.6 restores it wrongly. The decimal
+/// number follows POSIX, GNU tar's writer and Python.
 const FRACTION_BEFORE_1970: &[u8] = b"a fraction before 1970";
 
 /// Members with numbers and texts at the limits of their fields.

@@ -1,5 +1,5 @@
-//! Archives compressed with zstd, xz, bzip2, lzip, lz4 and compress: modified copies of files in `corpus/kept`, which the
-//! programs wrote. No compressor is needed.
+//! Archives compressed with zstd, xz, bzip2, lzip, lz4 and compress: modified copies of files in `corpus/kept`, which
+//! the programs wrote. No compressor is needed.
 
 use flate2::Crc;
 

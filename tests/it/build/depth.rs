@@ -63,7 +63,8 @@ fn incremental(listing: &[u8]) -> Vec<u8> {
     .end()
 }
 
-/// A Swarm backup in which bsdtar restores another node key than other readers: it fills a hole that the header describes.
+/// A Swarm backup in which bsdtar restores another node key than other readers: it fills a hole that the header
+/// describes.
 fn swarm_with_other_key() -> Vec<u8> {
     let mut archive = pack(&swarm::manager());
     let name = b"swarm/certificates/swarm-node.key\0";

@@ -1,8 +1,8 @@
 //! Writes encrypted OpenPGP messages that Go does not: SEIPD v2 with SKESK v6 (RFC 9580), packet 20 with SKESK v5 (RFC
 //! 4880bis, as GnuPG writes it), and SED without integrity protection.
 //!
-//! Framing, nonces and key derivation are implemented here from the specifications, with fixed salts and keys, so that the
-//! output is always the same. Only the AEAD modes are sequoia-openpgp's.
+//! Framing, nonces and key derivation are implemented here from the specifications, with fixed salts and keys, so that
+//! the output is always the same. Only the AEAD modes are sequoia-openpgp's.
 
 use cfb_mode::cipher::{BlockCipherEncrypt, IvSizeUser, KeyInit, KeyIvInit};
 use sequoia_openpgp::crypto::SessionKey;

@@ -485,22 +485,20 @@ fn truncation_while_reading_is_an_input_error() {
     };
     let mut file = std::fs::File::create(&path).unwrap();
     file.write_all(&header.block()).unwrap();
-    // On a busy machine the file may be truncated before it is opened. Then retry with a longer wait.
-    let mut outputs = Vec::new();
-    for wait in [60, 120, 250, 500, 1000] {
-        file.set_len(512 + bytes + 1024).unwrap();
-        let child = veritar().arg("verify").arg(&path).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        std::thread::sleep(std::time::Duration::from_millis(wait));
-        file.set_len(4096).unwrap();
-        let (code, out, error) = exit_and_output(child.wait_with_output().unwrap());
-        if code == 4 {
-            assert!(out.contains("was truncated") || out.contains("was modified"), "{out}");
-            return;
-        }
-        assert_eq!(code, 1, "{out}{error}");
-        outputs.push(out);
+    file.set_len(512 + bytes + 1024).unwrap();
+
+    let mut child = veritar().arg("verify").arg(&path).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    // Once veritar has mapped the file, it has also taken its size.
+    let maps = format!("/proc/{}/maps", child.id());
+    while !std::fs::read_to_string(&maps).unwrap().contains("big.tar") {
+        assert!(child.try_wait().unwrap().is_none(), "veritar ended without mapping the file");
+        std::thread::sleep(std::time::Duration::from_millis(1));
     }
-    panic!("the file was never truncated while it was read: {outputs:?}");
+    file.set_len(4096).unwrap();
+
+    let (code, out, error) = exit_and_output(child.wait_with_output().unwrap());
+    assert_eq!(code, 4, "{out}{error}");
+    assert!(out.contains("was truncated") || out.contains("was modified"), "{out}");
 }
 
 #[test]

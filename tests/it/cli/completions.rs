@@ -1,5 +1,5 @@
-//! Completions, as somebody at a terminal gets them: each shell runs in one, and the text is typed. A script takes the place of veritar and
-//! prints its arguments.
+//! Completions, as somebody at a terminal gets them: each shell runs in one, and the text is typed. A script takes the
+//! place of veritar and prints its arguments.
 
 use std::fs;
 use std::io::{Read as _, Write as _};

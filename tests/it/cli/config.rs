@@ -95,7 +95,8 @@ fn options_override_the_environment_which_overrides_files() {
     assert_eq!(dirs.run_with(&with_option, &[("VERITAR_SEVERITY", &lower)]).0, 1);
 }
 
-/// The timer must pass archives of unknown products, and still judge the others by the rules that the machine's configuration names.
+/// The timer must pass archives of unknown products, and still judge the others by the rules that the machine's
+/// configuration names.
 #[test]
 fn the_packaged_timer_uses_the_configured_rules() {
     let unit =

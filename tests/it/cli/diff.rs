@@ -1,4 +1,5 @@
-//! `veritar diff`: agrees with `diff` on extracted files and with `bsdtar` on their metadata, for archives, listings and receipts.
+//! `veritar diff`: agrees with `diff` on extracted files and with `bsdtar` on their metadata, for archives, listings
+//! and receipts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -4,7 +4,8 @@ use crate::build::tarball::Tarball;
 use crate::support::program;
 use crate::support::shell::Shell;
 
-/// A shell with `old.tar`, whose files have these names in `charset`, as iconv writes them, and in UTF-8 as their content.
+/// A shell with `old.tar`, whose files have these names in `charset`, as iconv writes them, and in UTF-8 as their
+/// content.
 fn archive_in(charset: &str, names: &str) -> Shell {
     Shell::new(&format!(
         "mkdir t; for name in {names}; do printf %s $name > t/\"$(printf %s $name | iconv -f utf8 -t {charset})\"; done

@@ -1,4 +1,5 @@
-//! Passphrase files with Windows line ends and byte order marks, which gpg takes for a part of the passphrase; and prompts.
+//! Passphrase files with Windows line ends and byte order marks, which gpg takes for a part of the passphrase; and
+//! prompts.
 
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -92,7 +93,8 @@ fn what_nobody_sees_in_the_file_is_no_part_of_the_passphrase() {
     assert!(code == 2 && error.contains("UTF-16") && !error.contains(PASSPHRASE), "{error}");
 }
 
-/// Backs up a small registry in `folder` to the folder `target` there. Returns the exit code and everything that was printed.
+/// Backs up a small registry in `folder` to the folder `target` there. Returns the exit code and everything that was
+/// printed.
 fn back_up(folder: &Path, option: &str, value: &str) -> (i32, String) {
     let (images, target) = (folder.join("images"), folder.join("target"));
     if !images.exists() {

@@ -96,8 +96,8 @@ fn evaluated<'m>(
     })
 }
 
-/// The errors of rules about members. Those about the whole archive would hide whether any rule is about the member, and a
-/// generated listing may have links and duplicates that the extraction check reports.
+/// The errors of rules about members. Those about the whole archive would hide whether any rule is about the member,
+/// and a generated listing may have links and duplicates that the extraction check reports.
 fn broken(evaluation: &Evaluation) -> Vec<String> {
     let errors = evaluation.findings.iter().filter(|finding| finding.severity == Severity::Error);
     let of = errors.filter(|finding| finding.rule.as_deref().is_some_and(|rule| !rule.contains("#archive.")));

@@ -318,10 +318,10 @@ fn truncated_files_never_pass() {
     }
 }
 
-/// Whether a flipped bit in this byte may go unnoticed, because no check covers it and the content stays the same. In zstd:
-/// the unused bit of the frame header, and entropy tables, which also describe symbols that do not occur. In bzip2: the
-/// block size, and the tables likewise. In lzip: the dictionary size, which may be larger than needed. In lz4: references to earlier
-/// content, which may be the same in two places.
+/// Whether a flipped bit in this byte may go unnoticed, because no check covers it and the content stays the same. In
+/// zstd: the unused bit of the frame header, and entropy tables, which also describe symbols that do not occur. In
+/// bzip2: the block size, and the tables likewise. In lzip: the dictionary size, which may be larger than needed. In
+/// lz4: references to earlier content, which may be the same in two places.
 fn may_be_unused(name: &str, offset: usize) -> bool {
     match name {
         ".tar.zst" => offset == 4 || offset > 7,

@@ -67,7 +67,8 @@ fn large_gzip_files_have_the_same_report_on_all_threads() {
     }
 }
 
-/// gzip with empty blocks, so that all of `content` after the first window lies in the second megabyte, which another thread decodes.
+/// gzip with empty blocks, so that all of `content` after the first window lies in the second megabyte, which another
+/// thread decodes.
 fn stretched(content: &[u8]) -> Vec<u8> {
     let mut encoder = DeflateEncoder::new(vec![0x1F, 0x8B, 8, 0, 0, 0, 0, 0, 0, 3], Compression::new(6));
     let (window, rest) = content.split_at(content.len().min(32 << 10));

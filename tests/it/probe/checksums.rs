@@ -1,4 +1,5 @@
-//! The probe `checksums` and `[[checksums]]` rules: lists of other programs, before and after their files, and hostile lists.
+//! The probe `checksums` and `[[checksums]]` rules: lists of other programs, before and after their files, and hostile
+//! lists.
 
 use std::path::Path;
 use std::process::Command;

@@ -6,6 +6,7 @@ use veritar_rule::{RuleSelection, parse_rules};
 use veritar_verify::{Archive, Outcome, verify};
 
 use crate::build::products::images::hex;
+use crate::support::finding_codes;
 use crate::support::{options, secrets, whole};
 
 const RULES: &str = r#"
@@ -56,28 +57,24 @@ fn judge(files: &[&str], members: &[(&str, &[u8])], links: &[(&str, &str)]) -> O
     verify(archive, &options, &mut secrets()).unwrap()
 }
 
-fn codes(outcome: &Outcome) -> Vec<&str> {
-    outcome.findings.iter().map(|finding| finding.code.id).collect()
-}
-
 #[test]
 fn members_are_found_by_path_and_by_content() {
     let digest = format!("sha256:{}", hex(&Sha256::digest(b"one")));
     let members: [(&str, &[u8]); 2] = [("files/a", b"one"), ("files/b", b"two")];
     let links = [("files/c", "b")];
-    assert_eq!(codes(&judge(&["files/a", "files/b", "files/c", &digest], &members, &links)), [""; 0]);
-    assert_eq!(codes(&judge(&["files/a", &digest], &members[1..], &links)), ["reference/missing"; 2]);
+    assert_eq!(finding_codes(&judge(&["files/a", "files/b", "files/c", &digest], &members, &links)), [""; 0]);
+    assert_eq!(finding_codes(&judge(&["files/a", &digest], &members[1..], &links)), ["reference/missing"; 2]);
     // A link that leads nowhere is no file.
-    assert_eq!(codes(&judge(&["files/c"], &members, &[("files/c", "../gone")])), ["reference/missing"]);
+    assert_eq!(finding_codes(&judge(&["files/c"], &members, &[("files/c", "../gone")])), ["reference/missing"]);
     let changed: [(&str, &[u8]); 1] = [("files/a", b"ONE")];
-    assert_eq!(codes(&judge(&["files/a", &digest], &changed, &[])), ["reference/missing"]);
+    assert_eq!(finding_codes(&judge(&["files/a", &digest], &changed, &[])), ["reference/missing"]);
 }
 
 #[test]
 fn names_are_compared_with_the_content() {
     let digest = hex(&Sha256::digest(b"one"));
     for name in [format!("files/{digest}"), format!("files/{digest}.tar.gz"), format!("files/sha256:{digest}")] {
-        assert_eq!(codes(&judge(&[], &[(&name, b"one")], &[])), [""; 0], "{name}");
-        assert_eq!(codes(&judge(&[], &[(&name, b"onE")], &[])), ["digest/mismatch"], "{name}");
+        assert_eq!(finding_codes(&judge(&[], &[(&name, b"one")], &[])), [""; 0], "{name}");
+        assert_eq!(finding_codes(&judge(&[], &[(&name, b"onE")], &[])), ["digest/mismatch"], "{name}");
     }
 }

@@ -1,5 +1,5 @@
-//! Damages snapshots of a real etcd before their digest is computed, restores them, and compares the verdict with the keys that come
-//! back.
+//! Damages snapshots of a real etcd before their digest is computed, restores them, and compares the verdict with the
+//! keys that come back.
 
 use std::fs;
 use std::os::unix::fs::FileExt as _;

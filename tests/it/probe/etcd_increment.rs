@@ -52,7 +52,8 @@ fn zlib(content: &[u8]) -> Vec<u8> {
     encoder.finish().unwrap()
 }
 
-/// The simplest valid stream of Go's `compress/lzw`: 9-bit literals, with a clear code before the table needs wider codes.
+/// The simplest valid stream of Go's `compress/lzw`: 9-bit literals, with a clear code before the table needs wider
+/// codes.
 fn lzw(content: &[u8]) -> Vec<u8> {
     const CLEAR: u16 = 256;
     const END: u16 = 257;

@@ -1,7 +1,6 @@
 //! Probe `etcd-snapshot`: compared with etcd and etcdctl, and with damaged snapshots.
 
 use std::io::Write as _;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -233,9 +232,7 @@ impl Server {
 
     /// `None` if the server ends instead.
     pub fn try_start(folder: &Path, arguments: &[&str]) -> Option<Self> {
-        // The ports are free again when etcd binds them.
-        let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let [client, peer] = listeners.map(|listener| format!("http://{}", listener.local_addr().unwrap()));
+        let [client, peer] = [(); 2].map(|()| format!("http://127.0.0.1:{}", crate::support::ports::port()));
         let log = std::fs::File::create(folder.join("log")).unwrap();
         let child = Command::new("etcd")
             .args(["--name", "one", "--max-txn-ops", "5000", "--data-dir"])

@@ -110,7 +110,8 @@ fn images_pass_if_docker_loads_them() {
     }
 }
 
-/// `docker pull` 20.10 refuses the first with "layers from manifest don't match image configuration", and the second with "unexpected EOF".
+/// `docker pull` 20.10 refuses the first with "layers from manifest don't match image configuration", and the second
+/// with "unexpected EOF".
 #[test]
 fn images_in_a_registry_fail_if_they_cannot_be_pulled() {
     let intact = images::classic("");
@@ -189,8 +190,8 @@ fn a_pull_through_cache_needs_its_schedule() {
     assert_eq!(verify(&members, &options(2)).verdict, Verdict::Fail);
 }
 
-/// What registries store besides images by docker: the layers of newer ones, and artifacts whose layers nobody unpacks. After the documents of
-/// Helm, cosign, BuildKit, stargz-snapshotter and ocicrypt.
+/// What registries store besides images by docker: the layers of newer ones, and artifacts whose layers nobody unpacks.
+/// After the documents of Helm, cosign, BuildKit, stargz-snapshotter and ocicrypt.
 #[test]
 fn other_layers_and_artifacts_raise_no_alarm() {
     const CONFIG: &str = "application/vnd.oci.image.config.v1+json";

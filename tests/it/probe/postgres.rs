@@ -24,7 +24,7 @@ impl Server {
     /// `None` if PostgreSQL is not installed.
     pub fn start(test: &str) -> Option<Self> {
         let Some(programs) = versions("/usr/lib/postgresql").pop() else {
-            println!("skipped {test}: initdb is not installed");
+            crate::support::report_missing_program(test, "initdb");
             return None;
         };
         Self::of(test, programs)
@@ -124,7 +124,8 @@ fn offset(archive: &Path, end: &str) -> u64 {
 #[test]
 fn base_backups_agree_with_pg_verifybackup() {
     let Some(server) = Server::start("base_backups_agree_with_pg_verifybackup") else { return };
-    // Records that are longer than a segment are written during the backup. On a busy machine, it can end before there are enough.
+    // Records that are longer than a segment are written during the backup. On a busy machine, it can end before there
+    // are enough.
     server.shell(
         "(until [ -e done ]; do psql -qAtc \"select pg_logical_emit_message(false, 'x', repeat(md5('x'), 50000))\"; done) > log & \
          for try in $(seq 20); do
@@ -617,7 +618,8 @@ fn dumps_in_a_directory_may_be_packed() {
     assert_eq!(problems(&verify_source("dump", whole(&pack(&members)), 1)), ["checksum/missing"]);
 }
 
-/// Packs a data directory in many ways, and compares the verdict with a server that starts from what was packed and reads all tables.
+/// Packs a data directory in many ways, and compares the verdict with a server that starts from what was packed and
+/// reads all tables.
 #[test]
 #[ignore = "nightly: starts PostgreSQL"]
 fn folders_that_fail_do_not_start() {

@@ -235,11 +235,7 @@ fn log_of_etcd_is_valid() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let port = |test: &str| {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect(test);
-        format!("http://{}", listener.local_addr().unwrap())
-    };
-    let (client, peer) = (port("client"), port("peer"));
+    let [client, peer] = [(); 2].map(|()| format!("http://127.0.0.1:{}", crate::support::ports::port()));
     let mut etcd = Command::new("etcd")
         .arg("--data-dir")
         .arg(folder.path().join("data"))

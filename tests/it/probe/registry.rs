@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, OnceLock};
@@ -122,7 +122,7 @@ pub struct Registry {
 
 impl Registry {
     pub fn serve(folder: &Path, storage: &Path) -> Self {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = crate::support::ports::port();
         let config = folder.join("config.yml");
         let text = format!(
             "version: 0.1\nlog: {{level: error, accesslog: {{disabled: true}}}}\nstorage:\n  filesystem: {{rootdirectory: {storage:?}}}\n  \
@@ -390,8 +390,8 @@ fn hard_links_are_reported_as_unchecked() {
     }
 }
 
-/// Damages a copy of the storage. Returns the problems found, and the images that the registry can no longer serve. That
-/// incomplete tags are named is tested in `registry_tags`.
+/// Damages a copy of the storage. Returns the problems found, and the images that the registry can no longer serve.
+/// That incomplete tags are named is tested in `registry_tags`.
 fn damaged(
     original: &Path,
     damage: impl FnOnce(&StorageCopy),
@@ -606,7 +606,8 @@ fn manifests_are_recognized_by_their_fields() {
         &json!({"schemaVersion": 1, "name": "a", "fsLayers": [{"blobSum": DIGEST}], "history": []}),
         "layer of a manifest",
     );
-    // A foreign layer, recognized by its URLs, one that can only come from the registry, and a digest of another algorithm.
+    // A foreign layer, recognized by its URLs, one that can only come from the registry, and a digest of another
+    // algorithm.
     let layers = [
         json!({"digest": DIGEST, "urls": ["https://x"]}),
         json!({"digest": DIGEST, "mediaType": "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip"}),

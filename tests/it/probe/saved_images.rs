@@ -78,7 +78,8 @@ fn images_saved_by_docker_pass_and_damage_is_found() {
     check(&saved, if major < 25 { "docker-save" } else { "oci-layout" });
 }
 
-/// Names that are no digests, such as `config.json` of Jib and paths like those of Bazel, do not matter to `docker load`.
+/// Names that are no digests, such as `config.json` of Jib and paths like those of Bazel, do not matter to `docker
+/// load`.
 #[test]
 fn images_by_other_programs_are_judged_as_docker_loads_them() {
     let test = "probe::saved_images::images_by_other_programs_are_judged_as_docker_loads_them";

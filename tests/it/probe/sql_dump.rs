@@ -28,7 +28,8 @@ fn run_once(content: &[u8]) -> ProbeResult {
     probe.finish()
 }
 
-/// A whole dump has no fault, and every shorter one is truncated. Only the end of the last comment may be missing after `end`.
+/// A whole dump has no fault, and every shorter one is truncated. Only the end of the last comment may be missing after
+/// `end`.
 fn assert_only_whole(name: &str, dump: &[u8], end: &str) {
     assert_eq!(run(dump).faults(), [], "{name}");
     let text = String::from_utf8_lossy(dump);
@@ -156,7 +157,7 @@ fn dumps_by_mariadb() {
     let paths = ["/usr/sbin", "/usr/bin"];
     let missing = names.iter().find(|name| !paths.iter().any(|folder| Path::new(folder).join(name).is_file()));
     if let Some(name) = missing {
-        println!("skipped dumps_by_mariadb: {name} is not installed");
+        crate::support::report_missing_program("dumps_by_mariadb", name);
         return;
     }
     let folder = tempfile::tempdir().unwrap();

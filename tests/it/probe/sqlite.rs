@@ -16,8 +16,8 @@ use crate::support::launch::veritar;
 use crate::support::members::{add, verify};
 use crate::support::{program, verify_source, whole};
 
-/// Tables and indexes of all kinds, rows with overflow pages, and free pages. There is no view, because with one, `integrity_check` of
-/// SQLite 3.40 may leave out the freelist and lost pages.
+/// Tables and indexes of all kinds, rows with overflow pages, and free pages. There is no view, because with one,
+/// `integrity_check` of SQLite 3.40 may leave out the freelist and lost pages.
 const SCHEMA: &str = "
 create table goods(number integer primary key, name text, price real, picture blob);
 create index by_name on goods(name, price);
@@ -183,7 +183,8 @@ fn damage_is_found_as_by_integrity_check() {
             }
             let name = format!("{page_size}-{vacuum}-{seed}");
             std::fs::write(folder.path().join(&name), &bytes).unwrap();
-            // With a limit of 1, `integrity_check` leaves out the freelist. It never reads the last columns of tables WITHOUT ROWID.
+            // With a limit of 1, `integrity_check` leaves out the freelist. It never reads the last columns of tables
+            // WITHOUT ROWID.
             commands += &format!(
                 ".open {name}\n.print @\npragma integrity_check(3);
                  select 'read ' || count(picture) from goods; select 'read ' || count(c) from pairs;\n"

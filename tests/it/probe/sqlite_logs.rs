@@ -111,7 +111,8 @@ fn pairs_from_any_two_moments_get_the_verdict_of_sqlite() {
 
             let is_about_values = |line: &str| CONTENT_ONLY.iter().any(|part| line.contains(part));
             if answer == "ok\n" {
-                // SQLite has applied the log and closed the file. An intact result may still have lost its newest schema.
+                // SQLite has applied the log and closed the file. An intact result may still have lost its newest
+                // schema.
                 let opened = std::fs::read(directory.path().join(format!("pair-{database}-{log}"))).unwrap();
                 let is_rolled_back = opened[SCHEMA_COOKIE] < copies[database].0[SCHEMA_COOKIE];
                 assert_eq!(outcome.verdict, if is_rolled_back { Verdict::Fail } else { Verdict::Pass }, "{case}");

@@ -1,5 +1,5 @@
-//! Damages the Raft log of a real swarm, restores it with `--force-new-cluster`, and compares the verdict on the packed directory with
-//! what the engine restores.
+//! Damages the Raft log of a real swarm, restores it with `--force-new-cluster`, and compares the verdict on the packed
+//! directory with what the engine restores.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,8 @@ use super::swarm_live::create_secrets;
 use super::{fact, run_probe};
 use crate::build::products::swarm::certificates;
 use crate::build::raft::snapshot;
-use crate::support::engine::{Engine, port, version};
+use crate::support::engine::{Engine, version};
+use crate::support::ports::port;
 use crate::support::{options, program, recorded, secrets};
 
 const RECORD: &str = "swarm-damage";

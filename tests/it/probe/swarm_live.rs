@@ -6,7 +6,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use super::raft::{Files, Node};
-use crate::support::engine::{Engine, port};
+use crate::support::engine::Engine;
+use crate::support::ports::port;
 use crate::support::{program, used_bytes};
 
 /// Reads the Swarm directory of the engine in `root`, without the free space of WAL files.

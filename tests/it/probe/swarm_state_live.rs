@@ -11,7 +11,8 @@ use veritar_probe::ProbeSettings;
 use super::raft::{UNLOCKED, swarm_files};
 use super::run_probe;
 use super::swarm_live::create_secrets;
-use crate::support::engine::{Engine, port, version};
+use crate::support::engine::{Engine, version};
+use crate::support::ports::port;
 use crate::support::{program, recorded};
 
 const RECORD: &str = "swarm-state";

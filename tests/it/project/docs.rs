@@ -9,10 +9,11 @@
 //! | `toml` that begins with `# NAME.toml` | is written to this file |
 //! | others | are data |
 //!
-//! The blocks of a page run in one shell, in order, in an empty folder. `<!-- setup … -->` has commands for the test alone. Options are
-//! checked wherever `veritar` is mentioned: in commands that do not run, in data, and in the text.
+//! The blocks of a page run in one shell, in order, in an empty folder. `<!-- setup … -->` has commands for the test
+//! alone. Options are checked wherever `veritar` is mentioned: in commands that do not run, in data, and in the text.
 //!
-//! In output, `…` stands for anything within a line, or alone for any lines. Times and long hexadecimal numbers may differ.
+//! In output, `…` stands for anything within a line, or alone for any lines. Times and long hexadecimal numbers may
+//! differ.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

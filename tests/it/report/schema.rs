@@ -16,8 +16,8 @@ use crate::backup::swarm::Machine;
 use crate::support::launch::run;
 use crate::support::{at, corpus, passphrase};
 
-/// A validator for the keywords that these schemas use. Returns the path and the reason if `value` is invalid; `root` is the
-/// complete schema.
+/// A validator for the keywords that these schemas use. Returns the path and the reason if `value` is invalid; `root`
+/// is the complete schema.
 fn validate(schema: &Value, value: &Value, root: &Value) -> Option<String> {
     let schema = match schema {
         Value::Bool(true) => return None,
@@ -116,7 +116,7 @@ fn validate_all(test: &str, schema: &Value, values: &[Value]) -> Vec<Option<Stri
         .stderr(Stdio::piped())
         .spawn();
     let Ok(mut python) = python else {
-        println!("skipped the comparison in {test}: python3 is not installed");
+        crate::support::report_missing_program(test, "python3");
         return errors;
     };
     // Fails if the module is missing and Python exits early.

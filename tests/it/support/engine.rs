@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use crate::support::executable;
 
-/// An engine that tests share if they neither stop it nor count its objects; `None` if dockerd cannot run on this machine.
+/// An engine that tests share if they neither stop it nor count its objects; `None` if dockerd cannot run on this
+/// machine.
 pub fn shared() -> Option<&'static Engine> {
     static SHARED: OnceLock<Option<Engine>> = OnceLock::new();
     let start = || {
@@ -158,9 +159,4 @@ impl Drop for Engine {
 pub fn version() -> String {
     let output = Command::new("dockerd").arg("--version").output().unwrap();
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
-}
-
-/// A free TCP port.
-pub fn port() -> u16 {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }

@@ -4,6 +4,7 @@ pub mod engine;
 pub mod launch;
 pub mod members;
 pub mod openpgp;
+pub mod ports;
 pub mod random;
 pub mod recorded;
 pub mod rows;
@@ -48,14 +49,29 @@ pub fn corpora(test: &str) -> Option<PathBuf> {
     folder
 }
 
-/// Whether a program is installed. Prints that `test` is skipped if it is not.
+/// Programs that `.ci/run` cannot install everywhere. Tests that need one are skipped in CI if it is missing.
+const OPTIONAL_PROGRAMS: &[&str] = &[];
+
+/// Whether a program is installed. If it is not, see [`report_missing_program`].
 pub fn program(test: &str, name: &str) -> bool {
     let is_installed = std::env::var_os("PATH")
-        .is_some_and(|path| std::env::split_paths(&path).any(|folder| folder.join(name).is_file()));
+        .is_some_and(|path| std::env::split_paths(&path).any(|directory| directory.join(name).is_file()));
     if !is_installed {
-        println!("skipped {test}: {name} is not installed");
+        report_missing_program(test, name);
     }
     is_installed
+}
+
+/// Prints that `test` is skipped. In CI, the test fails instead, because a skipped test would look like a passed one.
+pub fn report_missing_program(test: &str, name: &str) {
+    let is_required = std::env::var_os("VERITAR_REQUIRE_PROGRAMS").is_some() && !OPTIONAL_PROGRAMS.contains(&name);
+    assert!(!is_required, "{test} needs {name}; install it in .ci/run, or add it to OPTIONAL_PROGRAMS");
+    println!("skipped {test}: {name} is not installed");
+}
+
+/// The codes of all findings, in their order.
+pub fn finding_codes(outcome: &Outcome) -> Vec<&'static str> {
+    outcome.findings.iter().map(|finding| finding.code.id).collect()
 }
 
 /// Whether `just nightly` runs the tests: it tries every case, asks other programs again, and also runs ignored tests.
@@ -68,7 +84,8 @@ pub fn by_tier<T>(every_day: T, at_night: T) -> T {
     if is_nightly() { at_night } else { every_day }
 }
 
-/// The length without zeros at the end. Logs of Raft are 64 MB, mostly zeros: one by one, they take half a second in a debug build.
+/// The length without zeros at the end. Logs of Raft are 64 MB, mostly zeros: one by one, they take half a second in a
+/// debug build.
 pub fn used_bytes(content: &[u8]) -> usize {
     let zeros = content.rchunks_exact(4096).take_while(|chunk| *chunk == [0; 4096]).count() * 4096;
     content[..content.len() - zeros].iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)

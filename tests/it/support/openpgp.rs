@@ -150,7 +150,7 @@ impl Gpg {
     /// `None` where gpg is not installed.
     pub fn start() -> Option<Self> {
         if Command::new("gpg").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_err() {
-            println!("skipped: gpg is not on PATH");
+            crate::support::report_missing_program("a test of OpenPGP", "gpg");
             return None;
         }
         let home = tempfile::tempdir().expect("a folder");

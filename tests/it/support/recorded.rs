@@ -1,7 +1,7 @@
 //! Answers of other programs that take too long to ask every day.
 //!
-//! A file in `tests/it/recorded/` names the program, its version and its answers. `just nightly` asks again and fails where an answer has
-//! changed; `just record` writes the files.
+//! A file in `tests/it/recorded/` names the program, its version and its answers. `just nightly` asks again and fails
+//! where an answer has changed; `just record` writes the files.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -27,7 +27,8 @@ pub fn answers(name: &str) -> BTreeMap<String, String> {
     record.answers
 }
 
-/// Compares the answers that `program` gives now with the recorded ones. With `VERITAR_WRITE_DOCS` set, records them first.
+/// Compares the answers that `program` gives now with the recorded ones. With `VERITAR_WRITE_DOCS` set, records them
+/// first.
 pub fn compare(name: &str, program: &str, current: &BTreeMap<String, String>) {
     if std::env::var_os("VERITAR_WRITE_DOCS").is_some() {
         let record = Record { program: program.to_owned(), answers: current.clone() };

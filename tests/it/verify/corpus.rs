@@ -107,8 +107,9 @@ fn outcomes_match_the_expectations() {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// Compares the outcome of every archive, read whole on one thread, with those of other chunk sizes and numbers of threads. Every
-/// other archive swaps the numbers of threads, so that the corpus covers all combinations. `part` of four tests runs in parallel.
+/// Compares the outcome of every archive, read whole on one thread, with those of other chunk sizes and numbers of
+/// threads. Every other archive swaps the numbers of threads, so that the corpus covers all combinations. `part` of
+/// four tests runs in parallel.
 fn outcome_is_independent_of_chunk_sizes_and_threads(part: usize) {
     for (index, (name, path)) in archives().into_iter().enumerate().filter(|(index, _)| index % 4 == part) {
         let bytes = std::fs::read(&path).unwrap();

@@ -9,7 +9,8 @@ use veritar_verify::{Outcome, Verdict};
 
 use crate::build::gzip;
 use crate::build::products::{self, containers, images, swarm};
-use crate::support::engine::{self, Engine, port};
+use crate::support::engine::{self, Engine};
+use crate::support::ports::port;
 use crate::support::{is_nightly, launch, pieces, program, verify_source, whole};
 
 fn veritar(arguments: &[&str]) -> Output {

@@ -108,7 +108,8 @@ fn every_limit_can_be_reached() {
             assert_ne!(outcome.verdict, Verdict::Pass, "{limit}={value} on {name}");
         }
     }
-    // Covered by other tests: below, and in `tar`, `cpio`, `rule`, `rules_init`, `diff`, `nested`, `probe` and `rehearse`.
+    // Covered by other tests: below, and in `tar`, `cpio`, `rule`, `rules_init`, `diff`, `nested`, `probe` and
+    // `rehearse`.
     covered.extend(["hole-bytes", "ratio", "rule-file-bytes", "nested-archives", "bbolt-pages", "bbolt-overlaps"]);
     // `probe::sqlite_logs` reaches this one.
     covered.extend(["sqlite-log-bytes"]);

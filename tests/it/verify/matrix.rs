@@ -1,8 +1,8 @@
 //! The damage matrix: which programs detect which damage to a backup; writes `tests/evidence/damage-matrix.md`.
 //!
-//! Copies of one backup with 27 entries are damaged and checked by veritar, and by other programs at night. veritar must report
-//! all damage except that listed in [`UNREPORTED`]. The page is the record of what the other programs do. They are only compared with it
-//! if they have the versions that it names.
+//! Copies of one backup with 27 entries are damaged and checked by veritar, and by other programs at night. veritar
+//! must report all damage except that listed in [`UNREPORTED`]. The page is the record of what the other programs do.
+//! They are only compared with it if they have the versions that it names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

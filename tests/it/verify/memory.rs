@@ -73,7 +73,8 @@ fn swarm_with_large_configs() {
     assert_passes_within(64, &archive);
 }
 
-/// Names, references and links that one image may need, as `--limit references` counts them: see the description of that limit.
+/// Names, references and links that one image may need, as `--limit references` counts them: see the description of
+/// that limit.
 const PER_IMAGE: u64 = 25;
 
 /// With this number for each image, 60,000 images need a tenth of the default limit.

@@ -127,7 +127,8 @@ fn check(name: &str, intact: &[u8], mishaps: &[Mishap], random: &mut Random) {
             continue;
         }
 
-        // Next to other data, an empty dump or a zeroed `.db` file is only a warning, and an empty `.db` file is normal.
+        // Next to other data, an empty dump or a zeroed `.db` file is only a warning, and an empty `.db` file is
+        // normal.
         let is_doubtful = matches!(mishap, Mishap::Emptied | Mishap::Zeroed | Mishap::FirstBlockZeroed);
         let strict = VerifyOptions { fail_on_warning: is_doubtful, ..allowing_unknown() };
         let in_tar = site(name, &content);

@@ -64,7 +64,8 @@ fn two_backups_get_the_worse_of_their_verdicts() {
     let in_volume: Vec<Backup> = in_volume.filter(passes).collect();
     assert!(in_volume.len() >= 12, "only {} products are recognised in a directory", in_volume.len());
 
-    // Some formats consist of a fixed list of members. With anything else in it, an archive is no longer of that format.
+    // Some formats consist of a fixed list of members. With anything else in it, an archive is no longer of that
+    // format.
     let allows_other_members = |backup: &&Backup| {
         let mut members = backup.members.clone();
         add(&mut members, "v/b/notes.txt", b"bread");

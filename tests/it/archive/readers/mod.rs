@@ -1,4 +1,5 @@
-//! Compares the files that GNU tar, bsdtar, Python and BusyBox restore from an archive with the content that veritar hashes.
+//! Compares the files that GNU tar, bsdtar, Python and BusyBox restore from an archive with the content that veritar
+//! hashes.
 
 mod misplaced;
 mod mutation;

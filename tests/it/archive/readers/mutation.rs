@@ -1,5 +1,5 @@
-//! Changes headers of valid archives at random. If veritar passes an archive, all readers must restore the content that it
-//! hashed.
+//! Changes headers of valid archives at random. If veritar passes an archive, all readers must restore the content that
+//! it hashed.
 //!
 //! A test run takes a second. To search longer, for example for an hour:
 //!
@@ -24,8 +24,8 @@ use crate::build::tarball::pax_records;
 use crate::support::rows::read;
 use crate::support::{options, secrets, whole};
 
-/// Findings about members that overwrite each other. The result then depends on how a program extracts, not on how it reads the
-/// archive.
+/// Findings about members that overwrite each other. The result then depends on how a program extracts, not on how it
+/// reads the archive.
 const CONFLICTS: [&str; 4] = ["entry/duplicate", "entry/through-link", "entry/kind-changed", "entry/link-outside"];
 
 /// Seeds that found a defect.
@@ -103,7 +103,8 @@ fn differences(bytes: &[u8], readers: &mut Readers, counts: &mut Counts) -> Vec<
         if error.contains("Unrecognized archive format") && tree.is_empty() {
             continue;
         }
-        // Python extracts a volume label as an empty file, and lists incremental archives under other names, as BusyBox does.
+        // Python extracts a volume label as an empty file, and lists incremental archives under other names, as BusyBox
+        // does.
         if ["python", "busybox"].contains(&reader) {
             if codes.contains(&"tar/incremental") || codes.contains(&"tar/access-times") {
                 continue;

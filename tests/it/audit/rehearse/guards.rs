@@ -4,7 +4,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use super::{Rehearsals, are_static};
-use crate::support::engine::{Engine, port};
+use crate::support::engine::Engine;
+use crate::support::ports::port;
 
 const IMAGE: &str = "rehearsed:1";
 const NO_RUNTIME: &str = "--add-runtime off=/bin/false --default-runtime off";

@@ -14,8 +14,9 @@ use crate::build::base64;
 use crate::build::raft::{Wal, clear};
 use crate::build::tarball::Tarball;
 use crate::probe::raft::swarm_files;
-use crate::support::engine::{Engine, port};
+use crate::support::engine::Engine;
 use crate::support::launch::{veritar, wrapper};
+use crate::support::ports::port;
 use crate::support::{at, by_tier, executable};
 
 const ENGINE: [&str; 2] = ["dockerd", "containerd"];

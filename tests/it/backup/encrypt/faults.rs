@@ -1,4 +1,5 @@
-//! Writers that fail, and encoders that are dropped: the output is never a complete archive, and errors are returned unchanged.
+//! Writers that fail, and encoders that are dropped: the output is never a complete archive, and errors are returned
+//! unchanged.
 
 use std::io::{self, ErrorKind, Write};
 

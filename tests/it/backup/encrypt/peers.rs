@@ -78,8 +78,8 @@ fn gpg_decrypts_with_a_passphrase() {
     assert!(!listing.contains("compressed"), "{listing}");
 }
 
-/// Sizes at which a length gets another octet (RFC 4880, section 4.2.2), or at which a part of 2^18 bytes is full. The literal
-/// packet has 6 bytes before the content; the encrypted one has a prefix of 18 bytes and two headers.
+/// Sizes at which a length gets another octet (RFC 4880, section 4.2.2), or at which a part of 2^18 bytes is full. The
+/// literal packet has 6 bytes before the content; the encrypted one has a prefix of 18 bytes and two headers.
 #[test]
 fn gpg_decrypts_messages_of_all_edge_sizes() {
     let Some(gpg) = Gpg::start() else { return };

@@ -1,5 +1,5 @@
-//! Backups of other products around containers: saved images, Kubernetes, GitLab, Home Assistant. The layouts are those of real archives
-//! of docker 20.10 and skopeo 1.9, and otherwise of the products' source code.
+//! Backups of other products around containers: saved images, Kubernetes, GitLab, Home Assistant. The layouts are those
+//! of real archives of docker 20.10 and skopeo 1.9, and otherwise of the products' source code.
 
 use std::io::Write as _;
 

@@ -1,5 +1,5 @@
-//! Backups that carry their own checksums: snapshots of Consul, Nomad and Vault, and backups of PostgreSQL. Built after the documentation
-//! and source code of these products, without veritar's code.
+//! Backups that carry their own checksums: snapshots of Consul, Nomad and Vault, and backups of PostgreSQL. Built after
+//! the documentation and source code of these products, without veritar's code.
 
 use std::fmt::Write as _;
 

@@ -57,9 +57,9 @@ pub fn legacy() -> Vec<Member> {
     members
 }
 
-/// The certificates and the key of a node after `docker swarm ca --rotate`, by file name: that of the node comes with that of the new CA,
-/// signed by the old one. Each expires at the start of a year. The key gets the headers of `old_key`, which hold the key of the log. An engine
-/// crashes if the certificate names another cluster than the log.
+/// The certificates and the key of a node after `docker swarm ca --rotate`, by file name: that of the node comes with
+/// that of the new CA, signed by the old one. Each expires at the start of a year. The key gets the headers of
+/// `old_key`, which hold the key of the log. An engine crashes if the certificate names another cluster than the log.
 pub fn certificates(
     cluster: &str,
     unit: &str,

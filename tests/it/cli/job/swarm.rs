@@ -1,5 +1,5 @@
-//! A swarm of three nodes runs the script that `veritar job swarm` prints. One node is lost meanwhile, and one archive needs more memory than
-//! a container has.
+//! A swarm of three nodes runs the script that `veritar job swarm` prints. One node is lost meanwhile, and one archive
+//! needs more memory than a container has.
 //!
 //! `VERITAR_SWARM_ARCHIVES=500` sets the number of archives.
 

@@ -1,5 +1,5 @@
-//! Compares veritar with sequoia-openpgp and with the `gpg` of this machine, on every OpenPGP file of the corpora. What they
-//! read, veritar must read to the same bytes, or a list has the reason why not.
+//! Compares veritar with sequoia-openpgp and with the `gpg` of this machine, on every OpenPGP file of the corpora. What
+//! they read, veritar must read to the same bytes, or a list has the reason why not.
 
 use std::collections::BTreeSet;
 use std::io::Read as _;

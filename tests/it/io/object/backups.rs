@@ -134,7 +134,7 @@ fn archives_can_be_locked() {
     const TEST: &str = "archives_can_be_locked";
     let Some(server) = servers::seaweed(TEST) else { return };
     if std::process::Command::new("curl").arg("--version").output().is_err() {
-        return println!("skipped {TEST}: curl is not installed");
+        return crate::support::report_missing_program(TEST, "curl");
     }
     let folder = scratch();
     let storage = storage(folder.path());

@@ -1,4 +1,5 @@
-//! Which settings and credentials are used, if there are several. All services stand in for the real ones on this machine.
+//! Which settings and credentials are used, if there are several. All services stand in for the real ones on this
+//! machine.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -100,7 +101,8 @@ fn a_named_profile_wins_in_a_container() {
     assert_eq!(store.requests().len(), count);
 }
 
-/// GitHub's documentation on OpenID Connect describes the first request, and <https://google.aip.dev/auth/4117> the others.
+/// GitHub's documentation on OpenID Connect describes the first request, and <https://google.aip.dev/auth/4117> the
+/// others.
 #[test]
 fn a_job_of_github_actions_reads_from_google() {
     let folder = scratch();

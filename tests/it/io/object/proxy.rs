@@ -22,8 +22,8 @@ pub enum Fault {
     OtherRange,
     /// After so many answers, the credentials have expired.
     Expired(usize),
-    /// Requests whose address contains the first text never reach the store, and get the second as answer. Unlike the others, this is also for
-    /// requests that are not for parts.
+    /// Requests whose address contains the first text never reach the store, and get the second as answer. Unlike the
+    /// others, this is also for requests that are not for parts.
     Answer(&'static str, &'static str),
     /// Calls a function before it answers the request with this number.
     Before(usize, Arc<dyn Fn() + Send + Sync>),

@@ -1,7 +1,8 @@
-//! Starts object stores by others: SeaweedFS for S3, Azurite, and a fake of Google Cloud Storage. `.ci/run` installs them.
+//! Starts object stores by others: SeaweedFS for S3, Azurite, and a fake of Google Cloud Storage. `.ci/run` installs
+//! them.
 
 use std::io::{Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -40,15 +41,14 @@ impl Drop for Server {
 fn installed(test: &str, path: &str) -> Option<PathBuf> {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(path);
     if !program.exists() {
-        println!("skipped {test}: {path} is not installed in target/tmp");
+        crate::support::report_missing_program(test, path);
     }
     program.exists().then_some(program)
 }
 
 /// Ports that are free now.
 pub fn free_ports<const COUNT: usize>() -> [u16; COUNT] {
-    let listeners = [(); COUNT].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    listeners.map(|listener| listener.local_addr().unwrap().port())
+    std::array::from_fn(|_| crate::support::ports::port())
 }
 
 /// Starts a server, and waits until it answers on `port`.

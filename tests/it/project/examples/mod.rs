@@ -1,4 +1,5 @@
-//! The files in `examples/`: schemas of others accept them, and their commands verify a folder of backups. The workflows of this project.
+//! The files in `examples/`: schemas of others accept them, and their commands verify a folder of backups. The
+//! workflows of this project.
 
 use std::fs;
 use std::path::Path;
@@ -57,7 +58,8 @@ fn workflows_are_valid_and_call_the_lists_of_checks() {
     }
 }
 
-/// Checks a file against the schema of the program that reads it, and returns its commands, one a line. `None` if `test` is skipped.
+/// Checks a file against the schema of the program that reads it, and returns its commands, one a line. `None` if
+/// `test` is skipped.
 pub fn commands_in(file: &Path, test: &str) -> Option<String> {
     if !program(test, "python3") {
         return None;

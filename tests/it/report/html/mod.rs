@@ -21,7 +21,8 @@ fn veritar(folder: &Path, arguments: &[&str]) -> Output {
     launch::veritar().args(arguments).current_dir(folder).output().unwrap()
 }
 
-/// Opens the page with more scripts, which its policy is made to allow. The last one calls `report` with a list of problems.
+/// Opens the page with more scripts, which its policy is made to allow. The last one calls `report` with a list of
+/// problems.
 fn problems(page: &Path, checks: &str) -> Vec<String> {
     let axe = std::fs::read_to_string(AXE).unwrap_or_else(|_| {
         println!("accessibility not checked: {AXE} is missing; `npm install --prefix target/tmp axe-core` installs it");

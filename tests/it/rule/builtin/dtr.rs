@@ -1,4 +1,5 @@
-//! Metadata backups of DTR and MSR in which rows are missing or empty. All numbers are contiguous: only the content shows the loss.
+//! Metadata backups of DTR and MSR in which rows are missing or empty. All numbers are contiguous: only the content
+//! shows the loss.
 
 use std::collections::BTreeMap;
 

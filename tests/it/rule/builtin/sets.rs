@@ -1,5 +1,5 @@
-//! The built-in rule sets: the archives that they recognise, an archive that breaks each rule, and their coverage. The archives are
-//! generated, and the expectations do not come from the rule files.
+//! The built-in rule sets: the archives that they recognise, an archive that breaks each rule, and their coverage. The
+//! archives are generated, and the expectations do not come from the rule files.
 
 use std::collections::BTreeSet;
 
@@ -927,9 +927,9 @@ fn damage_snapshot(members: &mut [Member]) {
     *snapshot.content.as_mut().unwrap().iter_mut().nth_back(32).unwrap() ^= 1;
 }
 
-/// Rules that no content can break: the archive has one file name, with two versions ucp-2.1 is selected instead of ucp-2.0, the files
-/// beside a Raft log may be missing or hold anything, a table has one name, only `pg_dump` writes the version of the server, and a folder has
-/// one certificate and one path.
+/// Rules that no content can break: the archive has one file name, with two versions ucp-2.1 is selected instead of
+/// ucp-2.0, the files beside a Raft log may be missing or hold anything, a table has one name, only `pg_dump` writes
+/// the version of the server, and a folder has one certificate and one path.
 const UNBREAKABLE: &[(&[&str], &str)] = &[
     (SWARM, "file-name"),
     (SWARM, "cluster"),

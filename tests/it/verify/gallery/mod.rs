@@ -1,7 +1,7 @@
 //! The gallery: healthy archives by many programs, and the verdict on each; writes `tests/evidence/gallery.md`.
 //!
-//! `archives.txt` lists the programs and their commands. Programs that are not installed are skipped by name. Only `just nightly` runs
-//! all.
+//! `archives.txt` lists the programs and their commands. Programs that are not installed are skipped by name. Only
+//! `just nightly` runs all.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
