@@ -54,17 +54,34 @@ impl DiffResult {
 impl ComparedSides<'_> {
     /// Returns the overall result. The sides only count as the same if everything could be compared.
     pub fn result(&self) -> DiffResult {
-        let (is_same, is_decided) = match &self.compared {
-            Compared::Members(differences) => {
+        if !self.compared.is_same() {
+            DiffResult::Different
+        } else if self.compared.is_conclusive() && !self.is_damaged {
+            DiffResult::Same
+        } else {
+            DiffResult::Undecided
+        }
+    }
+}
+
+impl Compared<'_> {
+    /// Whether no difference was found.
+    fn is_same(&self) -> bool {
+        match self {
+            Self::Members(differences) => differences.counts().is_same(),
+            Self::Content(old, new) => old == new,
+        }
+    }
+
+    /// Whether the comparison is enough to call the sides the same. It is not enough if some members could not be
+    /// compared, or if no member was found on both sides.
+    fn is_conclusive(&self) -> bool {
+        match self {
+            Self::Members(differences) => {
                 let counts = differences.counts();
-                (counts.is_same(), counts.undecided == 0 && counts.same > 0)
+                counts.undecided == 0 && counts.same > 0
             }
-            Compared::Content(old, new) => (old == new, true),
-        };
-        match (is_same, is_decided && !self.is_damaged) {
-            (false, _) => DiffResult::Different,
-            (true, true) => DiffResult::Same,
-            (true, false) => DiffResult::Undecided,
+            Self::Content(..) => true,
         }
     }
 }
@@ -78,37 +95,52 @@ pub fn write_diff(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<
         differences.iter().try_for_each(|difference| write_difference(out, &difference))?;
     }
 
-    write!(out, "{}: ", sides.result().as_str())?;
+    let result = sides.result();
+    write!(out, "{}: ", result.as_str())?;
     match &sides.compared {
-        Compared::Members(differences) => {
-            let DifferenceCounts { added, removed, moved, changed, same, undecided } = *differences.counts();
-            let numbers = [
-                (added, "added"),
-                (removed, "removed"),
-                (moved, "moved"),
-                (changed, "changed"),
-                (undecided, "without a digest to compare (list with --hash sha256)"),
-            ];
-            for (number, change) in numbers.into_iter().filter(|(number, _)| *number > 0) {
-                write!(out, "{number} {change}, ")?;
-            }
-            match (sides.result(), same) {
-                (DiffResult::Same, 1) => write!(out, "1 member"),
-                (DiffResult::Same, _) => write!(out, "{same} members"),
-                (DiffResult::Undecided, 0) if undecided == 0 => write!(out, "no members to compare"),
-                _ => write!(out, "{same} the same"),
-            }
+        Compared::Members(differences) => write_member_counts(out, differences.counts(), result)?,
+        Compared::Content(old, new) => write_content_comparison(out, old, new)?,
+    }
+    if sides.is_damaged {
+        write!(out, "; an archive is damaged, so there may be more differences")?;
+    }
+    writeln!(out)
+}
+
+/// Writes the counts of the summary line, such as `2 added, 1 changed, 40 the same`.
+fn write_member_counts(out: &mut dyn Write, counts: &DifferenceCounts, result: DiffResult) -> io::Result<()> {
+    let DifferenceCounts { added, removed, moved, changed, same, undecided } = *counts;
+    let labelled_counts = [
+        (added, "added"),
+        (removed, "removed"),
+        (moved, "moved"),
+        (changed, "changed"),
+        (undecided, "without a digest to compare (list with --hash sha256)"),
+    ];
+    for (count, label) in labelled_counts {
+        if count > 0 {
+            write!(out, "{count} {label}, ")?;
         }
-        Compared::Content(old, new) if old == new => {
-            write!(out, "{} members with the same content; owners, modes and times were not compared", new.members)
-        }
-        Compared::Content(old, new) => write!(
+    }
+
+    match result {
+        DiffResult::Same if same == 1 => write!(out, "1 member"),
+        DiffResult::Same => write!(out, "{same} members"),
+        DiffResult::Undecided if same == 0 && undecided == 0 => write!(out, "no members to compare"),
+        _ => write!(out, "{same} the same"),
+    }
+}
+
+fn write_content_comparison(out: &mut dyn Write, old: &ContentSummary, new: &ContentSummary) -> io::Result<()> {
+    if old == new {
+        write!(out, "{} members with the same content; owners, modes and times were not compared", new.members)
+    } else {
+        write!(
             out,
             "{} and {} members; a receipt does not list them, so compare the archives to see what differs",
             old.members, new.members
-        ),
-    }?;
-    writeln!(out, "{}", if sides.is_damaged { "; an archive is damaged, so there may be more differences" } else { "" })
+        )
+    }
 }
 
 fn write_difference(out: &mut dyn Write, difference: &Difference<'_>) -> io::Result<()> {

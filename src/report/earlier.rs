@@ -20,7 +20,7 @@ const DETECTORS: &[FormatDetector] = &[
     |input| prometheus::is_metrics(input),
 ];
 
-/// Whether a file is a complete report by veritar, in any format.
+/// Whether a file is a complete report that veritar wrote, in any format.
 ///
 /// # Errors
 /// The file could not be read.
@@ -35,10 +35,11 @@ pub fn is_report(file: &mut (impl BufRead + Seek)) -> io::Result<bool> {
 }
 
 fn is_evidence(input: &mut dyn BufRead) -> io::Result<bool> {
-    let mut text = Vec::new();
-    if input.fill_buf()?.first() == Some(&b'{') {
-        input.read_to_end(&mut text)?;
+    if input.fill_buf()?.first() != Some(&b'{') {
+        return Ok(false);
     }
+    let mut text = Vec::new();
+    input.read_to_end(&mut text)?;
     Ok(serde_json::from_slice(&text).is_ok_and(|envelope| evidence::is_evidence(&envelope)))
 }
 

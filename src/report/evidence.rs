@@ -65,14 +65,17 @@ impl SigningKey {
 #[derive(Default)]
 pub struct Claim {
     subjects: Vec<Value>,
-    /// Identifiers and digests of the rule sets.
+    /// The SHA-256 digest of each rule set, by its identifier.
     rules: BTreeMap<String, String>,
+    /// The codes of all errors.
     failed: BTreeSet<String>,
+    /// The codes of all warnings.
     warned: BTreeSet<String>,
 }
 
 impl Claim {
-    /// Adds an archive that was verified before `finished`.
+    /// Adds an archive. `finished` is the end of the run. It serves as the time of the verification if the record has
+    /// no such time.
     pub fn add_archive(&mut self, archive: &ArchiveRecord, finished: Timestamp) {
         self.subjects.extend(subject(archive, finished));
         self.add_findings(archive.findings.iter().map(|finding| (&*finding.code, finding.severity)));
@@ -98,7 +101,7 @@ impl Claim {
 /// Returns the signed envelope that states `claim` and the verdict, or `None` if no archive has a digest.
 pub fn write_intoto(claim: Claim, has_passed: bool, key: &SigningKey) -> Option<Value> {
     let payload = claim.into_statement(has_passed)?.to_string();
-    // DSSE signs the lengths and texts of the type and the payload.
+    // DSSE does not sign the payload alone. It signs the payload type and the payload, each preceded by its length.
     let message = format!("DSSEv1 {} {PAYLOAD_TYPE} {} {payload}", PAYLOAD_TYPE.len(), payload.len());
     Some(json!({
         "payloadType": PAYLOAD_TYPE,
@@ -112,10 +115,12 @@ impl Claim {
         if self.subjects.is_empty() {
             return None;
         }
-        let result = match (has_passed, self.warned.is_empty()) {
-            (false, _) => "FAILED",
-            (true, false) => "WARNED",
-            (true, true) => "PASSED",
+        let result = if !has_passed {
+            "FAILED"
+        } else if self.warned.is_empty() {
+            "PASSED"
+        } else {
+            "WARNED"
         };
         let tool = format!("{TOOL_NAME} {}", env!("CARGO_PKG_VERSION"));
         let configuration = self.rules.iter().map(|(id, sha256)| {
@@ -147,7 +152,7 @@ fn subject(archive: &ArchiveRecord, finished: Timestamp) -> Option<Value> {
     let mut annotations = json!({
         "verdict": archive.verdict,
         "made": archive.made,
-        // A stored result has its own time, which may be earlier than this report.
+        // If the result of an earlier verification was reused, the record has the time of that verification.
         "verified": archive.verified.unwrap_or(finished),
         "findings": findings.collect::<Vec<_>>(),
     });
@@ -157,18 +162,17 @@ fn subject(archive: &ArchiveRecord, finished: Timestamp) -> Option<Value> {
     Some(json!({ "name": archive.source, "digest": archive.digests, "annotations": annotations }))
 }
 
-/// Whether `envelope` has a statement by veritar.
+/// Whether `envelope` contains a statement that veritar wrote. Such a statement is recognised by the annotation
+/// `verified` on a subject.
 pub(crate) fn is_evidence(envelope: &Value) -> bool {
-    let payload = BASE64_STANDARD.decode(text(envelope, "payload")).unwrap_or_default();
+    let payload = BASE64_STANDARD.decode(string_field(envelope, "payload")).unwrap_or_default();
     let statement: Value = serde_json::from_slice(&payload).unwrap_or_default();
-    text(envelope, "payloadType") == PAYLOAD_TYPE
-        && list(&statement, "subject").any(|subject| subject.pointer("/annotations/verified").is_some())
+    let Some(subjects) = statement.get("subject").and_then(Value::as_array) else { return false };
+    string_field(envelope, "payloadType") == PAYLOAD_TYPE
+        && subjects.iter().any(|subject| subject.pointer("/annotations/verified").is_some())
 }
 
-fn list<'v>(value: &'v Value, name: &str) -> impl Iterator<Item = &'v Value> {
-    value.get(name).and_then(Value::as_array).into_iter().flatten()
-}
-
-fn text<'v>(value: &'v Value, name: &str) -> &'v str {
-    value.get(name).and_then(Value::as_str).unwrap_or_default()
+/// Returns a field of a JSON object, or an empty string if the field is missing or is not a string.
+fn string_field<'v>(object: &'v Value, name: &str) -> &'v str {
+    object.get(name).and_then(Value::as_str).unwrap_or_default()
 }

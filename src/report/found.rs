@@ -1,5 +1,6 @@
 //! Writes the members that a search found in several archives, and how each changed from one archive to the next.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use veritar_core::{EntryKind, counted, escaped, hex};
@@ -61,50 +62,71 @@ impl MemberChange {
 
 /// Pairs each member with its change from the previous one. `found` must be sorted by path, then by archive age.
 fn changes(found: &[FoundMember]) -> impl Iterator<Item = (&FoundMember, MemberChange)> {
-    let before = std::iter::once(None).chain(found.iter().map(Some));
-    found.iter().zip(before).map(|(now, before)| (now, MemberChange::between(before, now)))
+    let mut previous = None;
+    found.iter().map(move |current| {
+        let change = MemberChange::between(previous, current);
+        previous = Some(current);
+        (current, change)
+    })
 }
 
-/// Writes each path, followed by one line for each archive that has it. The last line says in how many of the searched
-/// `archives` anything was found.
+/// Writes each path, followed by one line for each archive that contains it. The last line says how many archives had a
+/// match. `archives` is the number of archives that were searched.
 ///
 /// # Errors
 /// The output could not be written.
 pub fn write_found(out: &mut dyn Write, found: &[FoundMember], archives: usize) -> io::Result<()> {
-    for (FoundMember { archive, member, decoded }, change) in changes(found) {
-        let decoded = decoded.as_deref();
+    for (version, change) in changes(found) {
         if change == MemberChange::First {
-            let path = decoded.and_then(|names| names.path.as_ref()).map_or(&*member.path, String::as_bytes);
-            let mark = decoded.map(DecodedNames::mark).unwrap_or_default();
-            writeln!(out, "{}{mark}", escaped(if path.is_empty() { b"." } else { path }))?;
+            write_path(out, version)?;
         }
-        let (time, size, content) = match (change, member.kind) {
-            // The columns stay empty, so that the versions that did change stand out.
-            (MemberChange::Same, _) => (String::new(), String::new(), String::new()),
-            (_, EntryKind::File) => {
-                let digest = member.sha256.map_or_else(|| "no digest".to_owned(), |digest| hex(&digest));
-                let shown = digest.get(..SHOWN_DIGITS).unwrap_or(&digest).to_owned();
-                (format_minute(member.mtime), member.size.to_string(), shown)
-            }
-            (_, kind) => {
-                let target = if member.target.is_empty() { "" } else { "-> " };
-                let link = decoded.and_then(|names| names.link.as_ref()).map_or(&*member.target, String::as_bytes);
-                let content = format!("{target}{}", escaped(link));
-                (format_minute(member.mtime), kind.as_str().to_owned(), content)
-            }
-        };
-        let archive = escaped(archive.as_bytes());
-        writeln!(out, "  {:<7}  {time:<16}  {size:>12}  {content:<SHOWN_DIGITS$}  {archive}", change.as_str())?;
+        write_version(out, version, change)?;
     }
 
-    let mut names: Vec<&str> = found.iter().map(|found| found.archive.as_str()).collect();
-    names.sort_unstable();
-    names.dedup();
-    let archives = counted(archives, "archive");
-    match names.len() {
-        0 => writeln!(out, "found in none of {archives}"),
-        count => writeln!(out, "found in {count} of {archives}"),
+    let matching_archives: BTreeSet<&str> = found.iter().map(|found| found.archive.as_str()).collect();
+    let searched = counted(archives, "archive");
+    match matching_archives.len() {
+        0 => writeln!(out, "found in none of {searched}"),
+        count => writeln!(out, "found in {count} of {searched}"),
     }
+}
+
+fn write_path(out: &mut dyn Write, found: &FoundMember) -> io::Result<()> {
+    let decoded = found.decoded.as_deref();
+    let decoded_path = decoded.and_then(|names| names.path.as_ref());
+    let path = decoded_path.map_or(&*found.member.path, String::as_bytes);
+    let mark = decoded.map(DecodedNames::mark).unwrap_or_default();
+    writeln!(out, "{}{mark}", escaped(if path.is_empty() { b"." } else { path }))
+}
+
+/// Writes the line that describes a member as it is in one archive.
+fn write_version(out: &mut dyn Write, found: &FoundMember, change: MemberChange) -> io::Result<()> {
+    let member = &found.member;
+    let (time, size_or_kind, content) = if change == MemberChange::Same {
+        // The columns stay empty, so that the versions that did change stand out.
+        (String::new(), String::new(), String::new())
+    } else if member.kind == EntryKind::File {
+        (format_minute(member.mtime), member.size.to_string(), short_digest(member))
+    } else {
+        (format_minute(member.mtime), member.kind.as_str().to_owned(), link_target(found))
+    };
+    let archive = escaped(found.archive.as_bytes());
+    writeln!(out, "  {:<7}  {time:<16}  {size_or_kind:>12}  {content:<SHOWN_DIGITS$}  {archive}", change.as_str())
+}
+
+fn short_digest(member: &ComparedMember<'_>) -> String {
+    let Some(digest) = member.sha256 else { return "no digest".to_owned() };
+    let mut digits = hex(&digest);
+    digits.truncate(SHOWN_DIGITS);
+    digits
+}
+
+/// Formats the target of a link as `-> target`. The result is empty for a member without a target.
+fn link_target(found: &FoundMember) -> String {
+    let arrow = if found.member.target.is_empty() { "" } else { "-> " };
+    let decoded_target = found.decoded.as_deref().and_then(|names| names.link.as_ref());
+    let target = decoded_target.map_or(&*found.member.target, String::as_bytes);
+    format!("{arrow}{}", escaped(target))
 }
 
 /// Writes a JSON object for each member and archive.

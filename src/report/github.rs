@@ -13,7 +13,7 @@ use crate::text::count_archives;
 /// GitHub shows at most this many errors for one step, and the same number of warnings.
 const MAX_ANNOTATIONS: usize = 10;
 
-/// GitHub drops summaries of more than 1 MiB. Archives that pass get half of this size, and the others get the rest.
+/// The size limit for the table rows of the step summary. GitHub drops a summary that is larger than 1 MiB.
 const MAX_SUMMARY_BYTES: usize = 900 << 10;
 
 /// The start of the last command, which gives the verdict on all archives.
@@ -48,10 +48,12 @@ pub fn write_github(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &V
     writeln!(out, "{TOTAL_COMMAND}{}", escape_message(&total(run.summary)))
 }
 
-/// Annotations of one kind.
+/// The annotations of one kind, which is either `error` or `warning`.
 struct Annotations {
     kind: &'static str,
+    /// The number of annotations that were added, including those beyond the limit.
     count: usize,
+    /// The commands for the first [`MAX_ANNOTATIONS`] annotations.
     commands: Vec<String>,
 }
 
@@ -62,21 +64,20 @@ impl Annotations {
 
     fn add(&mut self, file: Option<&str>, title: &str, message: &str) {
         self.count += 1;
-        if self.commands.len() < MAX_ANNOTATIONS {
-            let file = file
-                .map(|file| format!("file={},", escape_property(&escaped(file.as_bytes()).to_string())))
-                .unwrap_or_default();
-            self.commands.push(format!(
-                "::{} {file}title={}::{}",
-                self.kind,
-                escape_property(title),
-                escape_message(message)
-            ));
+        if self.commands.len() >= MAX_ANNOTATIONS {
+            return;
         }
+        let file_property = match file {
+            Some(file) => format!("file={},", escape_property(&escaped(file.as_bytes()).to_string())),
+            None => String::new(),
+        };
+        let (title, message) = (escape_property(title), escape_message(message));
+        self.commands.push(format!("::{} {file_property}title={title}::{message}", self.kind));
     }
 
     fn write(mut self, out: &mut dyn Write) -> io::Result<()> {
         if self.count > MAX_ANNOTATIONS {
+            // The last annotation that GitHub shows is replaced by one that says how many are missing.
             self.commands.truncate(MAX_ANNOTATIONS - 1);
             let (kind, more) = (self.kind, self.count - self.commands.len());
             self.commands.push(format!("::{kind} title=veritar::{more} more {kind}s; the summary lists the archives"));
@@ -124,7 +125,7 @@ pub fn write_github_summary(
             escape_html(&reason)
         );
         let rows = if archive.verdict == Overall::Pass { &mut passed } else { &mut failed };
-        // Each half has room for thousands of archives.
+        // Each of the two groups may use half of the limit, which is enough for thousands of archives.
         if rows.len() + row.len() > MAX_SUMMARY_BYTES / 2 {
             omitted += 1;
         } else {
@@ -144,15 +145,17 @@ fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-/// Whether `input` is complete output of [`write_github`].
+/// Whether `input` is the complete output of [`write_github`]. Every line must be a command, and the last one must
+/// give the verdict on all archives.
 pub(crate) fn is_github(input: &mut dyn BufRead) -> io::Result<bool> {
-    let (mut line, mut is_total) = (Vec::new(), false);
+    let mut line = Vec::new();
+    let mut ends_with_total = false;
     while input.read_until(b'\n', &mut line)? > 0 {
         if !(line.starts_with(b"::") && line.ends_with(b"\n")) {
             return Ok(false);
         }
-        is_total = line.starts_with(TOTAL_COMMAND.as_bytes());
+        ends_with_total = line.starts_with(TOTAL_COMMAND.as_bytes());
         line.clear();
     }
-    Ok(is_total)
+    Ok(ends_with_total)
 }

@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 use std::io::{self, BufRead, Write};
 
-use veritar_verify::document::Overall;
+use veritar_verify::document::{ArchiveRecord, Overall};
 
 use crate::earlier::starts_with;
 use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};
@@ -35,32 +35,33 @@ pub fn write_junit(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Ve
     )?;
     writeln!(out, "<properties><property name=\"version\" value=\"{}\"/></properties>", env!("CARGO_PKG_VERSION"))?;
     for archive in archives {
-        let archive = archive?;
-        let name = escaped(&archive.name());
-        write!(
-            out,
-            "<testcase name=\"{name}\" classname=\"veritar.archives\" time=\"{:.3}\"",
-            archive.seconds.unwrap_or_default()
-        )?;
-        if archive.verdict == Overall::Pass {
-            writeln!(out, "/>")?;
-            continue;
-        }
-        let element = if archive.verdict == Overall::Fail { "failure" } else { "error" };
-        let (code, message) = archive.reason().unwrap_or_default();
-        let mut details = String::new();
-        for finding in archive.problems().take(MAX_FINDINGS) {
-            // Writing to a string cannot fail.
-            let _ = writeln!(details, "{}", finding.explained());
-        }
-        let (code, message, details) = (escaped(code), escaped(&message), escaped(&details));
-        writeln!(out, ">\n<{element} type=\"{code}\" message=\"{message}\">{details}</{element}>\n</testcase>")?;
+        write_test_case(out, &archive?)?;
     }
     let interrupted = if summary.unverified > 0 { "interrupted: archives are missing here" } else { "" };
     writeln!(out, "<system-out></system-out>\n<system-err>{interrupted}</system-err>\n</testsuite>\n{END}")
 }
 
-/// Escapes the characters that are markup in XML. Control characters, which XML forbids, have been escaped before.
+fn write_test_case(out: &mut dyn Write, archive: &ArchiveRecord) -> io::Result<()> {
+    let name = escaped(&archive.name());
+    let seconds = archive.seconds.unwrap_or_default();
+    write!(out, "<testcase name=\"{name}\" classname=\"veritar.archives\" time=\"{seconds:.3}\"")?;
+    if archive.verdict == Overall::Pass {
+        return writeln!(out, "/>");
+    }
+
+    let element = if archive.verdict == Overall::Fail { "failure" } else { "error" };
+    let (code, message) = archive.reason().unwrap_or_default();
+    let mut details = String::new();
+    for finding in archive.problems().take(MAX_FINDINGS) {
+        // Writing to a string cannot fail.
+        let _ = writeln!(details, "{}", finding.explained());
+    }
+    let (code, message, details) = (escaped(code), escaped(&message), escaped(&details));
+    writeln!(out, ">\n<{element} type=\"{code}\" message=\"{message}\">{details}</{element}>\n</testcase>")
+}
+
+/// Escapes the characters that are markup in XML. The caller must already have escaped control characters, which XML
+/// forbids.
 fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
@@ -75,11 +76,12 @@ fn escaped(text: &str) -> String {
     escaped
 }
 
-/// Whether `input` is a complete document by [`write_junit`].
+/// Whether `input` is a complete document that [`write_junit`] wrote.
 pub(crate) fn is_junit(input: &mut dyn BufRead) -> io::Result<bool> {
-    let mut rest = Vec::new();
-    if starts_with(input, START)? {
-        input.read_to_end(&mut rest)?;
+    if !starts_with(input, START)? {
+        return Ok(false);
     }
+    let mut rest = Vec::new();
+    input.read_to_end(&mut rest)?;
     Ok(rest.trim_ascii_end().ends_with(END.as_bytes()))
 }

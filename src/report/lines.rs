@@ -7,6 +7,7 @@ use std::io::{self, BufRead};
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, counted};
+use veritar_verify::Outcome;
 use veritar_verify::document::Overall;
 
 use crate::archive_report::ArchiveReport;
@@ -26,18 +27,17 @@ const MAX_FINDINGS: usize = 9;
 /// # Errors
 /// The output could not be written.
 pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
-    let ArchiveReport::Outcome(outcome) = report else { return write_report(out, report, verbose) };
-    if verbose {
-        return write_report(out, report, verbose);
-    }
-    let overall = report.verdict();
+    let outcome = match report {
+        ArchiveReport::Outcome(outcome) if !verbose => outcome,
+        _ => return write_report(out, report, verbose),
+    };
     let subject = subject(report);
     if lacks_only_rules(outcome) {
         return out.headline(&subject, &count_problems(outcome));
     }
 
     let warning_count = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning).count();
-    let warnings = if overall == Overall::Pass && warning_count > 0 {
+    let warnings = if report.verdict() == Overall::Pass && warning_count > 0 {
         format!(", {}", counted(warning_count, "warning"))
     } else {
         String::new()
@@ -46,18 +46,28 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
 
     let Some(deciding) = deciding_finding(outcome) else { return Ok(()) };
     explain_finding(out, deciding, &location(deciding, outcome))?;
+    write_equally_severe_findings(out, outcome, deciding)?;
+    write_repair_advice(out, outcome, deciding)
+}
 
+/// Writes the other findings that have the same severity as the `deciding` one, up to [`MAX_FINDINGS`].
+fn write_equally_severe_findings(out: &mut dyn TextWriter, outcome: &Outcome, deciding: &Finding) -> io::Result<()> {
     let is_other = |finding: &&Finding| finding.severity == deciding.severity && !std::ptr::eq(*finding, deciding);
-    let others = || outcome.findings.iter().filter(is_other);
-    for finding in others().take(MAX_FINDINGS) {
+    let mut others = outcome.findings.iter().filter(is_other);
+    for finding in others.by_ref().take(MAX_FINDINGS) {
         write_finding_at(out, finding, &location(finding, outcome))?;
     }
-    match others().count().saturating_sub(MAX_FINDINGS) {
-        0 => {}
-        more => writeln!(out, "{more} more are shown if this archive is verified alone")?,
-    }
 
-    // Findings on whether a repair is possible are less severe, but they tell the user what to do next.
+    let more = others.count();
+    if more > 0 {
+        writeln!(out, "{more} more are shown if this archive is verified alone")?;
+    }
+    Ok(())
+}
+
+/// Writes the findings that say whether the archive can be repaired, because they tell the user what to do next. The
+/// compact report leaves out all other findings that are less severe than the `deciding` one.
+fn write_repair_advice(out: &mut dyn TextWriter, outcome: &Outcome, deciding: &Finding) -> io::Result<()> {
     for finding in &outcome.findings {
         let is_about_repair = [&code::SOURCE_REPAIRABLE, &code::SOURCE_NOT_REPAIRABLE].contains(&finding.code);
         if is_about_repair && finding.severity < deciding.severity {
@@ -83,21 +93,27 @@ pub fn write_summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Re
 /// Whether `input` is one complete report on several archives, without styles. Its first line must begin with a
 /// verdict, and its last line must be the only summary line.
 pub(crate) fn is_lines(input: impl BufRead) -> io::Result<bool> {
-    let (mut totals, mut last) = (0, String::new());
-    for (number, line) in input.lines().enumerate() {
-        last = match line {
+    let mut summary_lines = 0;
+    let mut ends_with_summary = false;
+    for (index, line) in input.lines().enumerate() {
+        let line = match line {
+            Ok(line) => line,
+            // The file is not UTF-8.
             Err(error) if error.kind() == io::ErrorKind::InvalidData => return Ok(false),
-            line => line?,
+            Err(error) => return Err(error),
         };
-        if number == 0 && after_verdict(&last).is_none() {
+        if index == 0 && after_verdict(&line).is_none() {
             return Ok(false);
         }
-        totals += usize::from(is_summary(&last));
+        ends_with_summary = is_summary(&line);
+        if ends_with_summary {
+            summary_lines += 1_usize;
+        }
     }
-    Ok(totals == 1 && is_summary(&last))
+    Ok(summary_lines == 1 && ends_with_summary)
 }
 
-/// The rest of a line that begins with a verdict.
+/// Returns the text after the verdict that begins `line`, or `None` if the line does not begin with a verdict.
 fn after_verdict(line: &str) -> Option<&str> {
     let (word, rest) = line.split_once(' ')?;
     Overall::ALL.iter().any(|verdict| verdict.as_str().to_uppercase() == word).then_some(rest)
@@ -105,10 +121,13 @@ fn after_verdict(line: &str) -> Option<&str> {
 
 /// Whether `line` is a summary line, such as `FAIL 3 of 12 archives: 2 pass, 1 fail (…)`.
 fn is_summary(line: &str) -> bool {
-    let Some((counted, verdicts)) = after_verdict(line).and_then(|rest| rest.split_once(": ")) else { return false };
-    let mut words = counted.split(' ');
-    let has_number = |word: Option<&str>| word.is_some_and(|word| word.parse::<usize>().is_ok());
-    has_number(words.next())
-        && matches!(words.next_back(), Some("archive" | "archives"))
-        && (verdicts == "none verified" || has_number(verdicts.split(' ').next()))
+    let Some(rest) = after_verdict(line) else { return false };
+    let Some((total, counts_by_verdict)) = rest.split_once(": ") else { return false };
+
+    let is_total = starts_with_number(total) && (total.ends_with(" archive") || total.ends_with(" archives"));
+    is_total && (counts_by_verdict == "none verified" || starts_with_number(counts_by_verdict))
+}
+
+fn starts_with_number(text: &str) -> bool {
+    text.split(' ').next().is_some_and(|word| word.parse::<usize>().is_ok())
 }

@@ -36,7 +36,7 @@ pub(crate) trait PrintableRecord {
     /// Returns the code and message of the first problem, or of the read error. Returns `None` if there is neither.
     fn reason(&self) -> Option<(&str, String)>;
 
-    /// Its name, escaped.
+    /// Returns the name of the archive, with unprintable characters escaped.
     fn name(&self) -> String;
 }
 
@@ -83,7 +83,8 @@ impl PrintableFinding for Finding {
     }
 
     fn member(&self) -> Option<String> {
-        Some(escaped_short(&self.entry.clone()?.into_bytes().unwrap_or_default()))
+        let path = self.entry.clone()?.into_bytes().unwrap_or_default();
+        Some(escaped_short(&path))
     }
 
     fn explained(&self) -> String {
@@ -99,15 +100,18 @@ impl VerificationRun<'_> {
     /// directory or is not a file.
     pub(crate) fn path_in_directory(&self, source: &str) -> Option<String> {
         let path = Path::new(source);
-        let below = if path.is_absolute() { path.strip_prefix(self.folder).ok()? } else { path };
+        let relative = if path.is_absolute() { path.strip_prefix(self.folder).ok()? } else { path };
         let mut names = Vec::new();
-        for component in below.components() {
+        for component in relative.components() {
             match component {
                 Component::Normal(name) => names.push(name.to_str()?),
                 Component::CurDir => {}
                 _ => return None,
             }
         }
-        (!names.is_empty() && source != "standard input").then(|| names.join("/"))
+        if names.is_empty() || source == "standard input" {
+            return None;
+        }
+        Some(names.join("/"))
     }
 }

@@ -31,7 +31,7 @@ pub struct Metric<'m> {
 }
 
 impl Metrics {
-    /// Begins a gauge. `name` ends with its unit.
+    /// Begins a gauge, which is a metric whose value can rise and fall. By convention, `name` ends with the unit.
     pub fn gauge(&mut self, name: &str, help: &str) -> Metric<'_> {
         let name = format!("{PREFIX}{name}");
         let _ = writeln!(self.0, "# HELP {name} {help}\n# TYPE {name} gauge");
@@ -59,45 +59,55 @@ fn escaped_label(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
 
-/// The name, the help text and the value function of a metric that every archive has. The function receives the archive
-/// and the end of the run as a Unix timestamp.
-type ArchiveMetric = (&'static str, &'static str, fn(&ArchiveRecord, i64) -> Option<f64>);
+/// A metric that has one sample for each archive.
+struct ArchiveMetric {
+    name: &'static str,
+    help: &'static str,
+    /// Computes the sample, or returns `None` if the archive has none. `run_end` is a Unix timestamp.
+    value: fn(archive: &ArchiveRecord, run_end: i64) -> Option<f64>,
+}
 
 const ARCHIVE_METRICS: &[ArchiveMetric] = &[
-    (
-        "archive_verdict",
-        "Verdict on the archive, as the exit code: 0 pass, 1 fail, 3 inconclusive, 4 error.",
-        |archive, _| match archive.verdict {
+    ArchiveMetric {
+        name: "archive_verdict",
+        help: "Verdict on the archive, as the exit code: 0 pass, 1 fail, 3 inconclusive, 4 error.",
+        value: |archive, _| match archive.verdict {
             Overall::Pass => Some(0.0),
             Overall::Fail => Some(1.0),
             Overall::Inconclusive => Some(3.0),
             Overall::Error => Some(4.0),
         },
-    ),
-    (
-        "archive_last_success_timestamp_seconds",
-        "When the archive passed, in seconds since 1970; 0 if it did not pass in the last run.",
-        |archive, now| Some(if archive.verdict == Overall::Pass { seconds(now) } else { 0.0 }),
-    ),
-    (
-        "archive_backup_timestamp_seconds",
-        "When the backup was taken, or else the time of its newest member, in seconds since 1970.",
-        |archive, _| Some(seconds(archive.made.or(archive.newest_member)?.as_second())),
-    ),
-    (
-        "archive_modified_timestamp_seconds",
-        "When the archive file was last modified, in seconds since 1970.",
-        |archive, _| Some(seconds(archive.modified?.as_second())),
-    ),
-    ("archive_entries", "Number of members in the archive.", |archive, _| {
-        archive.error.is_none().then(|| count(archive.entries))
-    }),
-    ("archive_size_bytes", "Size of the archive file.", |archive, _| {
-        archive.error.is_none().then(|| count(archive.bytes))
-    }),
-    ("archive_verification_seconds", "How long the verification of the archive took.", |archive, _| {
-        Some(archive.seconds.unwrap_or_default())
-    }),
+    },
+    ArchiveMetric {
+        name: "archive_last_success_timestamp_seconds",
+        help: "When the archive passed, in seconds since 1970; 0 if it did not pass in the last run.",
+        value: |archive, run_end| Some(if archive.verdict == Overall::Pass { seconds(run_end) } else { 0.0 }),
+    },
+    ArchiveMetric {
+        name: "archive_backup_timestamp_seconds",
+        help: "When the backup was taken, or else the time of its newest member, in seconds since 1970.",
+        value: |archive, _| Some(seconds(archive.made.or(archive.newest_member)?.as_second())),
+    },
+    ArchiveMetric {
+        name: "archive_modified_timestamp_seconds",
+        help: "When the archive file was last modified, in seconds since 1970.",
+        value: |archive, _| Some(seconds(archive.modified?.as_second())),
+    },
+    ArchiveMetric {
+        name: "archive_entries",
+        help: "Number of members in the archive.",
+        value: |archive, _| archive.error.is_none().then(|| count(archive.entries)),
+    },
+    ArchiveMetric {
+        name: "archive_size_bytes",
+        help: "Size of the archive file.",
+        value: |archive, _| archive.error.is_none().then(|| count(archive.bytes)),
+    },
+    ArchiveMetric {
+        name: "archive_verification_seconds",
+        help: "How long the verification of the archive took.",
+        value: |archive, _| Some(archive.seconds.unwrap_or_default()),
+    },
 ];
 
 /// Writes metrics about the run and its archives.
@@ -109,63 +119,103 @@ pub fn write_prometheus(
     archives: ReportedArchives<'_>,
     run: &VerificationRun<'_>,
 ) -> io::Result<()> {
-    let summary = run.summary;
-    // The archives are keyed by name, so that one that is given twice does not produce duplicate samples.
-    let mut shown = BTreeMap::new();
-    for archive in archives {
-        let mut archive = archive?;
-        archive.findings.clear();
-        let is_shown = summary.archives() <= MAX_ARCHIVES || archive.verdict != Overall::Pass;
-        if is_shown && shown.len() < MAX_ARCHIVES {
-            match shown.entry(archive.name()) {
-                Entry::Vacant(vacant) => {
-                    vacant.insert(archive);
-                }
-                // Different names that are not UTF-8 can look the same. An archive that did not pass takes precedence.
-                Entry::Occupied(mut other) if other.get().verdict == Overall::Pass => {
-                    other.insert(archive);
-                }
-                Entry::Occupied(_) => {}
-            }
-        }
-    }
+    let selected = select_archives(archives, run.summary.archives())?;
 
     let mut metrics = Metrics::default();
-    let mut counts = metrics.gauge("archives", "Number of verified archives by verdict.");
-    for verdict in Overall::ALL {
-        counts.sample(&[("verdict", verdict.as_str())], summary.count(verdict));
-    }
-    let now = run.finished.as_second();
-    metrics.gauge("run_end_timestamp_seconds", "When the last run ended, in seconds since 1970.").sample(&[], now);
-    let duration = run.finished.duration_since(run.started).as_secs_f64();
-    metrics.gauge("run_duration_seconds", "How long the last run took.").sample(&[], duration);
+    add_run_metrics(&mut metrics, run);
+    add_archive_metrics(&mut metrics, &selected, run.finished.as_second());
+    out.write_all(metrics.into_text().as_bytes())
+}
 
-    for (name, help, value) in ARCHIVE_METRICS {
-        let mut metric = metrics.gauge(name, help);
-        for (archive, record) in &shown {
-            let Some(value) = value(record, now) else { continue };
-            match archive.rsplit_once('/') {
-                Some((directory, _)) => {
-                    let directory = if directory.is_empty() { "/" } else { directory };
-                    metric.sample(&[("archive", archive), ("directory", directory)], value);
+/// Selects the archives that get their own samples, at most [`MAX_ARCHIVES`].
+///
+/// The result is keyed by name, so that an archive that was given twice does not produce duplicate samples.
+fn select_archives(
+    archives: ReportedArchives<'_>,
+    archive_count: usize,
+) -> io::Result<BTreeMap<String, ArchiveRecord>> {
+    let mut selected = BTreeMap::new();
+    for archive in archives {
+        let mut archive = archive?;
+        // No metric uses the findings, so they need not stay in memory.
+        archive.findings.clear();
+
+        let is_wanted = archive_count <= MAX_ARCHIVES || archive.verdict != Overall::Pass;
+        if !is_wanted || selected.len() >= MAX_ARCHIVES {
+            continue;
+        }
+        match selected.entry(archive.name()) {
+            Entry::Vacant(vacant) => {
+                vacant.insert(archive);
+            }
+            // Two different archives can have the same key if their names are not valid UTF-8. In that case, an
+            // archive that passed must not hide one that did not.
+            Entry::Occupied(mut earlier) => {
+                if earlier.get().verdict == Overall::Pass {
+                    earlier.insert(archive);
                 }
-                None => metric.sample(&[("archive", archive)], value),
             }
         }
     }
-    out.write_all(metrics.into_text().as_bytes())
+    Ok(selected)
+}
+
+fn add_run_metrics(metrics: &mut Metrics, run: &VerificationRun<'_>) {
+    let mut counts = metrics.gauge("archives", "Number of verified archives by verdict.");
+    for verdict in Overall::ALL {
+        counts.sample(&[("verdict", verdict.as_str())], run.summary.count(verdict));
+    }
+
+    let run_end = run.finished.as_second();
+    metrics.gauge("run_end_timestamp_seconds", "When the last run ended, in seconds since 1970.").sample(&[], run_end);
+
+    let duration = run.finished.duration_since(run.started).as_secs_f64();
+    metrics.gauge("run_duration_seconds", "How long the last run took.").sample(&[], duration);
+}
+
+fn add_archive_metrics(metrics: &mut Metrics, archives: &BTreeMap<String, ArchiveRecord>, run_end: i64) {
+    for definition in ARCHIVE_METRICS {
+        let mut metric = metrics.gauge(definition.name, definition.help);
+        for (name, archive) in archives {
+            let Some(value) = (definition.value)(archive, run_end) else { continue };
+            match parent_directory(name) {
+                Some(directory) => metric.sample(&[("archive", name), ("directory", directory)], value),
+                None => metric.sample(&[("archive", name)], value),
+            }
+        }
+    }
+}
+
+fn parent_directory(path: &str) -> Option<&str> {
+    let (directory, _) = path.rsplit_once('/')?;
+    Some(if directory.is_empty() { "/" } else { directory })
 }
 
 /// Adds the label `run` to every sample in the output of [`write_prometheus`].
 pub fn with_run_label(metrics: &str, run: &str) -> String {
-    let run = format!("run=\"{}\"", escaped_label(run));
-    let labelled = |line: &str| match (line.rsplit_once('}'), line.rsplit_once(' ')) {
-        _ if line.starts_with('#') => format!("{line}\n"),
-        (Some((sample, value)), _) => format!("{sample},{run}}}{value}\n"),
-        (None, Some((sample, value))) => format!("{sample}{{{run}}} {value}\n"),
-        (None, None) => format!("{line}\n"),
-    };
-    metrics.lines().map(labelled).collect()
+    let label = format!("run=\"{}\"", escaped_label(run));
+    let mut labelled = String::new();
+    for line in metrics.lines() {
+        labelled.push_str(&add_label(line, &label));
+        labelled.push('\n');
+    }
+    labelled
+}
+
+/// Adds `label` to a line that holds a sample. Other lines are returned unchanged.
+fn add_label(line: &str, label: &str) -> String {
+    if line.starts_with('#') {
+        return line.to_owned();
+    }
+    // `name{other} value` becomes `name{other,label} value`.
+    if let Some((name_and_labels, value)) = line.rsplit_once('}') {
+        return format!("{name_and_labels},{label}}}{value}");
+    }
+    // `name value` becomes `name{label} value`.
+    if let Some((name, value)) = line.rsplit_once(' ') {
+        return format!("{name}{{{label}}} {value}");
+    }
+    line.to_owned()
 }
 
 #[expect(clippy::cast_precision_loss, reason = "exact up to 2^53, and Prometheus stores the same type")]
@@ -178,7 +228,7 @@ fn seconds(number: i64) -> f64 {
     number as f64
 }
 
-/// Whether `input` begins like metrics by veritar.
+/// Whether `input` begins like the metrics that veritar writes.
 pub(crate) fn is_metrics(input: &mut dyn BufRead) -> io::Result<bool> {
     starts_with(input, "# HELP veritar_")
 }

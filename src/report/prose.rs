@@ -5,7 +5,7 @@
 
 use std::io::{self, Write};
 
-/// Narrower terminals have no room for an indented column, so nothing is wrapped on them.
+/// On a terminal with fewer columns than this, nothing is wrapped, because there is no room for indented text.
 const MIN_WIDTH: usize = 40;
 
 /// The indentation of the continuation lines of a headline.
@@ -82,7 +82,7 @@ fn layout(prefix: &str, text: &str, indent: usize, width: Option<usize>) -> Stri
         _ => return format!("{prefix}{text}"),
     };
 
-    // The line may also be broken at a space that ends the prefix.
+    // A space at the end of the prefix is treated as the separator before the first word, so the line can break there.
     let (prefix, mut separator) = match prefix.strip_suffix(' ') {
         Some(prefix) => (prefix, " "),
         None => (prefix, ""),
@@ -91,6 +91,7 @@ fn layout(prefix: &str, text: &str, indent: usize, width: Option<usize>) -> Stri
     let mut column = columns(prefix);
     for word in words(text) {
         let end = column.saturating_add(separator.len()).saturating_add(columns(word));
+        // A break only helps if it moves the word to the left, and it must replace a space.
         let can_break = !separator.is_empty() && !word.is_empty() && column > indent;
         if end > width && can_break {
             lines.push('\n');
@@ -117,8 +118,10 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Whether it is clear where each quoted command ends. A file name or a shell command can contain backticks of its own.
-/// That shows as an odd number of backticks, or as a closing backtick that follows a space or precedes a word.
+/// Whether it is clear where each quoted command ends.
+///
+/// It is unclear if a file name or a shell command contains backticks of its own. The signs of this are an odd number
+/// of backticks, or a closing backtick that looks like an opening one because it follows a space or precedes a word.
 fn has_paired_backticks(text: &str) -> bool {
     let mut parts = text.split('`').skip(1);
     while let Some(quoted) = parts.next() {
@@ -133,10 +136,14 @@ fn has_paired_backticks(text: &str) -> bool {
 /// The number of characters in `text`, without the escape sequences for styles.
 fn columns(text: &str) -> usize {
     let mut parts = text.split('\x1b');
-    let before_first_style = parts.next();
-    // A style is an escape character, parameters and the letter `m`.
-    let after_styles = parts.map(|part| part.split_once('m').map_or(part, |(_, visible)| visible));
-    before_first_style.into_iter().chain(after_styles).map(|visible| visible.chars().count()).sum()
+    let before_first_style = parts.next().unwrap_or_default();
+    let mut count = before_first_style.chars().count();
+    for part in parts {
+        // A style consists of the escape character, parameters and the letter `m`. The visible text follows.
+        let visible = part.split_once('m').map_or(part, |(_, visible)| visible);
+        count += visible.chars().count();
+    }
+    count
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{escaped_message, hex};
 use veritar_verify::document::{ArchiveRecord, TOOL_NAME};
 
-use crate::json as document;
+use crate::json::write_json;
 use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};
 
 const SCHEMA: &str = "https://json.schemastore.org/sarif-2.1.0.json";
@@ -17,7 +17,7 @@ const SCHEMA: &str = "https://json.schemastore.org/sarif-2.1.0.json";
 /// The rule for archives that could not be read. Such errors have no finding code, but every result needs a rule.
 const UNREADABLE: &str = "unreadable";
 
-/// Code scanning refuses files with more results:
+/// GitHub code scanning refuses a file that has more results than this:
 /// <https://docs.github.com/en/code-security/code-scanning/troubleshooting-sarif-uploads/results-exceed-limit>.
 const MAX_RESULTS: usize = 25_000;
 
@@ -26,44 +26,89 @@ const MAX_RESULTS: usize = 25_000;
 /// # Errors
 /// The output could not be written, or the archives could not be read.
 pub fn write_sarif(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
-    let driver = json!({ "name": TOOL_NAME, "version": env!("CARGO_PKG_VERSION"), "rules": rules() });
-    write!(out, "{{\"$schema\":\"{SCHEMA}\",\"version\":\"2.1.0\",\"runs\":[{{\"tool\":{{\"driver\":")?;
-    document::write_json(out, &driver)?;
-    write!(out, "}},\n\"results\":[")?;
-    let mut separator = "\n";
-    let mut write_result = |out: &mut dyn Write, result: &[u8]| {
-        out.write_all(separator.as_bytes())?;
-        separator = ",\n";
-        out.write_all(result)
-    };
+    write_start(out)?;
 
-    // Errors are written at once. Warnings are held back, because errors of later archives take precedence over them.
-    let mut errors = 0_usize;
-    let mut warnings = Vec::new();
-    let mut left_out = 0_usize;
+    let mut results = ResultWriter::default();
     for archive in archives {
-        for result in results(&archive?, run) {
-            let is_error = result.get("level").is_some_and(|level| level == "error");
-            let results_ahead = if is_error { errors } else { errors + warnings.len() };
-            if results_ahead >= MAX_RESULTS {
-                left_out += 1;
-                continue;
-            }
-            let mut text = Vec::new();
-            document::write_json(&mut text, &result)?;
-            if is_error {
-                errors += 1;
-                write_result(out, &text)?;
-            } else {
-                warnings.push(text);
-            }
+        for result in archive_results(&archive?, run) {
+            results.add(out, &result)?;
         }
     }
+    let left_out = results.finish(out)?;
 
-    let room = MAX_RESULTS.saturating_sub(errors);
-    left_out += warnings.len().saturating_sub(room);
-    warnings.iter().take(room).try_for_each(|warning| write_result(out, warning))?;
+    write_end(out, &invocation(run, left_out))
+}
 
+/// Writes the document up to the opening bracket of the `results` array.
+fn write_start(out: &mut dyn Write) -> io::Result<()> {
+    let driver = json!({ "name": TOOL_NAME, "version": env!("CARGO_PKG_VERSION"), "rules": rules() });
+    write!(out, "{{\"$schema\":\"{SCHEMA}\",\"version\":\"2.1.0\",\"runs\":[{{\"tool\":{{\"driver\":")?;
+    write_json(out, &driver)?;
+    write!(out, "}},\n\"results\":[")
+}
+
+/// Closes the `results` array, writes `invocation` and closes the document.
+fn write_end(out: &mut dyn Write, invocation: &Value) -> io::Result<()> {
+    write!(out, "\n],\n\"invocations\":[")?;
+    write_json(out, invocation)?;
+    writeln!(out, "]}}]}}")
+}
+
+/// Writes the elements of the `results` array, up to [`MAX_RESULTS`].
+///
+/// Errors are written at once. Warnings are held back, because errors of later archives take precedence over them.
+#[derive(Default)]
+struct ResultWriter {
+    /// The number of results that have been written.
+    written: usize,
+    /// The JSON text of each warning that is held back.
+    held_warnings: Vec<Vec<u8>>,
+    /// The number of results that exceeded the limit.
+    left_out: usize,
+}
+
+impl ResultWriter {
+    fn add(&mut self, out: &mut dyn Write, result: &Value) -> io::Result<()> {
+        let is_error = result.get("level").is_some_and(|level| level == "error");
+        let results_ahead = if is_error { self.written } else { self.written + self.held_warnings.len() };
+        if results_ahead >= MAX_RESULTS {
+            self.left_out += 1;
+            return Ok(());
+        }
+
+        let mut text = Vec::new();
+        write_json(&mut text, result)?;
+        if is_error {
+            self.write_element(out, &text)?;
+        } else {
+            self.held_warnings.push(text);
+        }
+        Ok(())
+    }
+
+    /// Writes as many of the held warnings as still fit. Returns the total number of results that were left out.
+    fn finish(mut self, out: &mut dyn Write) -> io::Result<usize> {
+        for warning in std::mem::take(&mut self.held_warnings) {
+            if self.written < MAX_RESULTS {
+                self.write_element(out, &warning)?;
+            } else {
+                self.left_out += 1;
+            }
+        }
+        Ok(self.left_out)
+    }
+
+    fn write_element(&mut self, out: &mut dyn Write, text: &[u8]) -> io::Result<()> {
+        let separator = if self.written == 0 { "\n" } else { ",\n" };
+        self.written += 1;
+        out.write_all(separator.as_bytes())?;
+        out.write_all(text)
+    }
+}
+
+/// Builds the SARIF invocation, which says when the run took place, whether it was completed, and how many results
+/// were left out.
+fn invocation(run: &VerificationRun<'_>, left_out: usize) -> Value {
     let mut invocation = json!({
         "executionSuccessful": run.summary.unverified == 0,
         "startTimeUtc": run.started.to_string(),
@@ -76,9 +121,7 @@ pub fn write_sarif(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Ve
         let notification = json!({ "level": "warning", "message": { "text": text } });
         invocation["toolExecutionNotifications"] = Value::from(vec![notification]);
     }
-    write!(out, "\n],\n\"invocations\":[")?;
-    document::write_json(out, &invocation)?;
-    writeln!(out, "]}}]}}")
+    invocation
 }
 
 fn rules() -> Vec<Value> {
@@ -110,34 +153,56 @@ fn level(severity: Severity) -> &'static str {
     }
 }
 
-fn results(archive: &ArchiveRecord, run: &VerificationRun<'_>) -> Vec<Value> {
-    let path = run.path_in_directory(&archive.source);
-    let scheme = if path.is_none() && archive.source.starts_with('/') { "file://" } else { "" };
-    let uri = format!("{scheme}{}", percent_encode(path.as_deref().unwrap_or(&archive.source)));
+/// Builds the results for one archive: its read error, if there is one, and then its errors and warnings.
+fn archive_results(archive: &ArchiveRecord, run: &VerificationRun<'_>) -> Vec<Value> {
+    let uri = archive_uri(&archive.source, run);
     let result = |code: &str, severity, message: String, member: Option<String>| {
-        let identity = [code, &archive.source, &message].join("\0");
-        let identity = blake3::hash(identity.as_bytes());
-        let mut location = json!({
-            // Code scanning shows only results with a line.
-            "physicalLocation": { "artifactLocation": { "uri": uri }, "region": { "startLine": 1 } },
-        });
-        if let Some(member) = member {
-            location["logicalLocations"] = json!([{ "fullyQualifiedName": member, "kind": "member" }]);
-        }
         json!({
             "ruleId": code,
             "level": level(severity),
             "message": { "text": message },
-            "locations": [location],
-            // Without this, code scanning would read the archive as text to recognise the result in the next run.
-            "partialFingerprints": { "primaryLocationLineHash": hex(identity.as_bytes().get(..8).unwrap_or_default()) },
+            "locations": [location(&uri, member.as_deref())],
+            "partialFingerprints": { "primaryLocationLineHash": fingerprint(code, &archive.source, &message) },
         })
     };
-    let unreadable =
-        archive.error.iter().map(|error| result(UNREADABLE, Severity::Error, escaped_message(error), None));
-    let findings =
-        archive.problems().map(|finding| result(&finding.code, finding.severity, finding.message(), finding.member()));
-    unreadable.chain(findings).collect()
+
+    let mut results = Vec::new();
+    if let Some(error) = &archive.error {
+        results.push(result(UNREADABLE, Severity::Error, escaped_message(error), None));
+    }
+    for finding in archive.problems() {
+        results.push(result(&finding.code, finding.severity, finding.message(), finding.member()));
+    }
+    results
+}
+
+/// Returns the URI of an archive. The URI is relative if the archive is inside the current directory.
+fn archive_uri(source: &str, run: &VerificationRun<'_>) -> String {
+    match run.path_in_directory(source) {
+        Some(relative_path) => percent_encode(&relative_path),
+        None if source.starts_with('/') => format!("file://{}", percent_encode(source)),
+        None => percent_encode(source),
+    }
+}
+
+fn location(archive_uri: &str, member: Option<&str>) -> Value {
+    let mut location = json!({
+        // An archive has no lines, but code scanning hides results that have no line number.
+        "physicalLocation": { "artifactLocation": { "uri": archive_uri }, "region": { "startLine": 1 } },
+    });
+    if let Some(member) = member {
+        location["logicalLocations"] = json!([{ "fullyQualifiedName": member, "kind": "member" }]);
+    }
+    location
+}
+
+/// Returns the hash by which code scanning recognises the same result in the next run. If a result had no fingerprint,
+/// code scanning would compute one by reading the archive as text.
+fn fingerprint(code: &str, source: &str, message: &str) -> String {
+    const FINGERPRINT_BYTES: usize = 8;
+
+    let hash = blake3::hash([code, source, message].join("\0").as_bytes());
+    hex(hash.as_bytes().get(..FINGERPRINT_BYTES).unwrap_or_default())
 }
 
 /// Percent-encodes a path for use in a URI.
@@ -152,7 +217,7 @@ fn percent_encode(path: &str) -> String {
     uri
 }
 
-/// Whether `input` is a complete document by [`write_sarif`].
+/// Whether `input` is a complete document that [`write_sarif`] wrote.
 pub(crate) fn is_sarif(input: impl Read) -> bool {
     #[derive(Deserialize)]
     struct Log {
@@ -181,7 +246,7 @@ mod tests {
     use veritar_verify::document::Overall;
 
     #[test]
-    fn errors_have_precedence_where_code_scanning_takes_no_more() {
+    fn errors_take_precedence_when_there_are_too_many_results() {
         let archive = |source: &str, severity: &str, count: usize| {
             let finding = json!({ "code": "tar/header", "severity": severity, "message": "damaged" });
             let findings = vec![finding; count];

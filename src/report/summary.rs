@@ -13,10 +13,11 @@ const MAX_NAMES: usize = 5;
 /// The number of archives with each verdict, and the names of the first archives that did not pass.
 #[derive(Debug, Clone, Default)]
 pub struct Summary {
+    /// The counts, in the order of [`Overall::ALL`].
     verdicts: [VerdictCount; Overall::ALL.len()],
-    /// Archives that were not verified, because the run was interrupted.
+    /// The number of archives that were not verified because the run was interrupted.
     pub unverified: usize,
-    /// Number of archives with each kind of warning, by its title.
+    /// Maps the title of each kind of warning to the number of archives that have it.
     pub warnings: BTreeMap<&'static str, usize>,
 }
 
@@ -38,8 +39,8 @@ impl Summary {
 
     /// Adds an archive.
     pub fn add(&mut self, source: &str, verdict: Overall) {
-        let count = Overall::ALL.iter().position(|known| *known == verdict).and_then(|at| self.verdicts.get_mut(at));
-        let Some(count) = count else { return };
+        let Some(index) = Overall::ALL.iter().position(|known| *known == verdict) else { return };
+        let Some(count) = self.verdicts.get_mut(index) else { return };
         count.archives += 1;
         if verdict != Overall::Pass && count.names.len() < MAX_NAMES {
             count.names.push(source.to_owned());
@@ -56,7 +57,7 @@ impl Summary {
         }
     }
 
-    /// Returns each verdict that occurred, with its number of archives and the names of the first of them.
+    /// Returns each verdict that occurred, with the number of archives that got it and the first few of their names.
     pub fn verdicts(&self) -> impl Iterator<Item = (Overall, usize, &[String])> {
         let counts = Overall::ALL.into_iter().zip(&self.verdicts);
         counts.filter(|(_, count)| count.archives > 0).map(|(verdict, count)| (verdict, count.archives, &*count.names))
@@ -72,10 +73,11 @@ impl Summary {
         self.verdicts.iter().map(|count| count.archives).sum()
     }
 
-    /// The verdict on all archives; inconclusive if there are none, or if some were not verified.
+    /// Returns the worst verdict of any archive. A run that would pass is inconclusive instead if it had no archives,
+    /// or if some were not verified.
     pub fn overall(&self) -> Overall {
-        let worst = [Overall::Fail, Overall::Error, Overall::Inconclusive];
-        match worst.into_iter().find(|verdict| self.count(*verdict) > 0) {
+        let worst_first = [Overall::Fail, Overall::Error, Overall::Inconclusive];
+        match worst_first.into_iter().find(|verdict| self.count(*verdict) > 0) {
             Some(verdict) => verdict,
             None if self.archives() == 0 || self.unverified > 0 => Overall::Inconclusive,
             None => Overall::Pass,

@@ -56,8 +56,8 @@ pub fn write_text(out: &mut dyn TextWriter, reports: &[ArchiveReport], verbose: 
 
 /// Whether `input` is exactly one complete report as [`write_text`] writes it without styles.
 ///
-/// Its first and last line, and no others, must begin with the same verdict on the same archive. Several reports in one
-/// file do not count, because such a file is a log that must not be overwritten.
+/// A report begins and ends with a line that starts with the verdict and the name of the archive. No line in between
+/// starts that way. A file with several reports does not count, because it is a log that must not be overwritten.
 pub(crate) fn is_text(input: impl BufRead) -> io::Result<bool> {
     match is_single_report(input.lines()) {
         // The file is not UTF-8.
@@ -73,17 +73,23 @@ fn is_single_report(mut lines: impl Iterator<Item = io::Result<String>>) -> io::
         return Ok(false);
     }
 
-    // The report on an archive that could not be read has a single line.
-    let Some(second) = lines.next().transpose()? else { return Ok(first.contains(": failed to ")) };
-    let facts_follow = second.is_empty() || second.starts_with("  ");
+    let Some(second) = lines.next().transpose()? else {
+        // A single line only counts if it is the report on an archive that could not be read.
+        return Ok(first.contains(": failed to "));
+    };
+    // The first line is followed by the indented table of facts, or by an empty line.
+    let is_second_line_valid = second.is_empty() || second.starts_with("  ");
 
+    let verdict_prefix = format!("{subject}: ");
+    let mut repeated_verdicts = 0_usize;
     let mut last = String::new();
-    let mut verdict_lines = 1;
     for line in lines {
         last = line?;
-        verdict_lines += usize::from(last.strip_prefix(subject).is_some_and(|rest| rest.starts_with(": ")));
+        if last.starts_with(&verdict_prefix) {
+            repeated_verdicts += 1;
+        }
     }
-    Ok(facts_follow && last.starts_with(subject) && verdict_lines == 2)
+    Ok(is_second_line_valid && repeated_verdicts == 1 && last.starts_with(subject))
 }
 
 /// Whether `word` is the first word of the verdict of a verification or an audit.
@@ -100,27 +106,31 @@ pub(crate) fn summary_line(summary: &Summary) -> String {
 
 /// Formats the number of archives with each verdict, and the names of the first archives that did not pass.
 pub(crate) fn count_archives(summary: &Summary) -> String {
-    let name = |name: &String| escaped_short(name.as_bytes());
-    let counts = summary.verdicts().map(|(verdict, count, names)| {
-        let listed: Vec<String> = names.iter().map(name).collect();
-        let more = match count.saturating_sub(names.len()) {
-            0 => String::new(),
-            more => format!(" and {more} more"),
-        };
-        let names = if names.is_empty() { String::new() } else { format!(" ({}{more})", listed.join(", ")) };
-        format!("{count} {}{names}", verdict.as_str())
-    });
-    let mut counts: Vec<String> = counts.collect();
-    if counts.is_empty() {
-        counts.push("none verified".to_owned());
-    }
-    let (archives, left) = (summary.archives(), summary.unverified);
-    let total = counted(archives + left, "archive");
-    let counts = counts.join(", ");
-    if left == 0 {
+    let counts: Vec<String> =
+        summary.verdicts().map(|(verdict, count, names)| count_with_names(verdict, count, names)).collect();
+    let counts = if counts.is_empty() { "none verified".to_owned() } else { counts.join(", ") };
+
+    let (verified, unverified) = (summary.archives(), summary.unverified);
+    let total = counted(verified + unverified, "archive");
+    if unverified == 0 {
         return format!("{total}: {counts}");
     }
-    format!("{archives} of {total}: {counts}; interrupted, {} left", counted_as(left, "is", "are"))
+    format!("{verified} of {total}: {counts}; interrupted, {} left", counted_as(unverified, "is", "are"))
+}
+
+/// Formats the count for one verdict, such as `2 pass` or `7 fail (a.tar, b.tar and 5 more)`.
+fn count_with_names(verdict: Overall, count: usize, names: &[String]) -> String {
+    let verdict = verdict.as_str();
+    if names.is_empty() {
+        return format!("{count} {verdict}");
+    }
+
+    let escaped_names: Vec<String> = names.iter().map(|name| escaped_short(name.as_bytes())).collect();
+    let list = escaped_names.join(", ");
+    match count.saturating_sub(names.len()) {
+        0 => format!("{count} {verdict} ({list})"),
+        more => format!("{count} {verdict} ({list} and {more} more)"),
+    }
 }
 
 pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, verbose: bool) -> io::Result<()> {
@@ -206,7 +216,8 @@ pub(crate) fn count_problems(outcome: &Outcome) -> String {
 pub(crate) fn lacks_only_rules(outcome: &Outcome) -> bool {
     let mut problems = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
     let has_no_rules = outcome.findings.iter().any(|finding| *finding.code == code::RULES_NONE);
-    // A code with a fixed severity means damaged or unread data, even if it is only a warning.
+    // Codes whose severity the user cannot lower (`is_fixed`) report damaged or unread data. A warning with such a code
+    // is therefore a real problem.
     let is_harmless_warning = |finding: &Finding| finding.severity == Severity::Warning && !finding.code.is_fixed();
     has_no_rules && problems.all(|finding| *finding.code == code::RULES_NONE || is_harmless_warning(finding))
 }
@@ -257,33 +268,57 @@ fn count_entries(count: u64) -> String {
     counted_as(count, "entry", "entries")
 }
 
+/// Writes the table of facts that follows the first line of a report.
 fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
-    let write_row = |out: &mut dyn TextWriter, name: &str, value: &str| writeln!(out, "{}{value}", fact_label(name));
+    write_layer_facts(out, outcome)?;
+    write_size_and_digests(out, outcome)?;
+    write_comparisons(out, outcome)?;
+    write_content_facts(out, outcome)?;
+    write_applied_rules(out, outcome)?;
+    for setting in &outcome.relaxed {
+        write_row(out, "relaxed", &escaped_message(setting))?;
+    }
+    Ok(())
+}
+
+fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     for layer in &outcome.layers {
-        let value = match layer.integrity {
-            Some(integrity) => {
-                let mut value = integrity.as_str().to_owned();
-                for (name, detail) in layer.details.iter().filter(|(_, detail)| !detail.is_empty()) {
-                    // Writing to a string cannot fail.
-                    let _ = write!(value, ", {name} {}", escaped_message(detail));
-                }
-                value
-            }
-            None => describe_inventory(outcome),
+        // The innermost layer has no integrity status. Its row counts the members instead.
+        let Some(integrity) = layer.integrity else {
+            write_row(out, layer.format, &describe_inventory(outcome))?;
+            continue;
         };
+        let mut value = integrity.as_str().to_owned();
+        for (name, detail) in layer.details.iter().filter(|(_, detail)| !detail.is_empty()) {
+            // Writing to a string cannot fail.
+            let _ = write!(value, ", {name} {}", escaped_message(detail));
+        }
         write_row(out, layer.format, &value)?;
     }
+    Ok(())
+}
+
+fn write_size_and_digests(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     let size = human_bytes(outcome.bytes);
     let exact = if outcome.bytes < 1024 { String::new() } else { format!(" ({} bytes)", outcome.bytes) };
     write_row(out, "size", &format!("{size}{exact}"))?;
     for (name, digest) in outcome.digests.named() {
         write_row(out, name, &digest)?;
     }
+    Ok(())
+}
+
+fn write_comparisons(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     for comparison in &outcome.compared {
         let result = if comparison.agrees.is_none() { "not compared: " } else { "" };
         let value = format!("{}: {result}{}", escaped(comparison.with.as_bytes()), comparison.meaning);
         write_row(out, "compared", &value)?;
     }
+    Ok(())
+}
+
+/// Writes the digest of the content, and how much of the content could be checked.
+fn write_content_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     if outcome.inventory.entries > 0
         && let Some(content) = outcome.content_hex()
     {
@@ -302,6 +337,10 @@ fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
             "none of the content, as in any plain tar: a changed file is found only by comparing it",
         )?;
     }
+    Ok(())
+}
+
+fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     for applied in &outcome.rules {
         let mut value = format!("{} ({})", applied.id, escaped(applied.title.as_bytes()));
         for (name, captured) in applied.captures.iter().filter(|(_, captured)| !captured.is_empty()) {
@@ -310,10 +349,11 @@ fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
         let _ = write!(value, ": {}", escaped_message(&applied.why));
         out.prose(&fact_label("rules"), &value)?;
     }
-    for setting in &outcome.relaxed {
-        write_row(out, "relaxed", &escaped_message(setting))?;
-    }
     Ok(())
+}
+
+fn write_row(out: &mut dyn TextWriter, name: &str, value: &str) -> io::Result<()> {
+    writeln!(out, "{}{value}", fact_label(name))
 }
 
 fn fact_label(name: &str) -> String {

@@ -92,24 +92,29 @@ pub fn write_html(
     Ok(())
 }
 
-/// The digest by which a content security policy allows a script or a style.
+/// Returns the digest of an inline script or style. The content security policy lists it to allow that content.
 fn digest(content: &str) -> String {
     format!("sha256-{}", BASE64_STANDARD.encode(Sha256::digest(content)))
 }
 
-/// Whether `input` is a complete page by [`write_html`], of any version.
+/// Whether `input` is a complete page that any version of [`write_html`] wrote.
 pub(crate) fn is_html(mut input: impl BufRead) -> io::Result<bool> {
     if !input.fill_buf()?.starts_with(START.as_bytes()) {
         return Ok(false);
     }
-    let (mut has_document, mut last) = (false, Vec::new());
+    let mut has_document = false;
+    let mut is_closed = false;
     for line in input.split(b'\n') {
-        last = line?;
-        let document = last.strip_prefix(DOCUMENT_START.as_bytes());
-        has_document |=
-            document.and_then(|rest| rest.strip_suffix(SCRIPT_END.as_bytes())).is_some_and(json::is_document);
+        let line = line?;
+        has_document |= embedded_json(&line).is_some_and(json::is_document);
+        is_closed = line == b"</html>";
     }
-    Ok(has_document && last == b"</html>")
+    Ok(has_document && is_closed)
+}
+
+/// Returns the JSON text if `line` is the `<script>` element that embeds the report.
+fn embedded_json(line: &[u8]) -> Option<&[u8]> {
+    line.strip_prefix(DOCUMENT_START.as_bytes())?.strip_suffix(SCRIPT_END.as_bytes())
 }
 
 #[cfg(test)]
@@ -147,7 +152,7 @@ mod tests {
         let is_page = |text: &str| is_html(text.as_bytes()).unwrap();
         let page = page("text");
         assert!(is_page(&page));
-        // Cut off, followed by notes, or with the report of another program.
+        // A page is not recognised if it is truncated, is followed by notes, or comes from another program.
         assert!(!is_page(&page[..page.len() - 10]));
         assert!(!is_page(&format!("{page}my notes\n")));
         assert!(!is_page(&page.replace(r#""name":"veritar""#, r#""name":"other""#)));

@@ -17,14 +17,13 @@ use veritar_core::hex;
 use veritar_rule::AppliedRuleSet;
 use veritar_verify::ByteCounts;
 use veritar_verify::document::{
-    Accounts, ArchiveRecord, Compared, Coverage, Inventory, Layer, Report, Rule, SecretMember, Secrets, TextOrBytes,
-    Tool,
+    Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Inventory, Layer, Report, Rule, SecretMember, Secrets,
+    TextOrBytes, Tool,
 };
 use veritar_verify::{Comparison, MemberCounts, Outcome};
 
 use crate::archive_report::ArchiveReport;
 use crate::summary::Summary;
-use veritar_verify::document::ContentChecks;
 
 /// Builds the JSON report for all `reports`.
 pub fn report_document(reports: &[ArchiveReport]) -> Report<Vec<ArchiveRecord>> {
@@ -41,11 +40,13 @@ pub fn archive_record(report: &ArchiveReport, time: Option<Duration>) -> Archive
             ..ArchiveRecord::default()
         },
     };
+    // The time is rounded to milliseconds.
     let seconds = time.map(|time| (time.as_secs_f64() * 1000.0).round() / 1000.0);
     ArchiveRecord { verdict: report.verdict(), seconds, ..record }
 }
 
-/// Whether `input` is a complete report by veritar on archives or on the state of backups, of any version.
+/// Whether `input` is a complete JSON report that any version of veritar wrote. The report may list either archives or
+/// series of backups.
 pub(crate) fn is_document(input: impl io::Read) -> bool {
     #[derive(Deserialize)]
     struct AnyDocument {

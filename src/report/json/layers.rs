@@ -29,7 +29,7 @@ pub struct LayersDocument<'a> {
     source: &'a str,
     bytes: u64,
     digests: BTreeMap<&'static str, String>,
-    /// Files that are not `source` itself: its volumes, or the archive around it.
+    /// The files other than `source` that were hashed: its volumes, or the outer archive that contains it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     files: Vec<FileObject<'a>>,
     layers: Vec<LayerObject<'a>>,
@@ -45,25 +45,30 @@ struct FileObject<'a> {
 
 /// Builds the document for an archive that was read. `files` holds additional digests of the archive and its volumes.
 pub fn layers_document<'a>(outcome: &'a ReadOutcome, files: &'a [ArchiveFile]) -> LayersDocument<'a> {
-    let (source_files, others): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.source == outcome.archive);
-    let file = |file: &'a ArchiveFile| FileObject {
-        source: &file.source,
-        bytes: file.bytes,
-        digests: file.digests.iter().cloned().collect(),
-    };
-    let layers = outcome.layers.iter().map(LayerObject::of);
+    let mut digests: BTreeMap<_, _> = outcome.digests.named().collect();
+    let mut other_files = Vec::new();
+    for file in files {
+        let file_digests = file.digests.iter().cloned();
+        if file.source == outcome.archive {
+            digests.extend(file_digests);
+        } else {
+            other_files.push(FileObject { source: &file.source, bytes: file.bytes, digests: file_digests.collect() });
+        }
+    }
+
+    let mut layers: Vec<_> = outcome.layers.iter().map(LayerObject::of).collect();
+    if let Some(summary) = &outcome.summary {
+        layers.push(LayerObject::from_archive(summary));
+    }
+
     LayersDocument {
         schema: 1,
         tool: Tool::default(),
         source: &outcome.archive,
         bytes: outcome.bytes,
-        digests: outcome
-            .digests
-            .named()
-            .chain(source_files.into_iter().flat_map(|file| file.digests.clone()))
-            .collect(),
-        files: others.into_iter().map(file).collect(),
-        layers: layers.chain(outcome.summary.as_ref().map(LayerObject::from_archive)).collect(),
+        digests,
+        files: other_files,
+        layers,
         findings: outcome.all_findings().map(Finding::from).collect(),
     }
 }

@@ -22,8 +22,10 @@ impl<I: Iterator<Item = io::Result<String>>> JsonLines<I> {
 impl<I: Iterator<Item = io::Result<String>>> Serialize for JsonLines<I> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut archives = serializer.serialize_seq(None)?;
-        for line in self.0.take().into_iter().flatten() {
-            let archive: Value = serde_json::from_str(&line.map_err(S::Error::custom)?).map_err(S::Error::custom)?;
+        let Some(lines) = self.0.take() else { return archives.end() };
+        for line in lines {
+            let line = line.map_err(S::Error::custom)?;
+            let archive: Value = serde_json::from_str(&line).map_err(S::Error::custom)?;
             archives.serialize_element(&archive)?;
         }
         archives.end()

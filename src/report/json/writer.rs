@@ -1,5 +1,7 @@
-//! Writes JSON that is safe on a terminal: control characters and direction marks that serde_json leaves unescaped are
-//! written as `\uXXXX`. The value stays the same.
+//! Writes JSON that is safe to show on a terminal.
+//!
+//! serde_json leaves some control characters and the marks for text direction unescaped. This module writes them as
+//! `\uXXXX`, which does not change the value that a parser reads.
 
 use std::io::{self, Write};
 
@@ -30,7 +32,7 @@ pub fn write_json_pretty(out: &mut dyn Write, value: &impl Serialize) -> io::Res
         .map_err(io::Error::from)
 }
 
-/// Writes `value` on one line without `<`, `>` and `&`, so that nothing in it ends a `<script>` element.
+/// Writes `value` on one line with `<`, `>` and `&` escaped, so that it cannot end a `<script>` element.
 ///
 /// # Errors
 /// The output could not be written.

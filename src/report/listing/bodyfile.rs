@@ -36,8 +36,11 @@ impl ListingWriter for BodyfileWriter {
     }
 
     fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
-        let md5 = result.legacy.iter().find(|(name, _)| *name == "md5" && line.has_file_content);
-        out.write_all(md5.map_or("0", |(_, digest)| digest).as_bytes())?;
+        let md5 = match result.legacy.iter().find(|(name, _)| *name == "md5") {
+            Some((_, digest)) if line.has_file_content => digest.as_str(),
+            _ => "0",
+        };
+        out.write_all(md5.as_bytes())?;
         out.write_all(&line.head)?;
         out.write_all(b"\n")
     }

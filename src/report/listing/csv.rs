@@ -26,9 +26,13 @@ impl CsvWriter {
 
     /// Writes the digest columns. A column is empty if `digests` has no value for it.
     fn write_digests(&self, out: &mut dyn Write, digests: &[(&str, String)]) -> io::Result<()> {
-        self.digest_columns().try_for_each(|column| {
-            write!(out, ",{}", digests.iter().find(|(name, _)| *name == column).map_or("", |(_, value)| value))
-        })
+        for column in self.digest_columns() {
+            match digests.iter().find(|(name, _)| *name == column) {
+                Some((_, digest)) => write!(out, ",{digest}")?,
+                None => write!(out, ",")?,
+            }
+        }
+        Ok(())
     }
 
     fn end_row(&self, out: &mut dyn Write, condition: Option<Condition>) -> io::Result<()> {
@@ -111,11 +115,7 @@ impl ListingWriter for CsvWriter {
     fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.head)?;
         self.write_digests(out, &result.named_digests().collect::<Vec<_>>())?;
-        let salvage = match (line.salvaged, result.is_partial()) {
-            (_, true) => "partial",
-            (true, false) => "whole",
-            (false, false) => "",
-        };
+        let salvage = line.salvage_status(result).unwrap_or_default();
         write!(out, ",{salvage},{}", result.anomalies.join(" "))?;
         out.write_all(&line.tail)?;
         self.end_row(out, result.content())
@@ -129,6 +129,7 @@ impl ListingWriter for CsvWriter {
     }
 }
 
+/// Formats one cell: escapes unprintable bytes and the start of a formula, and adds quotes if they are needed.
 fn cell(bytes: &[u8]) -> String {
     let mut text = escaped(bytes).to_string();
     if let Some(first) = text.chars().next().filter(|first| starts_formula(*first)) {

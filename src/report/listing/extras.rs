@@ -99,11 +99,11 @@ pub struct FilePosition<'a> {
 pub enum Precision {
     /// The header starts at this byte.
     Exact,
-    /// The compressed bits for the start of the header are within a few bytes.
+    /// The compressed form of the header starts within a few bytes of this offset.
     Near,
     /// The bytes before this offset are enough to decode the header.
     AtMost,
-    /// The header starts at this byte of a volume, once that is decompressed.
+    /// The offset refers to the decompressed content of a volume, not to the volume's file.
     Decompressed,
 }
 
@@ -132,9 +132,9 @@ impl Precision {
 /// The archive file, or one of its volumes.
 #[derive(Debug, Clone)]
 pub struct ArchiveFile {
-    /// Its name.
+    /// The name of the file.
     pub source: String,
-    /// Its size.
+    /// The size of the file.
     pub bytes: u64,
     /// The name and hexadecimal value of each digest.
     pub digests: Vec<(&'static str, String)>,

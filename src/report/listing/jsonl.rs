@@ -46,8 +46,8 @@ impl ListingWriter for JsonlWriter {
             out.write_all(b",\"digests\":")?;
             serde_json::to_writer(&mut *out, &digests)?;
         }
-        if line.salvaged || result.is_partial() {
-            out.write_all(if result.is_partial() { b",\"salvage\":\"partial\"" } else { b",\"salvage\":\"whole\"" })?;
+        if let Some(status) = line.salvage_status(result) {
+            write!(out, ",\"salvage\":\"{status}\"")?;
         }
         if let Some(condition) = result.content() {
             write!(out, ",\"proved\":{},\"condition\":\"{}\"", condition == Condition::Proved, condition.as_str())?;

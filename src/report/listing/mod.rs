@@ -43,7 +43,7 @@ pub enum ListingFormat {
 }
 
 impl ListingFormat {
-    /// A writer of this format, with these columns if it is a table.
+    /// Creates a writer for this format. Only the CSV format uses `columns`.
     pub fn writer(self, columns: impl Into<Columns>) -> Box<dyn ListingWriter> {
         match self {
             Self::Text => Box::new(text::TextListingWriter::default()),
@@ -108,7 +108,7 @@ pub trait ListingWriter {
 pub struct EntryResult {
     /// The digests of its content.
     pub digests: Option<Digests>,
-    /// Its MD5 and SHA-1.
+    /// The MD5 and SHA-1 digests of its content.
     pub legacy: LegacyDigests,
     /// The codes of its findings.
     pub anomalies: Vec<&'static str>,
@@ -117,9 +117,13 @@ pub struct EntryResult {
 }
 
 impl EntryResult {
-    /// Returns the condition of salvaged content. A partial member is never proved, even if its remaining part is.
+    /// Returns the condition of salvaged content. A partial member is at best `Unproved`, even if a checksum confirms
+    /// the part that was recovered.
     pub fn content(&self) -> Option<Condition> {
-        self.condition.map(|condition| if self.is_partial() { condition.max(Condition::Unproved) } else { condition })
+        match self.condition? {
+            Condition::Proved if self.is_partial() => Some(Condition::Unproved),
+            condition => Some(condition),
+        }
     }
 
     /// The name and hexadecimal value of each digest.
@@ -129,11 +133,20 @@ impl EntryResult {
 
     /// Whether content is missing, or other data is mixed into it.
     pub fn is_partial(&self) -> bool {
-        let partial = [&code::TAR_PARTIAL, &code::TAR_TRUNCATED, &code::TAR_NEXT_VOLUME, &code::TAR_SPARSE_MAP];
-        let in_cpio = [&code::CPIO_PARTIAL, &code::CPIO_TRUNCATED, &code::CPIO_CHECKSUM];
-        self.anomalies.iter().any(|anomaly| partial.iter().chain(&in_cpio).any(|code| code.id == *anomaly))
+        self.anomalies.iter().any(|anomaly| PARTIAL_CODES.iter().any(|code| code.id == *anomaly))
     }
 }
+
+/// The findings that make a member partial.
+const PARTIAL_CODES: [&code::Code; 7] = [
+    &code::TAR_PARTIAL,
+    &code::TAR_TRUNCATED,
+    &code::TAR_NEXT_VOLUME,
+    &code::TAR_SPARSE_MAP,
+    &code::CPIO_PARTIAL,
+    &code::CPIO_TRUNCATED,
+    &code::CPIO_CHECKSUM,
+];
 
 /// A line that is not written yet.
 #[derive(Debug, Clone, Default)]
@@ -153,23 +166,37 @@ impl ListingLine {
     pub fn weight(&self) -> usize {
         self.head.len().saturating_add(self.tail.len())
     }
+
+    /// Returns the value of the `salvage` field, or `None` if the member is complete and was not found after damage.
+    fn salvage_status(&self, result: &EntryResult) -> Option<&'static str> {
+        if result.is_partial() {
+            Some("partial")
+        } else if self.salvaged {
+            Some("whole")
+        } else {
+            None
+        }
+    }
 }
 
-/// Whether the hashed bytes are the content of the extracted file. Payload of a link or device is not.
+/// Whether the member's payload becomes the content of a file when it is extracted. A link or a device can also have a
+/// payload, but its digest would not match any extracted file.
 fn has_file_content(entry: &Entry<'_>) -> bool {
     match entry.kind {
         EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse => true,
-        // Programs extract unknown types as files. Without payload they are not hashed.
+        // Programs extract a member of an unknown type as a file. Such a member is only hashed if it has a payload.
         EntryKind::Other => entry.stored_size > 0,
         _ => false,
     }
 }
 
-/// Returns the path that the extracted file would have. It is relative, has no empty components or `.`, and is empty
-/// for the root. Returns `None` if extracting programs would refuse or change the path, which happens if it contains
-/// `..` or a NUL, or if it ends with a slash although the member is not a directory.
+/// Returns the path that the extracted file would have. The path is relative and has no empty or `.` components. The
+/// root directory has the empty path.
+///
+/// Returns `None` if extracting programs would refuse or change the path. They do so if it contains `..` or a NUL, or
+/// if it ends with a slash although the member is not a directory.
 fn extracted_path<'a>(entry: &Entry<'a>) -> Option<Cow<'a, [u8]>> {
-    // Programs do not extract archives after the end-of-archive marker.
+    // If the file contains several archives in a row, programs only extract the first.
     if entry.archive > 0 {
         return None;
     }
@@ -183,12 +210,15 @@ fn extracted_path<'a>(entry: &Entry<'a>) -> Option<Cow<'a, [u8]>> {
 /// The permission bits like `ls -l` shows them, with setuid, setgid and sticky.
 pub(crate) fn permissions(mode: u32) -> String {
     let mut text = String::with_capacity(9);
-    // For the user, the group and others, a special bit replaces the `x`. Its letter is a capital if `x` is not set.
+    // The user, the group and others each have one special bit: setuid, setgid and sticky. If that bit is set, its
+    // letter takes the place of the `x`. The letter is a capital if the execute bit is not set.
     for (shift, special, letter) in [(6, 0o4000, 's'), (3, 0o2000, 's'), (0, 0o1000, 't')] {
         let bits = mode >> shift;
         text.push(if bits & 4 == 0 { '-' } else { 'r' });
         text.push(if bits & 2 == 0 { '-' } else { 'w' });
-        text.push(match (bits & 1 != 0, mode & special != 0) {
+        let is_executable = bits & 1 != 0;
+        let is_special = mode & special != 0;
+        text.push(match (is_executable, is_special) {
             (true, true) => letter,
             (false, true) => letter.to_ascii_uppercase(),
             (true, false) => 'x',

@@ -1,9 +1,11 @@
 //! Writes a listing as an mtree(5) specification, which bsdtar, libarchive and NetBSD's mtree can read.
 //!
-//! The format cannot express two things, which are therefore written as comments: members that no program extracts
-//! under their own name, and the targets of hard links. A hard link is listed as a file without size and digest.
-//! NetBSD's mtree requires all parent directories, so missing ones are added with only their type.
+//! The format cannot express the target of a hard link, or a member whose path extracting programs would refuse or
+//! change. Both are written as comments. The hard link itself is listed as a file without a size or digest.
+//!
+//! NetBSD's mtree requires a line for every parent directory. If the archive lacks one, it is added with only its type.
 
+use std::borrow::Cow;
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{self, Write};
@@ -12,7 +14,7 @@ use veritar_core::{Entry, EntryKind, MAX_PATH_BYTES, clipped_path, known_size};
 
 use super::{EntryResult, ListingLine, ListingWriter, extracted_path, has_file_content};
 
-/// The most listed directories that are remembered. Beyond this number, a directory may be listed twice.
+/// The writer remembers at most this many directories. In an archive with more, a directory may be listed twice.
 const MAX_DIRECTORIES: usize = 1 << 18;
 
 /// The most components that a path may have, because each of them may add a line for a directory.
@@ -36,22 +38,12 @@ impl MtreeWriter {
     }
 
     fn write_entry(&mut self, out: &mut Vec<u8>, entry: &Entry<'_>) -> io::Result<()> {
-        let fits =
-            |path: &[u8]| path.len() <= MAX_PATH_BYTES && path.split(|byte| *byte == b'/').count() <= MAX_COMPONENTS;
-        let is_directory = entry.kind == EntryKind::Directory;
-        let path = extracted_path(entry).filter(|path| fits(path) && (is_directory || !path.is_empty()));
-        let Some(path) = path else {
-            write!(out, "# not extracted: {}", encode(clipped_path(entry.path)))?;
-            return Ok(());
+        let Some(path) = listed_path(entry) else {
+            return write!(out, "# not extracted: {}", encode(clipped_path(entry.path)));
         };
 
-        for (end, _) in path.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
-            let parent = path.get(..end).unwrap_or_default();
-            if self.add_directory(parent) {
-                writeln!(out, "{} type=dir", encode_path(parent))?;
-            }
-        }
-        if is_directory {
+        self.write_missing_parents(out, &path)?;
+        if entry.kind == EntryKind::Directory {
             self.add_directory(&path);
         }
 
@@ -59,31 +51,64 @@ impl MtreeWriter {
             writeln!(out, "# hard link to {}", encode(clipped_path(entry.link)))?;
         }
         write!(out, "{} type={} mode={:04o}", encode_path(&path), type_name(entry.kind), entry.mode)?;
-        write!(out, " uid={} gid={}", entry.uid, entry.gid)?;
-        for (keyword, name) in [("uname", entry.uname), ("gname", entry.gname)] {
-            // Readers do not decode escapes in these fields. An unusual name is omitted, since the ID is also given.
-            if !name.is_empty() && name.iter().all(is_plain) {
-                write!(out, " {keyword}={}", encode(name))?;
-            }
-        }
-        match (entry.kind, entry.device) {
-            // Readers take 32-bit numbers.
-            (EntryKind::Character | EntryKind::Block, Some((major, minor)))
-                if major.max(minor) <= u64::from(u32::MAX) =>
-            {
-                write!(out, " device=native,{major},{minor}")?;
-            }
-            (EntryKind::Symlink, _) => write!(out, " link={}", encode(entry.link))?,
-            (EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse | EntryKind::Other, _) => {
-                if let Some(size) = known_size(entry.size) {
-                    write!(out, " size={size}")?;
-                }
-            }
-            _ => {}
-        }
+        write_owner(out, entry)?;
+        write_type_specific_keyword(out, entry)?;
         // The part after the dot is a number of nanoseconds, not a fraction.
         write!(out, " time={}.{}", entry.mtime.seconds, entry.mtime.nanoseconds)
     }
+
+    /// Writes a line for each parent directory of `path` that has not been listed yet.
+    fn write_missing_parents(&mut self, out: &mut Vec<u8>, path: &[u8]) -> io::Result<()> {
+        for (slash, _) in path.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
+            let parent = path.get(..slash).unwrap_or_default();
+            if self.add_directory(parent) {
+                writeln!(out, "{} type=dir", encode_path(parent))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the path under which a member is listed, or `None` if the member can only be written as a comment.
+fn listed_path<'a>(entry: &Entry<'a>) -> Option<Cow<'a, [u8]>> {
+    let path = extracted_path(entry)?;
+    let is_too_long = path.len() > MAX_PATH_BYTES || path.split(|byte| *byte == b'/').count() > MAX_COMPONENTS;
+    // The empty path is the root, which has to be a directory.
+    let is_invalid_root = path.is_empty() && entry.kind != EntryKind::Directory;
+    if is_too_long || is_invalid_root { None } else { Some(path) }
+}
+
+fn write_owner(out: &mut Vec<u8>, entry: &Entry<'_>) -> io::Result<()> {
+    write!(out, " uid={} gid={}", entry.uid, entry.gid)?;
+    for (keyword, name) in [("uname", entry.uname), ("gname", entry.gname)] {
+        // Readers do not decode escapes in these fields, so a name that needs them is omitted. The ID is still there.
+        if !name.is_empty() && name.iter().all(is_plain) {
+            write!(out, " {keyword}={}", encode(name))?;
+        }
+    }
+    Ok(())
+}
+
+/// Writes the numbers of a device, the target of a symbolic link, or the size of a file.
+fn write_type_specific_keyword(out: &mut Vec<u8>, entry: &Entry<'_>) -> io::Result<()> {
+    match entry.kind {
+        EntryKind::Character | EntryKind::Block => {
+            // Readers only accept device numbers that fit into 32 bits.
+            if let Some((major, minor)) = entry.device
+                && major.max(minor) <= u64::from(u32::MAX)
+            {
+                write!(out, " device=native,{major},{minor}")?;
+            }
+        }
+        EntryKind::Symlink => write!(out, " link={}", encode(entry.link))?,
+        EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse | EntryKind::Other => {
+            if let Some(size) = known_size(entry.size) {
+                write!(out, " size={size}")?;
+            }
+        }
+        _ => {}
+    }
+    Ok(())
 }
 
 impl ListingWriter for MtreeWriter {
@@ -105,8 +130,11 @@ impl ListingWriter for MtreeWriter {
 
     fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
         out.write_all(&line.head)?;
-        for (name, digest) in result.named_digests().filter(|(name, _)| *name != "blake3" && line.has_file_content) {
-            write!(out, " {name}digest={digest}")?;
+        if line.has_file_content {
+            // The format has no keyword for BLAKE3.
+            for (name, digest) in result.named_digests().filter(|(name, _)| *name != "blake3") {
+                write!(out, " {name}digest={digest}")?;
+            }
         }
         out.write_all(b"\n")
     }

@@ -1,8 +1,10 @@
 //! Writes a listing that `sha256sum --check` can verify in the directory of the extracted files.
 //!
 //! Only members whose payload is the content of a file are listed. A truncated member has no digest and gets no line.
-//! A member that no program extracts under its own name becomes a comment. Names are written unescaped, except for
-//! backslashes, LF and CR. As in GNU coreutils, these are escaped, and the line then starts with a backslash.
+//! A member becomes a comment if extracting programs would refuse or change its path.
+//!
+//! As in GNU coreutils, only backslashes, LF and CR are escaped in names. A line that contains such an escape starts
+//! with a backslash.
 
 use std::io::{self, Write};
 
@@ -20,33 +22,17 @@ impl ListingWriter for Sha256sumWriter {
         if !has_file_content(entry) {
             return ListingLine::default();
         }
-        let (mut head, mut name) = (Vec::new(), Vec::new());
-        match extracted_path(entry).filter(|path| !path.is_empty()) {
+        let (prefix, name) = match extracted_path(entry).filter(|path| !path.is_empty()) {
             // The line becomes a comment, because no extracted file has this path.
-            None => {
-                head.push(b'#');
-                name = escaped(entry.path).to_string().into_bytes();
-            }
-            Some(path) if self.escape_names => name = escaped(&path).to_string().into_bytes(),
+            None => ("#", escaped(entry.path).to_string().into_bytes()),
+            Some(path) if self.escape_names => ("", escaped(&path).to_string().into_bytes()),
             Some(path) => {
-                if *path == *b"-" {
-                    // `sha256sum` would take `-` alone for standard input.
-                    name.extend_from_slice(b"./");
-                }
-                for byte in path.iter() {
-                    match byte {
-                        b'\\' => name.extend_from_slice(b"\\\\"),
-                        b'\n' => name.extend_from_slice(b"\\n"),
-                        b'\r' => name.extend_from_slice(b"\\r"),
-                        _ => name.push(*byte),
-                    }
-                }
-                if path.iter().any(|byte| b"\\\n\r".contains(byte)) {
-                    head.push(b'\\');
-                }
+                let has_escapes = path.iter().any(|byte| matches!(byte, b'\\' | b'\n' | b'\r'));
+                let prefix = if has_escapes { "\\" } else { "" };
+                (prefix, coreutils_name(&path))
             }
-        }
-        ListingLine { head, tail: name, has_file_content: true, ..ListingLine::default() }
+        };
+        ListingLine { head: prefix.into(), tail: name, has_file_content: true, ..ListingLine::default() }
     }
 
     fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
@@ -60,6 +46,25 @@ impl ListingWriter for Sha256sumWriter {
         out.write_all(&line.tail)?;
         out.write_all(b"\n")
     }
+}
+
+/// Spells a path in the way that `sha256sum --check` expects.
+fn coreutils_name(path: &[u8]) -> Vec<u8> {
+    // `sha256sum` would interpret a plain `-` as standard input.
+    if path == b"-" {
+        return b"./-".to_vec();
+    }
+
+    let mut name = Vec::new();
+    for byte in path {
+        match byte {
+            b'\\' => name.extend_from_slice(b"\\\\"),
+            b'\n' => name.extend_from_slice(b"\\n"),
+            b'\r' => name.extend_from_slice(b"\\r"),
+            _ => name.push(*byte),
+        }
+    }
+    name
 }
 
 #[cfg(test)]

@@ -22,7 +22,9 @@ impl ListingWriter for TextListingWriter {
 
     fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
         let mut line = self.line_at(&extras.with_decoded_names(entry), extras.file.as_ref());
-        line.tail.extend(extras.decoded.iter().flat_map(|names| names.mark().into_bytes()));
+        if let Some(names) = &extras.decoded {
+            line.tail.extend_from_slice(names.mark().as_bytes());
+        }
         line
     }
 
@@ -32,15 +34,11 @@ impl ListingWriter for TextListingWriter {
             write!(out, "{digest} ")?;
         }
         out.write_all(&line.tail)?;
-        let content = match result.condition {
-            _ if result.is_partial() => "partial",
-            Some(Condition::Damaged) => "full length, content damaged",
-            Some(Condition::Suspect) => "full length, content probably damaged",
-            Some(Condition::Unproved) => "full length, content unproved",
-            _ if line.salvaged => "complete",
-            _ => return out.write_all(b"\n"),
-        };
-        writeln!(out, "  ({}{content})", if line.salvaged { "recovered after damage, " } else { "" })
+        match describe_content(line, result) {
+            Some(content) if line.salvaged => writeln!(out, "  (recovered after damage, {content})"),
+            Some(content) => writeln!(out, "  ({content})"),
+            None => out.write_all(b"\n"),
+        }
     }
 
     fn finding(&self, out: &mut dyn Write, finding: &Finding) -> io::Result<()> {
@@ -68,13 +66,27 @@ impl TextListingWriter {
         ListingLine { head, tail, salvaged: entry.salvaged, ..ListingLine::default() }
     }
 
-    /// Writes a heading before the first member of each further archive in the file.
+    /// Writes a heading if `entry` begins a second or later archive in the same file.
     fn write_archive_heading(&mut self, out: &mut dyn Write, entry: &Entry<'_>) -> io::Result<()> {
         if entry.archive == self.archive {
             return Ok(());
         }
         self.archive = entry.archive;
         writeln!(out, "archive {} of this file, which most readers do not see:", entry.archive.saturating_add(1))
+    }
+}
+
+/// Describes the state of a member's content. Returns `None` if the member is not affected by any damage.
+fn describe_content(line: &ListingLine, result: &EntryResult) -> Option<&'static str> {
+    if result.is_partial() {
+        return Some("partial");
+    }
+    match result.condition {
+        Some(Condition::Damaged) => Some("full length, content damaged"),
+        Some(Condition::Suspect) => Some("full length, content probably damaged"),
+        Some(Condition::Unproved) => Some("full length, content unproved"),
+        Some(Condition::Proved) | None if line.salvaged => Some("complete"),
+        Some(Condition::Proved) | None => None,
     }
 }
 
