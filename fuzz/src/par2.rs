@@ -45,11 +45,11 @@ pub fn par2(data: &[u8]) {
         std::fs::write(directory.join(name), content).expect("a temporary file");
     }
 
-    let Ok(Some(parity)) = Parity::beside(&ArchivePath::File(directory.join("a.tar"))) else { return };
+    let Ok(Some(parity)) = Parity::for_archive(&ArchivePath::File(directory.join("a.tar"))) else { return };
     let mut limits = Limits::default();
     limits.par2_growth_bytes = GROWTH_BYTES;
     let mut out = Cursor::new(Vec::new());
-    let result = parity.with_threads(1).with_limits(&limits).mend(archive, &mut out);
+    let result = parity.with_threads(1).with_limits(&limits).repair(archive, &mut out);
 
     let restored = out.into_inner();
     assert!(restored.len() as u64 <= data.len() as u64 + GROWTH_BYTES, "{} bytes were written", restored.len());

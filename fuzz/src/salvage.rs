@@ -1,7 +1,7 @@
 //! Salvaging of any input stays within its limits, and gives a tar that can be read.
 
 use bytes::Bytes;
-use veritar_archive::NoContent;
+use veritar_archive::SkipAllSink;
 use veritar_archive::tar::RawHeader;
 use veritar_core::Limits;
 use veritar_envelope::{ArchiveFit, Effort, Proof, SalvageContext, Salvaged, TrustPolicy, Unwrapped, open_salvaged};
@@ -50,7 +50,7 @@ fn check_budget(bytes: &Bytes) {
         is_content: &RawHeader::is_header,
         read_archive: &|_, _| ArchiveFit { is_intact: false, members: 0 },
     };
-    let file = Salvaged::of_file(bytes.clone(), Proof::default(), &limits);
+    let file = Salvaged::from_file(bytes.clone(), Proof::default(), &limits);
     let max_content_bytes = TEMPORARY_BYTES + RATIO * bytes.len() as u64;
     let layer_count = match open_salvaged(file, &mut context).expect("memory can be read") {
         Unwrapped::Unreadable(reports) => reports.len() as u64,
@@ -77,6 +77,6 @@ fn check_new_tar(bytes: &Bytes) {
     let mut tar = Vec::new();
     let places = write_salvaged_tar(archive, &assessment, &options, &mut tar).expect("memory can be written");
     assert!(places.iter().filter_map(Recovered::member).count() <= assessment.members.len().max(1));
-    let written = walk(Archive::from_source("", whole(&tar.into())), NoContent, &options, &mut secrets());
+    let written = walk(Archive::from_source("", whole(&tar.into())), SkipAllSink, &options, &mut secrets());
     drop(written.expect("every byte of the new tar is accounted for").settle());
 }

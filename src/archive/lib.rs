@@ -65,15 +65,15 @@ mod walk;
 
 pub use cpio::CpioVariant;
 pub use detect::{
-    ContentKind, FileName, HEAD_BYTES, Position, Promise, SQL_HEAD_BYTES, SingleFile, SqlProgram, Treatment, classify,
-    detect_sql_dump, is_postgres_dump, is_sqlite, may_start_sql_dump, treatment,
+    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SQL_HEAD_BYTES, SingleFile, SqlProgram,
+    Treatment, classify, detect_sql_dump, is_postgres_dump, is_sqlite, may_start_sql_dump, treatment,
 };
 pub use pack::{
     ChangedFile, DatabaseFile, DatabaseLimits, DatabaseSnapshot, FileChange, PackError, PackOptions, PackSummary,
     PathSelector, TarWriter, estimate_size, is_sqlite_file, pack, pack_all,
 };
 pub use walk::{
-    COMPRESSED_SEGMENT, MemberAction, NoContent, Segment, Sink, Volume, VolumeLog, WalkOptions, WalkSummary,
+    COMPRESSED_SEGMENT, MemberAction, Segment, Sink, SkipAllSink, Volume, VolumeLog, WalkOptions, WalkSummary,
     WorkerPool, detect_non_tar, is_cpio, is_tar, join_volumes, no_members_finding, walk_cpio, walk_file,
     walk_open_ended_tar, walk_salvaged_tar, walk_tar,
 };

@@ -298,7 +298,7 @@ impl BackupSet {
             || self.history.iter().filter_map(|index| records.get(*index)).filter(|record| !record.is_deleted);
         let hosts: BTreeSet<&str> = archives().filter_map(|record| record.recorded("host")).collect();
         let directories: BTreeSet<&str> =
-            archives().map(ArchiveRecord::folder).filter(|directory| !directory.is_empty()).collect();
+            archives().map(ArchiveRecord::directory).filter(|directory| !directory.is_empty()).collect();
         let list = |names: &BTreeSet<&str>| {
             let shown: Vec<String> = names.iter().take(MAX_NAMED).map(|name| escaped_short(name.as_bytes())).collect();
             let more = names.len().saturating_sub(MAX_NAMED);

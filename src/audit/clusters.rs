@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use veritar_core::last_name_str;
+use veritar_core::base_name_str;
 use veritar_verify::document::ArchiveRecord;
 
 use crate::assessment::{AuditOptions, PartKind};
@@ -78,8 +78,8 @@ pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Ve
     // Clusters without an identifier are keyed by their site and, if necessary, by the words in their file names.
     let mut unknown = BTreeMap::<(String, BTreeSet<&str>), Vec<usize>>::new();
     for (index, record) in without_id {
-        let is_known_directory = names.iter().any(|cluster| cluster.directories.contains(record.folder()));
-        let is_separate = !is_known_directory && separate_directories.contains(record.folder());
+        let is_known_directory = names.iter().any(|cluster| cluster.directories.contains(record.directory()));
+        let is_separate = !is_known_directory && separate_directories.contains(record.directory());
         // This stays empty if the directory alone identifies the new cluster.
         let mut name_words = BTreeSet::new();
         if !is_separate {
@@ -95,7 +95,7 @@ pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Ve
                 None => name_words.extend(words(record.file_name())),
             }
         }
-        unknown.entry((site(record.folder()), name_words)).or_default().push(index);
+        unknown.entry((site(record.directory()), name_words)).or_default().push(index);
     }
 
     let known = by_id.into_iter().map(|(id, archives)| (Some(id.to_owned()), archives));
@@ -118,10 +118,10 @@ fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[Archiv
     let mut parts = BTreeMap::<&str, (BTreeSet<PartKind>, BTreeSet<&str>)>::new();
     for (id, archives) in clusters.iter() {
         for record in archives.iter().filter_map(|index| records.get(*index)) {
-            by_directory.entry(record.folder()).or_default().insert(id);
+            by_directory.entry(record.directory()).or_default().insert(id);
             let (kinds, directories) = parts.entry(id).or_default();
             kinds.extend(record.part());
-            directories.insert(record.folder());
+            directories.insert(record.directory());
         }
     }
 
@@ -153,7 +153,7 @@ impl<'a> KnownNames<'a> {
         let records = || archives.iter().filter_map(|index| records.get(*index));
         Self {
             id,
-            directories: records().map(ArchiveRecord::folder).collect(),
+            directories: records().map(ArchiveRecord::directory).collect(),
             parts: records().filter_map(ArchiveRecord::part).collect(),
             words: records().flat_map(|record| words(record.file_name())).collect(),
         }
@@ -164,7 +164,7 @@ impl<'a> KnownNames<'a> {
     /// That is the case if this cluster already has the same part, and the archive either has an unfamiliar word in its
     /// name, such as another host, or lies in a separate named directory. Directories named after a date do not count.
     fn is_other_site(&self, record: &ArchiveRecord) -> bool {
-        let directory = record.folder();
+        let directory = record.directory();
         let is_inside = |inner: &str, outer: &str| Path::new(inner).starts_with(outer);
         let is_separate_directory = is_named(directory)
             && self.directories.iter().all(|known| !is_inside(directory, known) && !is_inside(known, directory));
@@ -180,7 +180,7 @@ impl<'a> KnownNames<'a> {
 fn separate_directories<'a>(without_id: &[(usize, &'a ArchiveRecord)]) -> BTreeSet<&'a str> {
     let mut parts = BTreeMap::<&str, BTreeSet<PartKind>>::new();
     for (_, record) in without_id {
-        parts.entry(record.folder()).or_default().extend(record.part());
+        parts.entry(record.directory()).or_default().extend(record.part());
     }
     let is_separate = |parts: &BTreeSet<PartKind>| {
         parts.len() > 1 && (parts.contains(&PartKind::Swarm) || parts.contains(&PartKind::Ucp))
@@ -194,7 +194,7 @@ fn separate_directories<'a>(without_id: &[(usize, &'a ArchiveRecord)]) -> BTreeS
 
 /// Returns whether the name of a directory identifies a site or host, unlike `backups` or `2026-12-21`.
 fn is_named(directory: &str) -> bool {
-    directory_words(last_name_str(directory)).next().is_some()
+    directory_words(base_name_str(directory)).next().is_some()
 }
 
 /// Reduces the path of a directory to its identifying words, so that it stays the same from day to day.
@@ -206,7 +206,7 @@ fn site(directory: &str) -> String {
 /// the file name. Returns `None` if there is no single best cluster.
 fn most_similar<'c, 'a>(clusters: &'c [KnownNames<'a>], record: &ArchiveRecord) -> Option<&'c KnownNames<'a>> {
     let closeness = |cluster: &KnownNames<'_>| {
-        cluster.directories.iter().map(|directory| common_components(directory, record.folder())).max()
+        cluster.directories.iter().map(|directory| common_components(directory, record.directory())).max()
     };
     let closest = clusters.iter().map(closeness).max()?;
     let candidates: Vec<&KnownNames<'a>> = clusters.iter().filter(|cluster| closeness(cluster) == closest).collect();

@@ -48,7 +48,7 @@ impl Freshness {
     }
 
     /// Adds a finding to `outcome` if the archive is the newest of its series and is too old or has no date.
-    pub fn judge(&self, path: &ArchivePath, options: &VerifyOptions, outcome: &mut Outcome) {
+    pub fn check(&self, path: &ArchivePath, options: &VerifyOptions, outcome: &mut Outcome) {
         if self.superseded.contains(path) {
             return;
         }

@@ -74,7 +74,7 @@ fn read_decisions(archive: &ArchivePath) -> SeriesDecisions {
 /// Parses the JSON file `name` in the directory of an archive.
 fn parse_sidecar<T: DeserializeOwned>(archive: &ArchivePath, name: &str) -> Option<T> {
     let file = archive.with_file_name(name).filter(|file| !file.is_missing())?;
-    let (_, json) = file.read_if_there(RECORD_BYTES).ok()??;
+    let (_, json) = file.read_if_exists(RECORD_BYTES).ok()??;
     parse_json(&json).ok()
 }
 
@@ -131,7 +131,7 @@ pub fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
     let found: BTreeMap<String, &ArchivePath> = found.iter().map(|path| (path.name(), path)).collect();
     let path = |record: &ArchiveRecord| match found.get(&record.source) {
         Some(&path) => path.clone(),
-        None => ArchivePath::reported_as(&record.source),
+        None => ArchivePath::from_report_source(&record.source),
     };
     let paths: Vec<ArchivePath> = records.iter().map(path).collect();
     for (record, receipt) in records.iter_mut().zip(read_receipts(&paths)) {

@@ -174,7 +174,7 @@ pub(crate) fn times(
     let mut by_series = BTreeMap::<Option<&str>, Vec<(usize, SeriesPosition<'_>)>>::new();
     for (index, record) in archives.iter().filter_map(|index| Some((*index, records.get(*index)?))) {
         let receipt = record.receipt.as_ref();
-        let numbered = receipt.map(|receipt| (record.folder(), receipt.sequence));
+        let numbered = receipt.map(|receipt| (record.directory(), receipt.sequence));
         let position = SeriesPosition { numbered, taken: record.taken() };
         by_series.entry(receipt.map(|receipt| &*receipt.series)).or_default().push((index, position));
     }

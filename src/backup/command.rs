@@ -84,8 +84,8 @@ impl Product for CommandBackup {
         "command"
     }
 
-    fn family(&self) -> String {
-        command_family(&self.options.name)
+    fn series(&self) -> String {
+        command_series(&self.options.name)
     }
 
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
@@ -101,7 +101,7 @@ impl Product for CommandBackup {
 
         let mut inspection = Inspection {
             name: archive_name(&[name, &hostname()], context),
-            family: command_family(name),
+            family: command_series(name),
             suffix: Some(self.suffix()),
             ..Inspection::default()
         };
@@ -111,7 +111,7 @@ impl Product for CommandBackup {
         }
         if let Some(path) = path {
             inspection.facts.push(("path", escaped_path(path).to_string()));
-            product_file::check_target(target.as_ref().and_then(Target::folder), path)?;
+            product_file::check_target(target.as_ref().and_then(Target::directory), path)?;
         }
 
         if let (Some(path), None) = (path, command) {
@@ -164,7 +164,7 @@ impl Product for CommandBackup {
 }
 
 /// Returns the name of the series that command backups called `name` form on this host.
-pub fn command_family(name: &str) -> String {
+pub fn command_series(name: &str) -> String {
     format!("command/{}/{name}", hostname())
 }
 

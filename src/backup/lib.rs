@@ -125,7 +125,7 @@ mod swarm;
 mod ucp;
 mod ucp_api;
 
-pub use command::{CommandBackup, CommandOptions, command_family};
+pub use command::{CommandBackup, CommandOptions, command_series};
 pub use context::BackupContext;
 pub use dtr::{Dtr, DtrOptions, UcpTrust};
 pub use encrypt::{ArchiveEncoding, CertificateFile, Compression, Encryption, SeipdVersion};
@@ -139,7 +139,8 @@ pub use ping::{PingEvent, PingUrl};
 pub use pipeline::{BackupOptions, BackupResult, OnFailure, Preview, back_up, preview};
 pub use product::{PlannedStep, Product, rules_for};
 pub use publish::{
-    Expired, Files, History, Pruner, PublishError, Retention, Target, TargetFolder, held_archives, leave_trace,
+    Expired, Files, History, Pruner, PublishError, Retention, Target, TargetDirectory, held_archives,
+    write_refusal_report,
 };
 pub use receipt::receipt_of_refusal;
 pub use run::{Command, CommandProgress, ProgressHandler, isolated, run_command};

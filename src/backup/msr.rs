@@ -9,7 +9,7 @@
 
 use std::io::Write;
 
-use veritar_core::{escaped_path, escaped_short, last_name_str};
+use veritar_core::{base_name_str, escaped_path, escaped_short};
 
 use crate::client::{lines, unexpected_output, with_hint};
 use crate::context::BackupContext;
@@ -162,7 +162,7 @@ impl Product for Msr {
 /// in its name, or else the first image.
 fn api_image(images: &[String]) -> Option<&String> {
     let mut images = images.iter().filter(|image| !image.is_empty());
-    let is_api = |image: &&String| last_name_str(image).contains("api");
+    let is_api = |image: &&String| base_name_str(image).contains("api");
     images.clone().find(is_api).or_else(|| images.next())
 }
 

@@ -38,7 +38,7 @@ pub trait Product: Send {
 
     /// Returns the name of the [series](Inspection::family) if it is known before the inspection, and otherwise an
     /// empty string.
-    fn family(&self) -> String {
+    fn series(&self) -> String {
         String::new()
     }
 

@@ -2,7 +2,7 @@
 //! has succeeded.
 //!
 //! ```text
-//! TargetFolder::open ─► create_archive ─► ArchiveWriter ─► WrittenArchive ─┬─► PendingArchive::publish
+//! TargetDirectory::open ─► create_archive ─► ArchiveWriter ─► WrittenArchive ─┬─► PendingArchive::publish
 //!                                                                          └─► PendingArchive::keep_failed
 //!
 //!              on a disk                                          in an object store
@@ -80,7 +80,7 @@ const MAX_FAILED_ARCHIVES: u32 = 1000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     /// An existing directory in the file system.
-    Folder(PathBuf),
+    Directory(PathBuf),
     /// A prefix in an object store, such as `s3://bucket/backups/`. It does not need to contain any objects yet.
     Objects(ObjectUrl),
 }
@@ -93,27 +93,27 @@ impl Target {
     pub fn parse(text: OsString) -> Result<Self, String> {
         match text.to_str().and_then(ObjectUrl::parse_folder) {
             Some(url) => Ok(Self::Objects(url?)),
-            None => Ok(Self::Folder(text.into())),
+            None => Ok(Self::Directory(text.into())),
         }
     }
 
     /// Returns the path or the URL, for messages.
     pub fn path(&self) -> PathBuf {
         match self {
-            Self::Folder(path) => path.clone(),
+            Self::Directory(path) => path.clone(),
             Self::Objects(url) => url.to_string().into(),
         }
     }
 
     /// Returns the directory, or `None` if the target is an object store.
-    pub fn folder(&self) -> Option<&Path> {
-        if let Self::Folder(path) = self { Some(path) } else { None }
+    pub fn directory(&self) -> Option<&Path> {
+        if let Self::Directory(path) = self { Some(path) } else { None }
     }
 
     /// Returns the archive called `name` in this target, or `None` if the name cannot be part of a URL.
     pub fn archive(&self, name: &str) -> Option<Archive> {
         match self {
-            Self::Folder(path) => Some(Archive::at(&path.join(name))),
+            Self::Directory(path) => Some(Archive::at(&path.join(name))),
             Self::Objects(url) => url.folder().with_file_name(name).as_ref().map(Archive::at_url),
         }
     }
@@ -130,7 +130,7 @@ impl Target {
     /// Opens the target without locking it.
     fn files(&self) -> Result<Box<dyn Files>, PublishError> {
         Ok(match self {
-            Self::Folder(path) => Box::new(Dir::open(path)?),
+            Self::Directory(path) => Box::new(Dir::open(path)?),
             Self::Objects(url) => Box::new(ObjectDirectory::open(url)?),
         })
     }
@@ -139,7 +139,7 @@ impl Target {
     /// are not synced, because a result that a crash destroys can be computed again.
     pub fn shared_files(&self) -> Result<Box<dyn Files>, PublishError> {
         Ok(match self {
-            Self::Folder(path) => Box::new(Dir { is_shared: true, ..Dir::open(path)? }),
+            Self::Directory(path) => Box::new(Dir { is_shared: true, ..Dir::open(path)? }),
             Self::Objects(url) => Box::new(ObjectDirectory::new(url)),
         })
     }
@@ -147,26 +147,26 @@ impl Target {
 
 impl From<&Path> for Target {
     fn from(path: &Path) -> Self {
-        Self::Folder(path.to_owned())
+        Self::Directory(path.to_owned())
     }
 }
 
 /// A target that is open for writing archives. On a disk, the directory stays locked as long as this value, a clone of
 /// it or a [`PendingArchive`] exists.
 #[derive(Debug, Clone)]
-pub struct TargetFolder {
+pub struct TargetDirectory {
     files: Arc<dyn Files>,
     leftovers: Vec<Leftover>,
 }
 
-impl TargetFolder {
+impl TargetDirectory {
     /// Opens the target. A directory is [locked](Self::lock), and an object store is listed.
     ///
     /// # Errors
     /// Fails for the same reasons as [`Self::lock`], or if the store cannot be used.
     pub fn open(target: &Target) -> Result<Self, PublishError> {
         match target {
-            Target::Folder(path) => Self::lock(path),
+            Target::Directory(path) => Self::lock(path),
             Target::Objects(url) => {
                 let files = ObjectDirectory::new(url);
                 Ok(Self { leftovers: files.remove_leftovers()?, files: Arc::new(files) })
@@ -235,8 +235,8 @@ impl TargetFolder {
         self.files.write(SeriesDecisions::FILE, &json)
     }
 
-    /// Removes the report that [`leave_trace`] wrote for an earlier run of the same backup.
-    pub(crate) fn remove_trace(&self, receipt: &Receipt) {
+    /// Removes the report that [`write_refusal_report`] wrote for an earlier run of the same backup.
+    pub(crate) fn remove_refusal_report(&self, receipt: &Receipt) {
         let report = names::refused(receipt);
         if self.files.exists(&report).unwrap_or(false) {
             let _ = self.files.remove(&report);
@@ -287,7 +287,7 @@ pub trait Unpublished: Debug + Send {
     /// Gives the archive its final name, and writes `receipt` next to it.
     ///
     /// `receipt` is a JSON object with at least the fields `archive` (the name), `family` (the series), `sequence`
-    /// (from [`TargetFolder::next_sequence`]), `created` (RFC 3339) and `bytes`. These fields must match what was
+    /// (from [`TargetDirectory::next_sequence`]), `created` (RFC 3339) and `bytes`. These fields must match what was
     /// written, and so must `digests.sha256` and `digests.blake3` if they are present.
     ///
     /// # Errors
@@ -343,9 +343,9 @@ pub trait Unpublished: Debug + Send {
 ///
 /// The target holds one such report for each product and machine, or for each series if the series is known. Nothing is
 /// written if the disk of the target is not mounted. This report is called a *trace*.
-pub fn leave_trace(mut receipt: Receipt, target: &Target, required_mount: Option<&Path>) {
+pub fn write_refusal_report(mut receipt: Receipt, target: &Target, required_mount: Option<&Path>) {
     let is_mounted =
-        target.folder().is_none_or(|path| check_mounted(path, Path::new("/etc/fstab"), required_mount).is_ok());
+        target.directory().is_none_or(|path| check_mounted(path, Path::new("/etc/fstab"), required_mount).is_ok());
     receipt.archive = String::new();
     // Errors are ignored here, because the caller already reports why the run was refused.
     if is_mounted && let Ok(files) = target.files() {

@@ -5,7 +5,7 @@
 //!
 //! The allowance grows as the file is read. Decoded bytes are counted in two places, and both are compared with it:
 //!
-//! - Each decoder has a [`Meter`], which stops that decoder if it alone exceeds the allowance.
+//! - Each decoder has a [`DecoderMeter`], which stops that decoder if it alone exceeds the allowance.
 //! - The file has an [`Account`] with the total of its inner archives. Adding work to the total is called *charging*
 //!   it. Once the total exceeds the allowance, no further inner archive is opened.
 //!
@@ -34,8 +34,8 @@ const INPUT_BYTES_PER_ARCHIVE: u64 = 4;
 /// much faster to decode than other output.
 const TOTAL_ZEROS_DIVISOR: u64 = 2;
 
-/// In the [`Meter`] of a decoder, this many decoded zeros count as one byte, so that an empty disk image of 32 GiB can
-/// be read.
+/// In the [`DecoderMeter`] of a decoder, this many decoded zeros count as one byte, so that an empty disk image of 32
+/// GiB can be read.
 const DECODER_ZEROS_DIVISOR: u64 = 16;
 
 /// The part of the budget that is reserved for each inner archive that is still being read in the background. If less
@@ -142,7 +142,7 @@ impl Budget {
     }
 
     /// Returns the share for an archive in the current member. Its work must end with that member, unless
-    /// [`Self::continues_until`] is called.
+    /// [`Self::continue_in_background`] is called.
     ///
     /// # Errors
     /// The budget is used up. The message names the limit.
@@ -175,7 +175,7 @@ impl Budget {
     }
 
     /// Declares that the work for this inner archive goes on in the background. `wait` must return when it has ended.
-    pub fn continues_until(&self, wait: impl FnOnce() + Send + 'static) {
+    pub fn continue_in_background(&self, wait: impl FnOnce() + Send + 'static) {
         if let Some(share) = &self.0 {
             *lock(&share.work.wait) = Some(Box::new(wait));
         }
@@ -190,14 +190,20 @@ impl Budget {
 
     /// Registers the next decoder of this archive. Call it for the outermost layer first.
     #[must_use]
-    pub fn meter(&self) -> Meter {
+    pub fn meter(&self) -> DecoderMeter {
         let mut index = 0;
         if let Some(share) = &self.0 {
             let mut decoders = lock(&share.origin.decoders);
             index = decoders.len();
             decoders.push(Vec::new());
         }
-        Meter { budget: self.clone(), index, position: Checkpoint { input: 0, output: 0 }, recorded_output: 0, cost: 0 }
+        DecoderMeter {
+            budget: self.clone(),
+            index,
+            position: Checkpoint { input: 0, output: 0 },
+            recorded_output: 0,
+            cost: 0,
+        }
     }
 }
 
@@ -299,7 +305,7 @@ impl Work {
 }
 
 /// Counts the work of one decoder against a [`Budget`].
-pub struct Meter {
+pub struct DecoderMeter {
     budget: Budget,
     /// The number of decoders before this one in its archive.
     index: usize,
@@ -310,7 +316,7 @@ pub struct Meter {
     cost: u64,
 }
 
-impl Meter {
+impl DecoderMeter {
     /// Records that the decoder turned `input` bytes into `output` bytes. `is_zeros` means that the output is one
     /// repeated byte, usually zero.
     ///
@@ -349,7 +355,7 @@ impl Meter {
     }
 }
 
-impl fmt::Debug for Meter {
+impl fmt::Debug for DecoderMeter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Meter").field("cost", &self.cost).finish_non_exhaustive()
     }

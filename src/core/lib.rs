@@ -46,7 +46,7 @@ mod path;
 mod secret;
 mod text;
 
-pub use budget::{Budget, Meter};
+pub use budget::{Budget, DecoderMeter};
 pub use checksum::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, unix_name};
 pub use condition::Condition;
 pub use entry::{Attribute, Entry, EntryKind, Timestamp, UNKNOWN_SIZE, known_size, normalized};
@@ -57,7 +57,7 @@ pub use integer::{be_u16, be_u32, bytes_at, le_u16, le_u32, le_u64, to_u64, to_u
 pub use limits::{Limits, UnknownLimit};
 pub use location::{Depth, Location, MAX_PATH_BYTES, clipped_path};
 pub use padding::{MAX_RECORD_BYTES, is_record_padding, is_usual_record_padding};
-pub use path::{last_name, last_name_str, parent_path, parent_path_str, split_path};
+pub use path::{base_name, base_name_str, parent_path, parent_path_str, split_path};
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretProvider};
 pub use text::{
     Charset, CharsetGuesser, DURATION_HELP, TextDecoder, TextReader, bytes_from_hex, composed, composed_text, counted,

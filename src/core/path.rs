@@ -20,7 +20,7 @@ pub fn parent_path(path: &[u8]) -> &[u8] {
 /// The name after the last slash. It is empty if the path ends in a slash.
 #[inline]
 #[must_use]
-pub fn last_name(path: &[u8]) -> &[u8] {
+pub fn base_name(path: &[u8]) -> &[u8] {
     split_path(path).1
 }
 
@@ -30,9 +30,9 @@ pub fn parent_path_str(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
 
-/// The same as [`last_name`], for text.
+/// The same as [`base_name`], for text.
 #[must_use]
-pub fn last_name_str(path: &str) -> &str {
+pub fn base_name_str(path: &str) -> &str {
     path.rsplit_once('/').map_or(path, |(_, name)| name)
 }
 
@@ -46,7 +46,7 @@ mod tests {
             [("", "", ""), ("a", "", "a"), ("/a", "", "a"), ("a/", "a", ""), ("a/b/c", "a/b", "c")]
         {
             assert_eq!(split_path(path.as_bytes()), (parent.as_bytes(), name.as_bytes()), "{path}");
-            assert_eq!((parent_path_str(path), last_name_str(path)), (parent, name), "{path}");
+            assert_eq!((parent_path_str(path), base_name_str(path)), (parent, name), "{path}");
         }
     }
 }

@@ -5,7 +5,7 @@
 //! little of the allowance, because they need no memory and little time, and healthy archives contain disk images and
 //! databases that are full of them.
 
-use veritar_core::{Limits, Meter, to_u64};
+use veritar_core::{DecoderMeter, Limits, to_u64};
 
 /// The cost of zeros is divided by this number. A gigabyte of zeros takes a second, whereas a gigabyte of keys and
 /// certificates takes up to half a minute to check.
@@ -20,7 +20,7 @@ pub(crate) struct BombGuard {
     total_output: u64,
     /// Bytes of output that are allowed without further input.
     allowance: u64,
-    meter: Meter,
+    meter: DecoderMeter,
 }
 
 impl BombGuard {

@@ -35,7 +35,7 @@ impl From<Bytes> for Salvaged {
 impl Salvaged {
     /// Wraps a file that is about to be salvaged. `proof` describes the damage that is already known.
     #[must_use]
-    pub fn of_file(bytes: Bytes, proof: Proof, limits: &Limits) -> Self {
+    pub fn from_file(bytes: Bytes, proof: Proof, limits: &Limits) -> Self {
         Self { space: TemporarySpace::for_file(bytes.len(), limits), bytes, proof }
     }
 

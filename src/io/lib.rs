@@ -45,7 +45,9 @@ mod source;
 mod tls;
 
 pub use parallel::map_in_parallel;
-pub use path::{ArchivePath, Child, StoredObject, add_times, add_times_if_there, file_version, read_up_to};
+pub use path::{
+    ArchivePath, Child, StoredObject, file_version, hash_file_times, hash_file_times_if_exists, read_up_to,
+};
 pub use source::{
     BackgroundFold, BufferPool, BufferedSource, CHUNK_BYTES, Chunk, ChunkSender, ChunkStream, MemorySource, Object,
     ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer, ReadAhead, ReadAt, ReaderStream, STORE_WARNINGS,

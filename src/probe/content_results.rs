@@ -9,7 +9,7 @@ use veritar_core::{Limits, clipped_path, counted};
 
 use crate::by_content::damage_in;
 use crate::result::{ContentFault, ProbeResult};
-use crate::sqlite::{Databases, Tagged};
+use crate::sqlite::{SqliteDatabases, TaggedMember};
 
 /// The first faulty members, up to this number, are all kept. A later one is kept only if it has a new kind of fault,
 /// and it then represents all further members with that kind.
@@ -47,7 +47,7 @@ pub struct ContentResults<T> {
     faulty: Vec<FaultyMember<T>>,
     /// The number of faulty members that were dropped because a kept member represents them.
     omitted: u64,
-    databases: Databases<T>,
+    databases: SqliteDatabases<T>,
     /// The number of intact databases and dumps of each kind.
     complete: BTreeMap<&'static str, u64>,
 }
@@ -55,13 +55,13 @@ pub struct ContentResults<T> {
 impl<T> ContentResults<T> {
     /// Creates an empty collection.
     pub fn new(limits: &Limits) -> Self {
-        Self { faulty: Vec::new(), omitted: 0, databases: Databases::new(limits), complete: BTreeMap::new() }
+        Self { faulty: Vec::new(), omitted: 0, databases: SqliteDatabases::new(limits), complete: BTreeMap::new() }
     }
 
     /// Adds a member. `tag` is returned with its faults.
     pub fn add(&mut self, tag: T, path: &[u8], offset: u64, content: CheckedContent) {
         let CheckedContent { file, result, incomplete } = content;
-        if Databases::<T>::accepts(&result) {
+        if SqliteDatabases::<T>::accepts(&result) {
             let checked = self.databases.add(tag, path, offset, &result);
             return self.add_databases(checked);
         }
@@ -69,7 +69,7 @@ impl<T> ContentResults<T> {
         self.add_member(FaultyMember { tag: Some(tag), path, offset, faults, incomplete }, file);
     }
 
-    fn add_databases(&mut self, checked: Vec<Tagged<T>>) {
+    fn add_databases(&mut self, checked: Vec<TaggedMember<T>>) {
         for (tag, member) in checked {
             let is_damage = damage_in(&member.result);
             let faults = member.result.faults().iter().filter(|fault| is_damage(fault)).cloned().collect();
@@ -105,7 +105,7 @@ impl<T> ContentResults<T> {
     }
 
     /// The databases and logs that have not been checked together yet.
-    pub fn databases(&self) -> &Databases<T> {
+    pub fn databases(&self) -> &SqliteDatabases<T> {
         &self.databases
     }
 

@@ -1,7 +1,7 @@
 //! The probe `digest` handles files that other members refer to by path or by SHA-256, such as the layers of an image.
 
 use sha2::{Digest as _, Sha256};
-use veritar_core::{code, last_name, to_u64};
+use veritar_core::{base_name, code, to_u64};
 
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind};
@@ -24,7 +24,7 @@ struct DigestProbe {
 
 impl DigestProbe {
     fn new(input: &ProbeInput<'_>) -> Self {
-        let name = last_name(input.path);
+        let name = base_name(input.path);
         let name = name.strip_prefix(b"sha256:").unwrap_or(name);
         let stem = name.split(|byte| *byte == b'.').next().unwrap_or_default();
         let path = String::from_utf8_lossy(input.path).into_owned();

@@ -2,7 +2,7 @@
 //!
 //! The container's environment and arguments can contain secrets, so only the advertised address is reported from them.
 
-use veritar_core::{code, escaped_short, last_name};
+use veritar_core::{base_name, code, escaped_short};
 
 use crate::content_buffer::check_whole;
 use crate::json::{JsonPointer, JsonValue, read_values};
@@ -27,7 +27,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
 
 /// Returns the container name from a file name of the form `CONTAINER.json`.
 fn expected_container(input: &ProbeInput<'_>) -> Option<Vec<u8>> {
-    let file = last_name(input.path);
+    let file = base_name(input.path);
     file.strip_suffix(b".json").filter(|name| !name.is_empty()).map(<[u8]>::to_vec)
 }
 

@@ -89,7 +89,7 @@ pub enum Evidence {
     /// A file in a PostgreSQL data directory that describes which other files the server needs.
     DataFile {
         /// The directory that the file describes.
-        folder: Vec<u8>,
+        directory: Vec<u8>,
         /// The parsed content of the file.
         file: Box<DataFile>,
     },

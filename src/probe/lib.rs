@@ -85,7 +85,7 @@ pub use content_buffer::ContentBuffer;
 pub use content_results::{CheckedContent, ContentResults, FaultyMember};
 pub use evidence::{ComparedFault, Evidence, MemberEvidence};
 pub use kind::{DecodedContent, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
-pub use pki::{Certificate, check_folders, check_issued};
+pub use pki::{Certificate, check_directories, check_issued};
 pub use raft::{
     SwarmKeyFile, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockError, UnlockKey, check_nodes,
     unlock_key_file,
@@ -94,7 +94,7 @@ pub use reference_graph::{BrokenReference, ReferenceGraph};
 pub use result::{ContentFault, ExpectedDigest, ProbeResult};
 pub use runner::{ProbeRunner, ProbeSpec};
 pub use secrets::SecretScanner;
-pub use sqlite::{DatabaseLog, Databases, LogKind, LogReader, Tagged};
+pub use sqlite::{DatabaseLog, LogKind, LogReader, SqliteDatabases, TaggedMember};
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use pki::{PairCheck, PublicHalf, check_issuer, check_key};

@@ -3,7 +3,7 @@
 //! Each table has a definition (`DATABASE.TABLE-schema.sql`) and files with rows (`DATABASE.TABLE.00000.sql`). The file
 //! `metadata` lists the tables. The probe turns these relations into definitions and references.
 
-use veritar_core::{code, last_name, parent_path};
+use veritar_core::{base_name, code, parent_path};
 
 use crate::content_buffer::check_whole;
 use crate::evidence::{Definition, Evidence, Reference};
@@ -17,7 +17,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     facts: &[("table-list", "for `metadata`: `yes` if it lists the tables, otherwise `no`")],
     ..ProbeKind::new(|input| {
         let directory = parent_path(input.path).to_vec();
-        let name = String::from_utf8_lossy(last_name(input.path));
+        let name = String::from_utf8_lossy(base_name(input.path));
         if name == "metadata" {
             return check_whole(input, move |text, result| check_metadata(text, &directory, result));
         }

@@ -4,8 +4,8 @@
 //! The Docker engine is written in Go, so the checks follow the rules of Go's JSON decoder.
 
 use serde_json::{Map, Value};
+use veritar_core::base_name;
 use veritar_core::code::{self, Severity};
-use veritar_core::last_name;
 
 use crate::content_buffer::check_whole;
 use crate::kind::ProbeKind;
@@ -43,7 +43,7 @@ enum StateFile {
 
 impl StateFile {
     fn of_path(path: &[u8]) -> Option<Self> {
-        match last_name(path) {
+        match base_name(path) {
             b"docker-state.json" => Some(Self::Node),
             b"state.json" => Some(Self::Managers),
             _ => None,

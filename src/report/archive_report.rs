@@ -17,7 +17,7 @@ pub enum ArchiveReport {
         message: String,
     },
     /// A directory contains no archives. It may be the wrong directory, or not be mounted.
-    EmptyFolder {
+    EmptyDirectory {
         /// The name of the directory.
         source: String,
     },
@@ -28,7 +28,7 @@ impl ArchiveReport {
     pub fn source(&self) -> &str {
         match self {
             Self::Outcome(outcome) => &outcome.source,
-            Self::Unreadable { source, .. } | Self::EmptyFolder { source } => source,
+            Self::Unreadable { source, .. } | Self::EmptyDirectory { source } => source,
         }
     }
 
@@ -36,7 +36,7 @@ impl ArchiveReport {
     pub fn verdict(&self) -> Overall {
         match self {
             Self::Unreadable { .. } => Overall::Error,
-            Self::EmptyFolder { .. } => Overall::Inconclusive,
+            Self::EmptyDirectory { .. } => Overall::Inconclusive,
             Self::Outcome(outcome) => outcome.verdict.into(),
         }
     }
@@ -46,13 +46,13 @@ impl ArchiveReport {
         match self {
             Self::Outcome(_) => None,
             Self::Unreadable { message, .. } => Some(message),
-            Self::EmptyFolder { source } => Some(empty_folder(source)),
+            Self::EmptyDirectory { source } => Some(empty_directory(source)),
         }
     }
 }
 
 /// Returns the message for a directory or URL that contains no archives.
-pub fn empty_folder(name: &str) -> &'static str {
+pub fn empty_directory(name: &str) -> &'static str {
     if ObjectUrl::parse(name).is_some() {
         "no archive below this URL; check the bucket and the folder"
     } else {

@@ -53,7 +53,7 @@ mod schema;
 mod summary;
 mod text;
 
-pub use archive_report::{ArchiveReport, empty_folder};
+pub use archive_report::{ArchiveReport, empty_directory};
 pub use diff::{Compared, ComparedSides, DiffResult, write_diff};
 pub use earlier::is_report;
 pub use evidence::{Claim, SigningKey, write_intoto};
@@ -62,15 +62,15 @@ pub use frame::{ListedFrame, write_frame};
 pub use github::{write_github, write_github_summary};
 pub use html::{Headline, write_html};
 pub use json::{
-    JsonLines, archive_record, diff_document, frame_object, layers_document, report_document, write_json,
+    JsonLines, archive_record, frame_object, layers_document, report_document, write_diff_document, write_json,
     write_json_pretty,
 };
 pub use junit::write_junit;
 pub use layers::write_layers;
 pub use lines::{write_archive_lines, write_summary_line};
 pub use listing::{
-    ArchiveFile, Columns, DecodedNames, EntryResult, Extras, FilePosition, ListingFormat, ListingLine, ListingWriter,
-    Precision,
+    ArchiveFile, DecodedNames, FilePosition, ListedMemberResult, ListingColumns, ListingExtras, ListingFormat,
+    ListingLine, ListingWriter, OffsetPrecision,
 };
 pub use pipeline::{ReportedArchives, VerificationRun};
 pub use prometheus::{Metric, Metrics, with_run_label, write_prometheus};

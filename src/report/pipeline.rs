@@ -22,7 +22,7 @@ pub struct VerificationRun<'a> {
     /// When the verification ended.
     pub finished: Timestamp,
     /// The current directory. Pipelines name files relative to it.
-    pub folder: &'a Path,
+    pub directory: &'a Path,
 }
 
 /// The archives of a run, in order.
@@ -100,7 +100,7 @@ impl VerificationRun<'_> {
     /// directory or is not a file.
     pub(crate) fn path_in_directory(&self, source: &str) -> Option<String> {
         let path = Path::new(source);
-        let relative = if path.is_absolute() { path.strip_prefix(self.folder).ok()? } else { path };
+        let relative = if path.is_absolute() { path.strip_prefix(self.directory).ok()? } else { path };
         let mut names = Vec::new();
         for component in relative.components() {
             match component {

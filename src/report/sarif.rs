@@ -257,7 +257,8 @@ mod tests {
         let mut summary = Summary::default();
         summary.add("a", Overall::Fail);
         let now = jiff::Timestamp::UNIX_EPOCH;
-        let run = VerificationRun { summary: &summary, started: now, finished: now, folder: std::path::Path::new("/") };
+        let run =
+            VerificationRun { summary: &summary, started: now, finished: now, directory: std::path::Path::new("/") };
         let mut text = Vec::new();
         write_sarif(&mut text, &mut archives, &run).unwrap();
         assert!(is_sarif(&text[..]));

@@ -40,9 +40,9 @@ impl SidecarPatterns {
 }
 
 /// A directory that rule sets recognise as one backup.
-pub struct BackupFolder<'s>(Vec<(&'s RuleSet, &'s DirectoryRule)>);
+pub struct BackupDirectory<'s>(Vec<(&'s RuleSet, &'s DirectoryRule)>);
 
-impl<'s> BackupFolder<'s> {
+impl<'s> BackupDirectory<'s> {
     /// Examines a directory that contains `children`. Returns `None` if none of `sets` recognises it as a backup.
     pub fn find(sets: impl Iterator<Item = &'s Arc<RuleSet>>, children: &[Child]) -> Option<Self> {
         let rules = sets.flat_map(|set| set.directories.iter().map(|directory| (&**set, directory)));
@@ -104,6 +104,6 @@ fn contains(children: &[Child], path: &[Component]) -> bool {
         if below.is_empty() {
             return true;
         }
-        child.is_folder && child.path.children().is_ok_and(|children| contains(&children, below))
+        child.is_directory && child.path.children().is_ok_and(|children| contains(&children, below))
     })
 }

@@ -94,7 +94,7 @@ pub use catalog::{
     ARCHIVE_ONLY, RULE_SCHEMA, RULE_TEMPLATE, base_rules, built_in_rules, find_built_in, is_known_product,
     single_file_rules,
 };
-pub use directory::BackupFolder;
+pub use directory::BackupDirectory;
 pub use draft::{Draft, DraftError, DraftInfo, MAX_DRAFT_ARCHIVES, Proposal, expected_minimum};
 pub use evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, CoverageStatus, EndMarker, Evaluation, RuleSelection};
 pub use evaluator::{ProbeRequest, RuleEvaluator};

@@ -14,7 +14,7 @@ use veritar_archive::{ChangedFile, PackError, PackOptions, PackSummary, PathSele
 use veritar_core::code;
 use veritar_core::{Finding, Location, escaped, normalized};
 use veritar_io::{ArchivePath, Child};
-use veritar_rule::{BackupFolder, RuleSet, built_in_rules};
+use veritar_rule::{BackupDirectory, RuleSet, built_in_rules};
 
 use crate::archive::Archive;
 use crate::conclusion::ReadArchive;
@@ -44,28 +44,28 @@ impl PackedDirectory {
     /// Recognises a directory by the names in it, using the built-in rules and `user_rules`. If it contains nothing but
     /// one subdirectory, that subdirectory is tried as well.
     pub(crate) fn at(path: &ArchivePath, user_rules: &[Arc<RuleSet>]) -> io::Result<Option<Self>> {
-        if !path.is_folder() {
+        if !path.is_directory() {
             return Ok(None);
         }
         let children = path.children()?;
-        let found = BackupFolder::find(built_in_rules().iter().chain(user_rules), &children);
+        let found = BackupDirectory::find(built_in_rules().iter().chain(user_rules), &children);
         if let Some(directory) = found
             && let Some(prefix) = directory.path_in_archives()
         {
             let is_separate_backup = |child: &&Child| {
                 let is_backup = || kind_of(&child.path).is_ok_and(|kind| kind == FileKind::Backup);
-                !child.is_folder && !directory.has_part(&child.name) && is_backup()
+                !child.is_directory && !directory.has_part(&child.name) && is_backup()
             };
             let separate_backups = children.iter().filter(is_separate_backup).map(|child| child.path.clone()).collect();
-            let is_record = |child: &Child| !child.is_folder && records::is_record(&child.path);
+            let is_record = |child: &Child| !child.is_directory && records::is_record(&child.path);
             let has_records = children.iter().any(|child| {
                 is_record(child)
-                    || (child.is_folder && child.path.children().is_ok_and(|files| files.iter().any(is_record)))
+                    || (child.is_directory && child.path.children().is_ok_and(|files| files.iter().any(is_record)))
             });
             return Ok(Some(Self { path: path.clone(), prefix, separate_backups, has_records }));
         }
         match children.as_slice() {
-            [Child { path, is_folder: true, .. }] => Self::at(path, user_rules),
+            [Child { path, is_directory: true, .. }] => Self::at(path, user_rules),
             _ => Ok(None),
         }
     }

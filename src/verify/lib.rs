@@ -113,8 +113,8 @@ pub use records::{
 };
 #[cfg(feature = "parity")]
 pub use repair::{
-    AssessedMember, Assessment, BitEvidence, Certainty, ExpectedMembers, NewArchive, NewFile, Recovered,
-    RecoveredMember, Repair, RepairChange, RepairError, RepairRequest, Repaired, UndoEvidence, assess_members,
+    AssessedMember, BitEvidence, Certainty, ExpectedMembers, NewArchive, NewFile, Recovered, RecoveredMember, Repair,
+    RepairChange, RepairError, RepairRequest, Repaired, SalvageAssessment, UndoEvidence, assess_members,
     errors_in_file, repair, write_salvaged_tar,
 };
 pub use search::{Exclusions, FoundArchives, HOLD_SUFFIX, has_archive_suffix};

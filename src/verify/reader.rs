@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use veritar_archive::tar::RawHeader;
 use veritar_archive::{
-    ContentKind, FileName, HEAD_BYTES, MemberAction, Position, Segment, Sink, Treatment, VolumeLog, WalkOptions,
+    ContentKind, ContentOrigin, FileName, HEAD_BYTES, MemberAction, Segment, Sink, Treatment, VolumeLog, WalkOptions,
     classify, detect_non_tar, is_cpio, no_members_finding, treatment, walk_cpio, walk_file, walk_open_ended_tar,
     walk_salvaged_tar, walk_tar,
 };
@@ -201,7 +201,7 @@ impl ArchiveReader {
         let name = if stack.formats.is_empty() { name } else { name.inside_layers() };
         self.is_by_duplicity = name.is_duplicity_archive();
         let layer = &mut *stack.layer;
-        let kind = classify(name, layer.peek(HEAD_BYTES)?, Position::Named);
+        let kind = classify(name, layer.peek(HEAD_BYTES)?, ContentOrigin::Named);
 
         // Damage can move or hide the first header, so unrecognised content is also tested for cpio and tar.
         self.kind = match kind {
@@ -390,7 +390,7 @@ impl ArchiveReader {
 /// backup failed.
 fn code_for_non_archive(detected: &'static Code, kind: ContentKind, name: FileName<'_>) -> &'static Code {
     let is_text = matches!(kind, ContentKind::ErrorMessage | ContentKind::ShortText);
-    let is_failed_backup = is_text && treatment(kind, name.promise(), Position::Named) == Treatment::Fail;
+    let is_failed_backup = is_text && treatment(kind, name.promise(), ContentOrigin::Named) == Treatment::Fail;
     if is_failed_backup && detected == &code::SOURCE_UNRECOGNISED { &code::SOURCE_NO_ARCHIVE } else { detected }
 }
 

@@ -37,10 +37,11 @@ pub(crate) fn add_finding(
     };
     // If the archive matches all its recorded digests, it has not changed since it was written, and PAR2 cannot help.
     // A PostgreSQL manifest is ignored here, because it covers only the members.
-    let of_file = outcome.compared.iter().filter(|comparison| !comparison.with.ends_with(POSTGRES_MANIFEST));
-    let mut results = of_file.filter_map(|comparison| comparison.agrees).peekable();
+    let from_file = outcome.compared.iter().filter(|comparison| !comparison.with.ends_with(POSTGRES_MANIFEST));
+    let mut results = from_file.filter_map(|comparison| comparison.agrees).peekable();
     let is_unchanged = results.peek().is_some() && results.all(|agrees| agrees);
-    if !outcome.findings.iter().any(is_damage) || is_unchanged || archive.is_folder() || !archive.can_be_read_again() {
+    if !outcome.findings.iter().any(is_damage) || is_unchanged || archive.is_directory() || !archive.can_be_read_again()
+    {
         return;
     }
 

@@ -28,7 +28,7 @@ pub(crate) fn read_to_salvage(
 ) -> io::Result<Salvaged> {
     let bytes = whole_content(&mut *source)?;
     source.check_unchanged()?;
-    Ok(Salvaged::of_file(bytes, volumes.map(VolumeLog::losses).unwrap_or_default(), limits))
+    Ok(Salvaged::from_file(bytes, volumes.map(VolumeLog::losses).unwrap_or_default(), limits))
 }
 
 /// Returns the settings for salvaging the damaged layers of `file`.
@@ -54,7 +54,7 @@ fn is_header(bytes: &[u8]) -> bool {
 
 /// Whether `bytes` begin like an archive, or like a supported single file such as a dump.
 fn is_content(bytes: &[u8]) -> bool {
-    is_header(bytes) || SingleFile::of_head(bytes.get(..SQL_HEAD_BYTES).unwrap_or(bytes)).is_some()
+    is_header(bytes) || SingleFile::from_head(bytes.get(..SQL_HEAD_BYTES).unwrap_or(bytes)).is_some()
 }
 
 /// Walks `bytes` as a tar or cpio archive, and reports whether it is intact and how many members it has.

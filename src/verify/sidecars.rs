@@ -56,20 +56,20 @@ impl Archive {
 fn read_manifest(archive: &ArchivePath) -> io::Result<Option<BackupManifest>> {
     let name = archive.file_name().unwrap_or_default();
     if let Some(path) = records::manifest_path(archive)
-        && let Some((_, json)) = path.read_if_there(MANIFEST_BYTES)?
+        && let Some((_, json)) = path.read_if_exists(MANIFEST_BYTES)?
     {
-        return Ok(BackupManifest::new(path.name(), name, json, &archive.names_in_folder()?));
+        return Ok(BackupManifest::new(path.name(), name, json, &archive.sibling_names()?));
     }
     // A user who may not list the directory can still verify the archive.
-    Ok(BackupManifest::absent(name, || archive.names_in_folder().ok()))
+    Ok(BackupManifest::absent(name, || archive.sibling_names().ok()))
 }
 
 /// Returns the sidecar files that the rules ask for. Each has its file name, and the member path that the rules use.
 fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<(String, Vec<u8>)> {
-    let wanted = evaluator.beside();
+    let wanted = evaluator.sidecar_patterns();
     // If the rules ask by pattern instead of by exact name, the directory must be listed.
     let Some(paths) = wanted.names() else {
-        let mut names = archive.names_in_folder().unwrap_or_default();
+        let mut names = archive.sibling_names().unwrap_or_default();
         names.retain(|name| wanted.contains(name.as_bytes()));
         return names.into_iter().map(|name| (name.clone(), name.into_bytes())).collect();
     };
@@ -77,8 +77,8 @@ fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<(St
     // A database file is read as a single member with a fixed path. The rules ask for its log by that path plus a
     // suffix such as `-wal`, so the suffix must be appended to the real file name.
     let archive_name = archive.file_name().unwrap_or_default();
-    let only_member = evaluator.only_member();
-    let file_name = |path: &[u8]| match only_member.and_then(|member| path.strip_prefix(member)) {
+    let only_top_level_name = evaluator.only_top_level_name();
+    let file_name = |path: &[u8]| match only_top_level_name.and_then(|member| path.strip_prefix(member)) {
         Some(suffix) => format!("{archive_name}{}", String::from_utf8_lossy(suffix)),
         None => String::from_utf8_lossy(path).into_owned(),
     };
@@ -104,7 +104,7 @@ pub(crate) fn add_members(
         let size = file.bytes().unwrap_or_default();
         let mut content = file.reader()?;
 
-        evaluator.entry_beside(&Entry { size, stored_size: size, ..Entry::new(&path, EntryKind::File) });
+        evaluator.sidecar_entry(&Entry { size, stored_size: size, ..Entry::new(&path, EntryKind::File) });
         let requests = evaluator.take_probe_requests();
         let limits = &options.read.limits;
         let mut probes = Vec::new();
@@ -133,7 +133,7 @@ pub(crate) fn add_members(
         }
 
         if let Some(content) = content_check.end(true).and_then(|result| result.content) {
-            evaluator.add_by_content(&path, 0, content);
+            evaluator.add_content_result(&path, 0, content);
         }
         for (request, probe) in requests.iter().zip(probes) {
             let result = Arc::new(probe.finish());

@@ -123,7 +123,7 @@ fn read(
     if let Some(directory) = PackedDirectory::at(&path, &options.rules).map_err(input_error)? {
         return read_directory(directory, &archive, options, secrets, member_digests);
     }
-    if path.is_folder() {
+    if path.is_directory() {
         let message = "it is a folder, and no backup that a rule set recognises; name a backup in it";
         return Err(input_error(io::Error::other(message)));
     }

@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use veritar_core::code::{self, OnError};
 use veritar_envelope::{Format, MessageEncoding, detect_message, diagnose, is_encrypted_message, sniff};
 
-use super::name::{FileName, Promise};
-use super::treatment::Position;
+use super::name::{ExpectedContent, FileName};
+use super::treatment::ContentOrigin;
 use super::{SQL_HEAD_BYTES, SingleFile, SqlProgram, detect_sql_dump, may_start_sql_dump};
 use crate::cpio::CpioVariant;
 use crate::tar::{BLOCK_BYTES, RawHeader, has_ustar_magic};
@@ -73,10 +73,10 @@ pub enum ContentKind {
 ///
 /// An archive may have millions of members. The expensive tests are therefore skipped for a member whose name promises
 /// nothing, and it is reported as [`ContentKind::Ordinary`].
-pub fn classify(name: FileName<'_>, head: &[u8], position: Position) -> ContentKind {
+pub fn classify(name: FileName<'_>, head: &[u8], position: ContentOrigin) -> ContentKind {
     let head = head.get(..HEAD_BYTES).unwrap_or(head);
-    let has_plain_name = matches!(name.promise(), Promise::Nothing | Promise::Document);
-    let is_plain_member = position == Position::Member && has_plain_name;
+    let has_plain_name = matches!(name.promise(), ExpectedContent::Nothing | ExpectedContent::Document);
+    let is_plain_member = position == ContentOrigin::Member && has_plain_name;
 
     if head.is_empty() {
         return ContentKind::Empty;
@@ -87,7 +87,7 @@ pub fn classify(name: FileName<'_>, head: &[u8], position: Position) -> ContentK
 
     let header_search = if is_plain_member {
         HeaderSearch::IntactWithMagic
-    } else if has_plain_name && position != Position::Named {
+    } else if has_plain_name && position != ContentOrigin::Named {
         HeaderSearch::Intact
     } else {
         HeaderSearch::IntactOrDamaged
@@ -100,10 +100,12 @@ pub fn classify(name: FileName<'_>, head: &[u8], position: Position) -> ContentK
         Some(kind) => kind,
         None if is_plain_member => ContentKind::Ordinary,
         // Countless formats of documents and packages are zip files.
-        None if position == Position::Found && head.starts_with(b"PK") && name.is_unrelated() => ContentKind::Ordinary,
+        None if position == ContentOrigin::Found && head.starts_with(b"PK") && name.is_unrelated() => {
+            ContentKind::Ordinary
+        }
         // The name does not suggest a backup, so a search only looks at the first block, for the magic of an
         // unsupported format. This keeps the search fast.
-        None if position == Position::Found && has_plain_name => {
+        None if position == ContentOrigin::Found && has_plain_name => {
             other_content(name, head.get(..BLOCK_BYTES).unwrap_or(head))
         }
         None => other_content(name, head),
@@ -157,13 +159,13 @@ fn detect_archive(head: &[u8], search: HeaderSearch) -> Option<ContentKind> {
     is_damaged_tar.then_some(ContentKind::Tar)
 }
 
-fn detect_sql(name: FileName<'_>, head: &[u8], position: Position) -> Option<ContentKind> {
-    use Promise::{Dump, Sql, WrappedDump, WrappedPossibleDump};
+fn detect_sql(name: FileName<'_>, head: &[u8], position: ContentOrigin) -> Option<ContentKind> {
+    use ExpectedContent::{Dump, Sql, WrappedDump, WrappedPossibleDump};
 
     // Documents quote dumps, and logs contain the messages of dump programs. Other text before or instead of the dump
     // is therefore only accepted if the user or the file name says that the file is a dump.
     let is_called_dump =
-        position == Position::Named || matches!(name.promise(), Dump | Sql | WrappedDump | WrappedPossibleDump);
+        position == ContentOrigin::Named || matches!(name.promise(), Dump | Sql | WrappedDump | WrappedPossibleDump);
     if !is_called_dump && !may_start_sql_dump(head) {
         return None;
     }

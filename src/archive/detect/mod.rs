@@ -20,9 +20,9 @@ mod treatment;
 use veritar_envelope::is_bbolt;
 
 pub use content::{ContentKind, HEAD_BYTES, classify};
-pub use name::{FileName, Promise};
+pub use name::{ExpectedContent, FileName};
 pub use sql_dump::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump, may_start_sql_dump};
-pub use treatment::{Position, Treatment, treatment};
+pub use treatment::{ContentOrigin, Treatment, treatment};
 
 /// A backup that is a single file instead of an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub enum SingleFile {
 impl SingleFile {
     /// Recognises the file by its first [`SQL_HEAD_BYTES`].
     #[must_use]
-    pub fn of_head(head: &[u8]) -> Option<Self> {
+    pub fn from_head(head: &[u8]) -> Option<Self> {
         Self::of_magic(head).or_else(|| detect_sql_dump(head).map(|_| Self::SqlDump))
     }
 

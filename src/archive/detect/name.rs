@@ -3,11 +3,11 @@
 //! Intact content identifies itself. The name matters when a command has failed and left something else behind, such as
 //! an empty file or an error message.
 
-use veritar_core::last_name;
+use veritar_core::base_name;
 
 /// The content that a name leads a user to expect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Promise {
+pub enum ExpectedContent {
     /// An archive, with or without layers: `site.tar`, `site.tgz`, `site.tar.gz.gpg`.
     Archive,
     /// A compressed or encrypted dump or database: `shop.dump.gz`, `shop-2026-12-01.sql.gz`.
@@ -30,7 +30,7 @@ pub enum Promise {
     Nothing,
 }
 
-impl Promise {
+impl ExpectedContent {
     /// Whether a file with such a name is almost certainly meant as a backup.
     pub fn is_backup(self) -> bool {
         matches!(self, Self::Archive | Self::WrappedDump | Self::WrappedPossibleDump | Self::Dump)
@@ -51,24 +51,24 @@ const DOCUMENT_SUFFIXES: &[&str] = &[
 #[derive(Debug, Clone, Copy)]
 pub struct FileName<'a> {
     name: &'a [u8],
-    promise: Promise,
+    promise: ExpectedContent,
 }
 
 impl<'a> FileName<'a> {
     /// Examines the last part of `path`, which is empty for a stream without a name.
     pub fn new(path: &'a [u8]) -> Self {
-        let name = last_name(path);
+        let name = base_name(path);
         let stem = without_layer_suffixes(name);
         // A name is "wrapped" if it has a suffix of compression or encryption, such as `.gz`.
         let is_wrapped = stem.len() < without_rotation(name).len();
         let promise = match promise_of_plain_name(stem) {
             promise if !is_wrapped => promise,
-            Promise::Archive => Promise::Archive,
-            Promise::Dump => Promise::WrappedDump,
-            Promise::Sql | Promise::Database => Promise::WrappedPossibleDump,
+            ExpectedContent::Archive => ExpectedContent::Archive,
+            ExpectedContent::Dump => ExpectedContent::WrappedDump,
+            ExpectedContent::Sql | ExpectedContent::Database => ExpectedContent::WrappedPossibleDump,
             // The suffix `.enc` does not prove encryption, because tables of character encodings also use it.
-            _ if name.ends_with(b".enc") => Promise::Hint,
-            _ => Promise::Wrapped,
+            _ if name.ends_with(b".enc") => ExpectedContent::Hint,
+            _ => ExpectedContent::Wrapped,
         };
         Self { name, promise }
     }
@@ -76,20 +76,20 @@ impl<'a> FileName<'a> {
     /// Returns the name with the promise for the content that is left after decompression and decryption.
     #[must_use]
     pub fn inside_layers(self) -> Self {
-        if self.promise != Promise::Wrapped {
+        if self.promise != ExpectedContent::Wrapped {
             return self;
         }
         let stem = without_layer_suffixes(self.name);
         let promise = match promise_of_plain_name(stem) {
             // `nightly.gz` may hold anything, but `orders.csv.gz` and `syslog.2.gz` say what they hold.
-            Promise::Nothing if split_suffix(stem).is_none() && !is_log(stem) => Promise::Hint,
+            ExpectedContent::Nothing if split_suffix(stem).is_none() && !is_log(stem) => ExpectedContent::Hint,
             promise => promise,
         };
         Self { promise, ..self }
     }
 
     /// The content that the name leads a user to expect.
-    pub fn promise(self) -> Promise {
+    pub fn promise(self) -> ExpectedContent {
         self.promise
     }
 
@@ -108,32 +108,32 @@ impl<'a> FileName<'a> {
 
     /// Whether the name has a suffix and says nothing about backups, like `icons.dat`.
     pub(super) fn is_unrelated(self) -> bool {
-        self.promise == Promise::Nothing && split_suffix(self.name).is_some() && !mentions_backup(self.name)
+        self.promise == ExpectedContent::Nothing && split_suffix(self.name).is_some() && !mentions_backup(self.name)
     }
 
     /// Whether `text` is a path that ends with this name. `curl` uploads the path instead of the file if the user
     /// forgets the `@` before it.
     pub(super) fn is_named_by(self, text: &[u8]) -> bool {
-        !self.name.is_empty() && last_name(text.trim_ascii()) == self.name
+        !self.name.is_empty() && base_name(text.trim_ascii()) == self.name
     }
 }
 
-fn promise_of_plain_name(name: &[u8]) -> Promise {
+fn promise_of_plain_name(name: &[u8]) -> ExpectedContent {
     if name.eq_ignore_ascii_case(b"snapshot.db") || name.starts_with(b"etcd-snapshot") {
-        return Promise::Dump;
+        return ExpectedContent::Dump;
     }
     let Some((stem, suffix)) = split_suffix(without_rotation(name)) else {
-        return if mentions_backup(name) { Promise::Hint } else { Promise::Nothing };
+        return if mentions_backup(name) { ExpectedContent::Hint } else { ExpectedContent::Nothing };
     };
     match suffix {
-        _ if is_one_of(suffix, ARCHIVE_SUFFIXES) => Promise::Archive,
-        _ if is_one_of(suffix, DUMP_SUFFIXES) => Promise::Dump,
-        _ if is_one_of(suffix, &["sql"]) && (mentions_backup(stem) || is_dated(stem)) => Promise::Dump,
-        _ if is_one_of(suffix, &["sql"]) => Promise::Sql,
-        _ if is_one_of(suffix, &["db"]) => Promise::Database,
-        _ if is_one_of(suffix, HINT_SUFFIXES) => Promise::Hint,
-        _ if is_one_of(suffix, DOCUMENT_SUFFIXES) => Promise::Document,
-        _ => Promise::Nothing,
+        _ if is_one_of(suffix, ARCHIVE_SUFFIXES) => ExpectedContent::Archive,
+        _ if is_one_of(suffix, DUMP_SUFFIXES) => ExpectedContent::Dump,
+        _ if is_one_of(suffix, &["sql"]) && (mentions_backup(stem) || is_dated(stem)) => ExpectedContent::Dump,
+        _ if is_one_of(suffix, &["sql"]) => ExpectedContent::Sql,
+        _ if is_one_of(suffix, &["db"]) => ExpectedContent::Database,
+        _ if is_one_of(suffix, HINT_SUFFIXES) => ExpectedContent::Hint,
+        _ if is_one_of(suffix, DOCUMENT_SUFFIXES) => ExpectedContent::Document,
+        _ => ExpectedContent::Nothing,
     }
 }
 
@@ -194,7 +194,7 @@ fn contains(text: &[u8], word: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::Promise::*;
+    use super::ExpectedContent::*;
     use super::*;
 
     #[test]

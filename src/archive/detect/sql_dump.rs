@@ -41,7 +41,7 @@ impl SqlProgram {
     }
 
     /// Returns the program that wrote a message such as `pg_dump: error: …`, which begins with the program's name.
-    pub fn of_message(line: &[u8]) -> Option<Self> {
+    pub fn from_message(line: &[u8]) -> Option<Self> {
         let programs = [Self::PgDump, Self::PgDumpAll, Self::MysqlDump, Self::MariadbDump, Self::MysqlPump];
         let writes = |program: &Self| {
             line.strip_prefix(program.as_str().as_bytes()).is_some_and(|message| message.starts_with(b": "))
@@ -123,7 +123,7 @@ pub fn may_start_sql_dump(head: &[u8]) -> bool {
         || line.starts_with(b"/*!")
         || line.starts_with(b"/*M!")
         || SqlProgram::of_first_line(line).is_some()
-        || SqlProgram::of_message(line).is_some()
+        || SqlProgram::from_message(line).is_some()
         || is_statement(line)
 }
 
@@ -208,7 +208,7 @@ impl<'a> Preamble<'a> {
     fn add_line(&mut self, line: &'a [u8], offset: usize) -> ControlFlow<()> {
         if SANDBOX_PREFIXES.iter().any(|prefix| line.starts_with(prefix)) {
             self.has_sandbox = true;
-        } else if let Some(program) = SqlProgram::of_message(line) {
+        } else if let Some(program) = SqlProgram::from_message(line) {
             self.program_message.get_or_insert((program, line));
         } else if line.starts_with(b"--") || line.starts_with(b"# ") {
             self.has_comments |= line != b"--";

@@ -1,14 +1,15 @@
 //! The table that decides how to treat the content of a file or member.
 //!
-//! It has three inputs: what the content is ([`ContentKind`]), what its name leads a user to expect ([`Promise`]), and
-//! how veritar came across it ([`Position`]). For example, an empty file fails if it is called `site.tar`.
+//! It has three inputs: what the content is ([`ContentKind`]), what its name leads a user to expect
+//! ([`ExpectedContent`]), and how veritar came across it ([`ContentOrigin`]). For example, an empty file fails if it is
+//! called `site.tar`.
 
 use super::content::ContentKind;
-use super::name::Promise;
+use super::name::ExpectedContent;
 
 /// How veritar came across some content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Position {
+pub enum ContentOrigin {
     /// The user named the file, so it must be a backup.
     Named,
     /// A search found the file in a directory, possibly among files that are not backups.
@@ -33,9 +34,9 @@ pub enum Treatment {
 }
 
 /// Decides how to treat content of `kind` whose name promises `promise`.
-pub fn treatment(kind: ContentKind, promise: Promise, position: Position) -> Treatment {
+pub fn treatment(kind: ContentKind, promise: ExpectedContent, position: ContentOrigin) -> Treatment {
     use ContentKind as Kind;
-    use Promise::{Archive, Database, Document, Dump, Hint, Sql, Wrapped, WrappedDump, WrappedPossibleDump};
+    use ExpectedContent::{Archive, Database, Document, Dump, Hint, Sql, Wrapped, WrappedDump, WrappedPossibleDump};
     use Treatment::{CannotCheck, Check, Fail, Skip, Warn};
 
     // Each row gives the treatment for a named file, for a file that a search found, and for a member.
@@ -74,8 +75,8 @@ pub fn treatment(kind: ContentKind, promise: Promise, position: Position) -> Tre
         (Kind::Unknown | Kind::Ordinary | Kind::ShortText, _) => (CannotCheck, Skip, Skip),
     };
     match position {
-        Position::Named => named,
-        Position::Found => found,
-        Position::Member => member,
+        ContentOrigin::Named => named,
+        ContentOrigin::Found => found,
+        ContentOrigin::Member => member,
     }
 }

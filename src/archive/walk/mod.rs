@@ -18,7 +18,7 @@ mod workers;
 pub use cpio_walk::{COMPRESSED_SEGMENT, walk_cpio};
 pub use detect::{detect_non_tar, is_cpio, is_tar, no_members_finding};
 pub use file_walk::walk_file;
-pub use sink::{MemberAction, NoContent, Segment, Sink};
+pub use sink::{MemberAction, Segment, Sink, SkipAllSink};
 pub use tar_walk::{WalkOptions, WalkSummary, walk_open_ended_tar, walk_salvaged_tar, walk_tar};
 pub use volumes::{Volume, VolumeLog, join_volumes};
 pub use workers::WorkerPool;

@@ -58,9 +58,9 @@ pub trait Sink {
 }
 
 /// A sink that skips all members, for callers that need no content.
-pub struct NoContent;
+pub struct SkipAllSink;
 
-impl Sink for NoContent {
+impl Sink for SkipAllSink {
     fn entry(&mut self, _: &Entry<'_>) -> MemberAction {
         MemberAction::Skip
     }

@@ -414,6 +414,7 @@ fn concerns_member(kind: &AnomalyKind) -> bool {
         | AnomalyKind::Resynced { .. }
         | AnomalyKind::TrailingData { .. }
         | AnomalyKind::ZerosAtEnd { .. }
+        | AnomalyKind::LongPadding { .. }
         | AnomalyKind::PartialBlock { .. }
         | AnomalyKind::Lost { .. }
         | AnomalyKind::PaxRecord(_)

@@ -69,7 +69,9 @@ impl WorkerPool {
         self.threads.queue.changed.notify_one();
         if is_thread_missing && !self.threads.start(&self.budget) {
             // No thread could be started, so the caller does the work.
-            while let Some(job) = self.threads.queue.lock().jobs.pop_front() {
+            // The closure releases the lock before the job runs, because the job may queue another one.
+            let next_job = || self.threads.queue.lock().jobs.pop_front();
+            while let Some(job) = next_job() {
                 run(job, &self.budget);
             }
         }

@@ -47,7 +47,7 @@ pub struct AuditDocument<'a> {
 impl<'a> AuditDocument<'a> {
     /// Makes the document list the full records from `packed`, for an audit that worked on their summaries.
     #[must_use]
-    pub fn with_whole_records(mut self, packed: &'a PackedRecords) -> Self {
+    pub fn with_full_records(mut self, packed: &'a PackedRecords) -> Self {
         self.archives.packed = Some(packed);
         self
     }

@@ -1,6 +1,6 @@
 //! Plans the restore of a registry without DTR metadata, such as Docker's own registry.
 
-use veritar_core::last_name_str;
+use veritar_core::base_name_str;
 use veritar_verify::document::ArchiveRecord;
 
 use super::archive::RestorePath;
@@ -31,7 +31,7 @@ fn storage(images: &ArchiveRecord) -> RestorePath {
         return RestorePath::at("IMAGE_VOLUME");
     }
 
-    let volume = dtr::storage_member(images).strip_suffix("/_data/docker").map(last_name_str);
+    let volume = dtr::storage_member(images).strip_suffix("/_data/docker").map(base_name_str);
     // A recorded path with backslashes has been escaped for display, and cannot be used in a command.
     let directory = images.recorded("directory").filter(|path| path.starts_with('/') && !path.contains('\\'));
     match (volume, directory) {

@@ -7,7 +7,7 @@ use std::io;
 use std::path::PathBuf;
 
 use blake3::Hasher;
-use veritar_io::{ArchivePath, add_times, add_times_if_there, file_version};
+use veritar_io::{ArchivePath, file_version, hash_file_times, hash_file_times_if_exists};
 use veritar_verify::{FolderChecksums, VerifyOptions, records_in_shared_lists, sidecar_paths};
 
 use super::encoding;
@@ -46,10 +46,10 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
             if !file.is_file() && !file.is_dir() {
                 return Err(io::Error::other("a pipe or device has no results"));
             }
-            add_times(&mut hasher, path, &file)?;
+            hash_file_times(&mut hasher, path, &file)?;
             let sidecars: Vec<ArchivePath> = sidecar_paths(archive, checksums).collect();
             for sidecar in sidecars.iter().filter_map(ArchivePath::file) {
-                add_times_if_there(&mut hasher, sidecar);
+                hash_file_times_if_exists(&mut hasher, sidecar);
             }
         }
         ArchivePath::Object(directory) if directory.url.is_folder() => {

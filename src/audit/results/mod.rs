@@ -257,7 +257,7 @@ impl Results {
     fn version(&self, archive: &ArchivePath) -> io::Result<String> {
         let version = inputs::version(archive, &self.checksums)?;
         // The content of a directory depends on which files are excluded.
-        if archive.is_folder() && !self.exclude.is_empty() {
+        if archive.is_directory() && !self.exclude.is_empty() {
             return Ok(format!("{version} without {:?}", self.exclude));
         }
         Ok(version)
@@ -337,7 +337,7 @@ impl Results {
     }
 
     /// Returns the stored reports on archives below `paths` that no longer exist.
-    pub fn of_deleted(&self, paths: &[ArchivePath], found: &FoundArchives) -> impl Iterator<Item = ArchiveRecord> {
+    pub fn deleted_reports(&self, paths: &[ArchivePath], found: &FoundArchives) -> impl Iterator<Item = ArchiveRecord> {
         let audited: Vec<String> = paths.iter().map(ArchivePath::absolute_name).collect();
         let excluded: Vec<String> = found.excluded.iter().map(ArchivePath::absolute_name).collect();
         let is_in = |paths: &[String], archive: &str| paths.iter().any(|path| Path::new(archive).starts_with(path));

@@ -94,7 +94,7 @@ impl ResultStorage {
                         escaped_path(&parent)
                     )));
                 }
-                Target::Folder(directory.clone())
+                Target::Directory(directory.clone())
             }
             ArchivePath::Object(object) if !object.url.is_web() => Target::Objects(object.url.clone()),
             _ => {
@@ -103,7 +103,7 @@ impl ResultStorage {
                 )));
             }
         };
-        Ok(Self { files: target.shared_files()?, names: target.folder().is_none().then(Mutex::default) })
+        Ok(Self { files: target.shared_files()?, names: target.directory().is_none().then(Mutex::default) })
     }
 
     /// Fails if the current user cannot write to the directory. For an object store, only the first write reveals that.

@@ -16,7 +16,7 @@ mod ucp_ca;
 use std::ffi::OsString;
 use std::io::Write;
 
-use veritar_core::{Secret, escaped_path, escaped_short, last_name_str};
+use veritar_core::{Secret, base_name_str, escaped_path, escaped_short};
 use veritar_verify::document::Receipt;
 
 use crate::client::logged_errors;
@@ -340,7 +340,7 @@ pub(crate) fn registry_version(registry: &Container) -> Option<Version> {
 /// Returns the replica ID from a container name of the form `prefix` followed by the ID.
 fn replica_of<'a>(name: &'a str, prefix: &str) -> Option<&'a str> {
     // If the client is connected to UCP through a client bundle, container names begin with `NODE/`.
-    let name = last_name_str(name);
+    let name = base_name_str(name);
     name.strip_prefix(prefix).filter(|id| is_replica_id(id))
 }
 

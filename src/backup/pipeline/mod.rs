@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use veritar_core::{SecretProvider, escaped_path, escaped_short};
-use veritar_verify::document::{Receipt, VerifiedBytes, named_family};
+use veritar_verify::document::{Receipt, VerifiedBytes, named_series};
 use veritar_verify::{HashAlgorithms, Layer, Outcome, ParityLayout, Verdict, VerifyOptions};
 
 use crate::context::BackupContext;
@@ -33,8 +33,8 @@ use crate::encrypt::ArchiveEncoding;
 use crate::error::BackupError;
 use crate::product::{Inspection, Product, ProductFormat};
 use crate::publish::{
-    ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, TargetFolder,
-    WrittenArchive, leave_trace,
+    ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, TargetDirectory,
+    WrittenArchive, write_refusal_report,
 };
 use crate::receipt::{EarlierWarnings, RecordRun as _, encoding_info};
 use crate::series::JoinedSeries;
@@ -101,7 +101,7 @@ impl BackupResult {
 /// Creates the receipt of a run that has not looked at the product or the target yet.
 fn new_receipt(product: &dyn Product, options: &BackupOptions, context: &BackupContext) -> Receipt {
     let mut receipt = Receipt::new(product.name(), context.now.timestamp());
-    receipt.family = product.family();
+    receipt.family = product.series();
     receipt.machine.clone_from(&context.machine);
     receipt.plan_entry.clone_from(&options.plan_entry);
     if let Some(series) = &options.series {
@@ -138,15 +138,15 @@ pub fn back_up(
             delete_expired(&mut inspected, options, &mut result);
             result.finish_receipt(context);
             if result.published.is_some() {
-                inspected.directory.remove_trace(&result.receipt);
+                inspected.directory.remove_refusal_report(&result.receipt);
             } else if result.failed_file.is_none() {
-                leave_trace(result.receipt.clone(), &options.target, options.required_mount.as_deref());
+                write_refusal_report(result.receipt.clone(), &options.target, options.required_mount.as_deref());
             }
         }
         Err(error) => {
             result.errors.push(error);
             result.finish_receipt(context);
-            leave_trace(result.receipt.clone(), &options.target, options.required_mount.as_deref());
+            write_refusal_report(result.receipt.clone(), &options.target, options.required_mount.as_deref());
         }
     }
     result
@@ -162,7 +162,7 @@ fn inspect(
     }
     let mut inspection = product.inspect(context)?;
     if let Some(series) = &options.series {
-        inspection.family = named_family(product.name(), series);
+        inspection.family = named_series(product.name(), series);
         inspection.is_shared = true;
     }
     Ok(inspection)
@@ -171,7 +171,7 @@ fn inspect(
 /// A backup whose target is locked, whose product is inspected, and whose series is known.
 struct InspectedBackup {
     inspection: Inspection,
-    directory: TargetFolder,
+    directory: TargetDirectory,
     series: JoinedSeries,
     pruner: Pruner,
 }
@@ -207,11 +207,11 @@ fn lock_and_inspect(
 }
 
 /// Opens the target. If another run has locked it, waits for up to [`BackupOptions::lock_timeout`].
-fn lock(options: &BackupOptions, context: &BackupContext) -> Result<TargetFolder, BackupError> {
+fn lock(options: &BackupOptions, context: &BackupContext) -> Result<TargetDirectory, BackupError> {
     let start = Instant::now();
     let mut is_waiting = false;
     loop {
-        let error = match TargetFolder::open(&options.target) {
+        let error = match TargetDirectory::open(&options.target) {
             Err(error @ PublishError::Locked { .. }) if start.elapsed() < options.lock_timeout => error,
             result => return Ok(result?),
         };
@@ -291,7 +291,7 @@ fn latest_comparable<'s>(receipt: &Receipt, series: &'s JoinedSeries, pruner: &P
 /// Creates the hidden file of the archive. Several backups of a host can start in the same second, so if the name is
 /// taken, this tries names with later times and updates `receipt`.
 fn create_archive(
-    directory: &TargetFolder,
+    directory: &TargetDirectory,
     receipt: &mut Receipt,
     inspection: &Inspection,
     encoding: &ArchiveEncoding,
@@ -384,8 +384,7 @@ fn keep_or_discard_failed(
     // If the product wrote nothing, the file has only the encoder's headers.
     let is_empty = product_bytes == 0;
     // Data that the product failed to encrypt must not remain in the target.
-    let is_unencrypted = format == ProductFormat::OpenPgp
-        && result.outcome.as_ref().is_some_and(|outcome| outcome.layers.iter().all(|layer| layer.format != "openpgp"));
+    let is_unencrypted = format == ProductFormat::OpenPgp && result.outcome.as_ref().is_some_and(is_known_unencrypted);
     // An incomplete archive that has filled the disk would block the next backup.
     let has_filled_disk = result.is_out_of_space() && !result.is_complete;
 
@@ -403,7 +402,7 @@ fn keep_or_discard_failed(
 }
 
 fn write_parity(
-    directory: &TargetFolder,
+    directory: &TargetDirectory,
     name: &str,
     archive: &PublishedArchive,
     options: &BackupOptions,
@@ -511,6 +510,12 @@ fn has_passed(format: ProductFormat, result: &mut BackupResult) -> bool {
 fn is_encrypted(outcome: &Outcome) -> bool {
     let has_cipher = |layer: &Layer| layer.details.iter().any(|(name, _)| *name == "cipher");
     outcome.layers.iter().any(|layer| layer.format == "openpgp" && has_cipher(layer))
+}
+
+/// Returns whether the archive has readable data. A damaged message may have no known cipher although it is encrypted.
+fn is_known_unencrypted(outcome: &Outcome) -> bool {
+    let has_no_message = outcome.layers.iter().all(|layer| layer.format != "openpgp");
+    has_no_message || (outcome.verdict == Verdict::Pass && !is_encrypted(outcome))
 }
 
 /// Completes the receipt, gives the archive its final name, and applies the object lock.

@@ -62,7 +62,7 @@ pub enum OnFailure {
 
 impl BackupOptions {
     pub(super) fn check_mounted(&self) -> Result<(), PublishError> {
-        let Some(directory) = self.target.folder() else { return Ok(()) };
+        let Some(directory) = self.target.directory() else { return Ok(()) };
         check_mounted(directory, Path::new("/etc/fstab"), self.required_mount.as_deref())
     }
 

@@ -8,9 +8,9 @@ use veritar_verify::document::{Receipt, SeriesId};
 use super::files::Files;
 use super::receipts::{self, ArchiveState, History, archive_state};
 use super::retention::{Expired, delete};
-use super::{PublishError, Target, TargetFolder, names};
+use super::{PublishError, Target, TargetDirectory, names};
 
-/// Returns the failed archives that [`TargetFolder::delete_expired_failed`] would delete. Takes no lock.
+/// Returns the failed archives that [`TargetDirectory::delete_expired_failed`] would delete. Takes no lock.
 ///
 /// # Errors
 /// Fails if the directory cannot be opened.
@@ -18,7 +18,7 @@ pub fn expired_failed(target: &Target, max_count: NonZeroUsize, series: &SeriesI
     Ok(expire(&*target.files()?, max_count, series, None, |_| Ok(())))
 }
 
-impl TargetFolder {
+impl TargetDirectory {
     /// Returns the highest sequence number in the readable failure reports of `series`, or 0 if there are none.
     pub(crate) fn last_failed_sequence(&self, series: &SeriesId) -> u64 {
         let runs = failed_runs(&*self.files, series).unwrap_or_default();

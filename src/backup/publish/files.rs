@@ -88,7 +88,7 @@ pub trait Files: Debug + Send + Sync {
     /// Returns whether users other than the owner and the group can create files.
     fn is_writable_by_all(&self) -> io::Result<bool>;
 
-    /// See [`TargetFolder::create_archive`](super::TargetFolder::create_archive).
+    /// See [`TargetDirectory::create_archive`](super::TargetDirectory::create_archive).
     fn create_archive(
         self: Arc<Self>,
         name: &str,

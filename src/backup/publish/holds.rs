@@ -10,7 +10,7 @@ use veritar_core::decode_text;
 
 use super::files::Files;
 use super::receipts::{History, read_file};
-use super::{PublishError, Target, TargetFolder, names};
+use super::{PublishError, Target, TargetDirectory, names};
 
 impl History {
     /// Returns whether the archive has a hold file, or a hold in the series decisions.
@@ -19,7 +19,7 @@ impl History {
     }
 }
 
-impl TargetFolder {
+impl TargetDirectory {
     /// Writes the hold file of an archive.
     ///
     /// # Errors

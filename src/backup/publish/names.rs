@@ -4,7 +4,7 @@
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 
-use veritar_core::last_name_str;
+use veritar_core::base_name_str;
 use veritar_verify::document::{RECEIPT_SUFFIX, Receipt};
 use veritar_verify::{HOLD_SUFFIX, par2_base};
 
@@ -101,7 +101,7 @@ pub(super) fn failed(archive: &str, number: u32) -> String {
 pub(super) fn refused(receipt: &Receipt) -> String {
     // A machine can have several command backups, so the file name includes the name of the backup. For every other
     // product, a machine has only one series, so the product and the host are enough.
-    let name = if receipt.product == "command" { last_name_str(&receipt.family) } else { "" };
+    let name = if receipt.product == "command" { base_name_str(&receipt.family) } else { "" };
     let name = receipt.plan_entry.as_deref().unwrap_or(name);
     let dash = if name.is_empty() { "" } else { "-" };
     format!("{REFUSED_PREFIX}{}-{}{dash}{}.json", receipt.product, sanitize(&hostname()), sanitize(name))

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use veritar_io::ObjectLock;
 use veritar_verify::{DigestHasher, HashAlgorithms, ParityLayout};
 
-use super::{PublishError, PublishedArchive, TargetFolder};
+use super::{PublishError, PublishedArchive, TargetDirectory};
 
-impl TargetFolder {
+impl TargetDirectory {
     /// Reads `archive` again, and writes its PAR2 files. Ends early if `stop` is set.
     ///
     /// # Errors

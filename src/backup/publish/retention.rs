@@ -16,7 +16,7 @@ use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArch
 use super::files::Files;
 use super::keep::{KeepReason, Retention};
 use super::receipts::{ArchiveState, History, archive_state, is_file};
-use super::{PublishError, Target, TargetFolder, holds, names, recheck};
+use super::{PublishError, Target, TargetDirectory, holds, names, recheck};
 
 /// The placeholder name of an archive that is not published yet. The real name is not used, because an existing archive
 /// may have it. No archive can have the placeholder name, because it starts with a dot.
@@ -79,7 +79,7 @@ enum Mode {
 impl Pruner {
     /// Creates a pruner for a directory that this run has opened for writing. Setting `stop` interrupts the reading of
     /// archives.
-    pub fn new(directory: &TargetFolder, policy: Retention, stop: Arc<AtomicBool>) -> Self {
+    pub fn new(directory: &TargetDirectory, policy: Retention, stop: Arc<AtomicBool>) -> Self {
         Self { files: Arc::clone(&directory.files), policy, mode: Mode::Delete, checked: BTreeMap::new(), stop }
     }
 

@@ -230,7 +230,7 @@ impl Status {
         }
 
         if is_empty {
-            let mounted = if target.folder().is_some() { ", and mounted" } else { "" };
+            let mounted = if target.directory().is_some() { ", and mounted" } else { "" };
             let problem = format!(
                 "{path} has no receipts of backups; check that this is the right folder{mounted}; its subfolders are not searched. `veritar backup` writes \
                  receipts; `veritar audit` judges archives without them"

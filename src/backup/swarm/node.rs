@@ -53,7 +53,7 @@ impl NodeDirectory {
         let path = key_path(&self.path);
         let key = SwarmKeyFile::parse(read_secret(&path)?.reveal()).ok_or_else(|| unusable(&path, "key file"))?;
         let opens_key =
-            |secret: &&Secret| UnlockKey::parse(secret).is_some_and(|unlock_key| key.is_opened_by(&unlock_key));
+            |secret: &&Secret| UnlockKey::parse(secret).is_some_and(|unlock_key| key.is_decrypted_by(&unlock_key));
         match candidates.iter().find(opens_key) {
             Some(unlock_key) => Ok(Some(unlock_key.clone())),
             None if candidates.is_empty() => Err(BackupError::Usage(

@@ -85,7 +85,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     }
     add_receipts(&mut records, &found.paths);
     if let Some(results) = &results {
-        records.extend(results.of_deleted(&args.paths, &found).map(summary));
+        records.extend(results.deleted_reports(&args.paths, &found).map(summary));
     }
     // gpg accepts only one passphrase file. If there are several, the restore steps must decrypt with veritar instead.
     if args.reading.keys.passphrase_file.len() > 1 {
@@ -205,7 +205,7 @@ fn keep_worse(reported: &mut BTreeMap<String, (u8, PackedRecord)>, archive: Arch
         Overall::Inconclusive | Overall::Error => 1,
         Overall::Fail => 2,
     };
-    let path = ArchivePath::reported_as(&archive.source).absolute_name();
+    let path = ArchivePath::from_report_source(&archive.source).absolute_name();
     if reported.get(&path).is_none_or(|(known, _)| *known < rank) {
         reported.insert(path, (rank, packed.pack(archive)));
     }
@@ -235,7 +235,7 @@ impl AuditReport<'_> {
             self.clusters().for_each(|cluster| summary.add(&cluster.source, cluster.verdict));
             self.archives().for_each(|(_, archive)| summary.add(&archive.source, archive.verdict));
             let run =
-                VerificationRun { summary: &summary, started: self.started, finished, folder: &current_directory() };
+                VerificationRun { summary: &summary, started: self.started, finished, directory: &current_directory() };
             let archives = self.archives().map(|(index, archive)| self.packed.whole(index, archive));
             return write(out, &mut self.clusters().map(Ok).chain(archives), &run);
         }
@@ -250,7 +250,7 @@ impl AuditReport<'_> {
                     write_audit(text, self.audit, self.records)?;
                     write_audited_archives(text, self.records)
                 })?;
-                let document = audit_document(self.audit, self.records, false).with_whole_records(self.packed);
+                let document = audit_document(self.audit, self.records, false).with_full_records(self.packed);
                 write_html(out, verdict.into(), finished, &document, &text)
             }
             VerdictFormat::Intoto => {
@@ -264,7 +264,7 @@ impl AuditReport<'_> {
                 write_evidence(out, key, claim, verdict == Readiness::Ready)
             }
             _ => {
-                let document = audit_document(self.audit, self.records, true).with_whole_records(self.packed);
+                let document = audit_document(self.audit, self.records, true).with_full_records(self.packed);
                 write_json_pretty(out, &document)?;
                 out.write_all(b"\n")
             }

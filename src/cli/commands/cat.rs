@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::os::unix::ffi::OsStrExt as _;
 
 use clap::{Args as ClapArgs, ValueHint};
-use veritar_archive::{MemberAction, NoContent, Sink};
+use veritar_archive::{MemberAction, Sink, SkipAllSink};
 use veritar_core::{Charset, Entry, EntryKind, composed, escaped, escaped_message, normalized, unescaped};
 use veritar_io::{ArchivePath, Chunk};
 use veritar_verify::{Archive, ArchiveReader, ExpectedMembers, ReadOptions, assess_members, write_salvaged_tar};
@@ -98,7 +98,7 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
             let mut out = output::buffered();
             let written = write_salvaged_tar(archive, &assessment, options, &mut out);
             written.and_then(|_| out.flush()).map_err(|error| CliError::output(&error))?;
-            reader.walk(NoContent)?.settle().outcome
+            reader.walk(SkipAllSink)?.settle().outcome
         }
         None => {
             let written = reader.copy_to(&mut output::raw())?;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_core::{Entry, TextReader, decode_text, escaped_path};
 use veritar_io::ArchivePath;
-use veritar_report::{Compared, ComparedSides, DiffResult, diff_document, write_diff};
+use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
 use veritar_verify::{
     Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, ListingError,
     MemberComparison, MemberDigester, PathFilter, Progress, Property, ReadOptions, TooManyMembers, is_jsonl,
@@ -141,7 +141,7 @@ fn write(args: &Diff, sides: &ComparedSides<'_>) -> Result<Exit, CliError> {
         }
         ReportFormat::Json => {
             let mut out = output::buffered();
-            diff_document(&mut out, sides).and_then(|()| out.flush())
+            write_diff_document(&mut out, sides).and_then(|()| out.flush())
         }
     };
     written.map_err(|error| CliError::output(&error))?;

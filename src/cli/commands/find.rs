@@ -126,7 +126,7 @@ fn archives(args: &FindArgs, exit: &mut Exit) -> Result<Vec<ArchivePath>, CliErr
         output::print_error(&format!("failed to read {path}: {error}"));
         *exit = inspect::worse(*exit, Exit::InputOutput);
     }
-    for directory in &found.empty_folders {
+    for directory in &found.empty_directories {
         output::print_error(&format!("no archive in {directory}; check that it is the right folder"));
         *exit = inspect::worse(*exit, Exit::Inconclusive);
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
-use veritar_backup::{Expired, History, Pruner, Retention, Target, TargetFolder};
+use veritar_backup::{Expired, History, Pruner, Retention, Target, TargetDirectory};
 use veritar_core::{escaped, escaped_path};
 use veritar_verify::document::SeriesId;
 
@@ -46,7 +46,7 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
         let mut pruner = if args.dry_run {
             Pruner::dry_run(target, retention, Arc::default())?
         } else {
-            Pruner::new(&TargetFolder::open(target)?, retention, Arc::default())
+            Pruner::new(&TargetDirectory::open(target)?, retention, Arc::default())
         };
         let history = History::read(target)?.with_decisions()?;
         if history.receipts.is_empty() {

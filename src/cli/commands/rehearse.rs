@@ -16,7 +16,7 @@ use veritar_audit::{
 };
 use veritar_core::{code, escaped_path, human_duration};
 use veritar_io::ArchivePath;
-use veritar_report::empty_folder;
+use veritar_report::empty_directory;
 use veritar_verify::document::Overall;
 use veritar_verify::{Archive, FoundArchives, Progress, Verdict};
 
@@ -140,7 +140,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
 
     for directory in empty_directories {
         let mut rehearsal = Rehearsal::new(&directory.name(), "empty folder");
-        rehearsal.add(&code::REHEARSE_UNSUPPORTED, empty_folder(&directory.name()));
+        rehearsal.add(&code::REHEARSE_UNSUPPORTED, empty_directory(&directory.name()));
         rehearsals.push(rehearsal);
     }
     let mut run = RehearsalRun { rehearsals, started, earlier };
@@ -187,7 +187,7 @@ fn newest_archives(
     let mut archives = Vec::new();
     let mut empty_directories = Vec::new();
     for path in paths {
-        if !path.is_folder() {
+        if !path.is_directory() {
             archives.push(path.clone());
             continue;
         }
@@ -195,7 +195,7 @@ fn newest_archives(
         if let Some((path, error)) = found.errors.first() {
             return Err(CliError::InputOutput(format!("failed to read {path}: {error}")));
         }
-        empty_directories.extend(found.empty_folders);
+        empty_directories.extend(found.empty_directories);
         let found = select_by_receipts(without_rejected(found.paths, paths), selection)?;
         archives.extend(newest_of_each_series(&found));
     }
@@ -345,7 +345,7 @@ fn verified_archive<'a>(
 ) -> Result<VerifiedArchive<'a>, Box<Rehearsal>> {
     let name = path.name();
     let error = match &verified.outcomes {
-        Ok(_) if path.is_folder() => {
+        Ok(_) if path.is_directory() => {
             let mut rehearsal = Rehearsal::new(&name, "folder");
             rehearsal.add(&code::REHEARSE_UNSUPPORTED, "it is the data folder of a program; rehearse a backup of it");
             return Err(Box::new(rehearsal));

@@ -7,8 +7,8 @@ use std::io::Write as _;
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
-use veritar_backup::{Expectations, History, Status, Target, TargetFolder, held_archives, write_status};
-use veritar_core::{escaped, last_name_str};
+use veritar_backup::{Expectations, History, Status, Target, TargetDirectory, held_archives, write_status};
+use veritar_core::{base_name_str, escaped};
 use veritar_verify::document::SeriesDecisions;
 
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -42,7 +42,7 @@ pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
     let has_decisions =
         [&args.accept, &args.continued, &args.end, &args.hold, &args.release].iter().any(|list| !list.is_empty());
     if has_decisions {
-        let directory = TargetFolder::open(&args.folder)?;
+        let directory = TargetDirectory::open(&args.folder)?;
         let history = History::read(&args.folder)?.with_decisions()?;
         let decisions = decide(args, &history)?;
         for (archive, reason) in args.hold.iter().map(|typed| parse_hold(typed)) {
@@ -50,7 +50,7 @@ pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
         }
         directory.decide(&decisions)?;
         for archive in &args.release {
-            directory.remove_hold(last_name_str(archive))?;
+            directory.remove_hold(base_name_str(archive))?;
         }
     }
 
@@ -111,7 +111,7 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
         decisions.held.insert(archive.to_owned(), reason.to_owned());
     }
     for archive in &args.release {
-        if decisions.held.remove(last_name_str(archive)).is_none() && !history.is_held(last_name_str(archive)) {
+        if decisions.held.remove(base_name_str(archive)).is_none() && !history.is_held(base_name_str(archive)) {
             return Err(CliError::Usage(format!("nobody holds an archive with the name {archive:?}")));
         }
     }
@@ -122,5 +122,5 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
 fn parse_hold(typed: &str) -> (&str, &str) {
     let (archive, reason) = typed.split_once('=').unwrap_or((typed, ""));
     // Users may also type the whole path of an archive.
-    (last_name_str(archive), reason)
+    (base_name_str(archive), reason)
 }

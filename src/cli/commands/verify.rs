@@ -107,8 +107,8 @@ pub(crate) fn run(args: &Verify) -> Result<Exit, CliError> {
         let (source, message) = (path.name(), format!("failed to read it: {error}"));
         log.add(ArchiveReport::Unreadable { source, message }, None);
     }
-    for directory in found.empty_folders {
-        log.add(ArchiveReport::EmptyFolder { source: directory.name() }, None);
+    for directory in found.empty_directories {
+        log.add(ArchiveReport::EmptyDirectory { source: directory.name() }, None);
     }
 
     let mut unverified_count = found.paths.len();
@@ -124,7 +124,7 @@ pub(crate) fn run(args: &Verify) -> Result<Exit, CliError> {
         match verified.outcomes {
             Ok(mut outcomes) => {
                 if let (Some(freshness), Some(outcome)) = (&freshness, outcomes.last_mut()) {
-                    freshness.judge(path, &options, outcome);
+                    freshness.check(path, &options, outcome);
                 }
                 for outcome in outcomes {
                     log.add(ArchiveReport::Outcome(Box::new(outcome)), Some(verified.time));

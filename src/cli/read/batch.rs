@@ -124,7 +124,7 @@ pub(crate) fn for_each_archive<T: Send + 'static>(
             work(path, 1, &archive_progress)
         } else {
             // A pipe does not take the lock, because it can block forever and would hold up the archives before it.
-            let is_pipe = !path.can_be_read_again() && !path.is_folder();
+            let is_pipe = !path.can_be_read_again() && !path.is_directory();
             let _exclusive = if is_pipe { None } else { Some(processors.write()) };
             work(path, threads, &archive_progress)
         };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use veritar_core::escaped;
-use veritar_report::empty_folder;
+use veritar_report::empty_directory;
 use veritar_rule::RuleSet;
 use veritar_verify::FoundArchives;
 
@@ -40,8 +40,8 @@ pub(crate) fn report_excluded(found: &FoundArchives, typed: &RunArgs) {
 
 /// Warns about named directories without archives, because their disk may not be mounted.
 pub(crate) fn warn_if_empty(found: &FoundArchives) {
-    for directory in &found.empty_folders {
-        output::print_warning(&format!("{directory}: {}", empty_folder(&directory.name())));
+    for directory in &found.empty_directories {
+        output::print_warning(&format!("{directory}: {}", empty_directory(&directory.name())));
     }
 }
 

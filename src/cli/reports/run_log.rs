@@ -123,7 +123,7 @@ impl<'a> RunLog<'a> {
         spooled.append_text(write_ending);
         let is_printed = matches!(reports.format, VerdictFormat::Text | VerdictFormat::Jsonl);
         let directory = current_directory();
-        let run = VerificationRun { summary: &summary, started, finished: Timestamp::now(), folder: &directory };
+        let run = VerificationRun { summary: &summary, started, finished: Timestamp::now(), directory: &directory };
         reports.finish(exit(overall), is_printed, Vec::new(), |out, format, key| {
             spooled.write(out, format, key, &run, &unchecked)
         })

@@ -9,11 +9,11 @@ use blake3::Hasher;
 
 /// Adds the size and timestamps of a file to `hasher`. For a directory, such as the data directory of a Docker engine,
 /// it adds those of all files below it.
-pub fn add_times(hasher: &mut Hasher, path: &Path, file: &Metadata) -> io::Result<()> {
+pub fn hash_file_times(hasher: &mut Hasher, path: &Path, file: &Metadata) -> io::Result<()> {
     if file.is_dir() {
         let mut entries = std::fs::read_dir(path)?.collect::<io::Result<Vec<_>>>()?;
         entries.sort_by_key(std::fs::DirEntry::file_name);
-        return entries.iter().try_for_each(|entry| add_times(hasher, &entry.path(), &entry.metadata()?));
+        return entries.iter().try_for_each(|entry| hash_file_times(hasher, &entry.path(), &entry.metadata()?));
     }
     // A program can set the modification time, but only the kernel sets the change time (ctime).
     let times = [file.mtime(), file.mtime_nsec(), file.ctime(), file.ctime_nsec()];
@@ -21,10 +21,10 @@ pub fn add_times(hasher: &mut Hasher, path: &Path, file: &Metadata) -> io::Resul
     Ok(())
 }
 
-/// Like [`add_times`], for a file that may be missing. Its absence also changes the digest.
-pub fn add_times_if_there(hasher: &mut Hasher, path: &Path) {
+/// Like [`hash_file_times`], for a file that may be missing. Its absence also changes the digest.
+pub fn hash_file_times_if_exists(hasher: &mut Hasher, path: &Path) {
     let file = std::fs::metadata(path).ok().filter(Metadata::is_file);
-    if file.is_none_or(|file| add_times(hasher, path, &file).is_err()) {
+    if file.is_none_or(|file| hash_file_times(hasher, path, &file).is_err()) {
         hasher.update(b"none ");
     }
 }
@@ -34,6 +34,6 @@ pub fn add_times_if_there(hasher: &mut Hasher, path: &Path) {
 pub fn file_version(path: &Path) -> String {
     let mut hasher = Hasher::new();
     hasher.update(path.as_os_str().as_encoded_bytes());
-    add_times_if_there(&mut hasher, path);
+    hash_file_times_if_exists(&mut hasher, path);
     hasher.finalize().to_string()
 }

@@ -15,7 +15,7 @@ use veritar_core::escaped;
 
 use crate::source::{ObjectUrl, ReadAt, SizedFile, SourceReader};
 
-pub use file_version::{add_times, add_times_if_there, file_version};
+pub use file_version::{file_version, hash_file_times, hash_file_times_if_exists};
 pub use stored_object::StoredObject;
 
 /// The location of an archive, or of a directory of archives.
@@ -37,7 +37,7 @@ pub struct Child {
     /// The full path.
     pub path: ArchivePath,
     /// Whether the child is a directory or a symbolic link to one.
-    pub is_folder: bool,
+    pub is_directory: bool,
 }
 
 /// Reads at most `limit` bytes from the start of a file.
@@ -70,7 +70,7 @@ impl ArchivePath {
     }
 
     /// Turns the `source` field of a report back into a path. Text that cannot be parsed is treated as a file name.
-    pub fn reported_as(source: &str) -> Self {
+    pub fn from_report_source(source: &str) -> Self {
         Self::parse(source.into()).unwrap_or_else(|_| Self::File(source.into()))
     }
 
@@ -132,7 +132,7 @@ impl ArchivePath {
     }
 
     /// Whether the path is a local directory, or the URL of a directory in an object store.
-    pub fn is_folder(&self) -> bool {
+    pub fn is_directory(&self) -> bool {
         match self {
             Self::StandardInput => false,
             Self::File(path) => path.is_dir(),
@@ -178,7 +178,7 @@ impl ArchivePath {
 
     /// Reads an optional file, such as a sidecar file. Returns its modification time and at most `limit` bytes from its
     /// start, or `None` if the file does not exist.
-    pub fn read_if_there(&self, limit: u64) -> io::Result<Option<(Option<SystemTime>, Vec<u8>)>> {
+    pub fn read_if_exists(&self, limit: u64) -> io::Result<Option<(Option<SystemTime>, Vec<u8>)>> {
         match self.read_regular_file(limit) {
             Ok(bytes) => Ok(Some((self.modified(), bytes))),
             // A name that is too long for the file system cannot exist either.
@@ -264,14 +264,14 @@ impl ArchivePath {
             let file_type = entry.file_type()?;
             let is_folder = file_type.is_dir() || (file_type.is_symlink() && path.is_dir());
             let name = entry.file_name().into_encoded_bytes();
-            children.push(Child { name, path: Self::File(path), is_folder });
+            children.push(Child { name, path: Self::File(path), is_directory: is_folder });
         }
         children.sort_unstable_by(|left, right| left.name.cmp(&right.name));
         Ok(children)
     }
 
     /// Returns the names of all files in the directory that contains this file.
-    pub fn names_in_folder(&self) -> io::Result<Vec<String>> {
+    pub fn sibling_names(&self) -> io::Result<Vec<String>> {
         match self {
             Self::StandardInput => Ok(Vec::new()),
             Self::File(path) => {
@@ -279,7 +279,7 @@ impl ArchivePath {
                     path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
                 std::fs::read_dir(directory)?.map(|file| Ok(file?.file_name().to_string_lossy().into_owned())).collect()
             }
-            Self::Object(object) => object.names_in_folder(),
+            Self::Object(object) => object.sibling_names(),
         }
     }
 }

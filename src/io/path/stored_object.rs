@@ -118,7 +118,7 @@ impl StoredObject {
             } else {
                 Self { url: url.clone(), info: Some(info.clone()), listing: listed.listing.clone() }
             };
-            children.push(Child { name: name.into(), path: ArchivePath::Object(object), is_folder: is_directory });
+            children.push(Child { name: name.into(), path: ArchivePath::Object(object), is_directory });
         }
         Ok(children)
     }
@@ -155,7 +155,7 @@ impl StoredObject {
     }
 
     /// Returns the names of all objects in the directory that contains this object.
-    pub(super) fn names_in_folder(&self) -> io::Result<Vec<String>> {
+    pub(super) fn sibling_names(&self) -> io::Result<Vec<String>> {
         let directory = self.url.with_file_name("");
         let (Some(listing), Some(directory)) = (&self.listing, directory) else {
             // No cached listing can answer this, so the store is asked.

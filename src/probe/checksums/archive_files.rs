@@ -73,7 +73,7 @@ impl ArchiveFiles {
     }
 
     /// Records which other archives of a PostgreSQL backup are in the same directory as this one.
-    pub fn set_beside(&mut self, parts: &[BackupPart]) {
+    pub fn set_sibling_archives(&mut self, parts: &[BackupPart]) {
         self.sibling_archives = Some(parts.iter().map(|part| part.stem().to_owned()).collect());
     }
 

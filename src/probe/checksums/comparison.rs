@@ -1,9 +1,10 @@
 //! Compares the files of an archive with all checksum lists in it, and reports missing, changed and unlisted files.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Limits, escaped_short, hex, last_name, normalized, parent_path, split_path, to_usize};
+use veritar_core::{Limits, base_name, escaped_short, hex, normalized, parent_path, split_path, to_usize};
 
 use super::disk::{Disk, RestoredFile};
 use super::relocation::{below, relocated};
@@ -13,7 +14,7 @@ use crate::postgres::{self, DataDirectories, WalSegment, check_wal};
 use crate::restored::no_rows;
 use crate::result::ProbeResult;
 
-/// A comparison keeps at most this many faults. More would tell the user nothing new.
+/// A comparison keeps at most this many faults of each code and severity. More would tell the user nothing new.
 const MAX_FAULTS: usize = 1_000;
 
 /// A complete list is compared with every file in its directory. To bound that work, each file may be examined for this
@@ -59,7 +60,7 @@ impl ChecksumComparison {
         if archive.is_full() || self.held_bytes.saturating_add(archive.members().held_bytes()) > self.max_bytes {
             let message = "checksums not compared: too many files (--limit checksum-bytes=N)".to_owned();
             faults.add(&code::LIMIT_REACHED, None, message);
-            return faults.0;
+            return faults.kept;
         }
 
         let disk = Disk::new(archive, &self.sources);
@@ -82,7 +83,7 @@ impl ChecksumComparison {
                 // A manifest is outdated if a server has run in its directory since the backup was made.
                 let is_manifest = list.digests == DigestNeed::Recommended;
                 if is_manifest
-                    && list.complete_folder.as_ref().is_some_and(|directory| directories.is_stopped(directory))
+                    && list.complete_directory.as_ref().is_some_and(|directory| directories.is_stopped(directory))
                 {
                     continue;
                 }
@@ -99,13 +100,13 @@ impl ChecksumComparison {
                 if lookups > max_lookups {
                     let message = "checksums not compared: too many lists for the same files".to_owned();
                     faults.add_for(source, &code::LIMIT_REACHED, message);
-                    return faults.0;
+                    return faults.kept;
                 }
                 max_lookups = max_lookups.saturating_sub(lookups);
                 comparison.compare();
             }
         }
-        faults.0
+        faults.kept
     }
 }
 
@@ -145,7 +146,7 @@ struct Counts {
 impl<'a> ListComparison<'a, '_> {
     /// The number of files that the comparison examines in addition to the listed ones.
     fn lookups(&self) -> usize {
-        let directory = self.list.complete_folder.as_deref().map_or(0, |directory| self.disk.below(directory).len());
+        let directory = self.list.complete_directory.as_deref().map_or(0, |directory| self.disk.below(directory).len());
         let wal = if self.list.wal_ranges.is_empty() { 0 } else { self.disk.len() };
         directory.saturating_add(wal)
     }
@@ -239,8 +240,8 @@ impl<'a> ListComparison<'a, '_> {
 
     fn add_not_compared(&mut self, count: u64, reason: &str, severity: Severity) {
         if count > 0 {
-            self.add_to_list(&code::CHECKSUM_NOT_COMPARED, format!("{count} listed files not compared: {reason}"));
-            self.faults.set_last_severity(severity);
+            let message = format!("{count} listed files not compared: {reason}");
+            self.faults.add_with_severity(self.source, &code::CHECKSUM_NOT_COMPARED, Some(severity), message);
         }
     }
 
@@ -251,7 +252,7 @@ impl<'a> ListComparison<'a, '_> {
             let Some(found) = self.find_file(listed.path) else { continue };
             // A file of unknown size is assumed to have rows.
             let size = found.file.size.unwrap_or(u64::MAX);
-            match postgres::has_rows(last_name(found.file.path), size) {
+            match postgres::has_rows(base_name(found.file.path), size) {
                 Some(true) => return,
                 Some(false) => tables = tables.saturating_add(1),
                 None => {}
@@ -264,12 +265,10 @@ impl<'a> ListComparison<'a, '_> {
 
     /// Checks the WAL that a backup manifest requires. Missing WAL is only a warning if the server has a WAL archive.
     fn check_wal_ranges(&mut self) {
-        let directory = self.list.complete_folder.as_deref().unwrap_or_default();
+        let directory = self.list.complete_directory.as_deref().unwrap_or_default();
         for (code, message) in check_wal(&self.list.wal_ranges, self.disk.wal(directory)) {
-            self.add_to_list(code, message);
-            if code == &code::POSTGRES_WAL_MISSING && self.directories.has_wal_archive(directory) {
-                self.faults.set_last_severity(Severity::Warning);
-            }
+            let may_be_archived = code == &code::POSTGRES_WAL_MISSING && self.directories.has_wal_archive(directory);
+            self.faults.add_with_severity(self.source, code, may_be_archived.then_some(Severity::Warning), message);
         }
     }
 
@@ -375,7 +374,7 @@ impl<'a> ListComparison<'a, '_> {
 
     /// Reports files that a complete list does not name.
     fn find_unlisted(&mut self, files: &FileTable) {
-        let Some(directory) = &self.list.complete_folder else { return };
+        let Some(directory) = &self.list.complete_directory else { return };
         // A listed path can lead through a symbolic link, as it does for a tablespace. Collect the paths that the files
         // really have in the archive.
         let actual_path = |file: File<'_>| {
@@ -394,7 +393,7 @@ impl<'a> ListComparison<'a, '_> {
 
             let is_exempt =
                 |name: &&str| relative_path == name.as_bytes() || below(relative_path, name.as_bytes()).is_some();
-            let name = last_name(path);
+            let name = base_name(path);
             // A list names neither itself nor its signature, and macOS adds `._` files while it packs an archive.
             if name.starts_with(b"._")
                 || listed.binary_search(&path).is_ok()
@@ -409,25 +408,60 @@ impl<'a> ListComparison<'a, '_> {
     }
 }
 
-/// The faults of a comparison, up to [`MAX_FAULTS`].
+/// The faults of a comparison. The limit applies to each code and severity, so that warnings cannot displace an error.
 #[derive(Default)]
-pub(crate) struct Faults(Vec<ComparedFault>);
+pub(crate) struct Faults {
+    kept: Vec<ComparedFault>,
+    counts: BTreeMap<(&'static str, Option<Severity>), usize>,
+}
 
 impl Faults {
     /// Adds a fault that is located at the member `source`.
     pub(crate) fn add_for(&mut self, source: &MemberEvidence, code: &'static Code, message: String) {
-        self.add(code, Some((source.path.clone(), Some(source.offset))), message);
+        self.push(source.fault(code, message));
+    }
+
+    /// Does the same, and replaces the severity of the code if `severity` is set.
+    pub(crate) fn add_with_severity(
+        &mut self,
+        source: &MemberEvidence,
+        code: &'static Code,
+        severity: Option<Severity>,
+        message: String,
+    ) {
+        let mut fault = source.fault(code, message);
+        fault.fault.severity = severity;
+        self.push(fault);
     }
 
     pub(crate) fn add(&mut self, code: &'static Code, member: Option<(Vec<u8>, Option<u64>)>, message: String) {
-        if self.0.len() < MAX_FAULTS {
-            self.0.push(ComparedFault { member, ..ComparedFault::new(code, message) });
-        }
+        self.push(ComparedFault { member, ..ComparedFault::new(code, message) });
     }
 
-    pub(crate) fn set_last_severity(&mut self, severity: Severity) {
-        if let Some(last) = self.0.last_mut() {
-            last.fault.severity = Some(severity);
+    fn push(&mut self, fault: ComparedFault) {
+        let count = self.counts.entry((fault.fault.code.id, fault.fault.severity)).or_default();
+        if *count < MAX_FAULTS {
+            *count = count.saturating_add(1);
+            self.kept.push(fault);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warnings_neither_displace_nor_lower_an_error() {
+        let source = MemberEvidence { path: b"SHA256SUMS".to_vec(), offset: 0, result: Arc::default() };
+        for error_position in [0, MAX_FAULTS - 1, MAX_FAULTS, 2 * MAX_FAULTS] {
+            let mut faults = Faults::default();
+            for position in 0..=2 * MAX_FAULTS {
+                let severity = if position == error_position { Severity::Error } else { Severity::Warning };
+                faults.add_with_severity(&source, &code::CHECKSUM_NOT_COMPARED, Some(severity), String::new());
+            }
+            let errors = faults.kept.iter().filter(|fault| fault.fault.severity == Some(Severity::Error));
+            assert_eq!((errors.count(), faults.kept.len()), (1, MAX_FAULTS + 1), "{error_position}");
         }
     }
 }

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
 use std::collections::{HashMap, HashSet};
 
-use veritar_core::{composed, escaped_short, last_name, normalized, parent_path};
+use veritar_core::{base_name, composed, escaped_short, normalized, parent_path};
 
 use super::{ArchiveFiles, File, FileContent};
 use crate::evidence::{Evidence, MemberEvidence};
@@ -75,7 +75,7 @@ impl<'a> Disk<'a> {
         for found in &files {
             // PostgreSQL finds a segment by its name, so a hard link with another name does not count.
             if let Some(&segment) = segments.get(&found.origin)
-                && escaped_short(last_name(found.file.path)) == segment.name
+                && escaped_short(base_name(found.file.path)) == segment.name
             {
                 wal.push((found.file.path, segment));
             }
@@ -182,7 +182,7 @@ impl<'a> Disk<'a> {
     /// Whether `path` is a member that provides evidence, or such a member's path with up to two more extensions. The
     /// latter covers signatures, such as `SHA256SUMS.asc`.
     pub(crate) fn is_source(&self, path: &[u8]) -> bool {
-        let name_start = path.len().saturating_sub(last_name(path).len());
+        let name_start = path.len().saturating_sub(base_name(path).len());
         let dots_from_end = memchr::memrchr_iter(b'.', path).take_while(|dot| *dot >= name_start);
         let mut without_extensions = dots_from_end.take(2).filter_map(|dot| path.get(..dot));
         without_extensions.any(|stem| self.sources.contains(stem)) || self.sources.contains(path)

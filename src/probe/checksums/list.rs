@@ -52,7 +52,7 @@ pub struct ChecksumList {
     /// The algorithms of all files.
     pub algorithms: ChecksumAlgorithms,
     /// The directory in which every file must be listed, if any.
-    pub complete_folder: Option<Vec<u8>>,
+    pub complete_directory: Option<Vec<u8>>,
     /// The files and subdirectories of that directory that need not be listed.
     pub unlisted: &'static [&'static str],
     /// A listed file may have one of these suffixes in addition to its listed name.
@@ -152,7 +152,7 @@ impl ListProbe {
         let is_bagit = name.starts_with(b"manifest-") && name.ends_with(b".txt");
         let directory = dpkg_root(directory, name).unwrap_or(directory).to_vec();
 
-        let complete_folder = if is_bagit {
+        let complete_directory = if is_bagit {
             resolve(&directory, b"data")
         } else if is_manifest || input.settings.contains_key("complete") {
             Some(directory.clone())
@@ -160,7 +160,7 @@ impl ListProbe {
             None
         };
         let list = ChecksumList {
-            complete_folder,
+            complete_directory,
             unlisted: if is_manifest { UNLISTED_BY_POSTGRES } else { &[] },
             digests: if is_manifest { DigestNeed::Recommended } else { DigestNeed::Required },
             ..ChecksumList::default()
@@ -209,7 +209,7 @@ impl ListProbe {
         if matches!(self.format, Format::Unknown) {
             if Mtree::is_start(line) && !matches!(parsed, ChecksumLine::File(_)) {
                 self.format = Format::Mtree(Mtree::default());
-                self.list.complete_folder = Some(self.directory.clone());
+                self.list.complete_directory = Some(self.directory.clone());
                 return self.read_line(line);
             }
             if parsed != ChecksumLine::Blank {
@@ -296,7 +296,7 @@ impl ChecksumList {
         match part {
             BackupPart::Base { has_wal: true } => {}
             BackupPart::Base { has_wal: false } | BackupPart::Tablespace(_) => self.wal_ranges.clear(),
-            BackupPart::Wal => self.complete_folder = None,
+            BackupPart::Wal => self.complete_directory = None,
         }
     }
 

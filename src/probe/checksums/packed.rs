@@ -2,13 +2,16 @@
 
 use std::sync::{Arc, OnceLock};
 
-use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, last_name, normalized, parent_path, to_usize};
+use veritar_core::{
+    ChecksumAlgorithm, Entry, EntryKind, base_name, code, escaped_short, normalized, parent_path, to_usize,
+};
 
 use super::algorithm::ChecksumHasher;
 use super::{ChecksumAlgorithms, FileTable, resolve};
 use crate::evidence::Evidence;
 use crate::kind::ProbeInput;
 use crate::postgres::{WalReader, WalSegment, is_data_file, read_data_file};
+use crate::result::{ContentFault, ProbeResult};
 
 /// The algorithms that are computed if no checksum list has been read yet. CRC-32C is PostgreSQL's default.
 const DEFAULT_ALGORITHMS: [ChecksumAlgorithm; 2] = [ChecksumAlgorithm::Crc32c, ChecksumAlgorithm::Sha256];
@@ -28,6 +31,8 @@ pub(crate) struct PackedFiles {
     files: FileTable,
     segments: Vec<WalSegment>,
     data_files: Vec<Evidence>,
+    /// The faults of PostgreSQL's control files.
+    faults: ProbeResult,
     current: Option<CurrentFile>,
     wal: Option<WalReader>,
     max_bytes: usize,
@@ -51,7 +56,7 @@ impl PackedFiles {
         into: &str,
         listed_algorithms: Arc<OnceLock<ChecksumAlgorithms>>,
     ) -> Self {
-        let name = last_name(input.path);
+        let name = base_name(input.path);
         let stem = String::from_utf8_lossy(name.split(|byte| *byte == b'.').next().unwrap_or_default());
         let parent = input.path.strip_suffix(name).unwrap_or_default();
         Self {
@@ -112,10 +117,13 @@ impl PackedFiles {
         let digests = digests.iter().map(|(algorithm, digest)| (*algorithm, digest.as_slice()));
         self.files.add(&path, Some(size), offset, digests);
 
-        if let Some(data) = data
-            && let Ok(Some(file)) = read_data_file(&path, &data)
-        {
-            self.data_files.extend(Evidence::of_data_file(&path, file));
+        match data.map(|data| read_data_file(&path, &data)) {
+            Some(Ok(Some(file))) => self.data_files.extend(Evidence::of_data_file(&path, file)),
+            Some(Err(problem)) => {
+                let message = format!("the server refuses {}: {problem}", escaped_short(&path));
+                self.faults.add_fault(&code::POSTGRES_CONTROL, None, message);
+            }
+            Some(Ok(None)) | None => {}
         }
         if let Some(wal) = self.wal.take() {
             let mut segment = wal.finish();
@@ -123,6 +131,10 @@ impl PackedFiles {
             self.segments.push(segment);
         }
         self.is_over_limit = self.files.held_bytes() > self.max_bytes;
+    }
+
+    pub(crate) fn faults(&self) -> &[ContentFault] {
+        self.faults.faults()
     }
 
     /// Returns everything that was collected, or `None` if the files exceeded the memory limit.

@@ -12,7 +12,7 @@ mod name;
 
 use sha1::{Digest as _, Sha1};
 use veritar_core::code::{self, Severity};
-use veritar_core::{hex, last_name};
+use veritar_core::{base_name, hex};
 
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{DecodedContent, Probe, ProbeInput, ProbeKind};
@@ -55,7 +55,7 @@ struct DuplicityProbe {
 
 impl DuplicityProbe {
     fn new(input: &ProbeInput<'_>) -> Self {
-        let name = String::from_utf8_lossy(last_name(input.path));
+        let name = String::from_utf8_lossy(base_name(input.path));
         let file = SetFile::parse(&name);
         let is_plain_manifest = file.as_ref().is_some_and(|file| file.role == FileRole::Manifest && !file.is_encrypted);
         let is_volume = file.as_ref().is_some_and(|file| matches!(file.role, FileRole::Volume(_)));

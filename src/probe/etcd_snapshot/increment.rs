@@ -3,7 +3,7 @@
 //! They are named `Full-0-LAST-TIME` or `Incr-FIRST-LAST-TIME`, where `FIRST` and `LAST` are the revisions that they
 //! contain. A restore needs the latest full snapshot and all incremental snapshots after it.
 
-use veritar_core::{code, last_name};
+use veritar_core::{base_name, code};
 
 use super::trailer::{LzwTrailerProbe, ZlibTrailerProbe};
 use super::{DIGEST_BYTES, LastBytes};
@@ -21,7 +21,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     digest: Some(DigestScope::WithoutTrailer(DIGEST_BYTES)),
     check_settings: |_| Ok(()),
     start: |input| {
-        let name = last_name(input.path);
+        let name = base_name(input.path);
         let name = SnapshotName::parse(name);
         let decoder: Option<Box<dyn Probe>> = match name.as_ref().map(|name| name.compression) {
             Some(Compression::Zlib) => Some(Box::new(ZlibTrailerProbe::new())),

@@ -201,7 +201,7 @@ impl LayerReader {
         // The layer may still be unpacking. The budget is told how to wait for it, so that the work is charged at the
         // same point however many threads there are.
         let layer = Arc::clone(&self.layer);
-        self.limits.budget().continues_until(move || _ = layer.wait());
+        self.limits.budget().continue_in_background(move || _ = layer.wait());
         self.layer
     }
 }

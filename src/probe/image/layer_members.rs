@@ -7,7 +7,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use veritar_archive::{MemberAction, Segment, Sink};
 use veritar_core::code::{self, Code};
-use veritar_core::{Entry, EntryKind, Finding, HashIndex, escaped_short, last_name, normalized, parent_path};
+use veritar_core::{Entry, EntryKind, Finding, HashIndex, base_name, escaped_short, normalized, parent_path};
 
 /// The findings that stop Go's reader, in addition to truncation. It tolerates all others, even a missing end marker.
 const FATAL: [&Code; 4] = [&code::TAR_HEADER, &code::TAR_LONE_ZERO_BLOCK, &code::TAR_PAX_MALFORMED, &code::TAR_NUMBER];
@@ -124,7 +124,7 @@ impl Sink for LayerMembers {
             self.damage.get_or_insert_with(|| format!("{}: engines refuse members of type {tar_type}", shown()));
         }
         // A whiteout is a marker that deletes a path of the lower layers. It is never created as a file.
-        let is_whiteout = last_name(&path).starts_with(b".wh.");
+        let is_whiteout = base_name(&path).starts_with(b".wh.");
         if !is_whiteout && let Some(file) = self.file_above(is_absolute, &path) {
             self.damage.get_or_insert_with(|| format!("{} is below the file {}", shown(), escaped_short(file)));
         }

@@ -59,7 +59,7 @@ fn group_by_directory<'m>(
 
 /// Compares every certificate with the keys and issuers in its directory. `keys` and `issuers` are `None` if no rule
 /// names such members.
-pub fn check_folders(
+pub fn check_directories(
     keys: Option<Members<'_>>,
     certificates: Members<'_>,
     issuers: Option<Members<'_>>,

@@ -26,7 +26,7 @@ mod signature;
 pub use certificate::Certificate;
 pub(crate) use certificate_probe::CERTIFICATE;
 pub(crate) use decryption::{DecryptionError, decrypt_pkcs8, decrypt_traditional};
-pub use members::{check_folders, check_issued};
+pub use members::{check_directories, check_issued};
 pub(crate) use pair::MAX_SIGNATURE_CHECKS;
 pub use pair::{PairCheck, check_issuer, check_key};
 pub use private_key::PublicHalf;

@@ -89,9 +89,9 @@ impl<'a> DataDirectories<'a> {
         for source in sources {
             for evidence in &source.result.evidence {
                 let (directory, file) = match evidence {
-                    Evidence::DataFile { folder: directory, file } => (directory.as_slice(), &**file),
+                    Evidence::DataFile { directory, file } => (directory.as_slice(), &**file),
                     Evidence::Checksums(list) => {
-                        lists.push((list.complete_folder.as_deref().unwrap_or_default(), &list.wal_ranges));
+                        lists.push((list.complete_directory.as_deref().unwrap_or_default(), &list.wal_ranges));
                         continue;
                     }
                     _ => continue,
@@ -335,10 +335,8 @@ fn check_start(
 /// Reports missing WAL. This is only a warning if the server has a WAL archive, from which it can fetch the WAL.
 fn add_missing_wal(faults: &mut Faults, source: &MemberEvidence, message: String, has_archive: bool) {
     let advice = if has_archive { "; restore it from the WAL archive that the settings name" } else { "" };
-    faults.add_for(source, &code::POSTGRES_WAL_MISSING, message + advice);
-    if has_archive {
-        faults.set_last_severity(Severity::Warning);
-    }
+    let severity = has_archive.then_some(Severity::Warning);
+    faults.add_with_severity(source, &code::POSTGRES_WAL_MISSING, severity, message + advice);
 }
 
 /// Checks the sizes of the files that record the states of transactions. They grow by whole pages, so any other size
@@ -379,8 +377,7 @@ fn check_hba_file(disk: &Disk<'_>, directory: &[u8], source: &MemberEvidence, fa
     let has_settings = disk.at(&inside(directory, "postgresql.conf")).is_some();
     if has_settings && hba_bytes == 0 {
         let message = "the server does not start until you write a new pg_hba.conf: it is missing or empty";
-        faults.add_for(source, &code::POSTGRES_FOLDER, message.to_owned());
-        faults.set_last_severity(Severity::Warning);
+        faults.add_with_severity(source, &code::POSTGRES_FOLDER, Some(Severity::Warning), message.to_owned());
     }
 }
 
@@ -402,6 +399,8 @@ fn tablespace_targets<'a>(disk: &Disk<'a>, pg_tblspc: &[u8], map: &'a [(u32, Str
         targets.push((number, target));
     }
 
+    // The sort is stable, so the target in the map is the one that is kept.
+    targets.sort_by_key(|(number, _)| *number);
     targets.dedup_by_key(|(number, _)| *number);
     targets
 }

@@ -102,13 +102,13 @@ pub(crate) fn is_data_file(path: &[u8]) -> bool {
     split(path).is_some()
 }
 
-/// Parses a file according to its name. Returns `None` for an unknown name or a damaged control file. The error is a
-/// lower-case phrase that says why the server would refuse the file.
+/// Parses a file according to its name. Returns `None` for an unknown name. The error is a lower-case phrase that
+/// says why the server would refuse the file.
 pub(crate) fn read(path: &[u8], content: &[u8]) -> Result<Option<DataFile>, &'static str> {
     let text = || String::from_utf8_lossy(content);
     let Some((_, name)) = split(path) else { return Ok(None) };
     let file = match name {
-        "global/pg_control" => return Ok(ControlFile::parse(content).map(ControlFile::into_data_file)),
+        "global/pg_control" => ControlFile::parse(content).ok_or("its checksum is wrong")?.into_data_file(),
         "backup_label" => label(&text())
             .ok_or("it does not begin with where the WAL starts, or was changed by a terminal or an editor")?,
         "tablespace_map" => DataFile::Tablespaces(text().lines().filter_map(tablespace).collect()),
@@ -127,7 +127,7 @@ fn tablespace(line: &str) -> Option<(u32, String)> {
 impl Evidence {
     /// Wraps the parsed content of the file at `path` as evidence about its directory.
     pub(crate) fn of_data_file(path: &[u8], file: DataFile) -> Option<Self> {
-        split(path).map(|(directory, _)| Self::DataFile { folder: directory.to_vec(), file: Box::new(file) })
+        split(path).map(|(directory, _)| Self::DataFile { directory: directory.to_vec(), file: Box::new(file) })
     }
 }
 

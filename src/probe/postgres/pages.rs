@@ -1,7 +1,7 @@
 //! The probe `postgres-pages` verifies the page checksums in the files of tables and indexes
 //! (`src/include/storage/checksum_impl.h`). It also collects the rows of system tables from these pages.
 
-use veritar_core::{bytes_at, code, last_name, parent_path, to_u64};
+use veritar_core::{base_name, bytes_at, code, parent_path, to_u64};
 
 use super::catalog::CatalogReader;
 use super::data_file::DataFile;
@@ -16,8 +16,8 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     ..ProbeKind::new(|input: &ProbeInput<'_>| {
         let directory = parent_path(input.path).to_vec();
         Box::new(PagesProbe {
-            next_page: first_page(last_name(input.path)),
-            catalog: CatalogReader::in_directory(last_name(&directory)),
+            next_page: first_page(base_name(input.path)),
+            catalog: CatalogReader::in_directory(base_name(&directory)),
             directory,
             page: Vec::new(),
             pages: 0,
@@ -116,7 +116,7 @@ impl Probe for PagesProbe {
             && !self.catalog.rows.is_empty()
         {
             let file = Box::new(DataFile::Catalog { number: address.file, rows: self.catalog.rows });
-            result.evidence.push(Evidence::DataFile { folder: self.directory, file });
+            result.evidence.push(Evidence::DataFile { directory: self.directory, file });
         }
         result
     }

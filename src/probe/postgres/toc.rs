@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 
-use veritar_core::{code, last_name};
+use veritar_core::{base_name, code};
 
 use super::dump_head::{DumpHeader, FORMAT_TAR, Fields, TocEntry};
 use crate::checksums::{ChecksumList, FileTable};
@@ -32,7 +32,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
 
 /// Returns the directory part of `path`, including its final slash.
 fn directory_prefix(path: &[u8]) -> Vec<u8> {
-    let name = last_name(path);
+    let name = base_name(path);
     path.strip_suffix(name).unwrap_or_default().to_vec()
 }
 

@@ -7,7 +7,7 @@
 //! PostgreSQL reuses old segment files, so invalid data after the last record is normal. The probe therefore only
 //! reports how far a segment is valid. The backup's manifest or label says how far it must be valid.
 
-use veritar_core::{bytes_at, code, escaped_short, last_name, le_u32, to_u64, to_usize};
+use veritar_core::{base_name, bytes_at, code, escaped_short, le_u32, to_u64, to_usize};
 
 use super::wal_chain::{OpenRecord, RecordChain, RecordTail};
 use super::{lsn, segment_name};
@@ -23,7 +23,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("valid-to", "end of its last valid record"),
     ],
     ..ProbeKind::new(|input| {
-        let name = last_name(input.path);
+        let name = base_name(input.path);
         Box::new(WalReader::new(name))
     })
 };

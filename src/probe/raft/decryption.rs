@@ -203,7 +203,7 @@ enum Decryption {
 fn try_keys(record: &MaybeEncrypted, keys: &[Zeroizing<Vec<u8>>]) -> Decryption {
     match record {
         MaybeEncrypted::Unknown(cipher) => Decryption::UnknownCipher(*cipher),
-        record if keys.iter().any(|key| record.is_opened_by(key)) => Decryption::Success,
+        record if keys.iter().any(|key| record.is_decrypted_by(key)) => Decryption::Success,
         _ => Decryption::WrongKey,
     }
 }

@@ -116,7 +116,7 @@ impl MaybeEncrypted {
     }
 
     /// Whether the key decrypts the record.
-    pub(super) fn is_opened_by(&self, key: &[u8]) -> bool {
+    pub(super) fn is_decrypted_by(&self, key: &[u8]) -> bool {
         match self {
             Self::Shortened(start) => start.decrypt_start(key).is_some_and(|start| is_message_start(&start)),
             record => record.decrypt(key).is_some(),
@@ -209,10 +209,10 @@ mod tests {
         let token =
             [&[0x80, 0, 0, 0, 0, 0, 0, 0, 0][..], &[7; 16], &cipher.encrypt_padded_vec::<Pkcs7>(&message), &[0; 32]];
         let record = MaybeEncrypted::Fernet(URL_SAFE.encode(token.concat()).into_bytes());
-        assert!(!record.is_opened_by(&key), "its tag is wrong");
+        assert!(!record.is_decrypted_by(&key), "its tag is wrong");
         let start = record.shortened();
-        assert!(start.memory_bytes() < 400 && start.is_opened_by(&key));
-        assert!(!start.is_opened_by(&[3; 32]));
+        assert!(start.memory_bytes() < 400 && start.is_decrypted_by(&key));
+        assert!(!start.is_decrypted_by(&[3; 32]));
     }
 
     /// The test vector of the Fernet specification, `verify.json`.

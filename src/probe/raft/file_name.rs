@@ -1,6 +1,6 @@
 //! Parses the names of WAL files and snapshots, which consist of two numbers with 16 lower-case hexadecimal digits.
 
-use veritar_core::{last_name, parent_path};
+use veritar_core::{base_name, parent_path};
 
 /// The name of a WAL file, `<sequence>-<index>.wal`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,11 +20,11 @@ pub(super) struct SnapshotName {
 }
 
 pub(super) fn parse_wal(path: &[u8]) -> Option<WalName> {
-    parse_numbers(last_name(path).strip_suffix(b".wal")?).map(|(sequence, index)| WalName { sequence, index })
+    parse_numbers(base_name(path).strip_suffix(b".wal")?).map(|(sequence, index)| WalName { sequence, index })
 }
 
 pub(super) fn parse_snapshot(path: &[u8]) -> Option<SnapshotName> {
-    parse_numbers(last_name(path).strip_suffix(b".snap")?).map(|(term, index)| SnapshotName { term, index })
+    parse_numbers(base_name(path).strip_suffix(b".snap")?).map(|(term, index)| SnapshotName { term, index })
 }
 
 /// Whether the file is in a directory for encrypted files, such as `wal-v3-encrypted`. Docker has used these

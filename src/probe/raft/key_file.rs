@@ -46,7 +46,7 @@ impl SwarmKeyFile {
     }
 
     /// Whether `unlock_key` decrypts the keys in this file.
-    pub fn is_opened_by(&self, unlock_key: &UnlockKey) -> bool {
+    pub fn is_decrypted_by(&self, unlock_key: &UnlockKey) -> bool {
         self.decrypt(Some(unlock_key)).is_some()
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use veritar_core::{Secret, last_name, parent_path};
+use veritar_core::{Secret, base_name, parent_path};
 
 use super::node::{NodeFiles, check_node};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
@@ -73,6 +73,6 @@ fn newest_files<'m>(files: &[NodeFile<'m>], knows_leftovers: bool) -> NodeFiles<
 /// Ranks the directory of `path` by the Docker version that uses it: `wal`, then `wal-v3`, then `wal-v3-encrypted`.
 /// The suffix has grown with each version, so its length serves as the rank.
 fn generation(path: &[u8]) -> usize {
-    let directory = last_name(parent_path(path));
+    let directory = base_name(parent_path(path));
     directory.iter().skip_while(|byte| **byte != b'-').count()
 }

@@ -4,7 +4,7 @@
 
 use std::sync::Mutex;
 
-use veritar_core::{code, last_name, to_u64};
+use veritar_core::{base_name, code, to_u64};
 use zeroize::Zeroizing;
 
 use super::encryption::MaybeEncrypted;
@@ -94,7 +94,7 @@ impl SnapshotProbe {
         Self {
             name: file_name::parse_snapshot(input.path),
             is_encrypted: file_name::is_encrypted(input.path),
-            is_renamed: last_name(input.path).ends_with(b".broken"),
+            is_renamed: base_name(input.path).ends_with(b".broken"),
             partial_header: Zeroizing::new(Vec::with_capacity(MAX_HEADER_BYTES)),
             header: None,
             checksum: 0,

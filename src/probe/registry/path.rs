@@ -1,6 +1,6 @@
 //! Parses the paths of a registry's storage, and the digests in them.
 
-use veritar_core::{escaped, from_hex, last_name, normalized, parent_path};
+use veritar_core::{base_name, escaped, from_hex, normalized, parent_path};
 
 /// Checks that `text` is a SHA-256 as registries write it: 64 lower-case hexadecimal digits.
 pub(crate) fn parse_digest(text: &[u8]) -> Option<&str> {
@@ -32,7 +32,7 @@ impl<'a> BlobPath<'a> {
 
     /// Parses the path of a blob in an OCI image layout (`…/blobs/sha256/<name>`) or a skopeo directory (`…/<name>`).
     pub(super) fn parse_in_layout(path: &'a [u8]) -> Option<Self> {
-        let name = last_name(path);
+        let name = base_name(path);
         let is_blob = parent_path(path).ends_with(b"blobs/sha256") || parse_digest(name).is_some();
         is_blob.then_some(Self { directory: name.get(..2)?, name })
     }

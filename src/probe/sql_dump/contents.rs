@@ -330,7 +330,7 @@ impl DumpContents {
     }
 
     fn find_message(&mut self, line: &[u8], offset: u64) {
-        if self.message.is_none() && SqlProgram::of_message(line).is_some() {
+        if self.message.is_none() && SqlProgram::from_message(line).is_some() {
             let line = line.split(|byte| *byte == b'\n').next().unwrap_or_default();
             self.message = Some((offset, quoted(line)));
         }

@@ -152,7 +152,7 @@ impl SqlDumpProbe {
         };
         let messages = start.message.map(|message| LeadingMessages {
             first: quoted(message),
-            is_from_dump_program: SqlProgram::of_message(message).is_some(),
+            is_from_dump_program: SqlProgram::from_message(message).is_some(),
             finder: StreamFinder::new(b"pg_dump: "),
             are_inside: start.offset.is_none(),
         });
@@ -336,7 +336,7 @@ fn has_ambiguous_bytes(head: &[u8]) -> bool {
 fn last_message(tail: &[u8]) -> Option<String> {
     let line = tail.trim_ascii_end().rsplit(|byte| *byte == b'\n').next()?;
     let mut suffixes = (0..line.len()).filter_map(|start| line.get(start..));
-    suffixes.find(|text| SqlProgram::of_message(text).is_some()).map(quoted)
+    suffixes.find(|text| SqlProgram::from_message(text).is_some()).map(quoted)
 }
 
 fn quoted(text: &[u8]) -> String {

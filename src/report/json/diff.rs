@@ -61,7 +61,7 @@ struct DifferenceObject<'a> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<()> {
+pub fn write_diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<()> {
     let differences = if let Compared::Members(differences) = sides.compared { Some(differences) } else { None };
     let document = DiffDocument {
         schema: 1,

@@ -14,7 +14,7 @@ mod writer;
 pub(crate) use archive::is_document;
 pub use archive::{archive_record, report_document};
 pub(crate) use diff::DiffDocument;
-pub use diff::diff_document;
+pub use diff::write_diff_document;
 pub(crate) use found::write_found_line;
 pub use frame::frame_object;
 pub use layers::layers_document;

@@ -8,7 +8,7 @@ use std::io::{self, Write};
 
 use veritar_core::{Entry, EntryKind, escaped, known_size};
 
-use super::{EntryResult, ListingLine, ListingWriter, has_file_content, permissions};
+use super::{ListedMemberResult, ListingLine, ListingWriter, has_file_content, permissions};
 
 pub(super) struct BodyfileWriter;
 
@@ -35,7 +35,7 @@ impl ListingWriter for BodyfileWriter {
         ListingLine { head, has_file_content: has_file_content(entry), ..ListingLine::default() }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &ListedMemberResult) -> io::Result<()> {
         let md5 = match result.legacy.iter().find(|(name, _)| *name == "md5") {
             Some((_, digest)) if line.has_file_content => digest.as_str(),
             _ => "0",

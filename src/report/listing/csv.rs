@@ -9,16 +9,16 @@ use std::io::{self, Write};
 
 use veritar_core::{Condition, Entry, escaped, known_size};
 
-use super::{ArchiveFile, Columns, EntryResult, Extras, ListingLine, ListingWriter, rfc3339};
+use super::{ArchiveFile, ListedMemberResult, ListingColumns, ListingExtras, ListingLine, ListingWriter, rfc3339};
 
 pub(super) struct CsvWriter {
-    pub(super) columns: Columns,
+    pub(super) columns: ListingColumns,
 }
 
 impl CsvWriter {
     /// The names of the digest columns.
     fn digest_columns(&self) -> impl Iterator<Item = &'static str> {
-        let Columns { hashes, legacy, .. } = self.columns;
+        let ListingColumns { hashes, legacy, .. } = self.columns;
         let columns =
             [("sha256", hashes.sha256), ("blake3", hashes.blake3), ("md5", legacy.md5), ("sha1", legacy.sha1)];
         columns.into_iter().filter_map(|(name, is_selected)| is_selected.then_some(name))
@@ -43,7 +43,7 @@ impl CsvWriter {
     }
 
     /// Formats the optional cells for decoded names and file offsets. Each is preceded by a comma.
-    fn extra_cells(&self, extras: &Extras<'_>) -> String {
+    fn extra_cells(&self, extras: &ListingExtras<'_>) -> String {
         let text = |text: Option<&str>| cell(text.unwrap_or_default().as_bytes());
         let mut cells = String::new();
         // Writing to a string cannot fail.
@@ -108,11 +108,11 @@ impl ListingWriter for CsvWriter {
         ListingLine { head, salvaged: entry.salvaged, ..ListingLine::default() }
     }
 
-    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &ListingExtras<'_>) -> ListingLine {
         ListingLine { tail: self.extra_cells(extras).into_bytes(), ..self.line(entry) }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &ListedMemberResult) -> io::Result<()> {
         out.write_all(&line.head)?;
         self.write_digests(out, &result.named_digests().collect::<Vec<_>>())?;
         let salvage = line.salvage_status(result).unwrap_or_default();
@@ -124,7 +124,7 @@ impl ListingWriter for CsvWriter {
     fn archive_file(&self, out: &mut dyn Write, file: &ArchiveFile) -> io::Result<()> {
         write!(out, "{},archive-file,{},,,,,,,,,,,,", cell(file.source.as_bytes()), file.bytes)?;
         self.write_digests(out, &file.digests)?;
-        write!(out, ",,{}", self.extra_cells(&Extras::default()))?;
+        write!(out, ",,{}", self.extra_cells(&ListingExtras::default()))?;
         self.end_row(out, None)
     }
 }

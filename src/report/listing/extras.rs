@@ -8,7 +8,7 @@ use veritar_verify::{HashAlgorithms, LegacyAlgorithms};
 
 /// The optional columns of a table.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Columns {
+pub struct ListingColumns {
     /// Whether SHA-256 and BLAKE3 get columns.
     pub hashes: HashAlgorithms,
     /// Whether MD5 and SHA-1 get columns.
@@ -21,7 +21,7 @@ pub struct Columns {
     pub has_condition: bool,
 }
 
-impl From<HashAlgorithms> for Columns {
+impl From<HashAlgorithms> for ListingColumns {
     fn from(hashes: HashAlgorithms) -> Self {
         Self { hashes, ..Self::default() }
     }
@@ -29,14 +29,14 @@ impl From<HashAlgorithms> for Columns {
 
 /// Optional information about a member that its header does not contain.
 #[derive(Debug, Clone, Default)]
-pub struct Extras<'a> {
+pub struct ListingExtras<'a> {
     /// The decoded names, if any of them is in another character set.
     pub decoded: Option<DecodedNames>,
     /// The position of the member's header in the archive file.
     pub file: Option<FilePosition<'a>>,
 }
 
-impl Extras<'_> {
+impl ListingExtras<'_> {
     /// Returns a copy of `entry` in which the decoded names replace the raw ones.
     pub(super) fn with_decoded_names<'a>(&'a self, entry: &Entry<'a>) -> Entry<'a> {
         let Some(names) = &self.decoded else { return entry.clone() };
@@ -90,13 +90,13 @@ pub struct FilePosition<'a> {
     /// The number of bytes from the start of the file.
     pub offset: u64,
     /// The precision of `offset`.
-    pub precision: Precision,
+    pub precision: OffsetPrecision,
 }
 
 /// The precision of an offset in the archive file. Compression makes most offsets approximate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Precision {
+pub enum OffsetPrecision {
     /// The header starts at this byte.
     Exact,
     /// The compressed form of the header starts within a few bytes of this offset.
@@ -107,7 +107,7 @@ pub enum Precision {
     Decompressed,
 }
 
-impl Precision {
+impl OffsetPrecision {
     /// Returns the name that tables use.
     pub(super) fn name(self) -> &'static str {
         match self {

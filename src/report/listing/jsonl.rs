@@ -10,7 +10,7 @@ use serde::Serialize;
 use veritar_core::{Condition, Entry, Finding};
 use veritar_verify::document::{self, MemberLine};
 
-use super::{ArchiveFile, EntryResult, Extras, ListingLine, ListingWriter, rfc3339};
+use super::{ArchiveFile, ListedMemberResult, ListingExtras, ListingLine, ListingWriter, rfc3339};
 use crate::json;
 
 pub(super) struct JsonlWriter;
@@ -25,7 +25,7 @@ impl ListingWriter for JsonlWriter {
         ListingLine { head, salvaged: entry.salvaged, ..ListingLine::default() }
     }
 
-    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &ListingExtras<'_>) -> ListingLine {
         let mut line = self.line(entry);
         // Writing to memory cannot fail.
         if let Some(names) = &extras.decoded {
@@ -39,7 +39,7 @@ impl ListingWriter for JsonlWriter {
         line
     }
 
-    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &ListedMemberResult) -> io::Result<()> {
         out.write_all(&line.head)?;
         if result.digests.is_some() || !result.legacy.is_empty() {
             let digests: BTreeMap<_, _> = result.named_digests().collect();
@@ -84,7 +84,7 @@ struct FindingLine {
 mod tests {
     use std::ops::ControlFlow;
 
-    use crate::listing::{EntryResult, ListingFormat};
+    use crate::listing::{ListedMemberResult, ListingFormat};
     use veritar_core::{Attribute, Entry, EntryKind, Timestamp};
     use veritar_verify::{Digests, HashAlgorithms};
     use veritar_verify::{is_jsonl, read_jsonl};
@@ -114,7 +114,13 @@ mod tests {
         let digests = Digests { sha256: Some([9; 32]), ..Digests::default() };
         for entry in &entries {
             let line = writer.line(entry);
-            writer.write(&mut text, &line, &EntryResult { digests: Some(digests), ..EntryResult::default() }).unwrap();
+            writer
+                .write(
+                    &mut text,
+                    &line,
+                    &ListedMemberResult { digests: Some(digests), ..ListedMemberResult::default() },
+                )
+                .unwrap();
         }
         assert!(is_jsonl(&text));
         let mut expected = entries.iter();

@@ -12,7 +12,7 @@ mod names;
 mod sha256sum;
 mod text;
 
-pub use extras::{ArchiveFile, Columns, DecodedNames, Extras, FilePosition, Precision};
+pub use extras::{ArchiveFile, DecodedNames, FilePosition, ListingColumns, ListingExtras, OffsetPrecision};
 pub(crate) use text::format_minute;
 
 use std::borrow::Cow;
@@ -44,7 +44,7 @@ pub enum ListingFormat {
 
 impl ListingFormat {
     /// Creates a writer for this format. Only the CSV format uses `columns`.
-    pub fn writer(self, columns: impl Into<Columns>) -> Box<dyn ListingWriter> {
+    pub fn writer(self, columns: impl Into<ListingColumns>) -> Box<dyn ListingWriter> {
         match self {
             Self::Text => Box::new(text::TextListingWriter::default()),
             Self::Names => Box::new(names::NamesWriter::default()),
@@ -73,7 +73,7 @@ pub trait ListingWriter {
 
     /// Like [`line`](Self::line), but includes the optional `extras`. By default, the decoded names replace the raw
     /// ones and the other extras are left out.
-    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &ListingExtras<'_>) -> ListingLine {
         self.line(&extras.with_decoded_names(entry))
     }
 
@@ -81,7 +81,7 @@ pub trait ListingWriter {
     ///
     /// # Errors
     /// The output could not be written.
-    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()>;
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &ListedMemberResult) -> io::Result<()>;
 
     /// Takes back a written line to reuse its memory.
     fn reuse(&mut self, _line: ListingLine) {}
@@ -105,7 +105,7 @@ pub trait ListingWriter {
 
 /// The information about a member that is only available after its content has been read.
 #[derive(Debug, Clone, Default)]
-pub struct EntryResult {
+pub struct ListedMemberResult {
     /// The digests of its content.
     pub digests: Option<Digests>,
     /// The MD5 and SHA-1 digests of its content.
@@ -116,7 +116,7 @@ pub struct EntryResult {
     pub condition: Option<Condition>,
 }
 
-impl EntryResult {
+impl ListedMemberResult {
     /// Returns the condition of salvaged content. A partial member is at best `Unproved`, even if a checksum confirms
     /// the part that was recovered.
     pub fn content(&self) -> Option<Condition> {
@@ -168,7 +168,7 @@ impl ListingLine {
     }
 
     /// Returns the value of the `salvage` field, or `None` if the member is complete and was not found after damage.
-    fn salvage_status(&self, result: &EntryResult) -> Option<&'static str> {
+    fn salvage_status(&self, result: &ListedMemberResult) -> Option<&'static str> {
         if result.is_partial() {
             Some("partial")
         } else if self.salvaged {

@@ -12,7 +12,7 @@ use std::io::{self, Write};
 
 use veritar_core::{Entry, EntryKind, MAX_PATH_BYTES, clipped_path, known_size};
 
-use super::{EntryResult, ListingLine, ListingWriter, extracted_path, has_file_content};
+use super::{ListedMemberResult, ListingLine, ListingWriter, extracted_path, has_file_content};
 
 /// The writer remembers at most this many directories. In an archive with more, a directory may be listed twice.
 const MAX_DIRECTORIES: usize = 1 << 18;
@@ -128,7 +128,7 @@ impl ListingWriter for MtreeWriter {
         ListingLine { head, has_file_content: has_file_content(entry), ..ListingLine::default() }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &ListedMemberResult) -> io::Result<()> {
         out.write_all(&line.head)?;
         if line.has_file_content {
             // The format has no keyword for BLAKE3.

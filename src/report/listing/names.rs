@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use veritar_core::{Entry, escaped};
 
-use super::{EntryResult, ListingLine, ListingWriter};
+use super::{ListedMemberResult, ListingLine, ListingWriter};
 
 #[derive(Default)]
 pub(super) struct NamesWriter {
@@ -21,7 +21,7 @@ impl ListingWriter for NamesWriter {
         ListingLine { tail, ..ListingLine::default() }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &ListingLine, _result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, _result: &ListedMemberResult) -> io::Result<()> {
         out.write_all(&line.tail)
     }
 

@@ -10,7 +10,7 @@ use std::io::{self, Write};
 
 use veritar_core::{Entry, escaped, hex};
 
-use super::{EntryResult, ListingLine, ListingWriter, extracted_path, has_file_content};
+use super::{ListedMemberResult, ListingLine, ListingWriter, extracted_path, has_file_content};
 
 pub(super) struct Sha256sumWriter {
     /// Whether to escape names for a terminal.
@@ -35,7 +35,7 @@ impl ListingWriter for Sha256sumWriter {
         ListingLine { head: prefix.into(), tail: name, has_file_content: true, ..ListingLine::default() }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &ListedMemberResult) -> io::Result<()> {
         if !line.has_file_content {
             return Ok(());
         }
@@ -79,7 +79,9 @@ mod tests {
         let line = writer.line(&entry);
         let digests = Some(Digests { sha256: Some([0; 32]), blake3: None, sha256_before_trailer: None });
         let mut out = Vec::new();
-        writer.write(&mut out, &line, &EntryResult { digests, ..EntryResult::default() }).expect("memory");
+        writer
+            .write(&mut out, &line, &ListedMemberResult { digests, ..ListedMemberResult::default() })
+            .expect("memory");
         let zeros = "0".repeat(64);
         String::from_utf8_lossy(&out).replace(&zeros, "0").into_bytes()
     }

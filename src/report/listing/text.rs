@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use veritar_core::{Condition, Entry, EntryKind, Finding, Timestamp, UNKNOWN_SIZE, escaped, escaped_message};
 
-use super::{ArchiveFile, EntryResult, Extras, FilePosition, ListingLine, ListingWriter, permissions};
+use super::{ArchiveFile, FilePosition, ListedMemberResult, ListingExtras, ListingLine, ListingWriter, permissions};
 
 /// The owner and the size share a column of this width, as in GNU tar.
 const OWNER_AND_SIZE_WIDTH: usize = 19;
@@ -20,7 +20,7 @@ impl ListingWriter for TextListingWriter {
         self.line_at(entry, None)
     }
 
-    fn line_with(&mut self, entry: &Entry<'_>, extras: &Extras<'_>) -> ListingLine {
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &ListingExtras<'_>) -> ListingLine {
         let mut line = self.line_at(&extras.with_decoded_names(entry), extras.file.as_ref());
         if let Some(names) = &extras.decoded {
             line.tail.extend_from_slice(names.mark().as_bytes());
@@ -28,7 +28,7 @@ impl ListingWriter for TextListingWriter {
         line
     }
 
-    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &EntryResult) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &ListedMemberResult) -> io::Result<()> {
         out.write_all(&line.head)?;
         for (_, digest) in result.named_digests() {
             write!(out, "{digest} ")?;
@@ -77,7 +77,7 @@ impl TextListingWriter {
 }
 
 /// Describes the state of a member's content. Returns `None` if the member is not affected by any damage.
-fn describe_content(line: &ListingLine, result: &EntryResult) -> Option<&'static str> {
+fn describe_content(line: &ListingLine, result: &ListedMemberResult) -> Option<&'static str> {
     if result.is_partial() {
         return Some("partial");
     }

@@ -47,7 +47,7 @@ use std::borrow::Cow;
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{
-    Depth, Entry, EntryKind, Finding, KeyHash, Limits, Location, escaped_short, last_name, normalized, parent_path,
+    Depth, Entry, EntryKind, Finding, KeyHash, Limits, Location, base_name, escaped_short, normalized, parent_path,
     split_path, to_u64,
 };
 
@@ -269,7 +269,7 @@ impl ExtractionCheck {
             match self.paths.add_implied(self.paths.hash(directory), PathKind::ImpliedDirectory) {
                 Previous::Nothing => {
                     self.check_collision(entry, directory);
-                    let name = last_name(directory);
+                    let name = base_name(directory);
                     self.members.check_name(entry, name);
                 }
                 Previous::Unknown => {}
@@ -358,7 +358,7 @@ impl ExtractionCheck {
         let target = |place: &ExtractedPath| {
             let (mut path, mut place) = (path, place.path());
             // Strip the components after the link, because extraction creates those together with the member.
-            while path.contains(&b'/') && last_name(path) == last_name(place) {
+            while path.contains(&b'/') && base_name(path) == base_name(place) {
                 path = parent_path(path);
                 place = parent_path(place);
             }

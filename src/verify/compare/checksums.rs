@@ -16,10 +16,10 @@ use super::{RecordContent, RecordedDigest};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ChecksumScope {
     /// A list such as `SHA256SUMS`, which covers a directory. Only lines with the path of the archive apply.
-    Folder,
+    Directory,
     /// A list that covers a directory, but was written from the parent directory before this one was renamed. The
-    /// [directory](ChecksumList::common_folder) that all its names begin with is ignored.
-    RenamedFolder,
+    /// [directory](ChecksumList::common_directory) that all its names begin with is ignored.
+    RenamedDirectory,
     /// A file such as `NAME.sha256`. If it has a single digest, that applies whatever file name it states, because the
     /// archive may have been renamed.
     Archive,
@@ -105,7 +105,7 @@ impl ChecksumList {
 
     /// Returns the directory that all names begin with, if there is one. Such a list may have been written from the
     /// parent directory.
-    pub fn common_folder(&self) -> Option<&OsStr> {
+    pub fn common_directory(&self) -> Option<&OsStr> {
         let mut directories = self.lines.iter().filter(|line| !line.is_second_spelling).map(Line::first_directory);
         let directory = directories.next()??;
         directories.all(|other| other == Some(directory)).then_some(directory)
@@ -176,7 +176,7 @@ impl ChecksumList {
             // An absolute name may refer to the directory in which the archive was originally created.
             lines = select(&|line| line.is_absolute() && line.has_file_name(paths));
         }
-        if lines.is_empty() && scope == ChecksumScope::RenamedFolder {
+        if lines.is_empty() && scope == ChecksumScope::RenamedDirectory {
             lines = select(&|line| line.matches_without_first_directory(paths));
         }
         let is_for_this_archive = matches!(scope, ChecksumScope::Archive | ChecksumScope::Given);
@@ -323,29 +323,32 @@ mod tests {
             format!("\u{feff}{A}  a b.tar"),
             format!("# comment\n\n{B}  other.tar\n{A}  a b.tar\n{B}  b.tar\n"),
         ] {
-            assert_eq!(found(&line, ChecksumScope::Folder), Some(vec![0xaa]), "{line}");
+            assert_eq!(found(&line, ChecksumScope::Directory), Some(vec![0xaa]), "{line}");
             assert_eq!(found(&line, ChecksumScope::Given), Some(vec![0xaa]), "{line}");
         }
         let escaped = format!("\\{A}  x\\\\y\\nz\\r");
         let paths = [PathBuf::from("/d/x\\y\nz\r")];
-        assert!(matches!(parse(escaped.as_bytes(), &paths, ChecksumScope::Folder), RecordContent::Digests(_)));
+        assert!(matches!(parse(escaped.as_bytes(), &paths, ChecksumScope::Directory), RecordContent::Digests(_)));
         let tagged = format!("\\SHA256 (x\\\\y\\nz\\r) = {A}");
-        assert!(matches!(parse(tagged.as_bytes(), &paths, ChecksumScope::Folder), RecordContent::Digests(_)));
+        assert!(matches!(parse(tagged.as_bytes(), &paths, ChecksumScope::Directory), RecordContent::Digests(_)));
     }
 
     #[test]
     fn lines_about_other_files_do_not_count() {
         let others = format!("{A}  other.tar\n{B}  monday/a b.tar\n{B}  b.tar\n{B}  xa b.tar\n{A}\n");
-        assert_eq!(found(&others, ChecksumScope::Folder), None);
+        assert_eq!(found(&others, ChecksumScope::Directory), None);
         // A list that the user gives may come from another directory.
         assert_eq!(found(&others, ChecksumScope::Given), Some(vec![0xbb]));
         assert_eq!(found(&format!("{A}  other.tar"), ChecksumScope::Given), None);
         // This line names a different file in the parent directory.
-        assert_eq!(found(&format!("{A}  ../a b.tar"), ChecksumScope::Folder), None);
-        assert_eq!(found(&format!("{A}  ../a b.tar\n{B}  monday/../a b.tar"), ChecksumScope::Folder), Some(vec![0xbb]));
+        assert_eq!(found(&format!("{A}  ../a b.tar"), ChecksumScope::Directory), None);
+        assert_eq!(
+            found(&format!("{A}  ../a b.tar\n{B}  monday/../a b.tar"), ChecksumScope::Directory),
+            Some(vec![0xbb])
+        );
         // An absolute name in another directory only applies if no line has the archive's own path.
         let absolute = format!("{A}  /srv/monday/a b.tar\n{B}  /srv/backups/a b.tar");
-        assert_eq!(found(&absolute, ChecksumScope::Folder), Some(vec![0xbb]));
+        assert_eq!(found(&absolute, ChecksumScope::Directory), Some(vec![0xbb]));
         assert_eq!(found(A, ChecksumScope::Given), Some(vec![0xaa]));
         for renamed in [format!("{A}  other.tar\n"), A.to_owned(), format!("{A}  -")] {
             assert_eq!(found(&renamed, ChecksumScope::Archive), Some(vec![0xaa]));
@@ -359,7 +362,7 @@ mod tests {
     fn damaged_files_are_unreadable() {
         for text in ["", "\n", &A[1..], "d41d8cd98f00b204e9800998ecf8427e  a b.tar", &format!("{A}0  a b.tar"), "\u{0}"]
         {
-            for scope in [ChecksumScope::Folder, ChecksumScope::Archive, ChecksumScope::Given] {
+            for scope in [ChecksumScope::Directory, ChecksumScope::Archive, ChecksumScope::Given] {
                 assert!(matches!(parse(text.as_bytes(), &[], scope), RecordContent::Unreadable(_)), "{text}");
             }
         }
@@ -371,19 +374,19 @@ mod tests {
         let utf16: Vec<u8> = decomposed.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for text in [decomposed.as_bytes(), &[b"\xff\xfe", &utf16[..]].concat()] {
             for path in ["/b/Müller.tar", "/b/Mu\u{308}ller.tar"] {
-                let content = parse(text, &[PathBuf::from(path)], ChecksumScope::Folder);
+                let content = parse(text, &[PathBuf::from(path)], ChecksumScope::Directory);
                 assert!(matches!(content, RecordContent::Digests(_)), "{path}");
             }
         }
         // The list was written from the parent directory, and the directory was renamed afterwards.
         let renamed = format!("{A}  old/a b.tar\n{B}  old/monday/a b.tar\n");
-        assert_eq!(ChecksumList::parse(renamed.as_bytes()).common_folder(), Some(OsStr::new("old")));
-        assert_eq!(found(&renamed, ChecksumScope::Folder), None);
-        assert_eq!(found(&renamed, ChecksumScope::RenamedFolder), Some(vec![0xaa]));
+        assert_eq!(ChecksumList::parse(renamed.as_bytes()).common_directory(), Some(OsStr::new("old")));
+        assert_eq!(found(&renamed, ChecksumScope::Directory), None);
+        assert_eq!(found(&renamed, ChecksumScope::RenamedDirectory), Some(vec![0xaa]));
         let windows = renamed.replace('/', "\\");
-        assert_eq!(ChecksumList::parse(windows.as_bytes()).common_folder(), Some(OsStr::new("old")));
-        assert_eq!(found(&windows, ChecksumScope::RenamedFolder), Some(vec![0xaa]));
-        assert_eq!(ChecksumList::parse(format!("{A}  a\n{A}  old/a").as_bytes()).common_folder(), None);
+        assert_eq!(ChecksumList::parse(windows.as_bytes()).common_directory(), Some(OsStr::new("old")));
+        assert_eq!(found(&windows, ChecksumScope::RenamedDirectory), Some(vec![0xaa]));
+        assert_eq!(ChecksumList::parse(format!("{A}  a\n{A}  old/a").as_bytes()).common_directory(), None);
     }
 
     #[test]
@@ -400,7 +403,7 @@ mod tests {
             (format!("{A}  M?ll.tar\n{A}  Möller.tar").into_bytes(), false),
             (b"d41d8cd98f00b204e9800998ecf8427e  a.tar".to_vec(), false),
         ] {
-            let content = parse(&text, &path, ChecksumScope::Folder);
+            let content = parse(&text, &path, ChecksumScope::Directory);
             let text = String::from_utf8_lossy(&text);
             assert_eq!(matches!(content, RecordContent::Unreadable(_)), is_doubtful, "{text}");
             assert_eq!(matches!(content, RecordContent::None(_)), !is_doubtful, "{text}");

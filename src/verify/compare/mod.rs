@@ -92,7 +92,7 @@ impl Record {
     /// standard input, all lines apply.
     #[doc(hidden)]
     pub fn from_checksums(origin: &str, list: &ChecksumList, paths: &[PathBuf], scope: ChecksumScope) -> Self {
-        let is_directory_wide = matches!(scope, ChecksumScope::Folder | ChecksumScope::RenamedFolder);
+        let is_directory_wide = matches!(scope, ChecksumScope::Directory | ChecksumScope::RenamedDirectory);
         Self {
             is_required: scope == ChecksumScope::Given,
             is_directory_wide,

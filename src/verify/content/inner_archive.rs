@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use veritar_archive::{ContentKind, FileName, HEAD_BYTES, Position, classify};
+use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, classify};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
 use veritar_envelope::TrustPolicy;
@@ -126,7 +126,7 @@ impl InnerArchive {
             ArchiveReader::open_layers(Archive::of_member(source), &options, secrets, GzipDecoding::Sequential)?;
         let name = if reader.formats().is_empty() { name } else { name.inside_layers() };
         let head = reader.peek(HEAD_BYTES)?;
-        let kind = classify(name, head, Position::Member);
+        let kind = classify(name, head, ContentOrigin::Member);
         if matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::File(_)) {
             reader.expect(name, kind);
             return self.verify_container(reader, kind, secrets);

@@ -16,7 +16,7 @@ mod secrets;
 use std::io;
 use std::sync::Arc;
 
-use veritar_archive::{ContentKind, FileName, HEAD_BYTES, Position, SingleFile, Treatment, classify, treatment};
+use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment};
 use veritar_core::{Limits, SecretProvider, to_u64, to_usize};
 use veritar_io::zeros;
 use veritar_probe::{CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings};
@@ -220,8 +220,8 @@ impl<'s> ContentCheck<'s> {
             return CheckState::Probing(probe, None);
         }
 
-        let kind = classify(name, head, Position::Member);
-        match (kind, treatment(kind, name.promise(), Position::Member)) {
+        let kind = classify(name, head, ContentOrigin::Member);
+        match (kind, treatment(kind, name.promise(), ContentOrigin::Member)) {
             (ContentKind::Zeros, _) => CheckState::CountingZeros(ZeroRun::default()),
             (ContentKind::File(file), Treatment::Check) => CheckState::Probing(damage_probe(file, &input), Some(file)),
             (_, Treatment::Check) => self.open_inner(kind),

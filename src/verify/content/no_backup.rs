@@ -3,7 +3,7 @@
 //! Such a member is only a problem if its name promises a backup, as with an empty `dump.sql.gz`.
 
 use veritar_archive::tar::{BLOCK_BYTES, RawHeader};
-use veritar_archive::{ContentKind, FileName, Position, Promise, Treatment, treatment};
+use veritar_archive::{ContentKind, ContentOrigin, ExpectedContent, FileName, Treatment, treatment};
 use veritar_core::code::{self, Severity};
 use veritar_core::{escaped_short, to_u64};
 use veritar_envelope::{MAX_EMPTY_ARCHIVE_BYTES, diagnose};
@@ -23,7 +23,7 @@ pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> Memb
         }
         _ => diagnosis().unwrap_or_else(|| "its format is unknown".to_owned()),
     };
-    let mut result = by_treatment(treatment(kind, name.promise(), Position::Member), description);
+    let mut result = by_treatment(treatment(kind, name.promise(), ContentOrigin::Member), description);
     result.has_data &= kind != ContentKind::Empty;
     result
 }
@@ -77,14 +77,15 @@ impl ZeroRun {
         // An empty tar consists of zeros. It is intact, and it is a legitimate member, for example as a layer of an
         // image.
         let has_size_of_empty_tar = zeros <= MAX_EMPTY_ARCHIVE_BYTES && zeros.is_multiple_of(to_u64(BLOCK_BYTES));
-        if name.promise() == Promise::Archive && has_size_of_empty_tar && !has_ended {
+        if name.promise() == ExpectedContent::Archive && has_size_of_empty_tar && !has_ended {
             return MemberResult::default();
         }
         let description = || match has_ended {
             true => format!("it begins with {zeros} zeros"),
             false => format!("it contains only zeros ({zeros} bytes)"),
         };
-        let mut result = by_treatment(treatment(ContentKind::Zeros, name.promise(), Position::Member), description);
+        let mut result =
+            by_treatment(treatment(ContentKind::Zeros, name.promise(), ContentOrigin::Member), description);
         result.has_data &= has_ended;
         result
     }

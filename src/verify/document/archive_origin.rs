@@ -1,6 +1,6 @@
 //! Provides the name of an archive in a report, and the cluster and host that the archive comes from.
 
-use veritar_core::{last_name_str, parent_path_str};
+use veritar_core::{base_name_str, parent_path_str};
 
 use super::ArchiveRecord;
 
@@ -36,11 +36,11 @@ impl ArchiveRecord {
 
     /// Returns the last component of the name of the archive.
     pub fn file_name(&self) -> &str {
-        last_name_str(&self.source)
+        base_name_str(&self.source)
     }
 
     /// Returns the directory part of the name of the archive, which may be empty.
-    pub fn folder(&self) -> &str {
+    pub fn directory(&self) -> &str {
         parent_path_str(&self.source)
     }
 }

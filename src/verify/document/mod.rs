@@ -35,7 +35,7 @@ pub use blobs::{Blob, RegistryBlobs, TaggedImage};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use listing::MemberLine;
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
-pub use receipt_writing::{MAX_RECEIPT_BYTES, named_family};
+pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
 pub use rehearsal::{RehearsalReport, RehearsedArchive, Restored, Step};
 pub use repair::{MemberCondition, RepairGap, RepairMethod, RepairReport, RepairStatus, RepairedMember};
 pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};

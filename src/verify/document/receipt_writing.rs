@@ -13,7 +13,7 @@ pub const MAX_RECEIPT_BYTES: u64 = 16 << 20;
 impl Receipt {
     /// Puts the backup into the series that the user has named. Such a series belongs to all machines.
     pub fn set_named_series(&mut self, name: &str) {
-        self.family = named_family(&self.product, name);
+        self.family = named_series(&self.product, name);
         self.machine = None;
     }
 
@@ -74,6 +74,6 @@ impl Receipt {
 }
 
 /// Returns the value of [`Receipt::family`] for the backups of `product` in a series that the user has named.
-pub fn named_family(product: &str, series: &str) -> String {
+pub fn named_series(product: &str, series: &str) -> String {
     format!("{product}/{series}")
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::sync::Arc;
 
-use veritar_core::{escaped_short, last_name, parent_path};
+use veritar_core::{base_name, escaped_short, parent_path};
 use veritar_io::{ArchivePath, ReadAt};
 
 use super::ParityError;
@@ -136,7 +136,7 @@ fn index_of(files: &Par2Files, sibling: &ArchivePath) -> HashMap<CoveredProperty
     let mut index: HashMap<CoveredProperty, Vec<String>> = HashMap::new();
     for base in files.groups.keys().filter(|base| !is_for_one_archive(base)) {
         for file in descriptions(&volumes(files, base, sibling)).into_iter().flatten() {
-            let file_name = last_name(&file.name).to_vec();
+            let file_name = base_name(&file.name).to_vec();
             let is_missing = !files.has(&String::from_utf8_lossy(&file_name));
             let properties = [
                 CoveredProperty::FileName(file_name),

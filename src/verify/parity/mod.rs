@@ -156,11 +156,11 @@ impl Parity {
     ///
     /// # Errors
     /// Fails if PAR2 files match the archive by name or content, but cannot be read or used.
-    pub fn beside(archive: &ArchivePath) -> Result<Option<Self>, ParityError> {
+    pub fn for_archive(archive: &ArchivePath) -> Result<Option<Self>, ParityError> {
         Self::search(archive, &FolderChecksums::default())
     }
 
-    /// Like [`Self::beside`], but caches directory listings in `directories`, which many archives can share.
+    /// Like [`Self::for_archive`], but caches directory listings in `directories`, which many archives can share.
     pub(crate) fn search(archive: &ArchivePath, directories: &FolderChecksums) -> Result<Option<Self>, ParityError> {
         let mut sets = find::sets(archive, directories)?;
         // A weak match is only accepted if the archive contains at least one block of the file in the set.
@@ -215,15 +215,19 @@ impl Parity {
     ///
     /// # Errors
     /// Fails if the PAR2 files are insufficient or wrong, or if a file cannot be read or written.
-    pub fn mend(&self, damaged: &[u8], out: impl Read + Write + Seek + Send) -> Result<ParityAssessment, ParityError> {
-        self.mend_file(&damaged, out)
+    pub fn repair(
+        &self,
+        damaged: &[u8],
+        out: impl Read + Write + Seek + Send,
+    ) -> Result<ParityAssessment, ParityError> {
+        self.repair_file(&damaged, out)
     }
 
-    /// Like [`Self::mend`], but for content that is not in memory.
+    /// Like [`Self::repair`], but for content that is not in memory.
     ///
     /// # Errors
-    /// Fails like [`Self::mend`].
-    pub fn mend_file(
+    /// Fails like [`Self::repair`].
+    pub fn repair_file(
         &self,
         damaged: &dyn ReadAt,
         out: impl Read + Write + Seek + Send,
@@ -350,7 +354,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join(layout.volume_name()), volume).unwrap();
         let archive = &ArchivePath::File(directory.path().join("a"));
-        let (parity, damaged) = (Parity::beside(archive).unwrap().unwrap(), &&original[5000..29_000]);
+        let (parity, damaged) = (Parity::for_archive(archive).unwrap().unwrap(), &&original[5000..29_000]);
         let (survey, mut out) = (&parity.best_survey(damaged).unwrap(), Cursor::new(Vec::new()));
         assert_eq!(survey.assessment.damaged_blocks, 3);
         Repairer { survey, archive, damaged, stripe_bytes: 1152, out: &mut out }.repair().unwrap();

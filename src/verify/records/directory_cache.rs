@@ -76,7 +76,7 @@ impl FolderChecksums {
             return Ok(Some(known.list.clone()));
         }
 
-        let Some((modified, text)) = path.read_if_there(RECORD_BYTES + 1)? else { return Ok(None) };
+        let Some((modified, text)) = path.read_if_exists(RECORD_BYTES + 1)? else { return Ok(None) };
         if text.len() as u64 > RECORD_BYTES {
             return Err(io::Error::other(format!("larger than {RECORD_BYTES} bytes")));
         }
@@ -115,7 +115,7 @@ impl FolderChecksums {
 
         let files = match archive {
             ArchivePath::File(path) => files_in(directory_of(path)),
-            _ => archive.names_in_folder().unwrap_or_default().into_iter().collect(),
+            _ => archive.sibling_names().unwrap_or_default().into_iter().collect(),
         };
         let names = UnusualNames::new(&files);
         let matching = names.for_archive(name);

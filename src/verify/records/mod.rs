@@ -35,14 +35,14 @@ pub(crate) const POSTGRES_MANIFEST: &str = "backup_manifest";
 pub fn sidecar_paths(archive: &ArchivePath, lists: &FolderChecksums) -> impl Iterator<Item = ArchivePath> + use<> {
     let files = possible_records(archive, Some(lists))
         .into_iter()
-        .filter(|(_, kind)| *kind != RecordKind::Checksums(ChecksumScope::Folder));
+        .filter(|(_, kind)| *kind != RecordKind::Checksums(ChecksumScope::Directory));
     let logs: Vec<_> = ["-wal", "-journal"].into_iter().filter_map(|suffix| archive.with_suffix(suffix)).collect();
     files.map(|(path, _)| path).chain(manifest_path(archive)).chain(logs)
 }
 
 /// Reads the digests of `archive` from the checksum lists that cover its entire directory.
 pub fn records_in_shared_lists(archive: &ArchivePath, lists: &FolderChecksums) -> Vec<Record> {
-    read_files(archive, &[], Some(lists), |kind| kind == RecordKind::Checksums(ChecksumScope::Folder))
+    read_files(archive, &[], Some(lists), |kind| kind == RecordKind::Checksums(ChecksumScope::Directory))
 }
 
 /// Returns the path of the `backup_manifest`, if `archive` is named like an archive of `pg_basebackup --format tar`.
@@ -57,7 +57,7 @@ fn possible_records(archive: &ArchivePath, lists: Option<&FolderChecksums>) -> V
     for (suffix, kind) in SUFFIXES {
         candidates.push((archive.with_suffix(suffix), kind));
     }
-    candidates.push((archive.with_file_name(DIRECTORY_CHECKSUMS), RecordKind::Checksums(ChecksumScope::Folder)));
+    candidates.push((archive.with_file_name(DIRECTORY_CHECKSUMS), RecordKind::Checksums(ChecksumScope::Directory)));
     if let Some(lists) = lists {
         for (name, scope) in lists.unusual_names(archive) {
             candidates.push((archive.with_file_name(&name), RecordKind::Checksums(scope)));
@@ -112,7 +112,7 @@ pub fn sidecar_records(archive: &ArchivePath, certificates: &[Vec<u8>], lists: &
 /// Returns the receipt of `archive`, if it has one that can be read.
 pub fn sidecar_receipt(archive: &ArchivePath) -> Option<Receipt> {
     let path = archive.with_suffix(RECEIPT_SUFFIX).filter(|path| !path.is_missing())?;
-    let (_, json) = path.read_if_there(RECORD_BYTES).ok()??;
+    let (_, json) = path.read_if_exists(RECORD_BYTES).ok()??;
     Receipt::parse(&json).ok()
 }
 
@@ -151,7 +151,7 @@ fn read_files(
 
     let read = |(path, kind): &(ArchivePath, RecordKind)| {
         let record = match kind {
-            RecordKind::Checksums(ChecksumScope::Folder) => read_list(path, &paths, lists?),
+            RecordKind::Checksums(ChecksumScope::Directory) => read_list(path, &paths, lists?),
             kind => read_record(path, *kind, &paths, certificates),
         };
         let (modified, record) = record?;
@@ -217,8 +217,11 @@ fn read_list(path: &ArchivePath, paths: &[PathBuf], lists: &FolderChecksums) -> 
     // If all names in the list begin with a subdirectory that does not exist, that prefix is assumed to be an earlier
     // name of the list's own directory.
     let is_renamed = |directory| path.file().is_some_and(|path| !path.with_file_name(directory).exists());
-    let scope =
-        if list.common_folder().is_some_and(is_renamed) { ChecksumScope::RenamedFolder } else { ChecksumScope::Folder };
+    let scope = if list.common_directory().is_some_and(is_renamed) {
+        ChecksumScope::RenamedDirectory
+    } else {
+        ChecksumScope::Directory
+    };
     let record = Record::from_checksums(&origin, &list, paths, scope);
 
     // A file with an unusual name may be unrelated, so it is ignored unless it lists the archive.
@@ -238,7 +241,7 @@ fn read_record(
 ) -> Option<DatedRecord> {
     let origin = path.name();
     let limit = if kind == RecordKind::Signatures { SIGNATURE_BYTES } else { RECORD_BYTES };
-    let (modified, bytes) = match path.read_if_there(limit + 1) {
+    let (modified, bytes) = match path.read_if_exists(limit + 1) {
         Ok(found) => found?,
         Err(error) => return Some((None, Record::unreadable(&origin, error.to_string()))),
     };

@@ -74,7 +74,7 @@ fn classify_unusual_name(name: &str) -> Option<(RecordKind, &str)> {
     let is_named_after_algorithm = has_algorithm && (is_text || has_sum_suffix);
     let has_generic_name = LISTS.contains(&word) && (is_text || word.starts_with("checksum"));
     let is_list = is_named_after_algorithm || has_generic_name;
-    is_list.then_some((RecordKind::Checksums(ChecksumScope::Folder), ""))
+    is_list.then_some((RecordKind::Checksums(ChecksumScope::Directory), ""))
 }
 
 /// Returns `BASE` for the name of a PAR2 file, which is `BASE.par2` or has the form `BASE.vol0+1.par2`.
@@ -126,7 +126,7 @@ impl UnusualNames {
             } else if same_prefix.any(|other| classify_name(other).is_none()) {
                 // An example is `backup.sha256` next to `backup.tar.gz`. The scope `Folder` makes it apply only if one
                 // of its lines names the archive.
-                found.by_archive.entry(archive.to_owned()).or_default().push((name.clone(), ChecksumScope::Folder));
+                found.by_archive.entry(archive.to_owned()).or_default().push((name.clone(), ChecksumScope::Directory));
             } else if !archive.contains('.') {
                 // A name such as `monday.sha256` matches no archive, so the file may list any of them.
                 freely_named.push(name.clone());
@@ -147,7 +147,7 @@ impl UnusualNames {
                 files.extend_from_slice(matching);
             }
         }
-        files.extend(self.directory_lists.iter().map(|name| (name.clone(), ChecksumScope::Folder)));
+        files.extend(self.directory_lists.iter().map(|name| (name.clone(), ChecksumScope::Directory)));
         files
     }
 }
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn records_are_known_by_their_names() {
-        let list = Some((RecordKind::Checksums(ChecksumScope::Folder), ""));
+        let list = Some((RecordKind::Checksums(ChecksumScope::Directory), ""));
         for name in [
             "SHA256SUMS",
             "SHA256SUMS.txt",

@@ -83,7 +83,7 @@ impl Par2Directories {
         let directory = match known.filter(is_current) {
             Some(directory) => directory,
             None => {
-                let files = Arc::new(Par2Files::new(file.names_in_folder()?));
+                let files = Arc::new(Par2Files::new(file.sibling_names()?));
                 ListedDirectory { name, modified, listed: Instant::now(), files }
             }
         };

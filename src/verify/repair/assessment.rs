@@ -47,7 +47,7 @@ pub struct AssessedMember {
 
 /// The conclusions about a salvaged archive.
 #[derive(Debug, Clone)]
-pub struct Assessment {
+pub struct SalvageAssessment {
     /// The members, in the order of the archive.
     pub members: Vec<AssessedMember>,
     /// Whether any evidence shows that the archive is damaged.
@@ -64,7 +64,7 @@ pub struct Assessment {
     pub(super) limit: Option<Finding>,
 }
 
-impl Assessment {
+impl SalvageAssessment {
     /// Whether the content is an archive with members, as opposed to a single file such as a dump.
     pub(super) fn has_members(&self) -> bool {
         !self.members.is_empty() && self.format != Some(Format::File)
@@ -79,7 +79,7 @@ pub fn assess_members(
     archive: &SalvagedArchive,
     expected: &ExpectedMembers,
     options: &ReadOptions,
-) -> Result<Assessment, Error> {
+) -> Result<SalvageAssessment, Error> {
     let input = &*archive.content.bytes;
     let mut proof = archive.content.proof.clone();
     let (outcome, lists) = walk_content(archive, ListCollector::new(&proof), options)?;
@@ -95,7 +95,7 @@ pub fn assess_members(
     let limit = archive.limit.as_ref().or(walk_limit).cloned();
     let (Some(summary), Some(survey)) = (outcome.summary, survey) else {
         // The content could not be walked, so nothing is known about its members.
-        return Ok(Assessment {
+        return Ok(SalvageAssessment {
             members: Vec::new(),
             is_damaged: archive.is_damaged(),
             certainty: Certainty::Partial,
@@ -139,7 +139,7 @@ pub fn assess_members(
         || members.iter().any(contradicts_list)
         || outcome.all_findings().any(|finding| may_hide_members(finding, input));
 
-    let mut assessment = Assessment {
+    let mut assessment = SalvageAssessment {
         members,
         is_damaged,
         certainty: Certainty::Partial,
@@ -186,7 +186,7 @@ fn contradicts_list(member: &AssessedMember) -> bool {
 }
 
 /// Decides the certainty for an archive that was read without errors.
-fn certainty(assessment: &Assessment, archive: &SalvagedArchive) -> Certainty {
+fn certainty(assessment: &SalvageAssessment, archive: &SalvagedArchive) -> Certainty {
     let is_complete = !assessment.has_gap_at_end
         && !assessment.was_salvaged
         && assessment.missing.is_empty()

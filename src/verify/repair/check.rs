@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use veritar_archive::NoContent;
+use veritar_archive::SkipAllSink;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, SecretProvider, to_u64};
 use veritar_envelope::{Format, Integrity};
@@ -41,7 +41,7 @@ pub(super) struct ArchiveCheck {
 impl ArchiveCheck {
     /// Reads `archive` to its end, skipping the content of its members.
     pub(super) fn of(archive: Archive, options: &ReadOptions, secrets: &mut dyn SecretProvider) -> Result<Self, Error> {
-        let outcome = walk(archive, NoContent, options, secrets)?.settle().outcome;
+        let outcome = walk(archive, SkipAllSink, options, secrets)?.settle().outcome;
         let is_damage = |finding: &&Finding| {
             let is_error = finding.severity == Severity::Error && finding.code != &code::SALVAGE_UNPROVED;
             is_error || finding.code == &code::TAR_END_MISSING

@@ -40,7 +40,7 @@ use crate::options::ReadOptions;
 use crate::parity::ParityAssessment;
 use check::ArchiveCheck;
 
-pub use assessment::{AssessedMember, Assessment, Certainty, assess_members};
+pub use assessment::{AssessedMember, Certainty, SalvageAssessment, assess_members};
 pub use check::errors_in_file;
 pub use expected::ExpectedMembers;
 pub use flipped_bit::BitEvidence;

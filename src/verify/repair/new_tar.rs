@@ -14,7 +14,7 @@ use veritar_core::{Condition, Entry, EntryKind, Finding};
 use veritar_envelope::SalvagedArchive;
 use veritar_io::{Chunk, Scratch};
 
-use super::assessment::{AssessedMember, Assessment, Certainty};
+use super::assessment::{AssessedMember, Certainty, SalvageAssessment};
 use super::segment_kind::{
     END_MARKER, GLOBAL_PAX_HEADER, GNU_LONG_LINK, GNU_LONG_NAME, LOST, MEMBER_HEADER, PAX_HEADER, PAYLOAD, SPARSE_MAP,
 };
@@ -69,7 +69,7 @@ impl Recovered {
 /// Fails if `out` or a temporary file cannot be written.
 pub fn write_salvaged_tar(
     archive: &SalvagedArchive,
-    assessment: &Assessment,
+    assessment: &SalvageAssessment,
     options: &ReadOptions,
     out: &mut dyn Write,
 ) -> io::Result<Vec<Recovered>> {
@@ -113,14 +113,14 @@ pub fn write_salvaged_tar(
 }
 
 /// Describes content that is not an archive as a single member.
-fn single_file(archive: &SalvagedArchive, assessment: &Assessment) -> Vec<Recovered> {
+fn single_file(archive: &SalvagedArchive, assessment: &SalvageAssessment) -> Vec<Recovered> {
     let (input, proof) = (&*archive.content.bytes, &archive.content.proof);
     let condition = match assessment.members.first() {
         Some(file) => file.condition,
         None if proof.has_gap(&(0..u64::MAX)) => Condition::Damaged,
         None => proof.condition(&(0..input.len() as u64)).max(Condition::Unproved),
     };
-    let file = SingleFile::of_head(input.get(..SQL_HEAD_BYTES).unwrap_or(input));
+    let file = SingleFile::from_head(input.get(..SQL_HEAD_BYTES).unwrap_or(input));
     vec![Recovered::Member(RecoveredMember {
         path: file.map_or("content of an unknown kind", SingleFile::name).into(),
         original_path: None,

@@ -192,7 +192,7 @@ impl<F: NewFile> RepairJob<'_, F> {
 
 /// Wraps a file for the salvaging functions, with no evidence yet about any of its bytes.
 fn as_salvaged(file: &Bytes, limits: &Limits) -> Salvaged {
-    Salvaged::of_file(file.clone(), Proof::default(), limits)
+    Salvaged::from_file(file.clone(), Proof::default(), limits)
 }
 
 /// Returns a reader of `file` in which one bit is flipped.

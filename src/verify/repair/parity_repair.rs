@@ -43,7 +43,7 @@ impl ParityRepair<'_> {
         out: &mut impl NewFile,
         secrets: &mut dyn SecretProvider,
     ) -> Result<ParityResult, ParityError> {
-        let assessment = self.parity.mend(self.damaged, &mut *out)?;
+        let assessment = self.parity.repair(self.damaged, &mut *out)?;
         if assessment.is_intact {
             return Ok(ParityResult::Unchanged);
         }
@@ -97,7 +97,7 @@ impl<F: NewFile> RepairJob<'_, F> {
 
     fn try_parity(&mut self, check: &ArchiveCheck) -> Result<Option<Repaired<F>>, ParityError> {
         let (archive, options, records) = (self.request.archive, self.request.options, &self.request.records);
-        let Some(parity) = Parity::beside(archive)? else { return Ok(None) };
+        let Some(parity) = Parity::for_archive(archive)? else { return Ok(None) };
         let parity = parity.with_threads(options.threads).with_limits(&options.limits);
         (self.request.progress)("comparing the archive with its PAR2 files");
 

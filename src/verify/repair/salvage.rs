@@ -7,7 +7,7 @@ use veritar_core::{Condition, Depth, code};
 use veritar_envelope::{Format, LayerReport, SalvagedArchive, message_key, sniff, undo_line_feeds};
 use veritar_io::MemorySource;
 
-use super::assessment::{Assessment, assess_members};
+use super::assessment::{SalvageAssessment, assess_members};
 use super::check::{ArchiveCheck, errors_in_file};
 use super::layers::{self, NewLayer};
 use super::{
@@ -99,7 +99,7 @@ impl<F: NewFile> RepairJob<'_, F> {
     fn undo_conversion_of_dump(
         &mut self,
         archive: &mut SalvagedArchive,
-        assessment: &mut Assessment,
+        assessment: &mut SalvageAssessment,
     ) -> Result<(), RepairError> {
         let depth = archive.layers.iter().fold(Depth::default(), |depth, _| depth.inner());
         let Some((restored, conversion)) = undo_line_feeds(&archive.content, depth)? else { return Ok(()) };
@@ -132,7 +132,7 @@ impl<F: NewFile> RepairJob<'_, F> {
     fn write_new_archive(
         &mut self,
         archive: SalvagedArchive,
-        assessment: Assessment,
+        assessment: SalvageAssessment,
         options: &ReadOptions,
     ) -> Result<Repaired<F>, RepairError> {
         let layers = self.new_layers(&archive)?;

@@ -16,7 +16,7 @@ use veritar_core::{Condition, SecretProvider, escaped_short, to_u64, to_usize};
 use veritar_envelope::{Format, SalvagedArchive, message_starts, sniff};
 use veritar_io::MemorySource;
 
-use super::assessment::{AssessedMember, Assessment, assess_members};
+use super::assessment::{AssessedMember, SalvageAssessment, assess_members};
 use super::expected::ExpectedMembers;
 use crate::archive::Archive;
 use crate::options::ReadOptions;
@@ -232,7 +232,7 @@ fn is_mostly_same(damaged: &[u8], original: &[u8], length: usize) -> bool {
 /// The decoded content of a file, and the assessment of its members.
 struct DecodedFile {
     archive: SalvagedArchive,
-    assessment: Assessment,
+    assessment: SalvageAssessment,
 }
 
 impl DecodedFile {

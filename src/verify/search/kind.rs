@@ -2,7 +2,9 @@
 
 use std::io;
 
-use veritar_archive::{ContentKind, FileName, HEAD_BYTES, Position, Promise, Treatment, classify, treatment};
+use veritar_archive::{
+    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, Treatment, classify, treatment,
+};
 use veritar_core::code::Severity;
 use veritar_core::{KnownSecrets, Limits};
 use veritar_envelope::{TrustPolicy, Unwrapped, open_layers};
@@ -68,10 +70,10 @@ pub(crate) fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
     }
     let is_backup = match promise {
         // A file that is named like an archive or a compressed dump is a backup, whatever its content is.
-        Promise::Archive | Promise::WrappedDump => true,
+        ExpectedContent::Archive | ExpectedContent::WrappedDump => true,
         // A file such as `x.sql.gz` may be a dump or a mere script. On a disk, its content decides. In an object
         // store, reading costs requests, and the file is almost certainly a dump.
-        Promise::WrappedPossibleDump => path.file().is_none(),
+        ExpectedContent::WrappedPossibleDump => path.file().is_none(),
         _ => false,
     };
     is_backup.then_some(FileKind::Backup)
@@ -84,7 +86,7 @@ pub(crate) fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
 pub(crate) fn kind_by_content(path: &ArchivePath) -> io::Result<FileKind> {
     let name = lossy_name(path);
     let name = FileName::new(name.as_bytes());
-    match classify(name, &path.read_up_to(HEAD_BYTES as u64)?, Position::Found) {
+    match classify(name, &path.read_up_to(HEAD_BYTES as u64)?, ContentOrigin::Found) {
         kind @ (ContentKind::Layer | ContentKind::PossibleLayer) => {
             kind_inside_layers(path, name.inside_layers(), kind)
         }
@@ -98,12 +100,12 @@ fn kind_inside_layers(path: &ArchivePath, name: FileName<'_>, outer: ContentKind
     let source = Box::new(MemorySource::new(path.read_up_to(WRAPPED_HEAD_BYTES)?));
     let opened = open_layers(source, &Limits::default(), &TrustPolicy::default(), &mut KnownSecrets::default(), 1)?;
     let Unwrapped::Readable(mut stack) = opened else { return Ok(if_undecodable) };
-    let kind = classify(name, stack.layer.peek(HEAD_BYTES)?, Position::Found);
+    let kind = classify(name, stack.layer.peek(HEAD_BYTES)?, ContentOrigin::Found);
     let role = role(kind, name);
 
     // Damage can hide the content of a file, and a dump by an unknown program looks like a script. The file is
     // therefore only dismissed if it ends within the sample and its layers are intact.
-    let needs_intact_layers = kind == ContentKind::Empty || name.promise() == Promise::WrappedPossibleDump;
+    let needs_intact_layers = kind == ContentKind::Empty || name.promise() == ExpectedContent::WrappedPossibleDump;
     if role == FileKind::Other && needs_intact_layers {
         let reports = stack.layer.close()?;
         if reports.iter().flat_map(|layer| &layer.findings).any(|finding| finding.severity == Severity::Error) {
@@ -116,7 +118,7 @@ fn kind_inside_layers(path: &ArchivePath, name: FileName<'_>, outer: ContentKind
 }
 
 fn role(kind: ContentKind, name: FileName<'_>) -> FileKind {
-    match treatment(kind, name.promise(), Position::Found) {
+    match treatment(kind, name.promise(), ContentOrigin::Found) {
         // A faulty backup still counts as a backup, so that its verification reports the problem.
         Treatment::Check | Treatment::Fail | Treatment::CannotCheck => FileKind::Backup,
         Treatment::Warn => FileKind::Suspect,

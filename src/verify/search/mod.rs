@@ -11,9 +11,9 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 
-use veritar_archive::{FileName, Promise};
+use veritar_archive::{ExpectedContent, FileName};
 use veritar_io::{ArchivePath, Child, StoredObject};
-use veritar_rule::{BackupFolder, RuleSet, built_in_rules};
+use veritar_rule::{BackupDirectory, RuleSet, built_in_rules};
 
 use crate::records;
 
@@ -29,7 +29,7 @@ pub struct FoundArchives {
     /// The files and directories that could not be read.
     pub errors: Vec<(ArchivePath, io::Error)>,
     /// The named directories that contain no backup.
-    pub empty_folders: Vec<ArchivePath>,
+    pub empty_directories: Vec<ArchivePath>,
     /// The files and directories that `--exclude` left out.
     pub excluded: Vec<ArchivePath>,
     exclusions: Arc<Exclusions>,
@@ -132,7 +132,7 @@ impl FoundArchives {
     fn add(&mut self, path: &ArchivePath) {
         match path {
             ArchivePath::Object(object) => self.add_object(object),
-            _ if path.is_folder() => self.add_named_directory(path),
+            _ if path.is_directory() => self.add_named_directory(path),
             _ => self.paths.push(path.clone()),
         }
     }
@@ -188,7 +188,7 @@ impl FoundArchives {
             self.suspects.extend(suspects);
         }
         if is_new && self.result_count() == results_before {
-            self.empty_folders.push(directory.clone());
+            self.empty_directories.push(directory.clone());
         }
     }
 
@@ -223,7 +223,7 @@ impl FoundArchives {
 
         // The rules are moved out for a moment, because `backup` borrows them while `self` is modified.
         let own_rules = std::mem::take(&mut self.own_rules);
-        let backup = BackupFolder::find(built_in_rules().iter().chain(&own_rules), &children);
+        let backup = BackupDirectory::find(built_in_rules().iter().chain(&own_rules), &children);
         // A recognised directory is verified as one backup. Separate backups that are stored in it are still added.
         let is_backup_itself = backup.as_ref().is_some_and(|backup| backup.path_in_archives().is_some());
         if is_backup_itself {
@@ -234,7 +234,7 @@ impl FoundArchives {
         // The parts of a recognised backup are not searched, and neither are the files in its subdirectories.
         let has_part = |name: &[u8]| backup.as_ref().is_some_and(|backup| backup.has_part(name));
         let searches_files = is_backup_itself || nesting == Nesting::OutsideBackup;
-        children.retain(|child| !has_part(&child.name) && (child.is_folder || searches_files));
+        children.retain(|child| !has_part(&child.name) && (child.is_directory || searches_files));
         self.own_rules = own_rules;
 
         self.add_children(children, below, nesting, is_backup_itself);
@@ -247,13 +247,13 @@ impl FoundArchives {
         let mut suspects = Vec::new();
         let mut has_sql_dump = false;
         for child in children {
-            if child.is_folder {
+            if child.is_directory {
                 self.add_directory(&child.path, &child_path(below, &child.name), child_nesting);
                 continue;
             }
             match self.kind_of(&child.path) {
                 Ok(FileKind::Backup) => {
-                    has_sql_dump |= FileName::new(&child.name).promise() == Promise::Sql;
+                    has_sql_dump |= FileName::new(&child.name).promise() == ExpectedContent::Sql;
                     self.paths.push(child.path);
                 }
                 Ok(FileKind::Suspect) if !is_backup_itself => suspects.push(child.path),

@@ -35,7 +35,7 @@ fn report(records: &[ArchiveRecord]) -> Value {
     let mut summaries: Vec<_> = places.into_iter().rev().map(|one| summarize(packed.push(one).unwrap())).collect();
     let judged = audit(&summaries, &options);
     packed.unpack_selected(&judged, &mut summaries).unwrap();
-    let actual = serde_json::to_value(audit_document(&judged, &summaries, true).with_whole_records(&packed)).unwrap();
+    let actual = serde_json::to_value(audit_document(&judged, &summaries, true).with_full_records(&packed)).unwrap();
     assert_eq!(actual, expected);
     actual
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use veritar_archive::PackError;
 use veritar_backup::{
     ArchiveEncoding, BackupContext, BackupError, BackupOptions, BackupResult, Compression, Inspection, OnFailure,
-    PlannedStep, Product, ProductReport, Retention, SeipdVersion, TargetFolder, back_up, preview,
+    PlannedStep, Product, ProductReport, Retention, SeipdVersion, TargetDirectory, back_up, preview,
 };
 use veritar_rule::{RuleSelection, parse_rules};
 use veritar_verify::Verdict;
@@ -272,7 +272,7 @@ fn a_run_waits_for_the_lock_until_its_time_is_over_or_it_is_stopped() {
             BackupOptions { lock_timeout: Duration::from_secs(seconds), ..options(target.path(), "a", RULES) };
         back_up(&mut TestProduct::succeeding(archive(0)), &options, context, &mut secrets())
     };
-    let lock = TargetFolder::lock(target.path()).unwrap();
+    let lock = TargetDirectory::lock(target.path()).unwrap();
     for seconds in [0, 1] {
         let start = Instant::now();
         let message = error_text(&run(seconds, &context(0)));

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use veritar_backup::{
     ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, RESERVE_BYTES, ReadBack, Retention,
-    TargetFolder, WrittenArchive,
+    TargetDirectory, WrittenArchive,
 };
 use veritar_core::hex;
 use veritar_verify::{DigestHasher, Digests, HashAlgorithms};
@@ -53,7 +53,7 @@ pub fn receipt() -> Vec<u8> {
 }
 
 /// Writes `bytes` in pieces of various sizes to a pending archive.
-fn write(folder: &TargetFolder, name: &str, bytes: &[u8]) -> (PendingArchive, WrittenArchive) {
+fn write(folder: &TargetDirectory, name: &str, bytes: &[u8]) -> (PendingArchive, WrittenArchive) {
     let (archive, mut writer) = folder.create_archive(name, Some(bytes.len() as u64), HashAlgorithms::SHA256).unwrap();
     let mut rest = bytes;
     for size in [1, 511, 100_000, 200_000, 300_000].into_iter().cycle() {
@@ -69,13 +69,18 @@ fn write(folder: &TargetFolder, name: &str, bytes: &[u8]) -> (PendingArchive, Wr
 }
 
 /// Writes and publishes an archive.
-pub fn run(folder: &TargetFolder, name: &str, bytes: &[u8], receipt: &[u8]) -> Result<PublishedArchive, PublishError> {
+pub fn run(
+    folder: &TargetDirectory,
+    name: &str,
+    bytes: &[u8],
+    receipt: &[u8],
+) -> Result<PublishedArchive, PublishError> {
     let (mut archive, written) = write(folder, name, bytes);
     archive.publish(written, receipt, ReadBack::Digests)
 }
 
 /// Deletes the archives of `series` that `retention` does not keep.
-pub fn prune(folder: &TargetFolder, retention: Retention, series: &str) -> Expired {
+pub fn prune(folder: &TargetDirectory, retention: Retention, series: &str) -> Expired {
     Pruner::new(folder, retention, Arc::default()).prune(&series.into())
 }
 
@@ -126,7 +131,7 @@ impl Drop for Mounted {
 #[test]
 fn archive_and_sidecar_are_published_with_mode_0600() {
     let target = tempfile::tempdir().unwrap();
-    let folder = TargetFolder::lock(target.path()).unwrap();
+    let folder = TargetDirectory::lock(target.path()).unwrap();
     assert_eq!(folder.next_sequence(&"swarm-host".into()).unwrap(), 1);
     let (mut archive, written) = write(&folder, NAME, &content());
     // While it is written, the file is hidden and accessible to its owner only.
@@ -160,7 +165,7 @@ fn archive_and_sidecar_are_published_with_mode_0600() {
 fn only_requested_digests_are_computed() {
     let target = tempfile::tempdir().unwrap();
     let (mut archive, mut writer) =
-        TargetFolder::lock(target.path()).unwrap().create_archive(NAME, None, HashAlgorithms::NONE).unwrap();
+        TargetDirectory::lock(target.path()).unwrap().create_archive(NAME, None, HashAlgorithms::NONE).unwrap();
     writer.write_all(&content()).unwrap();
     let written = writer.finish().unwrap();
     assert_eq!(written.digests(), Digests::default());
@@ -172,7 +177,7 @@ fn only_requested_digests_are_computed() {
 fn read_back_needs_a_digest_and_can_use_that_of_the_sidecar() {
     use std::os::unix::fs::FileExt as _;
     let target = tempfile::tempdir().unwrap();
-    let folder = TargetFolder::lock(target.path()).unwrap();
+    let folder = TargetDirectory::lock(target.path()).unwrap();
     let no_digest = String::from_utf8(receipt()).unwrap().replace("sha256", "md5").into_bytes();
     for (receipt, damage, reason) in
         [(&no_digest, false, "no digest is known"), (&receipt(), true, "checksum mismatch")]
@@ -193,14 +198,14 @@ fn read_back_needs_a_digest_and_can_use_that_of_the_sidecar() {
 #[test]
 fn all_types_are_send() {
     fn is_send<T: Send>() {}
-    is_send::<(TargetFolder, PendingArchive, ArchiveWriter, WrittenArchive, PublishError)>();
+    is_send::<(TargetDirectory, PendingArchive, ArchiveWriter, WrittenArchive, PublishError)>();
 }
 
 #[test]
 fn a_second_run_is_rejected_while_the_folder_is_locked() {
     let target = tempfile::tempdir().unwrap();
-    let first = TargetFolder::lock(target.path()).unwrap();
-    let error = TargetFolder::lock(target.path()).unwrap_err();
+    let first = TargetDirectory::lock(target.path()).unwrap();
+    let error = TargetDirectory::lock(target.path()).unwrap_err();
     let message = error.to_string();
     assert!(matches!(error, PublishError::Locked { .. }), "{message}");
     assert!(
@@ -210,30 +215,30 @@ fn a_second_run_is_rejected_while_the_folder_is_locked() {
     // A pending archive keeps the folder locked, and can still be published.
     let (mut archive, written) = write(&first, NAME, &content());
     drop(first);
-    TargetFolder::lock(target.path()).unwrap_err();
+    TargetDirectory::lock(target.path()).unwrap_err();
     archive.publish(written, &receipt(), ReadBack::No).unwrap();
     drop(archive);
-    TargetFolder::lock(target.path()).unwrap();
+    TargetDirectory::lock(target.path()).unwrap();
 }
 
 #[test]
 fn the_text_of_the_lock_file_is_escaped() {
     let target = tempfile::tempdir().unwrap();
-    let _first = TargetFolder::lock(target.path()).unwrap();
+    let _first = TargetDirectory::lock(target.path()).unwrap();
     fs::write(target.path().join(LOCK), "process \u{1b}[2J1").unwrap();
-    let message = TargetFolder::lock(target.path()).unwrap_err().to_string();
+    let message = TargetDirectory::lock(target.path()).unwrap_err().to_string();
     assert!(!message.contains('\u{1b}') && message.contains("[2J1"), "{message}");
     fs::write(target.path().join(LOCK), "").unwrap();
-    assert!(TargetFolder::lock(target.path()).unwrap_err().to_string().contains("locked by an unknown process"));
+    assert!(TargetDirectory::lock(target.path()).unwrap_err().to_string().contains("locked by an unknown process"));
 }
 
 #[test]
 fn a_run_keeps_its_partial_file_when_the_lock_file_is_deleted() {
     let target = tempfile::tempdir().unwrap();
-    let first = TargetFolder::lock(target.path()).unwrap();
+    let first = TargetDirectory::lock(target.path()).unwrap();
     let (mut archive, written) = write(&first, NAME, &content());
     fs::remove_file(target.path().join(LOCK)).unwrap();
-    let second = TargetFolder::lock(target.path()).unwrap();
+    let second = TargetDirectory::lock(target.path()).unwrap();
     let [left] = second.leftovers() else { panic!("{:?}", second.leftovers()) };
     assert_eq!((&left.path, left.kept), (&archive.partial_path(), Some("another process uses it")));
     // Both runs can publish, but neither overwrites the other's archive.
@@ -249,14 +254,14 @@ fn a_lock_file_that_is_a_symlink_is_not_followed() {
     let precious = target.path().join("precious");
     fs::write(&precious, "precious").unwrap();
     symlink(&precious, target.path().join(LOCK)).unwrap();
-    TargetFolder::lock(target.path()).unwrap_err();
+    TargetDirectory::lock(target.path()).unwrap_err();
     assert_eq!(fs::read(&precious).unwrap(), b"precious");
 }
 
 #[test]
 fn invalid_and_existing_names_are_rejected() {
     let target = tempfile::tempdir().unwrap();
-    let folder = TargetFolder::lock(target.path()).unwrap();
+    let folder = TargetDirectory::lock(target.path()).unwrap();
     for bad in ["", ".hidden", "../up", "/root", "a\nb", "a.manifest.json", "a.failed", "a.failed.2"] {
         let error = folder.create_archive(bad, None, HashAlgorithms::NONE).err().unwrap();
         assert!(matches!(error, PublishError::Name { .. }), "{bad}: {error}");
@@ -279,7 +284,7 @@ fn invalid_and_existing_names_are_rejected() {
 fn files_created_meanwhile_are_not_overwritten() {
     for (created, was_renamed) in [(NAME.to_owned(), false), (format!("{NAME}.manifest.json"), true)] {
         let target = tempfile::tempdir().unwrap();
-        let folder = TargetFolder::lock(target.path()).unwrap();
+        let folder = TargetDirectory::lock(target.path()).unwrap();
         let (mut archive, written) = write(&folder, NAME, &content());
         fs::write(target.path().join(&created), "another program's").unwrap();
         let error = archive.publish(written, &receipt(), ReadBack::No).unwrap_err();
@@ -299,7 +304,7 @@ fn files_created_meanwhile_are_not_overwritten() {
 #[test]
 fn failed_archives_are_numbered_or_discarded() {
     let target = tempfile::tempdir().unwrap();
-    let folder = TargetFolder::lock(target.path()).unwrap();
+    let folder = TargetDirectory::lock(target.path()).unwrap();
     let failed = |bytes: &[u8]| write(&folder, NAME, bytes).0.keep_failed(b"{\"why\":1}").unwrap();
     write(&folder, NAME, b"one").0.discard().unwrap();
     assert_empty(target.path());
@@ -316,7 +321,7 @@ fn failed_archives_are_numbered_or_discarded() {
 }
 
 /// The host's part in the names of partial files.
-fn host(folder: &TargetFolder) -> String {
+fn host(folder: &TargetDirectory) -> String {
     let (archive, _) = folder.create_archive("x", None, HashAlgorithms::NONE).unwrap();
     let name = archive.partial_path().into_os_string().into_string().unwrap();
     name.rsplit_once(".partial-").unwrap().1.split_once('-').unwrap().0.to_owned()
@@ -325,7 +330,7 @@ fn host(folder: &TargetFolder) -> String {
 #[test]
 fn only_partial_files_of_crashed_runs_are_removed() {
     let target = tempfile::tempdir().unwrap();
-    let host = host(&TargetFolder::lock(target.path()).unwrap());
+    let host = host(&TargetDirectory::lock(target.path()).unwrap());
     let left = format!(".{NAME}.partial-{host}-0123abcd");
     let others = [
         ".a.partial-0123abcd",
@@ -340,7 +345,7 @@ fn only_partial_files_of_crashed_runs_are_removed() {
     let (directory, link) = (format!(".d.partial-{host}-0123abcd"), format!(".l.partial-{host}-0123abcd"));
     fs::create_dir(target.path().join(&directory)).unwrap();
     symlink("b.tar", target.path().join(&link)).unwrap();
-    let folder = TargetFolder::lock(target.path()).unwrap();
+    let folder = TargetDirectory::lock(target.path()).unwrap();
     let leftovers: Vec<_> = folder.leftovers().iter().map(|left| (left.path.clone(), left.kept.is_none())).collect();
     let at = |name: &str| target.path().join(name);
     assert_eq!(leftovers, [(at(&directory), false), (at(&link), false), (at(&left), true)]);
@@ -363,7 +368,7 @@ fn partial_files_of_other_hosts_are_removed_after_a_day() {
     let live = File::create(target.path().join(".d.partial-00000000-0123abcd")).unwrap();
     live.set_modified(std::time::SystemTime::now() - hours(25)).unwrap();
     live.lock().unwrap();
-    let folder = TargetFolder::lock(target.path()).unwrap();
+    let folder = TargetDirectory::lock(target.path()).unwrap();
     let kept: Vec<_> = folder.leftovers().iter().map(|left| left.kept).collect();
     let other = "another host may be writing it; it is removed when it has not changed for a day";
     assert_eq!(kept, [Some(other), Some(other), None, Some("another process uses it")]);
@@ -384,7 +389,7 @@ fn a_partial_file_that_was_changed_is_not_published() {
     ];
     for (what, damage) in cases {
         let target = tempfile::tempdir().unwrap();
-        let folder = TargetFolder::lock(target.path()).unwrap();
+        let folder = TargetDirectory::lock(target.path()).unwrap();
         let (mut archive, written) = write(&folder, NAME, &content());
         damage(&archive.partial_path());
         let rejected = archive.publish(written, &receipt(), ReadBack::No).unwrap_err();
@@ -398,7 +403,7 @@ fn a_partial_file_that_was_changed_is_not_published() {
 fn read_back_detects_damage_on_the_disk() {
     use std::os::unix::fs::FileExt as _;
     let target = tempfile::tempdir().unwrap();
-    let folder = TargetFolder::lock(target.path()).unwrap();
+    let folder = TargetDirectory::lock(target.path()).unwrap();
     let (mut archive, written) = write(&folder, NAME, &content());
     File::options().write(true).open(archive.partial_path()).unwrap().write_all_at(b"?!", 400_000).unwrap();
     let rejected = archive.publish(written, &receipt(), ReadBack::Digests).unwrap_err();
@@ -417,7 +422,7 @@ fn read_back_detects_damage_on_the_disk() {
 #[test]
 fn the_sidecar_must_match_the_archive() {
     let target = tempfile::tempdir().unwrap();
-    let folder = TargetFolder::lock(target.path()).unwrap();
+    let folder = TargetDirectory::lock(target.path()).unwrap();
     let day = "2026-01-10T00:00:00Z";
     let json = |from: &str, to: &str| String::from_utf8(receipt()).unwrap().replace(from, to).into_bytes();
     let wrong = [
@@ -447,18 +452,18 @@ fn a_folder_that_is_removed_or_replaced_gets_no_archive() {
     let outer = tempfile::tempdir().unwrap();
     let target = outer.path().join("target");
     fs::create_dir(&target).unwrap();
-    let folder = TargetFolder::lock(&target).unwrap();
+    let folder = TargetDirectory::lock(&target).unwrap();
     let (mut archive, written) = write(&folder, NAME, &content());
     fs::remove_dir_all(&target).unwrap();
     let error = archive.publish(written, &receipt(), ReadBack::No).unwrap_err();
     assert!(error.to_string().contains("is its disk mounted?"), "{error}");
     archive.keep_failed(b"{}").unwrap_err();
     assert!(!target.exists());
-    TargetFolder::lock(&target).unwrap_err();
+    TargetDirectory::lock(&target).unwrap_err();
 
     // Another folder has taken its path: the archive would not be where it is reported.
     fs::create_dir(&target).unwrap();
-    let folder = TargetFolder::lock(&target).unwrap();
+    let folder = TargetDirectory::lock(&target).unwrap();
     let (mut archive, written) = write(&folder, NAME, &content());
     let moved = outer.path().join("moved");
     fs::rename(&target, &moved).unwrap();
@@ -469,30 +474,30 @@ fn a_folder_that_is_removed_or_replaced_gets_no_archive() {
     assert_empty(&moved);
     assert!(names(&target).is_empty());
 
-    TargetFolder::lock(&outer.path().join("never")).unwrap_err();
+    TargetDirectory::lock(&outer.path().join("never")).unwrap_err();
     fs::write(outer.path().join("file"), "").unwrap();
-    TargetFolder::lock(&outer.path().join("file")).unwrap_err();
+    TargetDirectory::lock(&outer.path().join("file")).unwrap_err();
 }
 
 #[test]
 fn missing_space_and_write_access_are_detected_early() {
     let test = "missing_space_and_write_access_are_detected_early";
     let target = tempfile::tempdir().unwrap();
-    let folder = TargetFolder::lock(target.path()).unwrap();
+    let folder = TargetDirectory::lock(target.path()).unwrap();
     let error = folder.create_archive(NAME, Some(u64::MAX / 2), HashAlgorithms::NONE).err().unwrap();
     assert!(matches!(error, PublishError::NoSpace { .. }), "{error}");
     assert_empty(target.path());
 
     let Some(mounted) = Mounted::new(test, &target.path().join("small"), "size=12m") else { return };
     let small = target.path().join("small");
-    let folder = TargetFolder::lock(&small).unwrap();
+    let folder = TargetDirectory::lock(&small).unwrap();
     folder.create_archive(NAME, Some(3 << 20), HashAlgorithms::NONE).unwrap();
     let error = folder.create_archive(NAME, Some(5 << 20), HashAlgorithms::NONE).err().unwrap();
     assert!(error.to_string().contains(&(RESERVE_BYTES + (5 << 20)).to_string()), "{error}");
     assert_empty(&small);
     drop(folder);
     mounted.remount("ro");
-    let error = TargetFolder::lock(&small).unwrap_err();
+    let error = TargetDirectory::lock(&small).unwrap_err();
     assert!(error.to_string().contains("remount it read-write"), "{error}");
 }
 
@@ -501,7 +506,7 @@ fn nothing_is_published_on_a_full_disk() {
     let target = tempfile::tempdir().unwrap();
     let small = target.path().join("small");
     let Some(_mounted) = Mounted::new("nothing_is_published_on_a_full_disk", &small, "size=9m") else { return };
-    let folder = TargetFolder::lock(&small).unwrap();
+    let folder = TargetDirectory::lock(&small).unwrap();
     let (archive, mut writer) = folder.create_archive(NAME, None, HashAlgorithms::SHA256).unwrap();
     let full = (0..100).find_map(|_| writer.write_all(&[7; 300_000]).err()).unwrap();
     assert_eq!(full.kind(), io::ErrorKind::StorageFull);

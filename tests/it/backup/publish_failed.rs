@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use veritar_backup::{Expired, TargetFolder, expired_failed};
+use veritar_backup::{Expired, TargetDirectory, expired_failed};
 use veritar_verify::HashAlgorithms;
 
 use super::publish::{LOCK, names};
@@ -22,7 +22,7 @@ fn report(name: &str, family: &str, sequence: u64, created: &str, bytes: usize) 
 }
 
 /// A failed run of family `f` at this minute. Without `bytes`, only its report is kept.
-fn fail(folder: &TargetFolder, name: &str, sequence: u64, minute: u32, bytes: &[u8]) -> PathBuf {
+fn fail(folder: &TargetDirectory, name: &str, sequence: u64, minute: u32, bytes: &[u8]) -> PathBuf {
     let (archive, mut writer) = folder.create_archive(name, None, HashAlgorithms::NONE).unwrap();
     writer.write_all(bytes).unwrap();
     drop(writer);
@@ -35,9 +35,9 @@ fn fail(folder: &TargetFolder, name: &str, sequence: u64, minute: u32, bytes: &[
 }
 
 /// A folder with these failed archives, one per minute, with the same sequence number.
-fn filled(archives: &[&str]) -> (tempfile::TempDir, TargetFolder) {
+fn filled(archives: &[&str]) -> (tempfile::TempDir, TargetDirectory) {
     let target = tempfile::tempdir().unwrap();
-    let folder = TargetFolder::lock(target.path()).unwrap();
+    let folder = TargetDirectory::lock(target.path()).unwrap();
     for (minute, name) in (0..).zip(archives) {
         fail(&folder, name, 1, minute, BYTES);
     }
@@ -49,7 +49,7 @@ fn max(count: usize) -> NonZeroUsize {
 }
 
 /// Deletes expired archives, checks the preview and that a repetition deletes nothing, and returns the deleted names.
-fn delete_expired(folder: &TargetFolder, count: usize) -> Vec<String> {
+fn delete_expired(folder: &TargetDirectory, count: usize) -> Vec<String> {
     let before = names(folder.path());
     let preview = expired_failed(&folder.path().into(), max(count), &"f".into()).unwrap();
     assert_eq!(names(folder.path()), before, "the preview deletes nothing");

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use veritar_backup::{PublishError, ReadBack, TargetFolder};
+use veritar_backup::{PublishError, ReadBack, TargetDirectory};
 use veritar_verify::HashAlgorithms;
 
 use super::publish::{LOCK, NAME, content, names, receipt, run};
@@ -52,7 +52,7 @@ fn a_run() {
 fn attempt(target: &Path) -> Result<(), String> {
     use std::io::Write as _;
     let message = |error: PublishError| error.to_string();
-    let folder = TargetFolder::lock(target).map_err(message)?;
+    let folder = TargetDirectory::lock(target).map_err(message)?;
     let (mut archive, mut writer) = folder.create_archive(NAME, None, HashAlgorithms::SHA256).map_err(message)?;
     let written = content().chunks(300_000).try_for_each(|piece| writer.write_all(piece));
     let done = written
@@ -192,7 +192,7 @@ fn check_folder(target: &Path, after: &str) -> Files {
 /// Checks that the next run succeeds, and removes the partial files.
 fn run_again(target: &Path, after: &str) {
     let before = check_folder(target, after);
-    let folder = TargetFolder::lock(target).unwrap_or_else(|error| panic!("after {after}: {error}"));
+    let folder = TargetDirectory::lock(target).unwrap_or_else(|error| panic!("after {after}: {error}"));
     assert_eq!(folder.leftovers().iter().filter(|left| left.kept.is_none()).count(), before.partials, "after {after}");
     if before.archive {
         let error = folder.create_archive(NAME, None, HashAlgorithms::NONE).err().unwrap();
@@ -207,7 +207,7 @@ fn run_again(target: &Path, after: &str) {
 #[test]
 fn a_second_process_reports_the_holder_of_the_lock() {
     let target = tempfile::tempdir().unwrap();
-    let _folder = TargetFolder::lock(target.path()).unwrap();
+    let _folder = TargetDirectory::lock(target.path()).unwrap();
     let mut second = Command::new(std::env::current_exe().unwrap());
     second.args(["backup::publish_faults::a_run", "--exact", "--ignored", "--nocapture"]).env(TARGET, target.path());
     let output = String::from_utf8(second.output().unwrap().stdout).unwrap();

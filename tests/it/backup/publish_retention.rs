@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use veritar_backup::{Expired, KeepReason, Pruner, Retention, TargetFolder};
+use veritar_backup::{Expired, KeepReason, Pruner, Retention, TargetDirectory};
 
 use super::publish::{LOCK, manifest, names, prune, run, with_content};
 
@@ -19,14 +19,14 @@ const NONE: Retention = Retention { last: 0, daily: 0, weekly: 0, monthly: 0, ye
 /// A folder with archives `a1`, `a2` … of the series `f`.
 struct Series {
     target: tempfile::TempDir,
-    folder: TargetFolder,
+    folder: TargetDirectory,
 }
 
 impl Series {
     /// An archive for each time.
     fn new(times: impl IntoIterator<Item = i64>) -> Self {
         let target = tempfile::tempdir().unwrap();
-        let series = Self { folder: TargetFolder::lock(target.path()).unwrap(), target };
+        let series = Self { folder: TargetDirectory::lock(target.path()).unwrap(), target };
         for (index, time) in (1..).zip(times) {
             series.add(&format!("a{index}"), index, time);
         }

@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
-use veritar_backup::{History, Retention, TargetFolder};
+use veritar_backup::{History, Retention, TargetDirectory};
 use veritar_verify::HashAlgorithms;
 
 use super::publish::{LOCK, manifest, names};
@@ -19,7 +19,7 @@ const NOBODY: u32 = 65_534;
 #[ignore = "runs only as a child process of the next test"]
 fn a_run_of_another_user() {
     let Some(target) = std::env::var_os(TARGET) else { return };
-    let folder = TargetFolder::lock(target.as_ref()).unwrap();
+    let folder = TargetDirectory::lock(target.as_ref()).unwrap();
     println!("sequence {}", folder.next_sequence(&"f".into()).unwrap());
     for error in History::read(&folder.path().into()).unwrap().unreadable {
         println!("unreadable: {error}");
@@ -85,12 +85,12 @@ fn leftovers_are_removed_from_a_file_server_that_changes_their_owner() {
         return;
     }
     let (archive, _) =
-        TargetFolder::lock(target.path()).unwrap().create_archive("a", None, HashAlgorithms::NONE).unwrap();
+        TargetDirectory::lock(target.path()).unwrap().create_archive("a", None, HashAlgorithms::NONE).unwrap();
     let partial = archive.partial_path();
     drop(archive);
     fs::write(&partial, "half").unwrap();
     let owner = fs::metadata(&partial).unwrap().uid();
-    let leftovers = TargetFolder::lock(target.path()).map(|folder| folder.leftovers().to_vec());
+    let leftovers = TargetDirectory::lock(target.path()).map(|folder| folder.leftovers().to_vec());
     let left = names(target.path());
     assert!(Command::new("umount").arg(target.path()).status().unwrap().success());
     let leftovers = leftovers.unwrap();

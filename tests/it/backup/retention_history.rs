@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 
 use proptest::prelude::*;
-use veritar_backup::{Retention, TargetFolder};
+use veritar_backup::{Retention, TargetDirectory};
 
 use super::publish::{manifest, names, prune, with_content};
 
@@ -93,7 +93,7 @@ fn retention() -> impl Strategy<Value = Retention> {
 }
 
 /// Writes the files that a successful run leaves.
-fn publish(folder: &TargetFolder, archive: &Archive) {
+fn publish(folder: &TargetDirectory, archive: &Archive) {
     let family = format!("swarm-{}", archive.cluster);
     let created = jiff::Timestamp::from_second(archive.created).unwrap();
     let sequence = folder.next_sequence(&family.as_str().into()).unwrap();
@@ -185,7 +185,7 @@ proptest! {
         rules in [retention(), retention()],
     ) {
         let target = tempfile::tempdir().unwrap();
-        let folder = TargetFolder::lock(target.path()).unwrap();
+        let folder = TargetDirectory::lock(target.path()).unwrap();
         let mut whole: Vec<Archive> = Vec::new();
         let mut damaged = BTreeSet::new();
         let mut time = START;

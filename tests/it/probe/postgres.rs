@@ -672,3 +672,18 @@ SQL
         assert_eq!(has_error, !start.status.success(), "{name}: {found:?}");
     }
 }
+
+/// Before PostgreSQL 13, there is no manifest that would show the damage.
+#[test]
+fn control_files_in_a_packed_base_archive_are_checked() {
+    for name in ["pg_control", "pg_filenode.map", "backup_label"] {
+        let mut files = databases::data_files();
+        crate::support::members::each(&mut files, name, |file| file.content.as_mut().unwrap()[9] ^= 1);
+        let mut members = databases::postgres();
+        members.retain(|member| !member.name.ends_with("backup_manifest"));
+        put(&mut members, "base.tar.gz", &gzip(&pack(&files)));
+        let outcome = crate::support::members::verify(&members);
+        let is_reported = |finding: &veritar::Finding| finding.code == &veritar_core::code::POSTGRES_CONTROL;
+        assert!(outcome.findings.iter().any(is_reported), "{name}: {:#?}", outcome.findings);
+    }
+}

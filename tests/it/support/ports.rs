@@ -3,8 +3,8 @@
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// The kernel gives out ports from 32768 on. If a test took one of those and released it for its server, any other socket
-/// could get it in between.
+/// The kernel gives out ports from 32768 on. If a test took one of those and released it for its server, any other
+/// socket could get it in between.
 const FIRST_PORT: u32 = 20_000;
 const PORT_COUNT: u32 = 12_000;
 

@@ -258,7 +258,7 @@ fn salvage_work(file: &[u8]) -> u64 {
         is_content: &RawHeader::is_header,
         read_archive: &|_, _| ArchiveFit { is_intact: false, members: 0 },
     };
-    open_salvaged(Salvaged::of_file(file.to_vec().into(), Proof::default(), &limits), &mut context).unwrap();
+    open_salvaged(Salvaged::from_file(file.to_vec().into(), Proof::default(), &limits), &mut context).unwrap();
     context.effort.spent()
 }
 

@@ -137,10 +137,14 @@ fn check(name: &str, intact: &[u8], mishaps: &[Mishap], random: &mut Random) {
             let nested = site("old.tar.gz", &gzip(&in_tar));
             assert_eq!(verdict_of_tar(&nested, &strict), alone.verdict, "{case}, in a tar in a tar");
         }
-        let only_member = pack(&[Member::file(name, &content, 0o600, 1)]);
-        let verdict = verdict_of_tar(&only_member, &VerifyOptions { rules: Vec::new(), ..strict });
+        let only_top_level_name = pack(&[Member::file(name, &content, 0o600, 1)]);
+        let verdict = verdict_of_tar(&only_top_level_name, &VerifyOptions { rules: Vec::new(), ..strict });
         assert!(alone.verdict == Verdict::Fail || verdict != Verdict::Fail, "{case}, without rules");
-        assert_eq!(verdict_of_tar(&only_member, &allowing_unknown()), alone.verdict, "{case}, as the only member");
+        assert_eq!(
+            verdict_of_tar(&only_top_level_name, &allowing_unknown()),
+            alone.verdict,
+            "{case}, as the only member"
+        );
         assert_eq!(directory_fails(directory.path()), alone.verdict == Verdict::Fail, "{case}, in a directory");
     }
 }

@@ -50,6 +50,6 @@ impl ImagesArgs {
                 ImageSource::Volume { docker, volume, replica: self.replica.clone() }
             }
         };
-        Box::new(Images::new(ImagesOptions { source, target: self.common.to.folder().map(Path::to_owned) }))
+        Box::new(Images::new(ImagesOptions { source, target: self.common.to.directory().map(Path::to_owned) }))
     }
 }

@@ -26,7 +26,7 @@ use std::time::Duration;
 use veritar_backup::{
     ArchiveEncoding, BackupContext, BackupError, BackupOptions, BackupResult, CertificateFile, Command,
     CommandProgress, Compression, Encryption, OnFailure, Product, ProgressHandler, SeipdVersion, back_up,
-    command_family, leave_trace, preview, receipt_of_refusal, rules_for,
+    command_series, preview, receipt_of_refusal, rules_for, write_refusal_report,
 };
 use veritar_core::{KnownSecrets, Secret, SecretProvider as _, escaped_message, escaped_path};
 use veritar_rule::built_in_rules;
@@ -123,12 +123,12 @@ fn report_refusal(command: &ProductCommand, notifier: &Notifier, error: &CliErro
     if !common.dry_run {
         let mut receipt = receipt_of_refusal(command.product_name(), &BackupError::Usage(error.message()));
         if let (ProductCommand::Command(_), Some(name)) = (command, &common.name) {
-            receipt.family = command_family(name);
+            receipt.family = command_series(name);
         }
         if let Some(series) = common.series() {
             receipt.set_named_series(series);
         }
-        leave_trace(receipt.clone(), &common.to, common.require_mount.as_deref());
+        write_refusal_report(receipt.clone(), &common.to, common.require_mount.as_deref());
         notifier.finish(&RunEnd::not_started(error, receipt.to_json()));
     }
 }
@@ -289,10 +289,10 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
     let encoding = ArchiveEncoding { compression: parse_compression(&common.compress)?, encryption };
     encoding.check().map_err(|error| CliError::Usage(escaped_message(&error.to_string())))?;
     let keep_failed = common.keep_failed.and_then(|count| NonZeroUsize::new(usize::try_from(count).ok()?));
-    if common.require_mount.is_some() && common.to.folder().is_none() {
+    if common.require_mount.is_some() && common.to.directory().is_none() {
         return Err(CliError::Usage("--require-mount needs a directory in --to, not a URL".to_owned()));
     }
-    if common.object_lock.is_some() && common.to.folder().is_some() {
+    if common.object_lock.is_some() && common.to.directory().is_some() {
         return Err(CliError::Usage("--object-lock needs the URL of a store in --to, not a directory".to_owned()));
     }
 

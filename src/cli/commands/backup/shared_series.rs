@@ -88,7 +88,7 @@ impl PlanEntry {
     /// Returns `None` if the plan does not name the series. The name then comes from the product when the backup runs.
     fn series_key(&self) -> Option<SeriesKey<'_>> {
         let common = self.command.common();
-        let target = common.to.folder().and_then(|directory| directory.canonicalize().ok());
+        let target = common.to.directory().and_then(|directory| directory.canonicalize().ok());
         Some(SeriesKey {
             target: target.unwrap_or_else(|| common.to.path()),
             product: self.command.product_name(),

@@ -160,7 +160,7 @@ pub(super) fn preview(preview: &Preview, options: &BackupOptions, format: Report
 fn preview_steps(preview: &Preview, options: &BackupOptions) -> Vec<String> {
     let target = escaped_path(&options.target.path()).to_string();
     let mut steps = vec![match options.target {
-        Target::Folder(_) => format!("lock {target}, and check that the name is free and the disk has space"),
+        Target::Directory(_) => format!("lock {target}, and check that the name is free and the disk has space"),
         Target::Objects(_) => format!("check that the name is free in {target}, and start an upload"),
     }];
     steps.extend(preview.steps.iter().map(PlannedStep::to_string));

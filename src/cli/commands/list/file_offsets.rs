@@ -10,7 +10,7 @@ use flate2::bufread::MultiGzDecoder;
 use veritar_archive::VolumeLog;
 use veritar_envelope::Format;
 use veritar_io::ArchivePath;
-use veritar_report::{FilePosition, Precision};
+use veritar_report::{FilePosition, OffsetPrecision};
 use veritar_verify::{Progress, ReadOptions};
 
 /// The size of the largest zstd block, including its header. The decoder counts a block as read only after it has
@@ -64,17 +64,17 @@ impl FileLocator {
     pub(crate) fn locate(&mut self, offset: u64) -> FilePosition<'_> {
         let gzip_offset = self.follow_gzip(offset);
         let (offset, precision) = if !self.has_layers {
-            (offset, Precision::Exact)
+            (offset, OffsetPrecision::Exact)
         } else if let Some(gzip_offset) = gzip_offset {
-            (gzip_offset, Precision::Near)
+            (gzip_offset, OffsetPrecision::Near)
         } else {
-            (self.upper_bound(), Precision::AtMost)
+            (self.upper_bound(), OffsetPrecision::AtMost)
         };
 
         let Some(volumes) = &self.volumes else { return FilePosition { volume: None, offset, precision } };
-        let precision = if volumes.is_decompressed() { Precision::Decompressed } else { precision };
+        let precision = if volumes.is_decompressed() { OffsetPrecision::Decompressed } else { precision };
         // An upper bound points just past the last byte that was read, and belongs to the volume of that byte.
-        let adjustment = u64::from(precision == Precision::AtMost);
+        let adjustment = u64::from(precision == OffsetPrecision::AtMost);
         let (index, offset) = volumes.locate(offset.saturating_sub(adjustment));
         FilePosition {
             volume: self.names.get(index).map(String::as_str),

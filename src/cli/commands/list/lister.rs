@@ -10,9 +10,11 @@ use std::ops::ControlFlow;
 use veritar_archive::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink};
 use veritar_core::{Charset, CharsetGuesser, Condition, Depth, Entry, Finding, to_usize};
 use veritar_io::{Chunk, zeros};
-use veritar_report::{DecodedNames, EntryResult, Extras, ListingLine, ListingWriter};
+use veritar_report::{DecodedNames, ListedMemberResult, ListingExtras, ListingLine, ListingWriter};
 use veritar_rule::{ExtractionCheck, FindingGroup};
-use veritar_verify::{Assessment, Digests, Error, HashedContent, HashingPanicked, LegacyMemberHasher, MemberHasher};
+use veritar_verify::{
+    Digests, Error, HashedContent, HashingPanicked, LegacyMemberHasher, MemberHasher, SalvageAssessment,
+};
 
 use super::file_offsets::FileLocator;
 use crate::cli::read::charset;
@@ -33,7 +35,7 @@ pub(super) struct Lister {
     hasher: Option<MemberHasher<ListingLine>>,
     /// Computes MD5 and SHA-1.
     pub(super) legacy: Option<LegacyMemberHasher>,
-    /// Whether lines have [`Extras`], which come from `charset` and `locator`.
+    /// Whether lines have [`ListingExtras`], which come from `charset` and `locator`.
     pub(super) has_extras: bool,
     pub(super) charset: Option<Charset>,
     pub(super) locator: Option<FileLocator>,
@@ -45,7 +47,7 @@ pub(super) struct Lister {
     pub(super) extraction: Option<ExtractionCheck>,
     pub(super) depth: Depth,
     /// The conditions of the members, if a damaged archive is salvaged.
-    pub(super) assessment: Option<Assessment>,
+    pub(super) assessment: Option<SalvageAssessment>,
     /// The line of the current member if there is no `hasher`. Findings about it may follow until the next member
     /// begins.
     held_line: Option<ListingLine>,
@@ -110,7 +112,7 @@ impl Lister {
 
     /// Writes the line of the next member, followed by its findings.
     fn write(&mut self, line: ListingLine, digests: Option<Digests>) {
-        let mut result = EntryResult { digests, ..EntryResult::default() };
+        let mut result = ListedMemberResult { digests, ..ListedMemberResult::default() };
         if let Some(legacy) = &mut self.legacy {
             result.legacy = legacy.take(self.members_written);
         }
@@ -168,7 +170,7 @@ impl Lister {
         }
         let decoded = self.charset.and_then(|charset| DecodedNames::of(entry, charset));
         let file = self.locator.as_mut().map(|locator| locator.locate(entry.offset));
-        self.format.line_with(entry, &Extras { decoded, file })
+        self.format.line_with(entry, &ListingExtras { decoded, file })
     }
 
     /// Waits for all members that are being hashed, and writes their lines.

@@ -15,7 +15,7 @@ use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_archive::WorkerPool;
 use veritar_core::{Finding, escaped};
 use veritar_io::ArchivePath;
-use veritar_report::{Columns, ListingFormat};
+use veritar_report::{ListingColumns, ListingFormat};
 use veritar_rule::ExtractionCheck;
 use veritar_verify::{ArchiveReader, LegacyAlgorithms, LegacyMemberHasher, MemberHasher, ReadOptions, assess_members};
 
@@ -110,7 +110,7 @@ pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
         ReadOptions { hashes, salvage: args.salvage, ..options::read_options(&args.reading, "none", "none")? };
     let format = listing_format(args.format)?;
     let expected = given_records::listings(&args.listing)?;
-    let columns = Columns {
+    let columns = ListingColumns {
         hashes: hashes | file_hashes,
         legacy: LegacyAlgorithms { md5: legacy.md5 || file_legacy.md5, sha1: legacy.sha1 || file_legacy.sha1 },
         has_charset: args.names.is_given(),
@@ -185,7 +185,7 @@ fn wants_charset_hint(args: &List, format: ListingFormat) -> bool {
 fn write_file_digests(
     digests: FileDigests,
     format: ListingFormat,
-    columns: Columns,
+    columns: ListingColumns,
     mut is_header_written: bool,
 ) -> io::Result<()> {
     let writer = format.writer(columns);
@@ -212,7 +212,7 @@ fn write_general_findings(inspected: Inspected<Vec<Finding>>, format: ListingFor
     // Findings about single members have already been written below their lines.
     let mut general = outcome.all_findings().filter(|finding| finding.location.entry.is_none()).chain(&extraction);
     let mut out = output::buffered();
-    let writer = format.writer(Columns::default());
+    let writer = format.writer(ListingColumns::default());
     general
         .try_for_each(|finding| writer.finding(&mut out, finding))
         .and_then(|()| out.flush())

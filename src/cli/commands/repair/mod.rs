@@ -12,7 +12,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use veritar_core::{code, escaped_path, last_name};
+use veritar_core::{base_name, code, escaped_path};
 use veritar_io::{ArchivePath, open_file};
 use veritar_verify::{
     Archive, FolderChecksums, Outcome, ReadOptions, Repair, RepairChange, RepairError, RepairRequest, Repaired,
@@ -124,12 +124,12 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
 
 fn check_arguments(args: &RepairArgs, files: &ArchiveFiles) -> Result<(), CliError> {
     let (to, list) = (args.to.as_path(), args.member_list());
-    let last_part = last_name(to.as_os_str().as_bytes());
+    let last_part = base_name(to.as_os_str().as_bytes());
     let existing = [to, &list].into_iter().find(|path| path.symlink_metadata().is_ok());
 
     let problem = if !args.reading.inside.is_empty() {
         "--inside does not go with repair: repair the outer archive first".to_owned()
-    } else if args.archive.is_folder() {
+    } else if args.archive.is_directory() {
         "ARCHIVE is a directory; `veritar verify DIRECTORY` shows which archives are damaged".to_owned()
     } else if files.paths().len() > 1 && !files.can_be_read_again() {
         "volumes are read twice, so they must be files and not pipes".to_owned()

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use object_store::path::Path;
-use veritar_core::last_name_str;
+use veritar_core::base_name_str;
 
 use super::split_scheme;
 
@@ -102,7 +102,7 @@ impl ObjectUrl {
     /// Returns the last component of the key, which is empty for a directory.
     #[must_use]
     pub fn file_name(&self) -> &str {
-        last_name_str(&self.key)
+        base_name_str(&self.key)
     }
 
     /// Whether the URL is a directory, which stands for all objects whose keys begin with its key.

@@ -124,7 +124,7 @@ pub fn control_file(state: u32, layout: usize) -> Vec<u8> {
 }
 
 /// The files of a small data directory, without WAL.
-fn data_files() -> Vec<Member> {
+pub fn data_files() -> Vec<Member> {
     let folders = [
         "pg_commit_ts/",
         "pg_logical/mappings/",

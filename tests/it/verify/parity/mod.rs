@@ -74,12 +74,12 @@ impl Folder {
     }
 
     fn parity(&self, name: &str) -> Result<Option<Parity>, ParityError> {
-        Parity::beside(&ArchivePath::File(self.path(name)))
+        Parity::for_archive(&ArchivePath::File(self.path(name)))
     }
 
     fn mend(&self, name: &str, damaged: &[u8]) -> Result<(ParityAssessment, Vec<u8>), ParityError> {
         let mut out = Cursor::new(Vec::new());
-        let assessment = self.parity(name)?.expect("PAR2 files").mend(damaged, &mut out)?;
+        let assessment = self.parity(name)?.expect("PAR2 files").repair(damaged, &mut out)?;
         Ok((assessment, out.into_inner()))
     }
 }
@@ -153,7 +153,7 @@ fn no_block_that_is_still_there_counts_as_damaged() {
         }
         let lost = original.chunks(BLOCK).filter(|block| memchr::memmem::find(&damaged, block).is_none()).count();
         let mut out = Cursor::new(Vec::new());
-        let assessment = parity.mend(&damaged, &mut out).unwrap_or_else(|error| panic!("{round}: {error}"));
+        let assessment = parity.repair(&damaged, &mut out).unwrap_or_else(|error| panic!("{round}: {error}"));
         // Zeros are assumed after the end.
         assert!(assessment.damaged_blocks <= lost && out.into_inner() == original, "{round}: {lost}, {assessment}");
     }
