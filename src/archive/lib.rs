@@ -54,8 +54,8 @@
 //!   time away from the threads that decompress.
 //! - An SQLite database that is in use is packed without locks, so that its writer is never blocked. The database is
 //!   read before its log, and both are read again unless the log covers every change made in between
-//!   ([`DatabaseSnapshot`]). Checking the structure afterwards cannot replace this, because that check does not compare
-//!   values.
+//!   ([`DatabaseSnapshot`]). It would not be enough to check the copy afterwards, because a mixture of old and new
+//!   pages can still have a valid structure.
 
 mod cpio;
 mod detect;

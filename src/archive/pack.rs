@@ -7,8 +7,8 @@
 //! changes to the tree therefore cannot lead the packer out of the root. A file that shrinks while it is read is an
 //! error, because its size has already been written. Other changes are reported in the [`PackSummary`].
 //!
-//! With [`PackOptions::databases`], an SQLite database is read together with its sidecar files, which follow it
-//! directly.
+//! With [`PackOptions::databases`], an SQLite database is read together with its sidecar files, such as `app.db-wal`.
+//! In the archive, these files directly follow the database.
 //!
 //! The same tree always gives the same members in the same order, with owners, modes, times, links, devices, attributes
 //! and holes. Memory use grows with the largest directory and with the number of files whose hard links have not all
@@ -251,7 +251,8 @@ impl Packer<'_, '_> {
         let mut listing = RawDir::new(&directory, self.listing.spare_capacity_mut());
         while let Some(entry) = listing.next() {
             let entry = match entry {
-                // The directory was removed after it was opened, which is reported when it is left.
+                // The directory was removed after it was opened. `pack_tree` reports that when it finishes the
+                // directory.
                 Err(Errno::NOENT) => break,
                 entry => entry.map_err(|error| PackError::read(&self.path, "list", error))?,
             };
@@ -499,7 +500,7 @@ impl Packer<'_, '_> {
         Ok(())
     }
 
-    /// Reads the extended attributes of a file, and records those that cannot be stored in the summary.
+    /// Reads the extended attributes of a file. Attributes that cannot be stored are listed in the summary.
     fn read_attributes(&mut self, file: &File, kind: EntryKind) -> Vec<Attribute> {
         let Self { attributes, summary, path, .. } = self;
         let is_readable = matches!(kind, EntryKind::File | EntryKind::Sparse | EntryKind::Directory);

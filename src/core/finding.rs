@@ -22,8 +22,10 @@ pub struct Finding {
     pub location: Location,
     /// The rule that was broken, as `set#rule`.
     pub rule: Option<String>,
-    /// The directory that was checked as one backup. It is only set by rule sets that look for backups in any directory
-    /// of the archive. An empty path means the top of the archive.
+    /// The directory of the backup that the finding is about. An empty path means the top of the archive.
+    ///
+    /// One archive may hold several backups, each in its own directory. Some rule sets search all directories for such
+    /// backups, and only their findings have a root.
     pub root: Option<Vec<u8>>,
     /// The rule's own explanation of why the finding matters. It replaces that of the code.
     pub why: Option<String>,

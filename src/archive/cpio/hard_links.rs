@@ -1,8 +1,9 @@
 //! Resolves hard links in the cpio variants newc and crc.
 //!
 //! In these variants, every name of a file is a member with the same inode number. Only one of these members has the
-//! content, usually the last. A sink expects the order of tar, where a hard link refers to an earlier member. Names
-//! without content are therefore held back until the member with the content has been read.
+//! content, usually the last. The consumer of the members, a [`Sink`](crate::Sink), expects the order of tar, where a
+//! hard link refers to an earlier member. Names without content are therefore held back until the member with the
+//! content has been read.
 //!
 //! The older variants store the content with each name, and their inode numbers are too short to be unique. Each of
 //! their members is treated as a separate file.

@@ -297,7 +297,7 @@ impl<'a> CpioHeader<'a> {
             ..Entry::new(path, kind)
         };
 
-        // Only the checksums of files are used. Programs differ in whether other members have one, and no program
+        // Only the checksums of files are used. For other members, only some programs write a checksum, and no program
         // verifies it.
         let has_checksum = variant == CpioVariant::Crc && kind.is_file();
         let checksum = if has_checksum { u32::try_from(fields.checksum).ok() } else { None };

@@ -1,4 +1,5 @@
-//! A parser for cpio: the old binary format in both byte orders, odc, newc and crc.
+//! A parser for cpio. It reads the old binary format in both byte orders, and the text variants odc, newc and crc.
+//! [`CpioVariant`] describes them.
 //!
 //! Like the tar parser, [`CpioParser::step`] splits the input into [`CpioFrame`]s and performs no input or output.
 //! [`HardLinks`] reorders the names of a file so that the name with the content comes before its hard links.

@@ -10,8 +10,8 @@ use crate::tar::{AnomalyKind, ByteCounts, EndMarker, check_path_length};
 /// The length of the longest magic number.
 const MAGIC_BYTES: usize = 6;
 
-/// Less trailing data than this is only a warning, because old programs fill their last record with whatever was in
-/// their buffer. The records of `pax` have up to 32,256 bytes.
+/// Trailing data of this length or more is an error. Shorter trailing data only causes a warning, because old programs
+/// fill their last record with whatever was in their buffer. The records of `pax` have up to 32,256 bytes.
 const MAX_RECORD_BYTES: u64 = 32 << 10;
 
 /// Up to this many zeros after an archive are always treated as padding. This is the default record size of `pax`.

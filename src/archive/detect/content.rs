@@ -71,12 +71,12 @@ pub enum ContentKind {
 
 /// Classifies content, given its first [`HEAD_BYTES`] in `head`.
 ///
-/// An archive may have millions of members. The expensive tests are therefore skipped for a member whose name promises
-/// nothing, and it is reported as [`ContentKind::Ordinary`].
-pub fn classify(name: FileName<'_>, head: &[u8], position: ContentOrigin) -> ContentKind {
+/// An archive may have millions of members. The expensive tests are therefore skipped for a member with a *plain name*,
+/// which is a name that does not suggest a backup, such as `photo.jpg`. If the cheap tests do not recognise such a
+/// member, it is reported as [`ContentKind::Ordinary`].
+pub fn classify(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> ContentKind {
     let head = head.get(..HEAD_BYTES).unwrap_or(head);
     let has_plain_name = matches!(name.promise(), ExpectedContent::Nothing | ExpectedContent::Document);
-    let is_plain_member = position == ContentOrigin::Member && has_plain_name;
 
     if head.is_empty() {
         return ContentKind::Empty;
@@ -85,30 +85,28 @@ pub fn classify(name: FileName<'_>, head: &[u8], position: ContentOrigin) -> Con
         return ContentKind::Zeros;
     }
 
-    let header_search = if is_plain_member {
-        HeaderSearch::IntactWithMagic
-    } else if has_plain_name && position != ContentOrigin::Named {
-        HeaderSearch::Intact
-    } else {
-        HeaderSearch::IntactOrDamaged
+    let required_header = match (origin, has_plain_name) {
+        (ContentOrigin::Member, true) => RequiredHeader::IntactWithMagic,
+        (ContentOrigin::Found, true) => RequiredHeader::Intact,
+        (ContentOrigin::Named, _) | (_, false) => RequiredHeader::IntactOrDamaged,
     };
-    let known = detect_layer(name, head)
+    detect_layer(name, head)
         .or_else(|| SingleFile::of_magic(head).map(ContentKind::File))
-        .or_else(|| detect_archive(head, header_search))
-        .or_else(|| detect_sql(name, head, position));
-    match known {
-        Some(kind) => kind,
-        None if is_plain_member => ContentKind::Ordinary,
+        .or_else(|| detect_archive(head, required_header))
+        .or_else(|| detect_sql(name, head, origin))
+        .unwrap_or_else(|| classify_unrecognised(name, head, origin, has_plain_name))
+}
+
+/// Classifies content that is not a layer, an archive, a database or SQL. It only examines `head` as far as needed.
+fn classify_unrecognised(name: FileName<'_>, head: &[u8], origin: ContentOrigin, has_plain_name: bool) -> ContentKind {
+    match origin {
+        ContentOrigin::Member if has_plain_name => ContentKind::Ordinary,
         // Countless formats of documents and packages are zip files.
-        None if position == ContentOrigin::Found && head.starts_with(b"PK") && name.is_unrelated() => {
-            ContentKind::Ordinary
-        }
-        // The name does not suggest a backup, so a search only looks at the first block, for the magic of an
-        // unsupported format. This keeps the search fast.
-        None if position == ContentOrigin::Found && has_plain_name => {
-            other_content(name, head.get(..BLOCK_BYTES).unwrap_or(head))
-        }
-        None => other_content(name, head),
+        ContentOrigin::Found if head.starts_with(b"PK") && name.is_unrelated() => ContentKind::Ordinary,
+        // Scanning a directory for backups finds many files with plain names. To keep the scan fast, only their first
+        // block is examined, which is enough to see the magic of an unsupported format.
+        ContentOrigin::Found if has_plain_name => other_content(name, head.get(..BLOCK_BYTES).unwrap_or(head)),
+        _ => other_content(name, head),
     }
 }
 
@@ -125,7 +123,7 @@ fn detect_layer(name: FileName<'_>, head: &[u8]) -> Option<ContentKind> {
 
 /// Says which first headers [`detect_archive`] accepts.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum HeaderSearch {
+enum RequiredHeader {
     /// The header may be damaged.
     IntactOrDamaged,
     /// The header must be intact.
@@ -136,36 +134,44 @@ enum HeaderSearch {
 }
 
 /// Recognises tar and cpio.
-fn detect_archive(head: &[u8], search: HeaderSearch) -> Option<ContentKind> {
-    /// The length of an odc header, which is the shortest cpio header that consists of digits.
-    const CPIO_HEADER_DIGITS: usize = 76;
-
-    let needs_intact_start = search != HeaderSearch::IntactOrDamaged;
-    let needs_tar_magic = search == HeaderSearch::IntactWithMagic;
-    let has_tar_magic = has_ustar_magic(head);
-    let is_tar = (has_tar_magic || !needs_tar_magic) && RawHeader::first(head).is_some_and(RawHeader::is_valid);
-    if is_tar {
+fn detect_archive(head: &[u8], required: RequiredHeader) -> Option<ContentKind> {
+    let is_intact_tar = match required {
+        RequiredHeader::IntactWithMagic => has_ustar_magic(head) && RawHeader::is_header(head),
+        RequiredHeader::Intact | RequiredHeader::IntactOrDamaged => RawHeader::is_header(head),
+    };
+    if is_intact_tar {
         return Some(ContentKind::Tar);
     }
 
-    let may_be_cpio = !needs_intact_start
-        || head.get(..CPIO_HEADER_DIGITS).is_some_and(|header| header.iter().all(u8::is_ascii_hexdigit));
+    let allows_damage = required == RequiredHeader::IntactOrDamaged;
+    let may_be_cpio = allows_damage || starts_with_cpio_digits(head);
+    // The test above may have skipped a valid tar header without a magic. Such a tar must not be taken for cpio just
+    // because the name of its first member looks like a cpio header.
     if may_be_cpio && CpioVariant::detect(head).is_some() && !RawHeader::is_header(head) {
         return Some(ContentKind::Cpio);
     }
 
     // Text can contain the magic by chance, but only a header also contains zeros.
-    let is_damaged_tar = !needs_intact_start && has_tar_magic && head.iter().take(BLOCK_BYTES).any(|byte| *byte == 0);
+    let is_damaged_tar = allows_damage && has_ustar_magic(head) && head.iter().take(BLOCK_BYTES).any(|byte| *byte == 0);
     is_damaged_tar.then_some(ContentKind::Tar)
 }
 
-fn detect_sql(name: FileName<'_>, head: &[u8], position: ContentOrigin) -> Option<ContentKind> {
+/// Whether `head` starts with enough digits for an intact header of a text variant of cpio.
+fn starts_with_cpio_digits(head: &[u8]) -> bool {
+    /// The length of an odc header, which is the shortest cpio header that consists of digits.
+    const CPIO_HEADER_DIGITS: usize = 76;
+
+    head.get(..CPIO_HEADER_DIGITS).is_some_and(|header| header.iter().all(u8::is_ascii_hexdigit))
+}
+
+fn detect_sql(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Option<ContentKind> {
     use ExpectedContent::{Dump, Sql, WrappedDump, WrappedPossibleDump};
 
-    // Documents quote dumps, and logs contain the messages of dump programs. Other text before or instead of the dump
-    // is therefore only accepted if the user or the file name says that the file is a dump.
+    // A file may have other text before the dump. If the dump program failed, the file may even contain nothing but its
+    // error messages. But a manual that quotes a dump looks like the first case, and a log looks like the second. Both
+    // cases are therefore only accepted if the user or the file name says that this is a dump.
     let is_called_dump =
-        position == ContentOrigin::Named || matches!(name.promise(), Dump | Sql | WrappedDump | WrappedPossibleDump);
+        origin == ContentOrigin::Named || matches!(name.promise(), Dump | Sql | WrappedDump | WrappedPossibleDump);
     if !is_called_dump && !may_start_sql_dump(head) {
         return None;
     }
@@ -187,7 +193,7 @@ fn other_content(name: FileName<'_>, head: &[u8]) -> ContentKind {
         return ContentKind::ErrorMessage;
     }
 
-    // The finding that `diagnose` would report for this content also says what kind of content it is.
+    // `diagnose` explains why content is not an archive. The code of its finding is translated into a kind here.
     match diagnose(head, &RawHeader::is_header).map(|cause| cause.code) {
         Some(code) if code == &code::SOURCE_NO_ARCHIVE => short_text.unwrap_or(ContentKind::Ordinary),
         Some(code) if code == &code::OPENPGP_NO_MESSAGE => ContentKind::Ordinary,

@@ -1,13 +1,13 @@
 //! Classifies the content of a file or member, and decides how to treat it.
 //!
 //! The decision depends on the kind of the content, on what the name promises (`site.tar` promises an archive), and on
-//! the position, which says how veritar came across the file.
+//! the origin, which says how veritar came across the file.
 //!
 //! ```text
-//! name ────────► FileName ──► Promise ─────┐
+//! name ────────► FileName ─────────────────┐
 //!                   │                      ├─► treatment ──► check, fail, warn, cannot check, or skip
 //! first bytes ──► classify ─► ContentKind ─┘        ▲
-//!                                               Position
+//!                                             ContentOrigin
 //! ```
 //! Named files, directory searches and members all use [`classify`] and [`treatment()`].
 

@@ -73,7 +73,7 @@ impl<'a> FileName<'a> {
         Self { name, promise }
     }
 
-    /// Returns the name with the promise for the content that is left after decompression and decryption.
+    /// Returns the same name, but with a promise that describes the content after decompression and decryption.
     #[must_use]
     pub fn inside_layers(self) -> Self {
         if self.promise != ExpectedContent::Wrapped {

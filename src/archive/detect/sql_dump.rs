@@ -213,7 +213,7 @@ impl<'a> Preamble<'a> {
         } else if line.starts_with(b"--") || line.starts_with(b"# ") {
             self.has_comments |= line != b"--";
         } else if self.program_message.is_none() && !line.is_empty() {
-            if !is_message(line) || line == b"BEGIN TRANSACTION;" {
+            if !is_message(line) {
                 return ControlFlow::Break(());
             }
             self.other_line.get_or_insert((offset, line));

@@ -33,8 +33,8 @@ pub enum Treatment {
     Skip,
 }
 
-/// Decides how to treat content of `kind` whose name promises `promise`.
-pub fn treatment(kind: ContentKind, promise: ExpectedContent, position: ContentOrigin) -> Treatment {
+/// Decides how to treat content of `kind`. `promise` is the content that its name leads a user to expect.
+pub fn treatment(kind: ContentKind, promise: ExpectedContent, origin: ContentOrigin) -> Treatment {
     use ContentKind as Kind;
     use ExpectedContent::{Archive, Database, Document, Dump, Hint, Sql, Wrapped, WrappedDump, WrappedPossibleDump};
     use Treatment::{CannotCheck, Check, Fail, Skip, Warn};
@@ -46,7 +46,8 @@ pub fn treatment(kind: ContentKind, promise: ExpectedContent, position: ContentO
         (Kind::Script, WrappedDump) => (Check, Check, Skip),
         (Kind::Script, _) => (Check, Skip, Skip),
 
-        // If tar writes its output into the directory that it packs, it stores that output as an empty member.
+        // An empty member is only a warning, because tar may have packed its own output file while that was still
+        // empty.
         (Kind::Empty, Archive) => (Fail, Fail, Warn),
         // These names are only given to backups, so any other content is a failure.
         (
@@ -74,7 +75,7 @@ pub fn treatment(kind: ContentKind, promise: ExpectedContent, position: ContentO
         (Kind::Unknown, Hint) => (CannotCheck, CannotCheck, Skip),
         (Kind::Unknown | Kind::Ordinary | Kind::ShortText, _) => (CannotCheck, Skip, Skip),
     };
-    match position {
+    match origin {
         ContentOrigin::Named => named,
         ContentOrigin::Found => found,
         ContentOrigin::Member => member,

@@ -1,13 +1,18 @@
 //! Reads an SQLite database together with its sidecar files, in a state that SQLite can open.
 //!
-//! A program may write to the database meanwhile. No lock is taken, so that program is never blocked. Instead, the
-//! database is read first and its logs afterwards, and the result is accepted in two cases:
+//! SQLite has two kinds of logs: the rollback journal (`-journal`) and the write-ahead log (`-wal`). A *checkpoint*
+//! copies pages from the write-ahead log into the database. SQLite may then *restart* that log, which means that it
+//! overwrites the log from the beginning.
+//!
+//! A program may write to the database while it is read. No lock is taken, so that program is never blocked. Instead,
+//! the database is read first and its logs afterwards, and the result is accepted in two cases:
 //!
 //! - The database and its rollback journal did not change, and the write-ahead log was not restarted.
-//! - The database uses a write-ahead log that was not restarted. SQLite then only appended to the log, and every page
-//!   that a checkpoint wrote to the database is also in the copy of the log, which replaces it during recovery.
+//! - The database uses a write-ahead log that was not restarted. SQLite then only appended to the log. A checkpoint may
+//!   have changed pages while the database was read, but all those pages are also in the copy of the log. When SQLite
+//!   opens the restored database, it takes them from the log.
 //!
-//! SQLite writes new random salts into the header of the log whenever it restarts it, so the header shows a restart.
+//! A restart can be detected, because it writes new random numbers (salts) into the header of the log.
 
 use std::ffi::{CStr, CString};
 use std::fs::{File, Metadata};
@@ -132,21 +137,14 @@ impl<'a> DatabaseSnapshot<'a> {
             let is_last_attempt = begin.elapsed() >= limits.retry_time;
             let Some(mut snapshot) = Self::open(parent, name).map_err(read_error)? else { return Ok(None) };
 
-            let is_usable = if snapshot.bytes() > limits.memory_bytes {
-                // A large database can only be read once, so it is worth waiting until its writer pauses. When the time
-                // is up, a write-ahead log still gives the read a chance to be consistent.
-                snapshot.was_quiet || (is_last_attempt && snapshot.uses_log())
-            } else if snapshot.was_quiet || snapshot.uses_log() {
-                let fits_in_memory = snapshot.load(limits.memory_bytes).map_err(read_error)?;
-                fits_in_memory && snapshot.is_consistent().map_err(read_error)?
-            } else {
-                // The database has just been written, so its file time would not reveal another change.
-                false
-            };
-
-            if is_usable {
+            if snapshot.bytes() > limits.memory_bytes {
+                if snapshot.is_ready_for_single_read(is_last_attempt) {
+                    return Ok(Some(snapshot));
+                }
+            } else if snapshot.try_consistent_copy(limits.memory_bytes).map_err(read_error)? {
                 return Ok(Some(snapshot));
             }
+
             if is_last_attempt {
                 return Err(PackError::DatabaseInUse { path: path.to_vec() });
             }
@@ -155,6 +153,26 @@ impl<'a> DatabaseSnapshot<'a> {
             }
             std::thread::sleep(RETRY_INTERVAL);
         }
+    }
+
+    /// Whether the caller should now read a database that is too large for memory.
+    ///
+    /// Such a database can only be read once, so it is worth waiting until its writer pauses. On the last attempt, a
+    /// busy database is read anyway if it uses a write-ahead log. The copy is then consistent unless the log restarts.
+    fn is_ready_for_single_read(&self, is_last_attempt: bool) -> bool {
+        self.was_quiet || (is_last_attempt && self.uses_log())
+    }
+
+    /// Tries to copy the files into at most `max_bytes` of memory. Returns whether that gave a consistent copy.
+    fn try_consistent_copy(&mut self, max_bytes: u64) -> io::Result<bool> {
+        // A write during the copy must either show in the file time, or be covered by the write-ahead log. The file
+        // time is only reliable if the database was quiet.
+        let can_prove_consistency = self.was_quiet || self.uses_log();
+        if !can_prove_consistency {
+            return Ok(false);
+        }
+        let fits_in_memory = self.load(max_bytes)?;
+        Ok(fits_in_memory && self.is_consistent()?)
     }
 
     fn open(parent: &'a File, name: &'a CStr) -> io::Result<Option<Self>> {

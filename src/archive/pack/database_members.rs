@@ -11,8 +11,8 @@ use super::{OpenDirectory, PackError, Packer};
 
 /// Removes the sidecar files of the database `name` from the entries that are still to be packed.
 ///
-/// A log may be in the listing but not in the snapshot, if it was deleted in between. It is removed as well, because a
-/// new log with that name would not match the packed database.
+/// A log may be in the listing but not in the snapshot, if it was deleted in between. Its entry is removed as well.
+/// Otherwise, a new log with that name could be packed later, and would not match the database.
 fn remove_sidecars_from_listing(entries: &mut Vec<(CString, FileType)>, name: &CStr, snapshot: &DatabaseSnapshot<'_>) {
     for suffix in SIDECARS {
         let sidecar_name = [name.to_bytes(), suffix.as_bytes()].concat();

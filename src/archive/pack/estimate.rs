@@ -17,8 +17,8 @@ const STAT_BLOCK_BYTES: u64 = 512;
 /// The number of blocks before the content of a member: a pax header, its payload with the nanoseconds of the
 /// modification time, and the member header.
 const HEADER_BLOCKS: u64 = 3;
-/// Files of at least this size are searched for holes. For example, the logs of a swarm take 64 MB and consist mostly
-/// of zeros. For smaller files, the search is not worth its cost.
+/// Files of at least this size are searched for holes. For example, the logs of Docker Swarm take 64 MB and consist
+/// mostly of zeros. For smaller files, the search is not worth its cost.
 const MIN_HOLE_SEARCH_BYTES: u64 = 32 << 20;
 /// The end-of-archive marker, padded to a record.
 const RECORD_BLOCKS: u64 = 20;

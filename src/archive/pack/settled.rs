@@ -1,4 +1,4 @@
-//! Reads small files that another program writes at the same time, such as the links and manifests of a registry.
+//! Reads small files that another program writes at the same time, such as the metadata of a container registry.
 //!
 //! Such a program creates or empties a file, and fills it a moment later. A recently changed file is therefore only
 //! read once it has *settled*, which means that it has stayed the same for a moment. It is read again if it changes

@@ -8,8 +8,8 @@ use veritar_io::zeros;
 use crate::tar::BLOCK_BYTES;
 use crate::tar::write::{end_marker_bytes, padding_bytes};
 
-/// Takes headers and payloads through [`Write`]. Dropping it does not end the archive, so an archive that failed is
-/// recognised as truncated.
+/// A writer that takes headers and payloads through [`Write`]. Dropping the writer does not add the end-of-archive
+/// marker, so the output of a failed run is recognised as truncated.
 pub struct TarWriter<W> {
     out: W,
     bytes: u64,

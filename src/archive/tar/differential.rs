@@ -1,9 +1,11 @@
-//! Detects parser differentials, which are members that other tar readers list and this parser does not, or the
-//! reverse.
+//! Detects parser differentials. These are cases in which other tar programs (*readers*) list different members than
+//! this parser does.
 //!
 //! If readers disagree on the size of a payload, they look for the next header at different offsets. [`AlternateChain`]
-//! follows the headers that the other readers find, until they arrive at the same header as this parser or stop. If
-//! they reach an invalid header before any member, the difference is only reported if such readers are known to exist.
+//! follows the headers that the other readers find, until they arrive at the same header as this parser or stop.
+//!
+//! The other readers may reach an invalid header before they find any member of their own. That is only reported if
+//! they miss members, and if a real program is known to behave like them ([`AlternateSize::is_known`]).
 
 use std::fmt;
 use std::ops::ControlFlow;

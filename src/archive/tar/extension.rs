@@ -121,7 +121,7 @@ impl TextOverride {
         }
     }
 
-    /// Keeps the current value, because the next header may replace it.
+    /// Saves the current value as the alternative, because the next extension header may replace that value.
     fn keep_as_alternative(&mut self) {
         if self.alternative.is_none() {
             self.alternative = self.value().map(clipped);
@@ -316,8 +316,8 @@ fn local_only_keyword(keyword: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Returns the name of the extended attribute or access control list that a pax keyword of star, libarchive or Red Hat
-/// sets.
+/// Returns the name of the extended attribute or access control list that a pax keyword sets. The keywords of star,
+/// libarchive and Red Hat are known. For example, `SCHILY.xattr.user.note` sets `user.note`.
 fn attribute_name(keyword: &[u8]) -> Option<&[u8]> {
     for prefix in [&b"SCHILY.xattr."[..], b"LIBARCHIVE.xattr."] {
         if let Some(name) = keyword.strip_prefix(prefix) {

@@ -1,4 +1,4 @@
-//! A header block: 512 bytes with the fields that POSIX `ustar`, old GNU tar and star define.
+//! A header block: 512 bytes with the fields that POSIX `ustar`, old GNU tar and star (Jörg Schilling's tar) define.
 //!
 //! [`RawHeader`] borrows the block. Text fields end at their first NUL, and numeric fields return a [`NumberError`] if
 //! they hold no number. `member.rs` combines the fields into a member.
@@ -178,8 +178,8 @@ impl<'a> RawHeader<'a> {
 
     /// Whether GNU tar treats this header as pax, and therefore uses a sparse map in the preceding pax header.
     ///
-    /// GNU tar ignores the map if it detects the star format. It detects star by the two times at the end of the
-    /// header, and not by star's magic.
+    /// GNU tar ignores the map in an archive that it takes for the star format. It recognises that format by the two
+    /// times at the end of the header, and not by star's magic.
     pub(super) fn is_pax_for_gnu_tar(self) -> bool {
         let is_time = |field: &[u8; 12]| matches!(field, [b'0'..=b'7', .., b' ']);
         let has_times = is_time(self.field::<476, 12>()) && is_time(self.field::<488, 12>());
@@ -294,8 +294,8 @@ pub(crate) fn has_ustar_magic(input: &[u8]) -> bool {
 /// Returns the index of the next valid header in `input`, which starts at `offset` of the tar. A header with a magic
 /// may start at any byte. A header without a magic is only accepted at a block boundary.
 ///
-/// The search proceeds block by block and stops at the first header. It must not scan further, because after each piece
-/// of damage it receives the whole rest of a memory-mapped file.
+/// The search proceeds block by block and stops at the first header. `input` may be the whole rest of a memory-mapped
+/// file, so scanning all of it after each piece of damage would take quadratic time.
 pub(super) fn find_header(input: &[u8], offset: u64) -> Option<usize> {
     let is_header = |index: usize| RawHeader::is_header(input.get(index..).unwrap_or_default());
     let finder = memchr::memmem::Finder::new(MAGIC);

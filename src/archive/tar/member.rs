@@ -16,7 +16,7 @@ use super::number::{Number, NumberError};
 use super::sparse::SparseMapError;
 
 /// A member of the archive, such as a file, directory or link. Values from extension headers take precedence over those
-/// in the member header. The member borrows from the parser until its next step.
+/// in the member header. The member borrows from the parser, and is valid until the parser's next step.
 #[derive(Debug, Clone)]
 pub struct Member<'a> {
     /// The header block, with the values as written there.

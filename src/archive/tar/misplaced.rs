@@ -1,4 +1,5 @@
-//! Detects header fields that some readers use and others ignore, so that they restore different content.
+//! Detects header fields that some tar programs (*readers*) use and others ignore. With such a field, the restored
+//! content depends on the reader.
 //!
 //! For example, GNU tar, bsdtar and Python use different fields to decide whether a file is sparse, and how long it is.
 

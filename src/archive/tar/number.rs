@@ -1,5 +1,5 @@
-//! Parses numeric header fields. A field is octal text, or a base-256 number if its first byte has the top bit set,
-//! which is an extension of GNU tar and star.
+//! Parses numeric header fields. A field is normally octal text. If its first byte has the top bit set, it is a
+//! base-256 number instead. Base 256 is an extension of GNU tar and star.
 
 use thiserror::Error;
 

@@ -1,4 +1,7 @@
 //! The parser: a state machine that splits a tar into frames. Each state is named after what the parser waits for.
+//!
+//! The *other readers* in this file are tar programs that assume a different payload size for some member, and
+//! therefore look for the next header elsewhere. `differential.rs` explains how the parser follows them.
 
 use std::ops::ControlFlow;
 
@@ -36,8 +39,8 @@ enum State {
         bytes: usize,
     },
     AwaitingSecondZeroBlock,
-    /// The end-of-archive marker has been read. The bytes after its first block start at `since`, and `trailing_data`
-    /// is the offset of the first of them that is not zero.
+    /// The end-of-archive marker has been read. `since` is the offset just after the marker's first block.
+    /// `trailing_data` is the offset of the first non-zero byte from there on.
     AwaitingEndOfInput {
         since: u64,
         trailing_data: Option<u64>,
@@ -88,14 +91,14 @@ pub struct Parser {
     extensions: Extensions,
     /// A reused buffer for the path that consists of the prefix and name fields.
     joined_path: Vec<u8>,
-    /// Whether a header has shown that this is a volume of a multi-volume archive. Such a header is a numbered label,
-    /// or the continuation of a file.
+    /// Whether a header has shown that this is a volume of a multi-volume archive. Such a header is either a numbered
+    /// label or the continuation of a file.
     has_volume_header: bool,
     /// Whether [`AnomalyKind::AccessTimes`] was reported.
     has_access_times: bool,
     /// Offset and path of an access control list of Solaris, which should belong to the next member.
     access_list: Option<(u64, Vec<u8>)>,
-    /// The payload size of the current member. The following fields also describe that member.
+    /// The payload size of the current member. All following fields except `alternate` also describe that member.
     payload_bytes: u64,
     is_member_damaged: bool,
     is_sparse: bool,
@@ -105,8 +108,8 @@ pub struct Parser {
     /// The offset of the next header according to the octal size field of the current member. It is wrong if the member
     /// is too large for that field.
     next_by_octal_size: Option<u64>,
-    /// Whether the current member is known to end where its header says, because it has no payload or its padding is
-    /// zero.
+    /// Whether the most recent member is known to end where its header says. That is the case if it has no payload, or
+    /// if its padding is zero. The flag is read at the next header, where that member is the previous one.
     is_previous_intact: bool,
     /// The headers that other readers find, while they disagree with this parser.
     alternate: Option<AlternateChain>,
@@ -425,6 +428,7 @@ impl Parser {
         self.begin_payload(header, &layout);
         let salvaged = self.has_salvaged;
         if self.has_whole_input {
+            self.remember_first_name(header);
             self.end_at_early_header(input);
         }
 
@@ -438,6 +442,7 @@ impl Parser {
         {
             self.anomalies.push(Anomaly { offset, kind: AnomalyKind::MisplacedField(MisplacedField::LoneAccessList) });
         }
+        // Access times are reported only once. The header of a sparse file (`S`) is not examined.
         if !self.has_access_times && header.typeflag() != b'S' && header.has_access_time() {
             self.has_access_times = true;
             anomalies.push(AnomalyKind::AccessTimes);
@@ -554,7 +559,7 @@ impl Parser {
     // Other readers
 
     /// Stops following the other readers, unless their next header is still ahead. This is called wherever this parser
-    /// expects a header. If they expect one at the same offset, all readers agree again.
+    /// expects a header. If the other readers expect a header at the same offset, everyone agrees again.
     fn rejoin_alternate(&mut self) {
         let offset = self.offset;
         let differential = match &mut self.alternate {

@@ -386,7 +386,8 @@ impl PaxSparseMap {
     /// Adds the regions and the error to `map`.
     pub(super) fn copy_to(&self, map: &mut SparseMap) {
         let is_known = matches!((self.major, self.minor), (None, None) | (Some(0), Some(0 | 1)) | (Some(1), Some(0)));
-        if !is_known || (self.is_in_payload() && self.count > 0) {
+        let has_two_maps = self.is_in_payload() && self.count > 0;
+        if !is_known || has_two_maps {
             map.set_error(SparseMapError::Version);
         }
         if self.is_in_payload() {

@@ -1,4 +1,4 @@
-//! Parses the headers that `tar --multi-volume` puts at the start of each volume. If these headers are removed, the
+//! Parses the headers that `tar --multi-volume` puts at the start of each volume. Without these headers, the
 //! concatenated volumes form an ordinary tar.
 //!
 //! A volume may have a label, and may continue a member that did not fit into the previous volume:

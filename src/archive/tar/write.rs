@@ -134,7 +134,8 @@ pub fn write_sparse_header(entry: &Entry<'_>, regions: &[Region], out: &mut Vec<
 
     let mut header = new_header(typeflag, name, entry.mode);
     header.set_size(number_field(size, MAX_LONG_NUMBER, "size", &mut records).unwrap_or(0));
-    // For readers without pax, an owner that does not exist is safer than root.
+    // If an ID does not fit, its field gets the largest value instead of 0. Readers without pax support would otherwise
+    // give the file to root.
     header.set_uid(number_field(entry.uid, MAX_SHORT_NUMBER, "uid", &mut records).unwrap_or(MAX_SHORT_NUMBER));
     header.set_gid(number_field(entry.gid, MAX_SHORT_NUMBER, "gid", &mut records).unwrap_or(MAX_SHORT_NUMBER));
     push_time(entry.mtime, &mut records)?;
@@ -143,7 +144,8 @@ pub fn write_sparse_header(entry: &Entry<'_>, regions: &[Region], out: &mut Vec<
     let uname = text_field(entry.uname, OWNER_BYTES, ("uname", "owner name"), &mut records)?;
     let gname = text_field(entry.gname, OWNER_BYTES, ("gname", "group name"), &mut records)?;
     let (major, minor) = entry.device.unwrap_or_default();
-    // The setters of the `tar` crate would rewrite or refuse texts that a repair must keep.
+    // The texts are copied directly, because the `tar` crate's setters for texts normalise or refuse unusual values.
+    // When veritar repairs an archive, each member must keep its exact names.
     if let Some(ustar) = header.as_ustar_mut() {
         fill(&mut ustar.prefix, prefix);
         fill(&mut ustar.linkname, link);
@@ -250,7 +252,7 @@ impl SparseMapText {
             return Err(HeaderError::Regions);
         }
 
-        // Without a region at its end, GNU tar restores the file without its last hole.
+        // If the file ends in a hole, an empty region marks its end. GNU tar would otherwise drop that hole.
         let last = (end < size || regions.is_empty()).then_some(Region { offset: size, bytes: 0 });
         let count = regions.len().saturating_add(usize::from(last.is_some()));
         let mut text = format!("{count}\n").into_bytes();
@@ -414,8 +416,10 @@ fn text_field<'t>(
     Ok(text.get(..field_bytes).unwrap_or(text))
 }
 
-/// Returns the texts for the prefix and name fields, and appends a pax record if they cannot hold the path. For a
-/// sparse file, the fields get a `placeholder`.
+/// Returns the texts for the prefix and name fields, and appends a pax record if they cannot hold the path.
+///
+/// `placeholder` is only given for a sparse file. Readers without pax support extract the file under that name, so that
+/// its raw payload is not mistaken for the real content.
 fn path_fields<'p>(
     path: &'p [u8],
     placeholder: Option<&'p [u8]>,
@@ -423,7 +427,8 @@ fn path_fields<'p>(
 ) -> Result<(&'p [u8], &'p [u8]), HeaderError> {
     let split = split_prefix(path);
     let needs_record = needs_record(path, split.is_some(), "name")?;
-    // pax requires UTF-8, so a sparse file with any other name keeps that name in the ustar fields.
+    // The real path of a sparse file goes into a pax record, which must be UTF-8. If the path is not UTF-8, the
+    // placeholder is not used, and the path is stored below like that of an ordinary file.
     if let Some(placeholder) = placeholder
         && std::str::from_utf8(path).is_ok()
     {

@@ -11,12 +11,12 @@ use super::sink::{MemberAction, Segment, Sink};
 use super::tar_walk::{WalkOptions, WalkSummary};
 use crate::cpio::{CpioFrame, CpioHeader, CpioParser, CpioStep, HardLinks, LinkRole, LinkedName, find_header};
 
-/// The kind of the empty segment that marks where compressed data follows an archive. Later offsets are counted as if
-/// that data were decompressed in place.
+/// The [`Segment::kind`] that marks the start of compressed data after an archive. Such a segment has no bytes. Later
+/// offsets are counted as if that data were decompressed in place.
 pub const COMPRESSED_SEGMENT: &str = "compressed";
 
-/// Walks the cpio archives in `layer`. If compressed archives follow, as in an initramfs, `layer` is replaced by a
-/// layer that decompresses them.
+/// Walks the cpio archives in `layer`. If compressed archives follow, as in the initramfs that Linux boots from,
+/// `layer` is replaced by a layer that decompresses them.
 ///
 /// # Errors
 /// The source could not be read.
@@ -145,8 +145,8 @@ impl CpioWalk<'_> {
         self.pass_names(without_content, may_be_lost);
     }
 
-    /// Passes names that were held back to the sink. `may_be_lost` means that their content may have been in a member
-    /// that was not found.
+    /// Passes the names that [`HardLinks`] has held back to the sink. `may_be_lost` means that their content may have
+    /// been in a member that was not found.
     fn pass_names(&mut self, names: Vec<LinkedName>, may_be_lost: bool) {
         for name in names {
             if self.action == MemberAction::Stop {

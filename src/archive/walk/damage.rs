@@ -60,7 +60,9 @@ impl DamageContext {
     /// Examines the bytes ahead of `source`, where `frame` begins.
     pub(super) fn examine(&mut self, frame: DamagedFrame, parser: &Parser, source: &mut dyn Source) -> io::Result<()> {
         match frame {
-            // Only the first lost frame after an invalid header comes with an anomaly. The others are not examined.
+            // An invalid header causes a series of lost frames. Only the first of them is examined, and it is
+            // recognised by its anomaly. Beyond the limit, the old diagnosis is cleared so that it is not reported
+            // again.
             DamagedFrame::LostSync if parser.has_anomalies() && self.lost_sync_count >= MAX_EXAMINED => {
                 self.lost = MissingHeader::default();
             }

@@ -11,7 +11,8 @@ use super::tar_walk::WalkSummary;
 use crate::detect::SingleFile;
 use crate::tar::{ByteCounts, EndMarker};
 
-/// The part of a bbolt meta page that is needed to compute the size of the database.
+/// etcd stores its data in the bbolt format, whose files begin with a *meta page*. This many bytes of that page are
+/// needed to compute the size of the database.
 const BBOLT_HEAD_BYTES: usize = 64;
 
 const SQLITE_HEADER_BYTES: usize = 100;
@@ -51,8 +52,8 @@ impl SingleFile {
 
     fn expected_size(self, source: &mut dyn Source) -> io::Result<ExpectedSize> {
         let size = match self {
-            // The digest at the end of a snapshot covers everything before it, so the size must be known in advance. A
-            // stream does not tell its size, so it is taken from the header.
+            // The digest at the end of a snapshot covers everything before it, so the size must be known in advance.
+            // The length of a stream is unknown, so the size is computed from the header.
             Self::EtcdSnapshot => etcd_snapshot_size(source.peek(BBOLT_HEAD_BYTES)?),
             Self::SqlDump => {
                 let available = source.peek(MAX_SIZED_DUMP_BYTES + 1)?.len();
@@ -100,8 +101,8 @@ pub fn walk_file(source: &mut dyn Source, file: SingleFile, sink: &mut dyn Sink)
     })
 }
 
-/// Computes the size of an etcd snapshot from its first bbolt meta page. A snapshot consists of the pages up to the
-/// high-water mark, followed by the digest.
+/// Computes the size of an etcd snapshot from its first bbolt meta page. That page has the number of pages in use,
+/// which bbolt calls the high-water mark. A snapshot consists of those pages, followed by the digest.
 fn etcd_snapshot_size(head: &[u8]) -> u64 {
     const PAGE_SIZE_OFFSET: usize = 24;
     const HIGH_WATER_MARK_OFFSET: usize = 56;

@@ -3,7 +3,7 @@
 //! ```text
 //! magic │ path NUL offset │ path NUL offset │ … │ NUL offset of the end-of-archive marker
 //! ```
-//! Tar programs ignore it. The whole index is checked, so that no other data is accepted as one.
+//! Tar programs ignore this index. All of it is checked, so that other trailing data is not mistaken for an index.
 
 /// pixz's `PIXZ_INDEX_MAGIC`, little-endian.
 const MAGIC: [u8; 8] = 0xDBAE_14D6_2E32_4CA6_u64.to_le_bytes();

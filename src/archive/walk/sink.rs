@@ -39,8 +39,8 @@ pub trait Sink {
         zeros(bytes).try_for_each(|bytes| self.data(&Chunk { offset: 0, bytes }))
     }
 
-    /// Called in place of [`Self::hole`] for a hole that is too large to hash or write. Returns whether the sink can do
-    /// without the hole. If it cannot, the walk reports that the `hole-bytes` limit was reached.
+    /// Called in place of [`Self::hole`] for a hole that is too large to hash or write. Returns true if the sink
+    /// accepts that the hole is left out. Otherwise, the walk reports that the `hole-bytes` limit was reached.
     fn skip_hole(&mut self) -> bool {
         false
     }

@@ -251,7 +251,8 @@ impl Walk {
     /// Reports anomalies, then ends the current member if the parser is past it.
     fn finish_member(&mut self, parser: &mut Parser, sink: &mut dyn Sink) {
         self.report_anomalies(parser, sink);
-        if !self.is_member_open || parser.is_inside_member() || self.action == MemberAction::Stop {
+        let has_member_ended = self.is_member_open && !parser.is_inside_member();
+        if !has_member_ended || self.action == MemberAction::Stop {
             return;
         }
         if let Some((offset, dumpdir)) = self.dumpdir.take() {

@@ -79,8 +79,8 @@ impl WorkerPool {
 }
 
 impl Threads {
-    /// Starts another thread unless the maximum has been reached. Returns whether any thread is running, because the
-    /// system may refuse to create threads.
+    /// Starts another thread unless the maximum has been reached. The system may refuse to create threads, so this
+    /// returns whether at least one is running.
     fn start(&self, budget: &MemoryBudget) -> bool {
         let mut handles = self.handles.lock().unwrap_or_else(PoisonError::into_inner);
         if handles.len() < self.max {
@@ -167,8 +167,9 @@ impl MemoryBudget {
 
     /// Takes `bytes` from the budget.
     ///
-    /// If they do not fit, this blocks until the usage including `bytes` is at most half of the budget, or until
-    /// nothing is in use. It waits that long because waking up after each refund would be too expensive.
+    /// If they do not fit, the thread sleeps until [`Self::refund`] has brought the usage down to a quarter of the
+    /// budget. Waking it after each refund would be too expensive. The thread then continues if the usage plus `bytes`
+    /// is at most half of the budget, or if nothing is in use. Otherwise, it sleeps again.
     pub fn spend(&self, bytes: usize) {
         let mut used = self.0.lock();
         if used.exceeds(bytes, self.0.limit) {

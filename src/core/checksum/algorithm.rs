@@ -52,12 +52,17 @@ impl ChecksumAlgorithm {
 
     /// The algorithm with this name, such as `sha256`, `SHA-256`, `SHA2-256` or mtree's `sha256digest`.
     pub fn from_name(name: &str) -> Option<Self> {
-        let plain: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
-        let plain = plain.to_ascii_lowercase();
-        let plain = plain.strip_suffix("digest").unwrap_or(&plain);
-        // Reduce the spelling `SHA2-256` to `256`. The length test keeps `sha256` and `sha224` intact.
-        let plain = plain.strip_prefix("sha2").filter(|bits| bits.len() == 3).unwrap_or(plain);
-        match plain {
+        let mut normalized: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
+        normalized.make_ascii_lowercase();
+        let without_suffix = normalized.strip_suffix("digest").unwrap_or(&normalized);
+
+        // The hyphens are gone, so `SHA2-256` has become `sha2256`, which is reduced to `256` here. `sha256` also
+        // begins with `sha2`, but only two characters follow (`56`), so it stays as it is.
+        let short_name = match without_suffix.strip_prefix("sha2") {
+            Some(bits) if bits.len() == 3 => bits,
+            _ => without_suffix,
+        };
+        match short_name {
             "crc32c" => Some(Self::Crc32c),
             "md5" => Some(Self::Md5),
             "sha1" => Some(Self::Sha1),

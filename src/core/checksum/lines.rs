@@ -43,13 +43,14 @@ pub struct ListedFile {
 /// Reads a checksum file line by line.
 #[derive(Debug, Default)]
 pub struct ChecksumLines {
-    /// The lines of the current `Format-List` entry that have been read so far.
+    /// The values that have been read so far for a file that is described on several lines.
     properties: Properties,
     /// Whether the current line is inside the signature block of an OpenPGP clear-signed file.
     is_signature: bool,
 }
 
-/// The values of a `Format-List` entry, which describes one file on several lines.
+/// The values of a `Format-List` entry. This PowerShell command describes one file on three lines, which begin with
+/// `Algorithm :`, `Hash :` and `Path :`.
 #[derive(Debug, Default)]
 struct Properties {
     digits: Vec<u8>,
@@ -249,22 +250,24 @@ fn parse_tagged(line: &[u8]) -> Option<(&[u8], ListedDigest)> {
     Some((name, parse_digest(Some(algorithm), digits)?))
 }
 
-/// Parses `SHA256   DIGEST   C:\name` or `name  DIGEST`. PowerShell omits the name if its window is narrow.
+/// Parses a row whose second word is a digest: `name  DIGEST` or `SHA256   DIGEST   C:\name`.
 fn parse_table_row(line: &[u8]) -> Option<ListedFile> {
     let word_length = |text: &[u8]| text.iter().position(u8::is_ascii_whitespace).unwrap_or(text.len());
     let (first_word, rest) = line.split_at_checked(word_length(line))?;
     let rest = rest.trim_ascii();
-    let (digits, name) = rest.split_at_checked(word_length(rest))?;
+    let (digits, after_digest) = rest.split_at_checked(word_length(rest))?;
     if !is_digest(digits) {
         return None;
     }
 
-    let starts_with_name = name.is_empty() && !is_algorithm(first_word);
-    if starts_with_name {
-        let name = first_word.strip_suffix(b":").unwrap_or(first_word);
-        return Some(ListedFile { name: name.to_vec(), digest: parse_digest(None, digits)?.supported() });
-    }
-    Some(ListedFile { name: name.trim_ascii().to_vec(), digest: parse_digest(Some(first_word), digits)?.supported() })
+    // A row of two words may also be `SHA256   DIGEST`, because PowerShell omits the name if its window is narrow.
+    let starts_with_algorithm = !after_digest.is_empty() || is_algorithm(first_word);
+    let (algorithm, name) = if starts_with_algorithm {
+        (Some(first_word), after_digest.trim_ascii())
+    } else {
+        (None, first_word.strip_suffix(b":").unwrap_or(first_word))
+    };
+    Some(ListedFile { name: name.to_vec(), digest: parse_digest(algorithm, digits)?.supported() })
 }
 
 fn is_algorithm(word: &[u8]) -> bool {

@@ -58,8 +58,10 @@ impl Charset {
         }
     }
 
-    /// Decodes a name. Returns `None` if it is invalid in this character set, or if it is already UTF-8. Names in pax
-    /// headers are UTF-8 regardless of the character set of the system.
+    /// Decodes a name. Returns `None` if it is invalid in this character set, or if it is already UTF-8.
+    ///
+    /// A name that is already UTF-8 must not be converted. Such names occur even in archives from a system with another
+    /// character set, because pax headers always use UTF-8.
     pub fn decode(self, name: &[u8]) -> Option<String> {
         // ISO-2022-JP uses only ASCII bytes, so it is also valid UTF-8. Only its escape character reveals it.
         let has_escapes = self.table == Table::Standard(ISO_2022_JP) && name.contains(&0x1B);

@@ -2,8 +2,8 @@
 //! data, truncation, and the search for the next header.
 //!
 //! Some programs write a *wrapped size* for a large member, which is its size modulo 4 GiB. The next header then lies a
-//! multiple of 4 GiB later than expected. The offsets at which it could lie are called *wrap points* here. The parser
-//! looks at them to explain the damage.
+//! multiple of 4 GiB later than expected. The offsets at which it could lie are called *wrap points* here. A header at
+//! a wrap point shows that a wrapped size caused the damage.
 
 use veritar_core::{MAX_RECORD_BYTES, to_u64, to_usize};
 
@@ -89,7 +89,8 @@ impl Parser {
     /// Reads the bytes after the end-of-archive marker. It reads whole blocks, because another archive can only start
     /// at a block boundary.
     ///
-    /// These bytes start at the offset `since`. `trailing_data` is the offset of the first one that is not zero.
+    /// `since` is the offset just after the marker's first block. `trailing_data` is the offset of the first non-zero
+    /// byte from there on.
     pub(super) fn read_trailer<'p>(
         &'p mut self,
         input: &'p [u8],
@@ -185,7 +186,7 @@ impl Parser {
         self.pending = None;
         let since = self.offset;
         self.state = State::AwaitingResync { since, is_damage: true };
-        // A valid header whose fields make no sense must not be found again.
+        // The unusable header may have a valid checksum. It is then skipped, or the search would find it again.
         if RawHeader::is_header(input) {
             return self.skip_lost(BLOCK_BYTES);
         }
@@ -225,7 +226,8 @@ impl Parser {
             self.state = State::Ended;
             return Step::End;
         }
-        if !self.can_salvage || !is_damage {
+        let should_search = self.can_salvage && is_damage;
+        if !should_search {
             return self.skip_to_wrapped_header(input, at_end);
         }
         match find_header(input, self.offset) {

@@ -14,27 +14,36 @@ impl Parser {
         Self { has_whole_input: true, ..self.salvaging() }
     }
 
-    /// Shortens the current member if the next header lies inside its payload, which means that bytes are lost. `input`
-    /// starts at the member's header.
-    pub(super) fn end_at_early_header(&mut self, input: &[u8]) {
+    /// Remembers the name in `header` if it belongs to the first member. [`find_restart`] needs that name.
+    pub(super) fn remember_first_name(&mut self, header: RawHeader<'_>) {
         if self.byte_counts.members == 1 {
-            self.first_name = RawHeader::first(input).map(RawHeader::name).unwrap_or_default().to_vec();
+            self.first_name = header.name().to_vec();
         }
+    }
 
-        let State::AwaitingPayload { remaining } = self.state else { return };
-        let payload = input.get(BLOCK_BYTES..).unwrap_or_default();
-        let size = to_usize(remaining);
-        let next = find_early_header(payload, size).or_else(|| find_restart(payload, size, &self.first_name));
-        let Some(next) = next else { return };
+    /// Shortens the current member if the next header comes too early, which means that bytes are lost. `input` starts
+    /// at the member's header.
+    pub(super) fn end_at_early_header(&mut self, input: &[u8]) {
+        let State::AwaitingPayload { remaining: size } = self.state else { return };
+        // A sparse member is not shortened, because its map would no longer match its payload.
         if self.is_sparse {
             return;
         }
 
-        let present = remaining.min(to_u64(next));
-        let padding = to_u64(next).saturating_sub(remaining);
-        self.report(self.offset.saturating_add(to_u64(next)), AnomalyKind::ShortMember { size: remaining, present });
+        let payload = input.get(BLOCK_BYTES..).unwrap_or_default();
+        let early_header = find_early_header(payload, to_usize(size))
+            .or_else(|| find_restart(payload, to_usize(size), &self.first_name));
+        let Some(bytes_to_header) = early_header.map(to_u64) else { return };
+
+        // The header usually lies inside the stated payload, and no padding precedes it. If only a few bytes are lost,
+        // it may lie inside the padding instead.
+        let present = size.min(bytes_to_header);
+        let padding = bytes_to_header.saturating_sub(size);
+        self.report(self.offset.saturating_add(bytes_to_header), AnomalyKind::ShortMember { size, present });
         self.state = State::AwaitingPayload { remaining: present };
-        // The parser pads `payload_bytes` to a whole block. With this value, it skips exactly `padding` bytes.
+
+        // The parser computes the padding from `payload_bytes`, so that field gets a made-up size with the right
+        // padding. For example, a size of 500 makes the parser skip 12 bytes, and a size of 512 makes it skip none.
         self.payload_bytes = to_u64(BLOCK_BYTES).saturating_sub(padding);
         self.is_damaged = true;
         self.is_member_damaged = true;
@@ -114,21 +123,19 @@ fn follow_headers(payload: &[u8], first: usize, expected: usize) -> Option<Heade
 /// Returns the index at which a second run of a backup begins, if the first run was killed inside this payload of
 /// `size`.
 ///
-/// The stated end of the payload can then coincide with a header of the second run, so that the member looks complete.
-/// The second run is recognised by a chain of members that leads exactly to that header, without an end-of-archive
-/// marker.
+/// This happens if both runs append to the same file, as with `tar -c … >> backup.tar`. The second run then takes the
+/// place of the rest of the payload. If one of its headers happens to lie at the stated end of that payload, the member
+/// looks complete. The second run is recognised by a chain of members that leads exactly to that header, without an
+/// end-of-archive marker.
 ///
 /// A member can look the same if its content is the first part of a tar that was cut by `split`. Such a part consists
 /// of whole blocks. So if `size` is a multiple of the block size, one more condition applies: the second run must start
 /// with `first_name`, the name of the first member of the first run.
 fn find_restart(payload: &[u8], size: usize, first_name: &[u8]) -> Option<usize> {
     let expected = size.checked_next_multiple_of(BLOCK_BYTES)?;
-    let is_restart = |block: &[u8]| {
-        let has_fitting_name = |header: RawHeader<'_>| size != expected || header.name() == first_name;
-        has_ustar_magic(block)
-            && RawHeader::first(block).is_some_and(|header| has_fitting_name(header) && header.is_valid())
-    };
-    let start_block = payload.get(..expected)?.chunks(BLOCK_BYTES).position(is_restart)?;
+    let required_name = size.is_multiple_of(BLOCK_BYTES).then_some(first_name);
+    let mut blocks = payload.get(..expected)?.chunks(BLOCK_BYTES);
+    let start_block = blocks.position(|block| may_start_run(block, required_name))?;
     let start = start_block.checked_mul(BLOCK_BYTES)?;
 
     let mut next = start;
@@ -138,6 +145,12 @@ fn find_restart(payload: &[u8], size: usize, first_name: &[u8]) -> Option<usize>
         next = next.checked_add(BLOCK_BYTES)?.checked_add(bytes)?;
     }
     (next == expected).then_some(start)
+}
+
+/// Whether `block` is a valid header with a magic. If a name is required, the header must also have that name.
+fn may_start_run(block: &[u8], required_name: Option<&[u8]>) -> bool {
+    let Some(header) = RawHeader::first(block) else { return false };
+    has_ustar_magic(block) && required_name.is_none_or(|name| header.name() == name) && header.is_valid()
 }
 
 fn next_header(input: &[u8], from: usize) -> Option<usize> {

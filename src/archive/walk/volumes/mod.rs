@@ -2,8 +2,8 @@
 //! has made of any file.
 //!
 //! The headers of later volumes are left out, so the walk reads an ordinary tar. If a volume does not continue the
-//! previous one, the stream ends there, because a member would otherwise get the content of another. When salvaging,
-//! the stream continues instead, and the [`VolumeLog`] records what is lost.
+//! previous one, the stream ends there, because a member would otherwise get the content of a different member. When
+//! salvaging, the stream continues instead, and the [`VolumeLog`] records what is lost.
 
 mod file;
 mod names;
@@ -29,8 +29,8 @@ pub use file::Volume;
 /// The others are closed, because an archive may have thousands of volumes.
 const KEPT_OPEN: usize = 64;
 
-/// When salvaging, a missing volume is replaced by zeros. Their number may be at most this multiple of the bytes that
-/// have been read so far.
+/// When salvaging, a missing volume is replaced by zeros. The number of zeros is limited to this factor times the
+/// number of bytes that have been read so far.
 const MAX_MISSING_RATIO: u64 = 8;
 
 /// The offsets and findings that are recorded while volumes are joined. Clones share the same log.
@@ -212,8 +212,8 @@ impl Joiner {
     fn begin_next(&mut self) -> io::Result<bool> {
         let previous =
             self.opened.back().map(|volume| PreviousVolume { name: volume.name.clone(), layer: volume.layer });
-        // Compressed volumes are closed at once, because a decoder takes much memory and its chunks do not refer to the
-        // file.
+        // Compressed volumes are closed at once, because a decoder takes much memory. That is safe, because
+        // decompressed chunks do not refer to the file.
         self.close_all_but(if self.log.is_decompressed() { 0 } else { KEPT_OPEN })?;
 
         match (previous, self.open_next()?) {
@@ -323,8 +323,8 @@ impl Joiner {
         Ok(())
     }
 
-    /// Returns the reason why `next` cannot be the next volume, if there is one. If the header of `next` turns out to
-    /// be the content of a member, it is cleared.
+    /// Returns the reason why `next` cannot be the next volume, if there is one. If the apparent volume header of
+    /// `next` turns out to be the content of a member, `next.header` is set to `None`.
     fn find_mismatch(&self, next: &mut OpenVolume) -> Option<String> {
         let tar = self.tar.as_ref()?;
         if tar.is_at_end() && next.starts_tar && next.header.is_none() {
@@ -335,7 +335,8 @@ impl Joiner {
             None if self.has_headers => tar.mismatch(&VolumeHeader::default()),
             None => None,
         };
-        // A member of the tar may itself be a volume, and `split` may have cut the tar just before its content.
+        // The tar may contain a volume of another archive as a member. If `split` has cut the tar just before the
+        // content of that member, the next part begins with a volume header that is really payload.
         if mismatch.is_some()
             && !self.has_headers
             && next.header.as_ref().is_some_and(|header| tar.may_be_payload(header))
@@ -362,8 +363,8 @@ impl Joiner {
         format!("the volume after {previous} is missing, or was named before it")
     }
 
-    /// Reports signs that `next` may be the wrong volume, although it is read. `previous` and `layer` are the name and
-    /// the format of the previous volume.
+    /// Reports signs that `next` may be the wrong volume. These signs are too weak to end the stream. `previous` and
+    /// `layer` are the name and the format of the previous volume.
     fn note_doubts(&self, previous: &str, layer: Option<Format>, next: &OpenVolume) {
         let name = &next.name;
         if let (Some(tar), Some(header)) = (&self.tar, &next.header)

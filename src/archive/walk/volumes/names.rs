@@ -6,7 +6,7 @@ const ALPHABETIC: u32 = 26;
 
 /// Whether two names differ only in a counter, and the counter of `next` does not follow that of `previous`.
 pub(super) fn skips_counter(previous: &str, next: &str) -> bool {
-    // Shells number the pipes of `<(…)` downwards.
+    // For `<(…)`, shells pass names such as `/dev/fd/63` and `/dev/fd/62`, whose numbers say nothing about the order.
     if previous.starts_with("/dev/") || previous.starts_with("/proc/") {
         return false;
     }
@@ -28,7 +28,7 @@ pub(super) fn skips_counter(previous: &str, next: &str) -> bool {
         prefix_length > 0 && previous_counter.len() == next_counter.len() && previous_counter.len() <= 2;
     let radixes: &[u32] = if may_have_letters { &[10, 16, ALPHABETIC] } else { &[10] };
 
-    // The radix is unknown, so a part only counts as skipped if the counters are consecutive in none of them.
+    // The radix is unknown. If the counters are consecutive in any possible radix, no part counts as skipped.
     let mut is_counter = false;
     for &radix in radixes {
         if let (Some(previous), Some(next)) =

@@ -49,7 +49,8 @@ impl TarPosition {
         }
     }
 
-    /// Parses the next bytes of the tar. A frame may span several calls, and is collected in `partial` until then.
+    /// Parses the next bytes of the tar. A frame may span several calls, and is collected in `partial` until it is
+    /// complete.
     pub(super) fn advance(&mut self, mut input: &[u8]) {
         while !input.is_empty() {
             let mut frame = std::mem::take(&mut self.partial);
@@ -160,8 +161,8 @@ impl TarPosition {
 
     /// Whether the volume has the next number, but its header describes an earlier position in the archive.
     ///
-    /// GNU tar 1.34 can write such a stale header after a volume that began between two members, and cannot read the
-    /// result itself.
+    /// GNU tar 1.34 can write such a *stale* header if the previous volume began between two members. GNU tar itself
+    /// cannot read the resulting archive.
     pub(super) fn is_stale(&self, next: &VolumeHeader) -> bool {
         let has_next_number = self.volume.number.unwrap_or(1).checked_add(1) == next.number;
         let Some(continuation) = &next.continuation else { return false };
