@@ -307,10 +307,25 @@ fn parse_csv_row(line: &[u8]) -> Option<ListedFile> {
 }
 
 /// Picks the file name among fields that may also hold a size or a date.
+///
+/// A field with a slash is most likely a path, and a field with a letter is the next best choice. Dates are left out,
+/// because they can have both.
 fn likeliest_name<'a>(fields: &[&'a [u8]]) -> Option<&'a [u8]> {
-    let with_slash = fields.iter().find(|field| field.contains(&b'/') || field.contains(&b'\\'));
-    let with_letter = fields.iter().find(|field| field.iter().any(u8::is_ascii_alphabetic));
-    with_slash.or(with_letter).or(fields.first()).copied()
+    let candidates = || fields.iter().copied().filter(|field| !is_date(field));
+    let with_slash = candidates().find(|field| field.contains(&b'/') || field.contains(&b'\\'));
+    let with_letter = candidates().find(|field| field.iter().any(u8::is_ascii_alphabetic));
+    with_slash.or(with_letter).or(candidates().next()).or(fields.first().copied())
+}
+
+/// Whether a field is a date with slashes and an optional time, such as `12/01/2026` or `12/1/2026 9:30:00 PM`.
+fn is_date(field: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(field) else { return false };
+    let (date, time) = text.split_once(' ').unwrap_or((text, ""));
+
+    let is_number = |part: &str| (1..=4).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit());
+    let has_three_numbers = date.split('/').count() == 3 && date.split('/').all(is_number);
+    let is_time = time.bytes().all(|byte| byte.is_ascii_digit() || b":.+- AMPamp".contains(&byte));
+    has_three_numbers && is_time
 }
 
 /// Splits a line into fields. The first comma, semicolon or tab outside quotes determines the separator.
@@ -417,6 +432,18 @@ mod tests {
         assert_eq!(read("d41d8cd98f00b204e9800998ecf8427e  a"), (vec!["MD5 a".to_owned()], 0));
         assert_eq!(read("RMD160 (a) = 9c1185a5c5e9fc54612808977ee8f548b2258d31"), (vec!["none a".to_owned()], 0));
         assert_eq!(read("\"MD5\",\"d41d8cd98f00b204e9800998ecf8427e\",\"a\""), (vec!["MD5 a".to_owned()], 0));
+    }
+
+    #[test]
+    fn a_date_in_a_csv_row_is_not_the_name() {
+        for (columns, name) in [
+            ("backup.tar,12/01/2026", "backup.tar"),
+            ("12/1/2026 9:30:00 PM,backup.tar", "backup.tar"),
+            ("2026/12/01,0001", "0001"),
+            ("alice,12/01/2026,2026/12/01/backup.tar", "2026/12/01/backup.tar"),
+        ] {
+            assert_eq!(read(&format!("{columns},{DIGEST}")), (vec![format!("SHA-256 {name}")], 0), "{columns}");
+        }
     }
 
     #[test]
