@@ -73,12 +73,16 @@ fn with_settings(typed: TypedArgs<Args>) -> Result<Args, CliError> {
     if !typed.takes_settings() {
         return Ok(typed.args);
     }
-    let config = Config::read(typed.args.global.config.as_deref()).inspect_err(|error| {
-        if let Command::Backup(args) = &typed.args.command {
-            backup::notify_of_invalid_configuration(args, error);
+    let config = Config::read(typed.args.global.config.as_deref());
+    match config.and_then(|config| config.parse_with_settings(&typed)) {
+        Ok(completed) => Ok(completed.unwrap_or(typed.args)),
+        Err(error) => {
+            if let Command::Backup(args) = &typed.args.command {
+                backup::notify_of_invalid_configuration(args, &error);
+            }
+            Err(error)
         }
-    });
-    config?.complete(typed)
+    }
 }
 
 /// Returns the definition of all commands and options, from which the manual pages are generated.

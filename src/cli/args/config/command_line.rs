@@ -78,20 +78,25 @@ fn without_empty_variables(command: Command) -> Command {
 }
 
 impl Config {
-    /// Parses the command line again with the settings, unless there are none for its command.
-    pub(crate) fn complete<P: Parser>(&self, mut typed: TypedArgs<P>) -> Result<P, CliError> {
+    /// Returns the arguments of the command line, completed with the settings.
+    pub(crate) fn complete<P: Parser>(&self, typed: TypedArgs<P>) -> Result<P, CliError> {
+        Ok(self.parse_with_settings(&typed)?.unwrap_or(typed.args))
+    }
+
+    /// Parses the command line again with the settings. Returns `None` if no setting applies to its command.
+    pub(crate) fn parse_with_settings<P: Parser>(&self, typed: &TypedArgs<P>) -> Result<Option<P>, CliError> {
         let TypedSubcommand { definition, matches, position } = typed.subcommand();
         let mut settings: Vec<OsString> = Vec::new();
         for option in definition.get_arguments() {
             settings.extend(self.arguments_for(option, matches).unwrap_or_default());
         }
         if settings.is_empty() {
-            return Ok(typed.args);
+            return Ok(None);
         }
-        typed.arguments.splice(position..position, settings);
-        let complete =
-            TypedArgs::parse(typed.arguments).map_err(|error| CliError::Usage(error.render().to_string()))?;
-        Ok(complete.args)
+        let mut arguments = typed.arguments.clone();
+        arguments.splice(position..position, settings);
+        let complete = TypedArgs::parse(arguments).map_err(|error| CliError::Usage(error.render().to_string()))?;
+        Ok(Some(complete.args))
     }
 
     /// Returns the arguments that apply the settings for `option`, or `None` if the command line overrides them.

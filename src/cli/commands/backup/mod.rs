@@ -68,8 +68,8 @@ pub(crate) fn run(args: args::Backup, config: Option<&Path>) -> Result<Exit, Cli
     Ok(end.exit)
 }
 
-/// Reports that a backup did not start because a configuration file is invalid. The notification options come from the
-/// command line.
+/// Reports that a backup did not start because a configuration file is invalid, or because its settings cannot be
+/// applied. The notification options come from the command line.
 pub(crate) fn notify_of_invalid_configuration(args: &args::Backup, error: &CliError) {
     if let BackupCommand::Product(command) = &args.command
         && let Ok(notifier) = Notifier::new(&command.common().notify)
