@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 
 use anstream::StripStream;
 use clap::{Args as ClapArgs, ValueEnum};
+use rustix::process::{Pid, Signal, kill_process_group};
 use veritar_backup::{BackupError, BackupResult, PingEvent, PingUrl, receipt_of_refusal};
 use veritar_core::escaped_message;
 use veritar_report::styled_verdict;
@@ -256,23 +257,46 @@ fn run(command: &mut Command, input: &[u8]) -> Result<(), String> {
         let write = move || drop(stdin.write_all(&input));
         std::thread::Builder::new().name("notify".to_owned()).spawn(write).map_err(|error| error.to_string())?;
     }
-    match wait(&mut child).map_err(|error| error.to_string())? {
+    match wait(&mut child, TIMEOUT).map_err(|error| error.to_string())? {
         Some(status) if status.success() => Ok(()),
         Some(status) => Err(status.to_string()),
         None => Err(format!("killed after {} seconds", TIMEOUT.as_secs())),
     }
 }
 
-/// Waits until the program exits. After the timeout, it kills the program and returns `None`.
-fn wait(child: &mut Child) -> io::Result<Option<ExitStatus>> {
+/// Waits until the program exits. After `timeout`, kills the program's process group and returns `None`.
+fn wait(child: &mut Child, timeout: Duration) -> io::Result<Option<ExitStatus>> {
     let start = Instant::now();
-    while start.elapsed() < TIMEOUT {
+    while start.elapsed() < timeout {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));
         }
         std::thread::sleep(POLL_INTERVAL);
     }
+    // The program leads its own process group, which also contains the processes that it started, such as `curl` in a
+    // script. The program is killed separately as well, because it may have moved to another group.
+    let _ = kill_process_group(Pid::from_child(child), Signal::KILL);
     child.kill()?;
     child.wait()?;
     Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read as _;
+
+    use super::*;
+
+    #[test]
+    fn the_timeout_also_kills_the_children_of_the_program() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "(echo started; sleep 60; echo survived) & wait"]).process_group(0).stdout(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        let mut stdout = child.stdout.take().unwrap();
+        stdout.read_exact(&mut [0; b"started\n".len()]).unwrap();
+
+        assert_eq!(wait(&mut child, Duration::ZERO).unwrap(), None);
+        // The pipe ends when the last process of the group has exited.
+        assert_eq!(io::read_to_string(stdout).unwrap(), "");
+    }
 }
