@@ -122,8 +122,8 @@ enum Handling {
 impl Handling {
     fn of(argument: &AuditArgument) -> Self {
         if let Some(shown) = url(argument) {
-            // `shown` is the URL without its secrets. If it differs from the typed URL, that one contains a secret.
-            let has_secret = shown.is_ok_and(|shown| argument.value.as_deref() != Some(OsStr::new(&shown)));
+            let typed = argument.value.as_deref().and_then(OsStr::to_str).unwrap_or_default();
+            let has_secret = shown.is_ok_and(|shown| omits_secret(&shown, typed));
             let reason = "its URL has a password or signature, which everyone who may see the job could read";
             return if has_secret { Self::Refuse(reason) } else { Self::Both };
         }
@@ -163,6 +163,13 @@ fn url(argument: &AuditArgument) -> Option<Result<String, String>> {
         return None;
     }
     Some(ObjectUrl::parse(argument.value.as_deref()?.to_str()?)?.map(|url| url.to_string()))
+}
+
+/// Whether `shown`, the URL without its secrets, omits a part of the `typed` URL. Two differences are only a matter of
+/// spelling: `S3://bucket` is shown as `s3://bucket/`, with a lowercase scheme and a slash after the bucket.
+fn omits_secret(shown: &str, typed: &str) -> bool {
+    let is_same_url = shown.eq_ignore_ascii_case(typed) || shown.eq_ignore_ascii_case(&format!("{typed}/"));
+    !is_same_url
 }
 
 fn is_rule_file(argument: &AuditArgument) -> bool {
@@ -318,4 +325,23 @@ impl Definition {
 fn absolute(path: &Path) -> String {
     let absolute: PathBuf = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     absolute.to_string_lossy().into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_spelling_of_a_url_is_not_a_secret() {
+        for typed in ["s3://bucket", "s3://bucket/", "S3://bucket"] {
+            assert!(!omits_secret("s3://bucket/", typed), "{typed}");
+        }
+    }
+
+    #[test]
+    fn passwords_and_signatures_are_secrets() {
+        for typed in ["https://user:password@host", "https://host?signature=1", "https://host/?signature=1"] {
+            assert!(omits_secret("https://host/", typed), "{typed}");
+        }
+    }
 }
