@@ -47,7 +47,8 @@ impl GivenRecords {
             .iter()
             .map(|(name, list)| Record::from_checksums(name, list, &paths, ChecksumScope::Given))
             .collect();
-        // It is enough that one file lists the archive. If none does, all are kept so that each is reported.
+        // It is enough that one file lists the archive. If no file does, the records of all files are kept, so that
+        // each file is reported as not listing the archive.
         if checksums.iter().any(Record::has_record) {
             checksums.retain(Record::has_record);
         }

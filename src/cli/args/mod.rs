@@ -209,7 +209,7 @@ pub(crate) enum VerdictFormat {
     Sarif,
     /// Annotations of a GitHub workflow, and the summary of its step
     Github,
-    /// The second of these, which an environment variable of the workflow names a file for
+    /// The summary of a GitHub step. It is written to the file that `GITHUB_STEP_SUMMARY` names.
     #[value(skip)]
     GithubSummary,
     /// Metrics for the textfile collector of the node exporter

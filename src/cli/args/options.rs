@@ -161,8 +161,8 @@ pub(crate) fn previous(path: &Path) -> Result<u64, CliError> {
     })
 }
 
-/// Loads the rule sets that `--rules` names, and returns them with the way to select among them. Rule sets in
-/// `directories` can be named and detected like built-in ones, and replace those with the same ID.
+/// Loads the rule sets that `--rules` names, and returns them with the way to select among them. A rule set in
+/// `directories` can be named and detected like a built-in one. It replaces a built-in rule set with the same ID.
 pub(crate) fn rules(
     names: &[String],
     directories: &[PathBuf],
@@ -236,8 +236,8 @@ pub(crate) fn rule_set(name: &str, limits: &Limits) -> Result<Arc<RuleSet>, CliE
     rule_file(path, limits).map(Arc::new)
 }
 
-/// Reads a rule file and the rule sets that it extends. A base whose name ends with `.toml` is a file in the same
-/// directory.
+/// Reads a rule file and its bases, which are the rule sets that it extends. A base whose name ends with `.toml` is a
+/// file in the same directory.
 pub(crate) fn rule_file(path: &Path, limits: &Limits) -> Result<RuleSet, CliError> {
     read_with_bases(path, limits, MAX_EXTENDS_DEPTH, &RefCell::default())
 }

@@ -1,5 +1,5 @@
 //! Collects secrets from the sources that the options name: files, file descriptors, commands and systemd credentials.
-//! If there is none, it prompts for a passphrase.
+//! If the options name no passphrase, the user is prompted for one.
 //!
 //! Files are read before an archive is opened, so that a wrong name is a usage error. A command runs only when an
 //! archive needs the passphrase, and at most once. Prompts are also delayed until then.
@@ -78,8 +78,8 @@ impl Passphrase {
         }
     }
 
-    /// Returns all passphrases that the line can stand for. The first one is what gpg would use, and encrypts new
-    /// backups.
+    /// Returns all passphrases that the line can stand for. gpg would use the first candidate, so new
+    /// backups are encrypted with that one.
     fn candidates(&self) -> impl Iterator<Item = Secret> {
         let mut candidates = Vec::new();
         if self.invisible_part().is_some() {
@@ -188,8 +188,8 @@ impl Secrets {
         Ok(secret)
     }
 
-    /// Checks that the passphrases are safe for a new backup. Fails if one contains invisible bytes, with which gpg or
-    /// a user who types it could not open the archive.
+    /// Checks that the passphrases are safe for a new backup. Fails if a passphrase ends with a carriage return or
+    /// contains a NUL. A user cannot type these bytes, and so could not open the archive with gpg.
     ///
     /// Call this after [`SecretProvider::passphrases`], which runs the passphrase command.
     pub(crate) fn check_for_backup(&self) -> Result<(), CliError> {
@@ -221,6 +221,7 @@ impl SecretProvider for Secrets {
     }
 
     fn passphrases_for(&mut self, archive: &str) -> io::Result<Vec<Secret>> {
+        // Only the first archive causes a prompt. Later archives reuse the answer.
         if self.prompts_left == MAX_PROMPTS {
             self.prompt(&format!("Passphrase for {}: ", escaped(archive.as_bytes())))?;
         }
@@ -288,7 +289,7 @@ impl SecretProvider for &SharedSecrets {
     }
 }
 
-/// The names under which `veritar restore` links the first file of each kind of secret into its work directory.
+/// `veritar restore` links the secret files into its work directory. The first link of each kind has this name.
 pub(crate) const RESTORE_FILES: [&str; 3] = ["passphrase", "secret-key", "unlock-key"];
 
 /// Builds the options with which the commands of a restore refer to the secrets in its work directory.
@@ -387,7 +388,7 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 fn read_all(source: impl io::Read) -> io::Result<Vec<u8>> {
-    // The capacity is enough for any usual secret, because a growing buffer would leave copies in memory.
+    // A buffer that grows leaves copies of the secret in memory, so this one starts large enough for any usual secret.
     let mut bytes = Zeroizing::new(Vec::with_capacity(64 << 10));
     source.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > MAX_BYTES {

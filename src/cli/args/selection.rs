@@ -27,8 +27,8 @@ impl SelectionArgs {
 
     /// Whether a backup is selected. `is_named` tells whether a name refers to that backup.
     pub(crate) fn selects(&self, is_named: impl Fn(&str) -> bool) -> bool {
-        (self.cluster.is_empty() || self.cluster.iter().any(|name| is_named(name)))
-            && !self.ignore.iter().any(|name| is_named(name))
+        let is_included = self.cluster.is_empty() || self.cluster.iter().any(|name| is_named(name));
+        is_included && !self.ignore.iter().any(|name| is_named(name))
     }
 
     /// Rejects a `--cluster` name that matches no backup, because a typing error would look like a cluster without

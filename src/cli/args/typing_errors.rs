@@ -16,8 +16,8 @@ const COMMANDS: [(&[&str], &str); 5] = [
     (&["create", "save"], "to make a backup, run `veritar backup`"),
 ];
 
-/// The prefix of options such as `--password`. veritar has none that takes the secret itself, because all users of the
-/// machine could see it.
+/// The prefix of options such as `--password`. No option of veritar takes the secret itself, because all users of the
+/// machine can see a command line.
 const PASSWORD_OPTION_PREFIX: &str = "--pass";
 
 /// Adds a suggestion to the error about an unknown command or option.

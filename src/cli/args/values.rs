@@ -78,7 +78,8 @@ pub(crate) fn day(typed: &str) -> Result<i64, CliError> {
     })
 }
 
-/// Parses a duration. A number without a unit means days and causes a warning, because other options take seconds.
+/// Parses a duration. A number without a unit means days. It causes a warning, because the user may have meant seconds,
+/// which other options take.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let duration = parse_duration(text).ok_or_else(|| DURATION_HELP.to_owned())?;
     if text.ends_with(|last: char| last.is_ascii_digit()) {

@@ -73,7 +73,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     if let Some(signal) = signals.and_then(|signals| signals.received()) {
         return Ok(Exit::Signal(signal));
     }
-    let summary = |mut record: ArchiveRecord| {
+    let to_summary = |mut record: ArchiveRecord| {
         rehearsals.add_to(&mut record);
         summarize(record)
     };
@@ -81,11 +81,11 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     let mut records = Vec::new();
     for packed_record in verified {
         let record = packed.push(packed_record).map_err(unpack_error)?;
-        records.push(summary(record));
+        records.push(to_summary(record));
     }
     add_receipts(&mut records, &found.paths);
     if let Some(results) = &results {
-        records.extend(results.deleted_reports(&args.paths, &found).map(summary));
+        records.extend(results.deleted_reports(&args.paths, &found).map(to_summary));
     }
     // gpg accepts only one passphrase file. If there are several, the restore steps must decrypt with veritar instead.
     if args.reading.keys.passphrase_file.len() > 1 {
@@ -101,6 +101,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
 
     let document = AuditReport { audit: &audit, records: &records, packed: &packed, started };
     let errors = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
+    // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.
     let verdict =
         if records.iter().any(may_change_on_retry) { Exit::InputOutput } else { Overall::from(audit.verdict).into() };
     let is_silent =
@@ -181,8 +182,8 @@ fn verify(
         let from_stdin = archives.iter().any(ArchivePath::is_standard_input);
         let exclusions = Arc::clone(search::prepare(&args.search, &args.paths, &[])?.exclusions());
         let run = AuditRun::new(&args.reading, from_stdin, options, exclusions, results)?;
-        run.verify(&archives, &args.reading.effort, signals, |index, reading| {
-            if let AuditAttempt::Verified(report) | AuditAttempt::Known(report) = reading
+        run.verify(&archives, &args.reading.effort, signals, |index, attempt| {
+            if let AuditAttempt::Verified(report) | AuditAttempt::Known(report) = attempt
                 && let Some(slot) = audited.get_mut(index)
             {
                 *slot = Some(packed.pack(report));

@@ -56,7 +56,7 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     let new_writer =
         |_: &_| MemberWriter { out: output::raw(), name, matches: 0, is_file: false, hard_link: None, error: None };
     let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_writer, MemberWriter::finish)?;
-    let name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
+    let archive_name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
     let (exit, written) = inspected.conclude();
     let Some(writer) = written else { return Ok(exit) };
 
@@ -71,7 +71,7 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     }
 
     let problem = if writer.matches == 0 {
-        format!("{} has no member {path}; `veritar list` shows all", escaped(name.as_bytes()))
+        format!("{} has no member {path}; `veritar list` shows all", escaped(archive_name.as_bytes()))
     } else {
         let advice =
             writer.hard_link.map(|target| format!("; it is a hard link to {}, which has it", escaped(&target)));
@@ -110,7 +110,8 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
     Ok(inspect::exit(outcome.all_findings()))
 }
 
-/// The member that the user has named. If the name contains escape sequences, it can stand for two paths.
+/// The member that the user has named. A name with escape sequences, such as `a\x2db`, can stand for two paths: the
+/// literal one, and the decoded one (`a-b`).
 struct MemberName {
     /// The paths to look for, normalised by [`comparable`].
     paths: Vec<Vec<u8>>,

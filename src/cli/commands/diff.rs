@@ -88,7 +88,8 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
 
     // A receipt has only one digest of all members, so the other side is reduced to the same digest.
     if let Some(receipt) = old.summary().or(new.summary()) {
-        if !args.ignore.is_empty() || !args.only.is_empty() || !args.exclude.is_empty() {
+        let compares_everything = args.ignore.is_empty() && args.only.is_empty() && args.exclude.is_empty();
+        if !compares_everything {
             let message =
                 "a receipt does not list the members: --ignore, --only and --exclude need two archives or listings";
             return Err(CliError::Usage(message.to_owned()));
@@ -220,7 +221,7 @@ impl SideReader<'_> {
         mut add: impl FnMut(ComparedMember<'static>) -> Result<(), TooManyMembers>,
     ) -> Result<bool, CliError> {
         let mut is_too_large = false;
-        let mut add = |member| {
+        let mut add_or_stop = |member| {
             is_too_large = add(member).is_err();
             if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
@@ -228,7 +229,7 @@ impl SideReader<'_> {
         let select = |entry: &Entry<'_>| (entry.archive == 0).then(|| ComparedMember::of(entry, None));
         let is_read = self.read(side, select, |mut member, digests| {
             member.sha256 = digests.and_then(|digests| digests.sha256);
-            add(member)
+            add_or_stop(member)
         })?;
         if is_too_large {
             let limit = self.options.limits.compared_bytes;
@@ -303,8 +304,8 @@ impl SideReader<'_> {
         let new_sink = |_: &_| MemberDigester::new(&options, select, receive);
         let finish = |sink: MemberDigester<_, _, _>| sink.finish().map_err(|error| Error::from(error).into());
         let reading = inspect::read(archive, &inside, &options, &mut self.secrets, new_sink, finish)?;
-        let (exit, is_read) = reading.report(ArchiveCount::Several)?.result();
+        let (exit, sink_result) = reading.report(ArchiveCount::Several)?.result();
         self.exit = inspect::worse(self.exit, exit);
-        Ok(is_read.is_some())
+        Ok(sink_result.is_some())
     }
 }

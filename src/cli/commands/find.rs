@@ -75,12 +75,12 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
     let threads = options.threads;
     let inside = options::inside(&args.reading);
     let search = MemberSearch { filter, names: args.names, inside, options, secrets: SharedSecrets::new(secrets) };
-    let search =
+    let search_archive =
         move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| search.run(path, threads, progress);
     let mut searched = Vec::new();
     let mut free_bytes = max_bytes;
     let mut is_too_large = false;
-    for_each_archive(paths, threads, &args.reading.effort, None, search, |path, reading| {
+    for_each_archive(paths, threads, &args.reading.effort, None, search_archive, |path, reading| {
         let reported = reading.and_then(|(unreported, found)| {
             let inspected = unreported.report(ArchiveCount::Several)?;
             Ok((inspected, found))
@@ -159,7 +159,7 @@ fn sorted(mut archives: Vec<(ArchivePath, ArchiveMembers)>) -> Vec<FoundMember> 
     members.dedup_by(|later, earlier| {
         let is_replaced = later.archive == earlier.archive && later.member.path == earlier.member.path;
         if is_replaced {
-            // `dedup_by` removes `later`, so the two change places.
+            // `dedup_by` always removes its first argument. After the swap, that is the earlier member.
             std::mem::swap(later, earlier);
         }
         is_replaced

@@ -52,7 +52,7 @@ fn unknown_subcommand(command: &Command, name: &str) -> CliError {
     CliError::Usage(format!("`{}` has no command {name:?}; {hint}", bin_name(command)))
 }
 
-/// Opens `page` with man(1), or prints the long help if that is not installed.
+/// Opens `page` with man(1), or prints the long help if man is not installed.
 fn show(command: &Command, page: &[u8]) -> io::Result<()> {
     let mut file = tempfile::NamedTempFile::new()?;
     file.write_all(page)?;
@@ -90,7 +90,8 @@ fn page(command: &Command, veritar: &Command) -> io::Result<Vec<u8>> {
     let usage = usage.trim_start_matches("Usage: ").to_owned();
     let man = clap_mangen::Man::new(command.clone().override_usage(usage));
     let mut page = Vec::new();
-    // The title line is written here, because clap_mangen omits an empty date, which shifts the version into its place.
+    // The title line is written here, because clap_mangen omits an empty date. The version would then be taken for
+    // the date.
     writeln!(page, ".TH {} 1 \"\" \"veritar {}\" \"User Commands\"", page_name(command), env!("CARGO_PKG_VERSION"))?;
     man.render_name_section(&mut page)?;
     man.render_synopsis_section(&mut page)?;

@@ -214,8 +214,8 @@ fn name_without_counter(archive: &ArchivePath) -> String {
     }
 }
 
-/// Returns the newest archive of each series. If its size shows that it is damaged, older archives are added until one
-/// may be intact.
+/// Returns the newest archive of each series. If the size of that archive shows that it is damaged, older archives are
+/// added as well, up to the first one that may be intact.
 fn newest_of_each_series(archives: &[ArchivePath]) -> Vec<ArchivePath> {
     let mut newest = Vec::new();
     for series in in_series(archives, name_without_counter) {
@@ -317,8 +317,8 @@ fn rehearse_all(
     rehearsals
 }
 
-/// Finds the DTR metadata that belongs to an archive of images. That is the only metadata archive in the same directory
-/// or, if there is none there, the only one overall.
+/// Finds the DTR metadata that belongs to an archive of images. The metadata is normally in the same directory. If that
+/// directory has none, metadata from another directory is used. In both cases, there must be exactly one candidate.
 fn metadata_for<'a>(images: &VerifiedArchive<'_>, archives: &[VerifiedArchive<'a>]) -> Option<VerifiedArchive<'a>> {
     let part = |archive: &VerifiedArchive<'_>| PartKind::of_product(archive.product());
     let directory = |archive: &VerifiedArchive<'_>| Path::new(&archive.outcome.source).parent().map(Path::to_owned);

@@ -111,7 +111,9 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
         decisions.held.insert(archive.to_owned(), reason.to_owned());
     }
     for archive in &args.release {
-        if decisions.held.remove(base_name_str(archive)).is_none() && !history.is_held(base_name_str(archive)) {
+        let name = base_name_str(archive);
+        let was_held = decisions.held.remove(name).is_some() || history.is_held(name);
+        if !was_held {
             return Err(CliError::Usage(format!("nobody holds an archive with the name {archive:?}")));
         }
     }

@@ -12,7 +12,7 @@ use crate::cli::terminal::exit::CliError;
 pub(crate) struct ArchiveFiles(Vec<ArchivePath>);
 
 impl ArchiveFiles {
-    /// Checks the files. `others` may begin with `first` again, so that a shell pattern can name all volumes.
+    /// Checks the files. `others` may begin with `first` again, as in `veritar list a.001 a.*`.
     pub(crate) fn new(first: &ArchivePath, others: &[ArchivePath]) -> Result<Self, CliError> {
         let others = others.strip_prefix(std::slice::from_ref(first)).unwrap_or(others);
         let paths: Vec<ArchivePath> = std::iter::once(first).chain(others).cloned().collect();
@@ -47,7 +47,8 @@ impl ArchiveFiles {
         options: &ReadOptions,
         (hashes, legacy): (HashAlgorithms, LegacyAlgorithms),
     ) -> (Archive, FileDigests) {
-        if !hashes.any() && !legacy.any() {
+        let wants_digests = hashes.any() || legacy.any();
+        if !wants_digests {
             return (self.open(options), FileDigests(Vec::new()));
         }
         let mut files = Vec::new();

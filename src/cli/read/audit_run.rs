@@ -25,7 +25,8 @@ use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 use veritar_verify::Exclusions;
 
-/// The results of other runs are polled at a tenth of the time waited so far, within these bounds.
+/// The shortest and longest pause between two polls for the results of other runs. Within these bounds, the pause is a
+/// tenth of the time waited so far.
 const WAIT_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
 /// The interval at which a wait checks for signals.
@@ -46,7 +47,7 @@ pub(crate) enum AuditAttempt {
     /// Another run is verifying the archive.
     Elsewhere,
     /// Earlier processes died while they verified the archive, so it must be verified later and alone. The value is the
-    /// number of those attempts.
+    /// number of processes that died.
     Later(u32),
 }
 
@@ -83,16 +84,16 @@ impl AuditRun {
         mut receive: impl FnMut(usize, AuditAttempt),
     ) {
         let mut later = Vec::new();
-        self.read_all(archives.to_vec(), Isolation::WithOthers, typed, signals, |index, reading| match reading {
+        self.read_all(archives.to_vec(), Isolation::WithOthers, typed, signals, |index, attempt| match attempt {
             AuditAttempt::Later(attempts) => later.push((attempts, index)),
-            reading => receive(index, reading),
+            attempt => receive(index, attempt),
         });
         // An archive that has killed a process is verified alone, so that it cannot interrupt other archives again.
         later.sort_unstable();
         for (_, index) in later {
             let archive = archives.get(index).cloned();
-            self.read_all(archive.into_iter().collect(), Isolation::Alone, typed, signals, |_, reading| {
-                receive(index, reading)
+            self.read_all(archive.into_iter().collect(), Isolation::Alone, typed, signals, |_, attempt| {
+                receive(index, attempt)
             });
         }
         if let Some(results) = &self.results
@@ -118,8 +119,8 @@ impl AuditRun {
             run.read(archive, isolation, threads, progress)
         };
         let mut next = 0;
-        for_each_archive(archives, self.batch.options.read.threads, typed, signals, read, |_, reading| {
-            receive(next, reading);
+        for_each_archive(archives, self.batch.options.read.threads, typed, signals, read, |_, attempt| {
+            receive(next, attempt);
             next += 1;
             let must_stop = self.results.as_ref().is_some_and(|results| results.must_stop());
             if must_stop { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -220,8 +221,8 @@ pub(crate) fn run_partition(
 
     let (mut seen, mut summary) = (BTreeSet::new(), Summary::default());
     loop {
-        // The search is repeated until it finds nothing new. Backups may finish in the meantime, and runs that started
-        // at another time may have missed them.
+        // The search is repeated until it finds nothing new. A backup may finish while this run verifies archives, and
+        // the other runs may have ended before it appeared.
         results.refresh();
         found = found.at(&args.paths);
         let paths = std::mem::take(&mut found.paths).into_iter();
@@ -230,8 +231,8 @@ pub(crate) fn run_partition(
         if new.is_empty() {
             break;
         }
-        run.verify(&partition.order(new), &args.reading.effort, Some(&signals), |_, reading| {
-            let AuditAttempt::Verified(report) = reading else { return };
+        run.verify(&partition.order(new), &args.reading.effort, Some(&signals), |_, attempt| {
+            let AuditAttempt::Verified(report) = attempt else { return };
             if report.verdict == Overall::Error {
                 let reason = report.error.as_deref().unwrap_or_default();
                 CliError::InputOutput(format!("{}: {reason}", report.source)).print();

@@ -24,7 +24,7 @@ const SMALL_ARCHIVE_BYTES: u64 = 16 << 20;
 
 /// The number of workers per thread for archives in object stores, which spend most of their time waiting for the
 /// network.
-const REMOTE_ARCHIVES: usize = 4;
+const REMOTE_WORKERS_PER_THREAD: usize = 4;
 
 /// The number of finished results per thread that may wait for an earlier archive. This bounds the memory use.
 const WAITING_RESULTS: usize = 8;
@@ -106,16 +106,17 @@ pub(crate) fn for_each_archive<T: Send + 'static>(
         archives => format!("{} archives", archives.len()),
     };
     let is_remote = archives.iter().any(|archive| matches!(archive, ArchivePath::Object(..)));
-    let workers = if is_remote { threads.saturating_mul(REMOTE_ARCHIVES) } else { threads };
+    let workers = if is_remote { threads.saturating_mul(REMOTE_WORKERS_PER_THREAD) } else { threads };
     let progress = Arc::new(BatchProgress::new(archives.iter().map(ArchivePath::bytes)));
     let _bar = Bar::start(typed.shows_progress(), &name, &progress);
     let count = archives.len();
     let archives = Arc::new(archives);
     let worker_archives = Arc::clone(&archives);
 
-    // Small archives share this lock. A large one takes it exclusively, because it uses all threads.
+    // This lock stands for the processors. Small archives share it. A large archive uses all threads, so it takes the
+    // lock exclusively.
     let processors = RwLock::new(());
-    let work = move |index: usize| {
+    let work_at = move |index: usize| {
         let path = worker_archives.get(index)?;
         let bytes = path.bytes();
         let archive_progress = progress.start(bytes);
@@ -123,7 +124,8 @@ pub(crate) fn for_each_archive<T: Send + 'static>(
             let _shared = processors.read();
             work(path, 1, &archive_progress)
         } else {
-            // A pipe does not take the lock, because it can block forever and would hold up the archives before it.
+            // A pipe does not take the lock, because reading it can block forever. It would then hold up the
+            // archives before it.
             let is_pipe = !path.can_be_read_again() && !path.is_directory();
             let _exclusive = if is_pipe { None } else { Some(processors.write()) };
             work(path, threads, &archive_progress)
@@ -132,17 +134,17 @@ pub(crate) fn for_each_archive<T: Send + 'static>(
         Some(result)
     };
 
-    let mut receive = |index: usize, result: Option<T>| match (archives.get(index), result) {
+    let mut receive_at = |index: usize, result: Option<T>| match (archives.get(index), result) {
         (Some(path), Some(result)) => receive(path, result),
         _ => ControlFlow::Continue(()),
     };
     let is_stopped = || signals.is_some_and(|signals| signals.received().is_some());
     // A single archive needs no worker thread, unless this thread must watch for signals.
     if count == 1 && signals.is_none() {
-        let _ = receive(0, work(0));
+        let _ = receive_at(0, work_at(0));
         return;
     }
-    for_each_in_order(count, workers, work, receive, is_stopped);
+    for_each_in_order(count, workers, work_at, receive_at, is_stopped);
 }
 
 /// Calls `work` for each index below `count` on up to `threads` threads, and passes the results to `receive` in order
@@ -152,7 +154,7 @@ pub(crate) fn for_each_archive<T: Send + 'static>(
 /// reading an archive can take hours.
 ///
 /// # Panics
-/// `work` panicked.
+/// Panics if `work` panics.
 fn for_each_in_order<T: Send + 'static>(
     count: usize,
     threads: usize,

@@ -31,7 +31,7 @@ pub(crate) struct Inspected<T> {
     pub(crate) outer_exit: Exit,
     /// The innermost archive, or `None` if it could not be reached or an outer archive cannot be trusted.
     pub(crate) archive: Option<Settled<T>>,
-    /// The number of archives that messages can be about, including the outer ones.
+    /// Whether messages can be about one archive or several, including the outer ones.
     count: ArchiveCount,
 }
 
@@ -113,8 +113,9 @@ impl<T> Unreported<T> {
 }
 
 impl<T> Inspected<T> {
-    /// Reports the findings about the archive. Returns the exit code for the archive and its outer archives, and
-    /// the result of the sink unless the archive could not be read or is forged.
+    /// Reports the findings about the archive. Returns the exit code and the result of the sink.
+    ///
+    /// The exit code also covers the outer archives. The result is `None` if the archive is unreadable or forged.
     pub(crate) fn conclude(self) -> (Exit, Option<T>) {
         if let Some(archive) = &self.archive {
             warn_if_untrusted(&archive.outcome);
@@ -132,7 +133,7 @@ impl<T> Inspected<T> {
     }
 }
 
-/// Warns if content was already shown when a layer around it failed its authentication.
+/// Warns if a layer failed its authentication. That is known only at the end, when the content has already been shown.
 pub(crate) fn warn_if_untrusted(outcome: &ReadOutcome) {
     if outcome.is_forged() {
         output::print_warning("the content shown above failed authentication and may be forged: do not trust it");

@@ -83,8 +83,8 @@ impl<'a> Reports<'a> {
         self.files.is_empty() && matches!(self.errors[..], [CliError::ClosedPipe])
     }
 
-    /// Calls `write` for every report, and skips standard output if `is_printed` is set. Then prints the `errors` of
-    /// the run and any errors from writing, and returns the exit code.
+    /// Calls `write` for every report. `is_printed` means that standard output already has its report, and is skipped.
+    /// Then prints the `errors` of the run and any errors from writing, and returns the exit code.
     pub(crate) fn finish(
         mut self,
         verdict: Exit,
@@ -129,7 +129,7 @@ impl<'a> Reports<'a> {
         let mut exit = verdict;
         for error in errors.into_iter().chain(self.errors) {
             error.print();
-            // An error does not hide a failed verdict, but it must not end in a pass.
+            // A run with an error must not pass. A failed verdict or a signal is more important, and keeps its code.
             if !matches!(exit, Exit::Fail | Exit::Signal(_)) {
                 exit = Exit::InputOutput;
             }

@@ -79,22 +79,23 @@ impl<'a, F: ValueEnum> ReportFile<'a, F> {
         Ok(())
     }
 
-    /// Writes the report with `write`. An earlier report is kept until the new one is complete.
-    pub(crate) fn write(&self, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> Result<(), CliError> {
-        let mut report = Spool::default();
-        // Another file may have appeared there while the archives were read.
-        let target = self.target().map_err(CliError::InputOutput)?;
-        let mut out = BufWriter::with_capacity(64 << 10, &mut report);
-        let written = write(&mut out).and_then(|()| out.flush());
-        drop(out);
-        let mut written = written.and_then(|()| self.store(&mut report, target));
-        if written.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AlreadyExists) {
-            // Another run may have written its report at the same moment.
-            written = self.store(&mut report, self.target().map_err(CliError::InputOutput)?);
-        }
-        written.map_err(|error| {
+    /// Writes the report that `render` produces. An earlier report is kept until the new one is complete.
+    pub(crate) fn write(&self, render: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> Result<(), CliError> {
+        let failed = |error: io::Error| {
             CliError::InputOutput(format!("failed to write report {}: {error}", escaped_path(&self.path)))
-        })
+        };
+        // `parse` has inspected the path already, but a file may have appeared there while the archives were read.
+        let target = self.target().map_err(CliError::InputOutput)?;
+        let mut report = render_to_spool(render).map_err(failed)?;
+
+        match self.store(&mut report, target) {
+            // A file has appeared during the rendering. It may be the report of another run, which can be replaced.
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                let new_target = self.target().map_err(CliError::InputOutput)?;
+                self.store(&mut report, new_target).map_err(failed)
+            }
+            stored => stored.map_err(failed),
+        }
     }
 
     fn store(&self, report: &mut Spool, target: Destination) -> io::Result<()> {
@@ -165,6 +166,15 @@ impl Destination {
     }
 }
 
+fn render_to_spool(render: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<Spool> {
+    let mut report = Spool::default();
+    let mut out = BufWriter::with_capacity(64 << 10, &mut report);
+    render(&mut out)?;
+    out.flush()?;
+    drop(out);
+    Ok(report)
+}
+
 fn is_same_file(first: &Metadata, second: &Metadata) -> bool {
     (first.dev(), first.ino()) == (second.dev(), second.ino())
 }
@@ -190,19 +200,26 @@ fn publish(
         if let Some(permissions) = permissions {
             file.set_permissions(permissions)?;
         }
-        if on_existing == OnExisting::Replace {
-            return std::fs::rename(&partial, path);
-        }
-        // Unlike a rename, a hard link fails if a file has appeared at the path. The rename is a fallback for file
-        // systems without hard links.
-        match std::fs::hard_link(&partial, path) {
-            Err(_) if path.symlink_metadata().is_err() => std::fs::rename(&partial, path),
-            linked => linked,
+        match on_existing {
+            OnExisting::Replace => std::fs::rename(&partial, path),
+            OnExisting::Fail => link_without_replacing(&partial, path),
         }
     });
     // After a rename, this file no longer exists.
     let _ = std::fs::remove_file(&partial);
     written
+}
+
+/// Gives the file `partial` the name `path`, and fails if that name is taken. This uses a hard link, because a rename
+/// would replace an existing file.
+fn link_without_replacing(partial: &Path, path: &Path) -> io::Result<()> {
+    let Err(error) = std::fs::hard_link(partial, path) else { return Ok(()) };
+    let is_name_taken = path.symlink_metadata().is_ok();
+    if is_name_taken {
+        return Err(error);
+    }
+    // The link failed although the name is free, so the file system probably has no hard links.
+    std::fs::rename(partial, path)
 }
 
 fn is_out_of_space(error: &io::Error) -> bool {

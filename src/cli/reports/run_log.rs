@@ -1,7 +1,7 @@
 //! Collects the results of one run of `verify`.
 //!
-//! Each outcome is serialized and dropped at once, so that memory use does not grow with the number of archives. It is
-//! kept as text and as a line of JSON, from which all other formats are written at the end.
+//! Each outcome is serialized and dropped at once, so that memory use does not grow with the number of archives. The
+//! outcome is stored twice: as text, and as a line of JSON. At the end, all other formats are built from the JSON.
 //!
 //! ```text
 //!               ┌─► standard output, as text or JSON lines
@@ -98,7 +98,8 @@ impl<'a> RunLog<'a> {
 
     /// Whether a result with this verdict is printed as text on standard output.
     fn prints_text(&self, verdict: Overall) -> bool {
-        self.reports.format == VerdictFormat::Text && !(self.quiet && verdict == Overall::Pass)
+        let is_silenced = self.quiet && verdict == Overall::Pass;
+        self.reports.format == VerdictFormat::Text && !is_silenced
     }
 
     /// Whether standard output was the only report and its reader has closed it.

@@ -37,7 +37,7 @@ impl<P: Parser> TypedArgs<P> {
 
     /// Finds the innermost subcommand, such as `swarm` in `veritar backup swarm`.
     fn subcommand(&self) -> TypedSubcommand<'_> {
-        let has_value = |word: &OsString| {
+        let takes_value = |word: &OsString| {
             let mut options = self.definition.get_arguments().filter(|option| option.get_action().takes_values());
             options.any(|option| option.get_long().is_some_and(|name| *word == *format!("--{name}")))
         };
@@ -47,7 +47,7 @@ impl<P: Parser> TypedArgs<P> {
         while let Some((name, inner)) = matches.subcommand() {
             // Only global options and their values can come before the name of a subcommand.
             while let Some(word) = self.arguments.get(position).filter(|word| *word != name) {
-                position += if has_value(word) { 2 } else { 1 };
+                position += if takes_value(word) { 2 } else { 1 };
             }
             position += 1;
             matches = inner;

@@ -91,6 +91,7 @@ fn parse_without_shell(text: &str) -> Result<Command, CliError> {
 /// Adapts the shared options to `backup command`. Output that no rule set recognises is checked only for damage, and a
 /// tar without files is an error.
 pub(super) fn adapt(options: &mut BackupOptions) {
+    // Here, `--name` names the series and not one archive. The product has received it already.
     options.name = None;
     let verify = &mut options.verify;
     if verify.selection == RuleSelection::Auto {

@@ -1,8 +1,9 @@
-//! Reports the end of a run to a command and to a monitoring service. Neither can change the result of a backup.
+//! Sends notifications about a backup. They have two recipients: the program that `--notify` names, and the monitoring
+//! service that `--ping` names. Neither can change the result of a backup.
 //!
-//! The monitoring service is pinged before the first and after the last step of a backup, and the command runs at the
+//! The monitoring service is pinged before the first and after the last step of a backup, and the program runs at the
 //! end. Neither therefore prolongs the downtime of a product. The exception is an alarm, such as an engine that does
-//! not restart, which is reported at once.
+//! not restart. An alarm is reported at once.
 
 use std::ffi::OsString;
 use std::io::{self, Write as _};
@@ -108,33 +109,35 @@ impl RunEnd {
     }
 }
 
-impl Notifier {
-    pub(super) fn new(args: &NotifyArgs) -> Result<Self, CliError> {
-        let command = args.notify.as_deref().map(|text| parse_command("--notify", text)).transpose()?;
-        let url = match (&args.ping, &args.ping_file) {
-            (Some(url), _) => Some(url.clone()),
+impl NotifyArgs {
+    /// Returns the program of `--notify` and its arguments.
+    fn program_and_args(&self) -> Result<Option<(OsString, Vec<OsString>)>, CliError> {
+        let Some(text) = &self.notify else { return Ok(None) };
+        let command = parse_command("--notify", text)?;
+        Ok(Some((command.program, command.args)))
+    }
+
+    /// Returns the URL of the monitoring service, from `--ping` or `--ping-file`.
+    fn ping_url(&self) -> Result<Option<PingUrl>, CliError> {
+        let text = match (&self.ping, &self.ping_file) {
+            (Some(url), _) => url.clone(),
             (None, Some(path)) => {
                 let secret = secrets::secret_file("ping file", path)?;
-                Some(String::from_utf8_lossy(secret.reveal()).trim().to_owned())
+                String::from_utf8_lossy(secret.reveal()).trim().to_owned()
             }
-            (None, None) => None,
+            (None, None) => return Ok(None),
         };
-        let ping = url.map(|url| PingUrl::parse(&url)).transpose();
-        let command = command.map(|command| (command.program, command.args));
-        let problem = match &command {
-            Some((program, _)) if !can_run(program) => {
-                let program = escaped_message(&program.to_string_lossy());
-                Some(format!("nobody will hear of a failure: --notify names `{program}`, which is no program here"))
-            }
-            _ => None,
-        };
-        Ok(Self {
-            problem,
-            command,
-            on: args.notify_on,
-            ping: ping.map_err(|error| CliError::Usage(error.to_string()))?,
-            alarm: Mutex::default(),
-        })
+        let url = PingUrl::parse(&text).map_err(|error| CliError::Usage(error.to_string()))?;
+        Ok(Some(url))
+    }
+}
+
+impl Notifier {
+    pub(super) fn new(args: &NotifyArgs) -> Result<Self, CliError> {
+        let command = args.program_and_args()?;
+        let ping = args.ping_url()?;
+        let problem = command.as_ref().and_then(|(program, _)| missing_program_warning(program));
+        Ok(Self { command, on: args.notify_on, ping, problem, alarm: Mutex::default() })
     }
 
     /// Reports the start of a run.
@@ -220,6 +223,15 @@ impl Notifier {
         }
         is_sent
     }
+}
+
+/// Returns a warning if the program of `--notify` cannot be run.
+fn missing_program_warning(program: &OsString) -> Option<String> {
+    if can_run(program) {
+        return None;
+    }
+    let program = escaped_message(&program.to_string_lossy());
+    Some(format!("nobody will hear of a failure: --notify names `{program}`, which is no program here"))
 }
 
 /// Whether `program` is an executable file, searched in `PATH` as a shell would do.

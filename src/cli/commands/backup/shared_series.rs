@@ -59,7 +59,7 @@ fn shared_series(entries: &[PlanEntry], keys: &[Option<SeriesKey<'_>>], position
         return None;
     }
 
-    // The title alone is the better identifier, because the digest changes when the user edits the entry.
+    // The digest is added only if the title is ambiguous, because the digest changes when the user edits the entry.
     let plan_entry = if is_title_shared { format!("{} {}", entry.title(), entry.digest()) } else { entry.title() };
     let warning = format!(
         "several backups of the plan belong to the series {}; each keeps its own archives, but `veritar status` \
@@ -97,8 +97,8 @@ impl PlanEntry {
         })
     }
 
-    /// Returns a short digest of the entry's keys. The `keep` keys are left out, so that the retention policy can be
-    /// changed.
+    /// Returns a short digest of the entry's keys. The `keep` keys are left out, so that the entry keeps its
+    /// identity when the user changes the retention policy.
     fn digest(&self) -> String {
         let keys = self.keys.iter().filter(|(key, _)| !key.starts_with("keep"));
         let sorted: std::collections::BTreeMap<_, _> = keys.collect();

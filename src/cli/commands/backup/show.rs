@@ -31,7 +31,8 @@ pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), C
     written.map_err(|error| CliError::output(&error))
 }
 
-/// Writes the result as text. The first and the last line are the verdict, unless there is nothing between them.
+/// Writes the result as text. The verdict is printed before and after the details. If there are no details, it is
+/// printed only once.
 pub(super) fn result_text(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
     let verdict = format!("{} {}", styled_verdict(overall(result)), escaped_message(&summary(result)));
     let mut details = Vec::new();
@@ -60,9 +61,12 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
     }
     if let Some(published) = &result.published {
         writeln!(out, "  {:<9} {}", "receipt", escaped_path(&published.receipt))?;
-        let is_par2_written =
-            !result.errors.iter().any(|error| matches!(error, BackupError::Parity(_)) || error.is_stopped());
-        if is_par2_written && let Some(par2) = &result.receipt.redundancy {
+        // The receipt describes the PAR2 files even if they were not completed, because they are written after it.
+        let may_lack_par2 =
+            result.errors.iter().any(|error| matches!(error, BackupError::Parity(_)) || error.is_stopped());
+        if let Some(par2) = &result.receipt.redundancy
+            && !may_lack_par2
+        {
             let (replaced, blocks, size) = (par2.recovery_blocks, par2.blocks, human_bytes(par2.block_bytes));
             writeln!(out, "  {:<9} {}%: can replace {replaced} of {blocks} blocks of {size}", "par2", par2.percent)?;
         }
@@ -86,9 +90,10 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
     for warning in &result.receipt.warnings {
         writeln!(out, "warning: {}", escaped_message(warning))?;
     }
-    // If no archive was published, the summary already contains the first error.
-    let errors_in_summary = usize::from(result.published.is_none());
-    for error in result.errors.iter().skip(errors_in_summary) {
+    // The summary always contains the first error. Without an archive, that error is not repeated here. With a
+    // published archive, all errors are listed, so the first one appears in both places.
+    let skipped_errors = if result.published.is_some() { 0 } else { 1 };
+    for error in result.errors.iter().skip(skipped_errors) {
         writeln!(out, "error: {}", escaped_message(&error.to_string()))?;
     }
     // An interrupted run leaves a truncated archive, whose findings would say nothing new.

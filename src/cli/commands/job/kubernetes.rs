@@ -32,15 +32,15 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
     // Kubernetes counts from 0.
     arguments.push(format!("--partition=$(JOB_COMPLETION_INDEX)/{workers}"));
     let verify = json!({
-            "completionMode": "Indexed",
-            "completions": workers,
-            "parallelism": workers,
-            "backoffLimitPerIndex": MAX_RESTARTS,
-            "activeDeadlineSeconds": MAX_HOURS * 3600,
-    // A restart cannot fix invalid options.
-    "podFailurePolicy": failing_at_once(&[Exit::Usage]),
-    "template": pod(job, definition, &claims, "verify", &arguments, |file| file.needed_by.includes_verify()),
-        });
+        "completionMode": "Indexed",
+        "completions": workers,
+        "parallelism": workers,
+        "backoffLimitPerIndex": MAX_RESTARTS,
+        "activeDeadlineSeconds": MAX_HOURS * 3600,
+        // A restart cannot fix invalid options.
+        "podFailurePolicy": failing_at_once(&[Exit::Usage]),
+        "template": pod(job, definition, &claims, "verify", &arguments, |file| file.needed_by.includes_verify()),
+    });
 
     let mut arguments: Vec<String> = definition.merge.iter().map(|word| escaped(word)).collect();
     arguments.push(format!("--wait={MAX_HOURS}h"));
@@ -48,8 +48,8 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
         "backoffLimit": MAX_MERGES,
         // The extra hour allows for starting the pod and writing the report.
         "activeDeadlineSeconds": (MAX_HOURS + 1) * 3600,
-    "podFailurePolicy": failing_at_once(&[Exit::Fail, Exit::Usage, Exit::Inconclusive, Exit::InputOutput]),
-    "template": pod(job, definition, &claims, "judge", &arguments, |file| file.needed_by.includes_merge()),
+        "podFailurePolicy": failing_at_once(&[Exit::Fail, Exit::Usage, Exit::Inconclusive, Exit::InputOutput]),
+        "template": pod(job, definition, &claims, "judge", &arguments, |file| file.needed_by.includes_merge()),
     });
 
     let mut text = format!(
@@ -126,7 +126,7 @@ fn pod(
     let files: Vec<Value> = files.map(|file| json!({ "key": file.name, "path": file.file_name })).collect();
     if !files.is_empty() {
         mounts.push(json!({ "name": "files", "mountPath": JOB_FILES, "readOnly": true }));
-        // The files are readable by their group, which `fsGroup` sets to that of the user.
+        // The files belong to root, but their group can read them. `fsGroup` makes that the group of the job's user.
         volumes
             .push(json!({ "name": "files", "secret": { "secretName": name, "defaultMode": 0o440, "items": files } }));
     }

@@ -81,7 +81,8 @@ struct KubernetesArgs {
 fn name(typed: &str) -> Result<String, String> {
     let is_valid = |letter: u8| letter == b'-' || letter.is_ascii_digit() || letter.is_ascii_lowercase();
     let has_hyphen_outside = typed.starts_with('-') || typed.ends_with('-');
-    if typed.is_empty() || typed.len() > MAX_NAME || has_hyphen_outside || !typed.bytes().all(is_valid) {
+    let has_invalid_letter = !typed.bytes().all(is_valid);
+    if typed.is_empty() || typed.len() > MAX_NAME || has_hyphen_outside || has_invalid_letter {
         return Err(format!("give up to {MAX_NAME} lower-case letters, digits and hyphens, such as nightly-audit"));
     }
     Ok(typed.to_owned())
@@ -151,7 +152,7 @@ impl FromArgMatches for AuditLine {
 }
 
 pub(crate) fn run(args: &Job) -> Result<Exit, CliError> {
-    let text = definition(&args.cluster);
+    let text = render(&args.cluster);
     let mut out = output::buffered();
     let script = match &text {
         Ok(text) => text,
@@ -163,7 +164,8 @@ pub(crate) fn run(args: &Job) -> Result<Exit, CliError> {
     text.map(|_| Exit::Pass)
 }
 
-fn definition(cluster: &Cluster) -> Result<String, CliError> {
+/// Returns the shell script for Swarm, or the manifest for Kubernetes.
+fn render(cluster: &Cluster) -> Result<String, CliError> {
     match cluster {
         Cluster::Swarm(job) => Ok(swarm::script(job, &Definition::new(&job.audit, None)?)),
         Cluster::Kubernetes(KubernetesArgs { schedule, job }) => {

@@ -264,7 +264,8 @@ impl Sink for Lister {
             return;
         }
         let mut text = Vec::new();
-        // A single member can have any number of findings. Beyond this limit, only their codes are kept.
+        // A single member can have any number of findings. Reading cannot pause within a member, so a second, higher
+        // limit applies here. Beyond it, only the codes of the findings are kept.
         if self.only_findings && self.findings_bytes <= 2 * MAX_FINDINGS_BYTES {
             // Writing to memory cannot fail.
             let _ = self.format.finding(&mut text, finding);

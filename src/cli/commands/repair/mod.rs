@@ -149,7 +149,9 @@ fn check_arguments(args: &RepairArgs, files: &ArchiveFiles) -> Result<(), CliErr
 
 /// Checks before the repair that the directory is writable, and that the file names are not too long for it.
 fn check_destination(args: &RepairArgs, partial_files: &PartialFiles) -> io::Result<()> {
+    // This file is only a test, and is removed again when it is dropped.
     partial_files.create(&args.to)?;
+    // The member list has the longest name. If that name is too long, the error is not `NotFound`.
     match args.member_list().symlink_metadata() {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),

@@ -24,8 +24,8 @@ pub(super) struct PartialFiles(Arc<Mutex<Vec<PathBuf>>>);
 pub(super) struct PartialFile(NamedTempFile);
 
 impl PartialFiles {
-    /// Starts a thread that removes the partial files and ends the process when a signal arrives. The repair cannot do
-    /// that itself, because it may be in a long computation.
+    /// Starts a thread that removes the partial files and ends the process when a signal arrives. The main thread
+    /// cannot do that, because it may be in a long computation.
     pub(super) fn removed_on_signal() -> Result<Self, CliError> {
         let (files, signals) = (Self::default(), Signals::register()?);
         let watched = files.clone();

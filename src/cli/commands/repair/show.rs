@@ -33,7 +33,7 @@ pub(super) fn write(out: &mut dyn TextWriter, finished: &Finished<'_>) -> io::Re
     let mut text = TextReport::new(colour, word, &subject, &finished.summary());
     match &finished.ending {
         Ending::Intact { is_checked } => add_intact(&mut text, finished, *is_checked),
-        Ending::Nothing => add_nothing(&mut text, finished),
+        Ending::Nothing => add_unreadable(&mut text, finished),
         Ending::Limited(limit) => add_limited(&mut text, finished, limit),
         Ending::Written(written) => add_written(&mut text, finished, written),
     }
@@ -66,11 +66,14 @@ fn add_limited(text: &mut TextReport, finished: &Finished<'_>, limit: &Finding) 
     text.row("next", next);
 }
 
-fn add_nothing(text: &mut TextReport, finished: &Finished<'_>) {
+/// Adds the rows for a repair that could not read any member.
+fn add_unreadable(text: &mut TextReport, finished: &Finished<'_>) {
     let (damage, args) = (&finished.damage, finished.args);
     text.rows("error", damage.iter().map(described));
     text.rows("note", finished.notes.iter().cloned());
 
+    // An inconclusive error, such as a missing passphrase, has a fix that lets a second attempt get further. The fixes
+    // in the area `source`, such as the one for an unknown format, are advice for `verify` and do not help a repair.
     let has_remedy =
         |finding: &&Finding| finding.code.on_error == code::OnError::Inconclusive && finding.code.area() != "source";
     if let Some(finding) = damage.iter().find(has_remedy) {
@@ -80,9 +83,13 @@ fn add_nothing(text: &mut TextReport, finished: &Finished<'_>) {
     let has = |wanted: &code::Code| damage.iter().any(|finding| finding.code == wanted);
     let name = args.archive.name().to_ascii_lowercase();
     let is_encrypted = [".gpg", ".pgp", ".asc"].iter().any(|suffix| name.ends_with(suffix));
+    let is_secret_missing = damage.iter().any(lacks_secret);
+    // The session key is stored at the start of an encrypted archive. Damage there looks like a wrong passphrase, or
+    // makes the archive unreadable although no secret is missing.
+    let may_have_damaged_key = has(&code::OPENPGP_PASSPHRASE_WRONG) || (is_encrypted && !is_secret_missing);
     if has(&code::OPENPGP_INTEGRITY) && !args.reading.allow_unauthenticated {
         text.row("next", ALLOW_UNAUTHENTICATED);
-    } else if has(&code::OPENPGP_PASSPHRASE_WRONG) || (is_encrypted && !damage.iter().any(lacks_secret)) {
+    } else if may_have_damaged_key {
         let note = "the first 100 bytes of an encrypted archive hold its key; if they are damaged, only its receipt \
                     (NAME.manifest.json) or PAR2 files beside it bring them back";
         text.row("note", note);
@@ -127,11 +134,13 @@ fn add_written(text: &mut TextReport, finished: &Finished<'_>, written: &Written
 }
 
 /// Picks the most informative error. A `mangled` finding is preferred, because it names the cause of the other errors.
-/// Errors about missing or wrong secrets are skipped if they are misleading.
+///
+/// Two kinds of errors are skipped. A missing secret is never damage. A "wrong passphrase" is misleading if the members
+/// were salvaged from an encrypted archive, because the archive was decrypted after all.
 fn main_damage<'a>(damage: &'a [Finding], written: &WrittenFile) -> Option<&'a Finding> {
-    let has_key = written.new_archive().is_some_and(|new| new.is_encrypted);
+    let was_decrypted = written.new_archive().is_some_and(|new| new.is_encrypted);
     let is_misleading =
-        |finding: &Finding| lacks_secret(finding) || (has_key && finding.code == &code::OPENPGP_PASSPHRASE_WRONG);
+        |finding: &Finding| lacks_secret(finding) || (was_decrypted && finding.code == &code::OPENPGP_PASSPHRASE_WRONG);
     let relevant = || damage.iter().filter(|finding| !is_misleading(finding));
     relevant().find(|finding| finding.code.area() == "mangled").or_else(|| relevant().next())
 }
@@ -172,7 +181,7 @@ fn add_members(text: &mut TextReport, new: &NewArchive) {
         if number > 0 {
             text.row(condition.as_str(), format_args!("{}: {meaning}", counted(number, "file")));
         }
-        if condition >= Condition::Suspect {
+        if matches!(condition, Condition::Damaged | Condition::Suspect) {
             text.paths("", files(condition).map(name_and_loss));
         }
     }

@@ -46,7 +46,7 @@ pub(super) fn check(set: &BackupSet, records: &[ArchiveRecord]) -> Result<(), St
 }
 
 /// Checks that this machine has the IP address of the old manager. The Swarm keeps that address, and Docker cannot
-/// change it. Nodes that join later would use it, and so would this node after a restart.
+/// change it. Nodes that join later connect to that address, and so does this node after a restart.
 fn check_address(address: Option<&str>) -> Result<(), String> {
     let Some(address) = address.and_then(|address| address.parse::<IpAddr>().ok()) else { return Ok(()) };
     match UdpSocket::bind((address, 0)) {

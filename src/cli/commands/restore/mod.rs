@@ -197,8 +197,8 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
         }
     });
     add_receipts(&mut records, &archives);
-    // The steps decrypt with the same secrets that have just opened the archives. gpg might fail with them, because it
-    // takes only one passphrase, exactly as it is in the file, and only imported keys.
+    // The steps decrypt with the same secrets that have just opened the archives. They therefore use veritar, and
+    // not gpg. gpg takes only one passphrase, exactly as it is in the file, and needs keys to be imported first.
     let options = restore_options(&args.reading.keys);
     records.iter_mut().for_each(|record| record.opened_with = Some(options.clone()));
     Ok((audit(&records, &audit_options), records))

@@ -91,7 +91,8 @@ impl Plan {
         };
         let user = rustix::process::geteuid().as_raw();
         let is_writable_by_others = metadata.mode() & 0o022 != 0;
-        if !metadata.is_dir() || metadata.uid() != user || is_writable_by_others {
+        let is_own_directory = metadata.is_dir() && metadata.uid() == user;
+        if is_writable_by_others || !is_own_directory {
             return Err(CliError::Usage(format!(
                 "other users can write to {}, so its commands cannot be trusted; choose another folder with --work-dir",
                 escaped_path(directory)
@@ -143,8 +144,8 @@ impl Plan {
             .map_err(|error| CliError::InputOutput(format!("failed to write to {}: {error}", escaped_path(directory))))
     }
 
-    /// Returns the secret files that the remaining commands need, grouped under the name by which the commands refer to
-    /// them.
+    /// Returns the secret files that the remaining commands need, for each kind of secret. Each kind comes with the
+    /// file name that the commands use for it.
     fn secrets<'a>(&self, typed: &'a SecretArgs) -> Result<Vec<(&'static str, &'a [PathBuf])>, CliError> {
         let options = [
             ("--passphrase-file", &typed.passphrase_file),

@@ -70,7 +70,7 @@ pub(crate) fn run(args: &RulesInit) -> Result<Exit, CliError> {
         }
     }
 
-    let text = match draft.finish(&common(&archives, naming)) {
+    let text = match draft.finish(&combined_info(&archives, naming)) {
         Ok(text) => text,
         Err(error) => return Ok(report_draft_error(&error)),
     };
@@ -159,7 +159,7 @@ impl ExtractionFindings {
 }
 
 /// Combines the facts that hold for all archives with the ID, title and product in `naming`.
-fn common(archives: &[DraftInfo], naming: DraftInfo) -> DraftInfo {
+fn combined_info(archives: &[DraftInfo], naming: DraftInfo) -> DraftInfo {
     let entries: Vec<u64> = archives.iter().map(|archive| archive.entries).collect();
     let all = |holds: fn(&DraftInfo) -> bool| archives.iter().all(holds);
     let recognised = archives.first().map(|first| first.recognised.clone()).unwrap_or_default();
@@ -315,7 +315,8 @@ fn identifier(stem: &str) -> String {
     }
 }
 
-/// Passes members and the results of their probes to the draft.
+/// Passes members and the results of their probes to the draft. A probe checks the content of a member in one format,
+/// such as SQLite.
 struct Drafter {
     draft: Draft,
     extraction: ExtractionCheck,
