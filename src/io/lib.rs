@@ -3,7 +3,8 @@
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
 //! - An [`ArchivePath`] says where an archive or directory is: on a disk, in an object store, or on standard input. It
-//!   can list a directory and name the files next to an archive, so that other crates treat all locations alike.
+//!   can list a directory and name the *sidecar files* of an archive, such as its receipt or checksum file. Other crates
+//!   can therefore treat all locations alike.
 //! - A [`Source`] is a stream of bytes that is read once. It lends its next bytes without a copy, and hands out larger
 //!   pieces as shared [`Chunk`]s. [`open_file`] and [`Object`] create sources, and so does [`MemorySource`].
 //! - [`ReadAt`] reads in any order, which repairs need.
@@ -35,8 +36,9 @@
 //!   that is replaced meanwhile gives an error instead of mixed content. This is the only asynchronous code in veritar.
 //! - Without the feature `object-store`, [`ObjectUrl`] is a type without values. Other crates therefore need no
 //!   conditional code.
-//! - A [`StoredObject`] keeps the listing in which it was found, so that asking for a missing sidecar file needs no
-//!   request. If the object has been replaced since the listing, the object and its sidecar files are requested again.
+//! - A [`StoredObject`] keeps the listing in which it was found. The listing shows which sidecar files exist, so no
+//!   request is sent for a missing one. If the object has been replaced since the listing, the object and its sidecar
+//!   files are requested again.
 
 mod parallel;
 mod path;

@@ -39,8 +39,10 @@ impl ObjectUrl {
         self.default_lock().map(drop)
     }
 
-    /// Fails unless the bucket accepts `lock`. A bucket may give each new object a default lock. If that lock has a
-    /// stronger mode than `lock`, then `lock` cannot extend it, and so must not last longer.
+    /// Fails unless the bucket accepts the requested `lock`.
+    ///
+    /// A bucket may give each new object a default lock. A compliance lock cannot be extended in governance mode. If
+    /// the default is 30 days of compliance, for example, a request for 60 days of governance fails.
     ///
     /// # Errors
     /// The errors of [`Self::check_object_lock`], or the default lock of the bucket conflicts with `lock`.
@@ -80,16 +82,17 @@ impl ObjectUrl {
     /// The store refused the lock, or did not answer.
     pub fn lock(&self, lock: ObjectLock) -> io::Result<Timestamp> {
         let path = key::path(&self.key).ok_or(io::ErrorKind::InvalidInput)?;
-        let end = Timestamp::now().checked_add(lock.duration).map_err(io::Error::other)?;
-        // Stores keep the time in whole seconds.
-        let end = Timestamp::from_second(end.as_second()).map_err(io::Error::other)?;
+        let requested_end = end_from_now(lock.duration)?;
 
-        let current = wait(self.retention(&path))?;
-        if let Some(current) = current.filter(|current| current.covers(lock.mode, end)) {
-            return Ok(current.end);
+        let mut end = requested_end;
+        if let Some(existing) = wait(self.retention(&path))? {
+            if existing.covers(lock.mode, requested_end) {
+                return Ok(existing.end);
+            }
+            // The existing lock may be longer but in a weaker mode. The store does not allow it to be shortened.
+            end = existing.end.max(requested_end);
         }
 
-        let end = current.map_or(end, |current| current.end.max(end));
         let request = format!(
             "<Retention xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Mode>{}</Mode><RetainUntilDate>{end}</RetainUntilDate></Retention>",
             lock.mode.as_str().to_ascii_uppercase(),
@@ -97,9 +100,9 @@ impl ObjectUrl {
         wait(self.request(Method::PUT, &path, "retention", request))?;
 
         // Read the lock back to confirm that the store has applied it.
-        match wait(self.retention(&path))?.filter(|current| current.covers(lock.mode, end)) {
-            Some(current) => Ok(current.end),
-            None => Err(io::Error::other("the store accepted the lock, but the object has none")),
+        match wait(self.retention(&path))? {
+            Some(applied) if applied.covers(lock.mode, end) => Ok(applied.end),
+            _ => Err(io::Error::other("the store accepted the lock, but the object has none")),
         }
     }
 
@@ -172,11 +175,18 @@ impl Retention {
 
     /// Whether this lock already gives the protection of `mode` until `end`.
     fn covers(self, mode: ObjectLockMode, end: Timestamp) -> bool {
-        // A lock in a stronger mode cannot be extended in a weaker one. It is usually the default lock of the bucket,
-        // which began at the upload and so ends slightly before `end`. It may therefore end up to a day early.
+        // A compliance lock cannot be extended in governance mode. Such a lock is usually the default of the bucket.
+        // Its duration counts from the upload, so even with the requested duration it ends slightly before `end`.
+        // A shortfall of up to one day is therefore tolerated.
         let slack = if self.mode > mode { DAY } else { Duration::ZERO };
         self.mode >= mode && self.end.saturating_add(slack).is_ok_and(|latest| latest >= end)
     }
+}
+
+/// Returns the end of a lock that begins now. It is rounded down, because stores keep the time in whole seconds.
+fn end_from_now(duration: Duration) -> io::Result<Timestamp> {
+    let exact_end = Timestamp::now().checked_add(duration).map_err(io::Error::other)?;
+    Timestamp::from_second(exact_end.as_second()).map_err(io::Error::other)
 }
 
 /// Parses the name of a mode, ignoring case.

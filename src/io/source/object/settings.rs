@@ -23,8 +23,8 @@ const CREDENTIAL_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) enum Access {
     /// Reads objects, and asks the store to include their checksums.
     Read,
-    /// Writes or lists objects without asking for checksums. `object_store` does not sign the checksum header in these
-    /// requests, so S3 would refuse them.
+    /// Writes or lists objects. These requests omit the header that asks for checksums. If it were sent,
+    /// `object_store` would leave it unsigned, and S3 would refuse the request.
     WriteOrList,
 }
 

@@ -26,8 +26,8 @@ const FIRST_RANGE_BYTES: u64 = 256 << 10;
 /// The size of the first range after a jump. Usually, only a header of 512 bytes is needed there.
 const MIN_RANGE_BYTES: u64 = 16 << 10;
 
-/// The size of the largest range. At 100 MB/s, the speed of one connection to S3, its transfer takes longer than
-/// starting a request.
+/// The size of the largest range. The limit bounds the memory for read-ahead. Larger ranges would gain little: one
+/// connection to S3 delivers about 100 MB/s, so downloading this much already takes longer than starting a request.
 const MAX_RANGE_BYTES: u64 = 8 << 20;
 
 /// How many ranges are requested at a time.
@@ -45,8 +45,9 @@ pub(super) struct ObjectStream {
     pool: BufferPool,
     /// The number of bytes delivered or skipped so far.
     position: u64,
-    /// The number of bytes read since the last jump. The read-ahead grows with it.
-    sequential_bytes: u64,
+    /// The preferred size of the next range, before limits are applied. It starts at [`FIRST_RANGE_BYTES`], grows by
+    /// every byte that is read, and drops to zero at a jump. Long sequential reads therefore get large ranges.
+    preferred_range_bytes: u64,
     /// The offset at which the last requested range ends.
     requested: u64,
     ranges: VecDeque<PendingRange>,
@@ -75,7 +76,7 @@ impl ObjectStream {
             object: Arc::new(object),
             pool: BufferPool::new(CHUNK_BYTES),
             position: 0,
-            sequential_bytes: FIRST_RANGE_BYTES,
+            preferred_range_bytes: FIRST_RANGE_BYTES,
             requested,
             ranges: VecDeque::new(),
             checksum,
@@ -85,14 +86,15 @@ impl ObjectStream {
     /// Starts requests for further ranges until the read-ahead window is full.
     fn request_ahead(&mut self) -> io::Result<()> {
         let total = self.object.bytes();
-        let range_bytes = match self.object.has_ranges {
-            true => self.sequential_bytes.clamp(MIN_RANGE_BYTES, MAX_RANGE_BYTES),
-            false => total,
-        };
-        let ahead_bytes = self.sequential_bytes.min(MAX_RANGE_BYTES).saturating_mul(RANGES_AHEAD);
+        let capped_range_bytes = self.preferred_range_bytes.min(MAX_RANGE_BYTES);
+        // A server without range requests can only send the entire object.
+        let range_bytes = if self.object.has_ranges { capped_range_bytes.max(MIN_RANGE_BYTES) } else { total };
+        // The window has no minimum. It is empty after a jump, so that only one small range is requested there.
+        let window_bytes = capped_range_bytes.saturating_mul(RANGES_AHEAD);
+
         while self.requested < total {
             // One range is always requested, even if it is larger than the window.
-            if !self.ranges.is_empty() && self.requested + range_bytes > self.position + ahead_bytes {
+            if !self.ranges.is_empty() && self.requested + range_bytes > self.position + window_bytes {
                 break;
             }
             let range = self.requested..total.min(self.requested + range_bytes);
@@ -129,7 +131,7 @@ impl ChunkStream for ObjectStream {
             let count = bytes.len() as u64;
             range.bytes = range.bytes.saturating_sub(count);
             self.position += count;
-            self.sequential_bytes += count;
+            self.preferred_range_bytes += count;
             if let Some(checksum) = &mut self.checksum {
                 checksum.update(&bytes);
             }
@@ -147,7 +149,7 @@ impl ChunkStream for ObjectStream {
         self.ranges.clear();
         self.position = target;
         self.requested = target;
-        self.sequential_bytes = 0;
+        self.preferred_range_bytes = 0;
         self.checksum = None;
         Ok(skipped)
     }
@@ -199,7 +201,8 @@ impl ReadAt for Arc<Object> {
 
 impl PendingRange {
     fn start(object: &Arc<Object>, pool: &BufferPool, range: Range<u64>) -> io::Result<Self> {
-        // The channel can hold the largest range. Only a server without range requests may have to wait for the reader.
+        // The channel holds `MAX_RANGE_BYTES`, so a download normally never waits for the reader. The exception is a
+        // server without range requests. The entire object is then one range, which may not fit into the channel.
         let chunks = to_usize(MAX_RANGE_BYTES) / CHUNK_BYTES;
         let (sender, receiver) = channel(chunks);
         let (object, pool, bytes) = (Arc::clone(object), pool.clone(), range.end - range.start);
