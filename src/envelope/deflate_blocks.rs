@@ -8,8 +8,8 @@ use veritar_core::to_usize;
 /// Returns the length of a stored (uncompressed) block if `header` can be the header of one: a byte with the block
 /// type, the length, and the one's complement of the length.
 ///
-/// Zeros pad the first byte after the type, so the exact start is unknown. The block is assumed to begin at the last
-/// possible bit, [`STORED_START_BIT`].
+/// The type is followed by zero bits up to the end of its byte. The type is also zero, so the bit at which the block
+/// begins is unknown. The block is assumed to begin at the last possible bit, [`STORED_START_BIT`].
 #[inline]
 pub(crate) fn stored_block_length(header: [u8; 5]) -> Option<u16> {
     let [kind, low, high, not_low, not_high] = header;

@@ -88,8 +88,8 @@ pub(super) fn describe_data(head: &[u8]) -> &'static str {
 fn starts_message(head: &[u8]) -> bool {
     let ParsedHeader::Complete { header, used } = parse_header(head) else { return false };
     let body = head.get(used..).unwrap_or_default();
-    // Any partial length is accepted. The standard requires 512 bytes in the first chunk, but some Go programs write a
-    // first chunk of one byte.
+    // `at_least` accepts any partial length. The standard requires 512 bytes in the first chunk, but some Go programs
+    // write a first chunk of one byte.
     let at_least = |min: u32| match header.length {
         BodyLength::Definite(bytes) => bytes >= min,
         BodyLength::Partial(_) | BodyLength::Indeterminate => true,
@@ -116,7 +116,8 @@ fn starts_message(head: &[u8]) -> bool {
         (tag::SEIPD, Some(1)) => at_least(33),
         (tag::SEIPD, Some(2)) => at_least(36) && is_cipher(second) && matches!(body.get(2), Some(1..=3)),
         (tag::GNUPG_AEAD, Some(1)) => at_least(20) && is_cipher(second) && matches!(body.get(2), Some(1 | 2)),
-        // The body is all ciphertext, so only partial lengths tell it from random data.
+        // The body is all ciphertext, so only the length can distinguish this packet from random data. Unlike the other
+        // packets, it must therefore have a partial length with the 512 bytes that the standard requires.
         (tag::SED, Some(_)) => matches!(header.length, BodyLength::Partial(512..)),
         (tag::COMPRESSED, Some(0)) => at_least(3) && second.is_none_or(|byte| byte & 0x80 != 0),
         // Deflate block type 3 is invalid.

@@ -2,6 +2,10 @@
 //!
 //! An xz stream consists of a header, blocks, an index of the blocks and a footer. Each block has a header with a
 //! CRC-32, by which it can be found after damage, and ends with a *check* (a checksum) of its content.
+//!
+//! The [`Collector`] calls each independently decoded part of its input a *frame*, and records a gap wherever a frame
+//! does not begin at the end of the previous one. In xz, a frame is a block. The first frame of a stream also includes
+//! the bytes between two streams: the previous index, footer and padding, and the new stream header.
 
 use std::io;
 
@@ -42,49 +46,53 @@ impl Salvage for Xz {
         let mut content = Collector::new(input);
         // Without a footer, the default of the xz program is assumed. A wrong guess only leaves the blocks unproved.
         let mut check_type = footer_check_type(bytes).unwrap_or(CheckType::Crc64);
-        let mut at = 0_usize;
-        while let Some((start, header)) = find_block(bytes, at)
+        let mut search_from = 0_usize;
+        while let Some((block_start, header)) = find_block(bytes, search_from)
             && context.effort.may_attempt(lzma_setup_work(header.dictionary_size))
         {
-            let stream_start = start.saturating_sub(HEADER_BYTES);
-            let mut frame_start = start;
+            // If a stream header directly precedes the block, the block is the first one of a stream.
+            let stream_start = block_start.saturating_sub(HEADER_BYTES);
             if let Some(stream_check) = header_check_type(bytes, stream_start) {
                 // A stream of this layer is either the first one, or follows the index, footer and padding of another.
                 // Any other stream may be an xz file inside the archive, which is skipped.
-                let previous_index = index_start(bytes.get(..stream_start).unwrap_or_default());
-                if previous_index.is_none()
-                    && let Some(end) = stored_file_end(bytes, start, &context.effort)
+                let boundary = stream_boundary(bytes.get(..stream_start).unwrap_or_default());
+                if boundary.is_none()
+                    && let Some(end) = stored_file_end(bytes, block_start, &context.effort)
                 {
-                    at = end;
+                    search_from = end;
                     continue;
                 }
                 if input.has_gap_at(stream_start) {
                     content.add_gap();
                 }
                 check_type = stream_check;
-                frame_start = previous_index.unwrap_or(stream_start);
+                content.begin_frame(input, boundary.unwrap_or(stream_start));
+            } else {
+                content.begin_frame(input, block_start);
             }
-            content.begin_frame(input, frame_start);
 
-            at = start.saturating_add(header.header_bytes);
+            let data_start = block_start.saturating_add(header.header_bytes);
+            search_from = data_start;
             if u64::from(header.dictionary_size) <= context.limits.decoder_memory
                 && let Some(block) = Block::new(header, 0, 0, check_type)
             {
-                at = decode_block(block, input, at, check_type, &context.effort, &mut content)?;
+                search_from = decode_block(block, input, data_start, check_type, &context.effort, &mut content)?;
             }
         }
 
-        if let Some(index) = index_start(bytes) {
-            content.begin_frame(input, index);
+        if let Some(boundary) = stream_boundary(bytes) {
+            content.begin_frame(input, boundary);
             content.account_up_to(bytes.len());
         }
         content.finish_layer(input)
     }
 }
 
-/// Checks whether the stream whose first block is at `start` is only an xz file stored inside the archive. If so, it
-/// returns the offset where the search continues. A stream of the layer itself gives `None`. It is recognised by being
-/// followed by another stream or by the end of the input.
+/// Checks whether the stream whose first block is at `start` is only an xz file stored inside the archive, and if so
+/// returns the offset where the search for blocks continues.
+///
+/// A stream belongs to the layer itself if another stream or the end of the input follows its footer. The result for
+/// such a stream is `None`.
 fn stored_file_end(input: &[u8], start: usize, effort: &Effort) -> Option<usize> {
     let rest = input.get(start..)?;
     let mut ends = memmem::find_iter(rest, b"YZ").map(|magic| magic.saturating_add(2));
@@ -96,11 +104,15 @@ fn stored_file_end(input: &[u8], start: usize, effort: &Effort) -> Option<usize>
     if belongs_to_layer { None } else { Some(start.saturating_add(end)) }
 }
 
-/// Returns the offset of the index of the stream that `input` ends with, or `None` if there is no footer.
+/// Checks whether `input` ends at a place where a new stream can begin. If so, returns the offset from which the rest
+/// of `input` is known to hold no blocks.
 ///
-/// If `input` has only zeros or ends with too many, the result is its length. The zeros may have overwritten blocks, so
-/// they must not be accounted for as padding.
-fn index_start(input: &[u8]) -> Option<usize> {
+/// - If `input` is empty, as it is before the first stream, the result is 0.
+/// - If `input` ends with a footer and optional padding, the result is the offset of the index before that footer.
+/// - If `input` has only zeros, or too many zeros after the footer, the zeros may have overwritten blocks. The result
+///   is then the length of `input`. No decoded block ends there, so the caller records a gap.
+/// - Otherwise, the result is `None`.
+fn stream_boundary(input: &[u8]) -> Option<usize> {
     let end = input.iter().rposition(|byte| *byte != 0).map_or(0, |last| last.saturating_add(1));
     let stream = input.get(..end)?;
     if stream.is_empty() {

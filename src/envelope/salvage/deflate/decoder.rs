@@ -80,7 +80,8 @@ pub(super) struct Decoder<'a> {
     output: Vec<u16>,
     /// The number of values at the start of `output` that the sink has received, or that precede the stream.
     passed_on: usize,
-    /// The position of the first value in `output`. Positions count from [`DEFLATE_WINDOW`] bytes before the stream.
+    /// The output position of the first value in `output`. Output positions count decoded bytes. The first decoded byte
+    /// has the position [`DEFLATE_WINDOW`], because `output` starts with a window of placeholders.
     start: u64,
     /// The earliest position that a valid copy can refer to. It is 0 after damage, and if the start of the stream is
     /// lost.
@@ -105,10 +106,10 @@ pub(super) struct Decoder<'a> {
 }
 
 impl<'a> Decoder<'a> {
-    /// Creates a decoder for a stream whose first block begins at the bit `position`.
-    pub(super) fn new(input: &'a [u8], position: usize) -> Self {
+    /// Creates a decoder for a stream whose first block begins at `start_bit` of the input.
+    pub(super) fn new(input: &'a [u8], start_bit: usize) -> Self {
         Self {
-            bits: DeflateBits::new(input, position),
+            bits: DeflateBits::new(input, start_bit),
             output: vec![FAR; DEFLATE_WINDOW],
             passed_on: DEFLATE_WINDOW,
             start: 0,
@@ -125,10 +126,10 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// Creates a decoder for a stream whose beginning is lost. It starts with the first block at or after the bit
-    /// `position`, and returns `None` if there is none.
-    pub(super) fn without_start(input: &'a [u8], position: usize) -> Option<Self> {
-        let mut decoder = Self::new(input, find_block(input, position)?);
+    /// Creates a decoder for a stream whose beginning is lost. It starts with the first block at or after `from_bit`
+    /// of the input, and returns `None` if there is none.
+    pub(super) fn without_start(input: &'a [u8], from_bit: usize) -> Option<Self> {
+        let mut decoder = Self::new(input, find_block(input, from_bit)?);
         decoder.earliest_source = 0;
         decoder.output = marks(DEFLATE_WINDOW).collect();
         Some(decoder)
@@ -149,7 +150,7 @@ impl<'a> Decoder<'a> {
         self.earliest_source == 0
     }
 
-    /// The position of the next byte.
+    /// The output position of the next decoded byte.
     pub(super) fn position(&self) -> u64 {
         self.start.saturating_add(to_u64(self.output.len()))
     }
@@ -192,11 +193,12 @@ impl<'a> Decoder<'a> {
 
     /// Decodes a damaged block again, this time skipping its errors, and moves on to the next block that can be found.
     fn salvage_block(&mut self, saved: &SavedState<'a>, sink: OutputSink<'_>) -> io::Result<()> {
-        let SavedState { bits, doubt, .. } = *saved;
+        let failed_attempt_end = self.bits;
         self.first_damage.get_or_insert(saved.position);
-        let next = find_block(bits.input, bits.position.saturating_add(3)).unwrap_or(bits.end());
+        let input_end = saved.bits.end();
+        let next_block = find_block(saved.bits.input, saved.bits.position.saturating_add(3)).unwrap_or(input_end);
         // A block that merely runs into the end of the input is truncated, not invalid.
-        let is_invalid = next < bits.end() || !self.bits.is_at_end();
+        let is_invalid = next_block < input_end || !failed_attempt_end.is_at_end();
         self.has_invalid_block |= is_invalid;
 
         // The output of the first attempt is discarded, unless the sink has already received some of it.
@@ -207,21 +209,25 @@ impl<'a> Decoder<'a> {
             self.oddities = saved.oddities;
             self.first_oddity = saved.first_oddity;
         }
-        self.bits = bits;
-        self.doubt = doubt;
+        self.bits = saved.bits;
+        self.doubt = saved.doubt;
 
-        // Unless the place of the damage is known, it can be anywhere in the block.
-        let block_bytes = bits.position >> 3..next >> 3;
-        if is_invalid && doubt.is_some_and(|doubt| doubt.is_place_unknown() && !doubt.is_damaged(block_bytes)) {
-            self.block_flag = DOUBT;
+        if is_invalid && let Some(doubt) = saved.doubt {
+            // The damage is located if a gap was found for it, or if the input has known damage within the block. Only
+            // the bytes near that place are then flagged. Otherwise, any byte of the block may be wrong.
+            let block_bytes = saved.bits.position >> 3..next_block >> 3;
+            let is_located = !doubt.is_place_unknown() || doubt.is_damaged(block_bytes);
+            if !is_located {
+                self.block_flag = DOUBT;
+            }
         }
-        self.block(Some(next), sink)?;
+        self.block(Some(next_block), sink)?;
 
         let position = self.position();
         if let Some(doubt) = &mut self.doubt {
             doubt.damage_before(position);
         }
-        self.bits.position = next;
+        self.bits.position = next_block;
         self.copy_continuation = None;
         self.earliest_source = 0;
         Ok(())
@@ -251,14 +257,25 @@ impl<'a> Decoder<'a> {
             if until.is_some_and(|until| self.bits.position >= until) || self.bits.is_at_end() {
                 return Ok(BlockEnd::Damage);
             }
-            let token = codes.token(&mut self.bits);
-            let is_added = token.is_some_and(|token| self.add(token).is_some());
-            let added_token = if is_added { token } else { None };
-            match added_token {
-                Some(DeflateToken::End) if until.is_none_or(|until| self.bits.position == until) => return Ok(end),
-                Some(_) => {}
-                None if until.is_none() => return Ok(BlockEnd::Damage),
-                None => self.bits.skip(1),
+
+            // A token is invalid if its code is unknown, or if it is a copy that `add` rejects.
+            let valid_token = match codes.token(&mut self.bits) {
+                Some(token) => self.add(token).map(|()| token),
+                None => None,
+            };
+            match until {
+                // The first attempt stops at the end token or at the first error.
+                None => match valid_token {
+                    Some(DeflateToken::End) => return Ok(end),
+                    Some(_) => {}
+                    None => return Ok(BlockEnd::Damage),
+                },
+                // Damaged bits can look like an end token, so the second attempt ignores one that comes too early.
+                Some(next_block) => match valid_token {
+                    Some(DeflateToken::End) if self.bits.position == next_block => return Ok(end),
+                    Some(_) => {}
+                    None => self.bits.skip(1),
+                },
             }
         }
     }
