@@ -27,6 +27,9 @@ const ATTEMPTS: usize = 4;
 /// The time between two attempts.
 const PAUSE: Duration = Duration::from_secs(2);
 
+/// The longest wait before a governance lock that ends slightly too late is replaced. See [`Retention::wait_needed`].
+const MAX_REPLACEMENT_WAIT: Duration = Duration::from_mins(1);
+
 const DAY: Duration = Duration::from_hours(24);
 
 impl ObjectUrl {
@@ -44,22 +47,16 @@ impl ObjectUrl {
     /// A bucket may give each new object a default lock. A compliance lock cannot be extended in governance mode. If
     /// the default is 30 days of compliance, for example, a request for 60 days of governance fails.
     ///
+    /// A lock cannot be shortened either. If the default is 60 days of governance, a request for 30 days of compliance
+    /// fails, because the object would have to be locked irrevocably for 60 days.
+    ///
     /// # Errors
     /// The errors of [`Self::check_object_lock`], or the default lock of the bucket conflicts with `lock`.
     pub fn check_accepts_lock(&self, lock: ObjectLock) -> io::Result<()> {
-        let Some(default) = self.default_lock()? else { return Ok(()) };
-        if default.mode <= lock.mode || default.duration >= lock.duration {
-            return Ok(());
+        match self.default_lock()? {
+            Some(default) => check_compatible(default, lock),
+            None => Ok(()),
         }
-
-        let days = |duration: Duration| duration.as_secs().div_ceil(DAY.as_secs());
-        let (mode, default_mode, default_days) = (lock.mode.as_str(), default.mode.as_str(), days(default.duration));
-        let message = format!(
-            "the bucket locks new objects itself ({default_mode}, {default_days} days), and cannot change that to {mode} for longer; \
-             use --object-lock {default_mode}:{}d, or {mode}:{default_days}d",
-            days(lock.duration)
-        );
-        Err(io::Error::new(io::ErrorKind::Unsupported, message))
     }
 
     /// Returns the lock that the bucket gives each new object, if any. Fails if the bucket does not support locks.
@@ -76,21 +73,24 @@ impl ObjectUrl {
         Ok(mode.zip(days).map(|(mode, days)| ObjectLock { mode, duration: DAY.saturating_mul(days) }))
     }
 
-    /// Protects the object from deletion, and returns the time at which the lock ends. A longer lock is left unchanged.
+    /// Protects the object from deletion, and returns the time at which the lock ends. An existing lock that already
+    /// gives this protection is left unchanged. A new lock never lasts longer than requested.
     ///
     /// # Errors
-    /// The store refused the lock, or did not answer.
+    /// Compliance mode is requested, but the object has a longer governance lock. Or the store refused the lock, or did
+    /// not answer.
     pub fn lock(&self, lock: ObjectLock) -> io::Result<Timestamp> {
         let path = key::path(&self.key).ok_or(io::ErrorKind::InvalidInput)?;
-        let requested_end = end_from_now(lock.duration)?;
+        let mut end = end_from_now(lock.duration)?;
 
-        let mut end = requested_end;
         if let Some(existing) = wait(self.retention(&path))? {
-            if existing.covers(lock.mode, requested_end) {
+            if existing.covers(lock.mode, end) {
                 return Ok(existing.end);
             }
-            // The existing lock may be longer but in a weaker mode. The store does not allow it to be shortened.
-            end = existing.end.max(requested_end);
+            if let Some(pause) = existing.wait_needed(end)? {
+                std::thread::sleep(pause);
+                end = end_from_now(lock.duration)?;
+            }
         }
 
         let request = format!(
@@ -181,6 +181,48 @@ impl Retention {
         let slack = if self.mode > mode { DAY } else { Duration::ZERO };
         self.mode >= mode && self.end.saturating_add(slack).is_ok_and(|latest| latest >= end)
     }
+
+    /// Returns how long to wait before this lock can be replaced by a stronger one that would now end at `end`.
+    ///
+    /// The store does not allow a lock to be shortened, and the new lock must not last longer than requested. The
+    /// replacement therefore fails if this lock ends much later than `end`. But a default lock with the requested
+    /// duration can end a few seconds later, because of rounding and the clock of the store. After a short wait, the
+    /// requested duration reaches past it.
+    fn wait_needed(self, end: Timestamp) -> io::Result<Option<Duration>> {
+        if self.end <= end {
+            return Ok(None);
+        }
+        let excess = self.end.duration_since(end).unsigned_abs();
+        if excess > MAX_REPLACEMENT_WAIT {
+            let message = format!(
+                "the object already has a {} lock until {}, which cannot be changed to a shorter compliance lock; \
+                 use governance mode, or shorten the default lock of the bucket",
+                self.mode.as_str(),
+                self.end
+            );
+            return Err(io::Error::new(io::ErrorKind::Unsupported, message));
+        }
+        // The extra second makes up for rounding down the new end.
+        Ok(Some(excess.saturating_add(Duration::from_secs(1))))
+    }
+}
+
+/// Fails if an object that has the `default` lock of its bucket cannot be given the `requested` lock.
+fn check_compatible(default: ObjectLock, requested: ObjectLock) -> io::Result<()> {
+    let days = |lock: ObjectLock| lock.duration.as_secs().div_ceil(DAY.as_secs());
+    let (default_days, requested_days) = (days(default), days(requested));
+    let message = match (default.mode, requested.mode) {
+        (ObjectLockMode::Compliance, ObjectLockMode::Governance) if requested.duration > default.duration => format!(
+            "the bucket locks new objects itself (compliance, {default_days} days), and cannot change that to governance for longer; \
+             use --object-lock compliance:{requested_days}d, or governance:{default_days}d"
+        ),
+        (ObjectLockMode::Governance, ObjectLockMode::Compliance) if requested.duration < default.duration => format!(
+            "the bucket locks new objects itself (governance, {default_days} days), and cannot change that to a shorter compliance lock; \
+             use --object-lock governance:{requested_days}d, or shorten the default lock of the bucket"
+        ),
+        _ => return Ok(()),
+    };
+    Err(io::Error::new(io::ErrorKind::Unsupported, message))
 }
 
 /// Returns the end of a lock that begins now. It is rounded down, because stores keep the time in whole seconds.
@@ -193,4 +235,36 @@ fn end_from_now(duration: Duration) -> io::Result<Timestamp> {
 fn mode(name: &str) -> Option<ObjectLockMode> {
     let modes = [ObjectLockMode::Governance, ObjectLockMode::Compliance];
     modes.into_iter().find(|mode| mode.as_str().eq_ignore_ascii_case(name.trim()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ObjectLockMode::{Compliance, Governance};
+
+    #[test]
+    fn the_stronger_of_two_locks_must_not_be_the_shorter_one() {
+        let lock = |mode, days| ObjectLock { mode, duration: DAY.saturating_mul(days) };
+        for (default, requested, is_accepted) in [
+            (lock(Governance, 3650), lock(Compliance, 1), false),
+            (lock(Governance, 30), lock(Compliance, 30), true),
+            (lock(Governance, 30), lock(Compliance, 60), true),
+            (lock(Governance, 3650), lock(Governance, 1), true),
+            (lock(Compliance, 30), lock(Governance, 60), false),
+            (lock(Compliance, 30), lock(Governance, 30), true),
+            (lock(Compliance, 3650), lock(Compliance, 1), true),
+        ] {
+            assert_eq!(check_compatible(default, requested).is_ok(), is_accepted, "{default:?} {requested:?}");
+        }
+    }
+
+    #[test]
+    fn a_governance_lock_is_only_replaced_if_it_ends_in_time() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let wait_needed = |second| Retention { mode: Governance, end: at(second) }.wait_needed(at(1000));
+        assert_eq!(wait_needed(900).unwrap(), None);
+        assert_eq!(wait_needed(1000).unwrap(), None);
+        assert_eq!(wait_needed(1002).unwrap(), Some(Duration::from_secs(3)));
+        assert_eq!(wait_needed(2000).unwrap_err().kind(), io::ErrorKind::Unsupported);
+    }
 }
