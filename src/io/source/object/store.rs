@@ -58,7 +58,7 @@ impl ObjectUrl {
     /// Returns the client for the store, and the path of this URL within the store.
     pub(super) async fn connect(&self, access: Access) -> io::Result<(Arc<dyn ObjectStore>, Path)> {
         if self.is_web() {
-            return Ok((settings::web_file(&self.web_address())?, Path::ROOT));
+            return Ok((settings::web_file(&self.web_address()?)?, Path::ROOT));
         }
         let path = if self.is_folder() { Path::parse(&self.key).ok() } else { key::path(&self.key) };
         let path = path.ok_or_else(invalid_key)?;

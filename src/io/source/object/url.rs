@@ -1,6 +1,6 @@
 //! URLs of objects: `s3://BUCKET/KEY`, `gs://BUCKET/KEY`, `az://CONTAINER/KEY` and `https://HOST/PATH`.
 
-use std::fmt;
+use std::{fmt, io};
 
 use object_store::path::Path;
 use veritar_core::base_name_str;
@@ -50,6 +50,9 @@ pub struct ObjectUrl {
     user: String,
     /// The query of a web address, including the leading question mark.
     query: String,
+    /// Whether the password of a web address seems to contain `/`, `?` or `#`. It is then unclear where the password
+    /// ends, so none of the text is kept, and the URL cannot be requested.
+    has_unescaped_password: bool,
 }
 
 impl ObjectUrl {
@@ -76,6 +79,12 @@ impl ObjectUrl {
     }
 
     fn new(scheme: Scheme, rest: &str) -> Result<Self, String> {
+        if scheme.is_web() && has_unescaped_password(rest) {
+            // The error is left to `web_address`. If parsing failed, the command line parser would quote the argument.
+            let [container, key, user, query] = ["[secret]", "", "", ""].map(str::to_owned);
+            return Ok(Self { scheme, container, key, user, query, has_unescaped_password: true });
+        }
+
         // Only web addresses have a fragment, a query or a user. The key of an object may contain `#` and `?`.
         let rest = if scheme.is_web() { rest.split('#').next().unwrap_or_default() } else { rest };
         let (rest, query) = match rest.find('?') {
@@ -96,7 +105,7 @@ impl ObjectUrl {
             return Err("keys with an empty part (`//`), `.` or `..` are not supported".to_owned());
         }
         let [container, key, user, query] = [container, key, user, query].map(str::to_owned);
-        Ok(Self { scheme, container, key, user, query })
+        Ok(Self { scheme, container, key, user, query, has_unescaped_password: false })
     }
 
     /// Returns the last component of the key, which is empty for a directory.
@@ -152,11 +161,38 @@ impl ObjectUrl {
         Self { key, ..self.clone() }
     }
 
-    /// Returns the complete web address, including its secret parts.
-    pub(super) fn web_address(&self) -> String {
-        let Self { scheme, container, key, user, query } = self;
-        format!("{}://{user}{container}/{key}{query}", scheme.as_str())
+    /// Returns the complete web address, including its secret parts. Fails if it is unclear where the password ends,
+    /// because a guess could send the password to the wrong host.
+    pub(super) fn web_address(&self) -> io::Result<String> {
+        let Self { scheme, container, key, user, query, has_unescaped_password } = self;
+        if *has_unescaped_password {
+            let message = "the URL has an invalid host or port, or a special character in its password; \
+                           in a password, write / as %2F, ? as %3F, # as %23 and @ as %40";
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
+        }
+        Ok(format!("{}://{user}{container}/{key}{query}", scheme.as_str()))
     }
+}
+
+/// Whether `address`, the text after `https://`, seems to have a password that contains `/`, `?` or `#`.
+///
+/// These characters end the host and port, so `user:pa/ss@host` reads as the host `user` with the port `pa`. The signs
+/// of this mistake are an invalid port or a missing host, and a later `@`. With a valid host and port, as in
+/// `host:8443/a@b.tar`, the `@` is part of the path.
+fn has_unescaped_password(address: &str) -> bool {
+    let Some((authority, rest)) = address.split_once(['/', '?', '#']) else { return false };
+    if !rest.contains('@') {
+        return false;
+    }
+
+    let host_and_port = authority.rsplit('@').next().unwrap_or_default();
+    // The colons inside the brackets of an IPv6 address do not introduce a port.
+    let after_brackets = match host_and_port.split_once(']') {
+        Some((host, after)) if host.starts_with('[') => after,
+        _ => host_and_port,
+    };
+    let has_invalid_port = after_brackets.split_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_err());
+    has_invalid_port || host_and_port.is_empty()
 }
 
 impl fmt::Display for ObjectUrl {
@@ -209,8 +245,29 @@ mod tests {
         let signed = url("https://user:password@host:8443/folder/a.tar?X-Amz-Signature=secret#part");
         assert_eq!(signed.to_string(), "https://host:8443/folder/a.tar");
         assert_eq!(format!("{signed:?}"), signed.to_string());
-        assert_eq!(signed.web_address(), "https://user:password@host:8443/folder/a.tar?X-Amz-Signature=secret");
+        assert_eq!(
+            signed.web_address().unwrap(),
+            "https://user:password@host:8443/folder/a.tar?X-Amz-Signature=secret"
+        );
         assert_eq!((signed.file_name(), signed.with_file_name("b")), ("a.tar", None));
+    }
+
+    #[test]
+    fn unescaped_passwords_are_neither_shown_nor_sent() {
+        for password in ["pa/ss", "pa?ss", "pa#ss", "/pass", "pa/s@s", "pa@/ss", "pa]/ss", "123456/ss"] {
+            let unclear = url(&format!("https://user:{password}@host/a.tar"));
+            assert_eq!(unclear.to_string(), "https://[secret]/", "{password}");
+            assert!(unclear.web_address().is_err(), "{password}");
+        }
+    }
+
+    #[test]
+    fn paths_may_contain_at_signs() {
+        for text in ["https://host/a@b", "https://host:8443/a@b", "https://[::1]/a@b", "http://[::1]:80/a:b@c"] {
+            assert_eq!(url(text).to_string(), text);
+            assert_eq!(url(text).web_address().unwrap(), text);
+        }
+        assert_eq!(url("https://user:pa%2Fss@host/a@b").to_string(), "https://host/a@b");
     }
 
     #[test]
