@@ -11,7 +11,7 @@ use veritar_core::escaped_message;
 use super::client::{Connector, client_options, retries};
 use super::error::invalid_settings;
 use super::federation::ExternalAccount;
-use super::settings::{check_url, is_set, variable, variables};
+use super::settings::{check_url, is_set, is_true, variable, variables};
 use super::url::Scheme;
 
 pub(super) const ADVICE: &str = "set GOOGLE_APPLICATION_CREDENTIALS, or run `gcloud auth application-default login`";
@@ -20,13 +20,12 @@ pub(super) const ADVICE: &str = "set GOOGLE_APPLICATION_CREDENTIALS, or run `gcl
 const DEFAULT_FILE: &str = ".config/gcloud/application_default_credentials.json";
 
 /// The variables that take precedence over the credentials file.
-const OTHER_CREDENTIALS: [&str; 6] = [
+const OTHER_CREDENTIALS: [&str; 5] = [
     "SERVICE_ACCOUNT",
     "GOOGLE_SERVICE_ACCOUNT",
     "GOOGLE_SERVICE_ACCOUNT_PATH",
     "GOOGLE_SERVICE_ACCOUNT_KEY",
     "GOOGLE_BEARER_TOKEN",
-    "GOOGLE_SKIP_SIGNATURE",
 ];
 
 /// Builds the client for a bucket.
@@ -48,7 +47,7 @@ pub(super) async fn store(bucket: &str) -> io::Result<GoogleCloudStorage> {
         let address = if host.contains("://") { host } else { format!("http://{host}") };
         check_url("STORAGE_EMULATOR_HOST", &address)?;
         builder = builder.with_base_url(&address).with_skip_signature(true);
-    } else if !OTHER_CREDENTIALS.into_iter().any(is_set)
+    } else if uses_credentials_file()
         && let Some(account) = external_account()?
     {
         // The first token is requested here, because `object_store` would hide the reason for a failure.
@@ -56,6 +55,11 @@ pub(super) async fn store(bucket: &str) -> io::Result<GoogleCloudStorage> {
         builder = builder.with_credentials(Arc::new(account));
     }
     builder.build().map_err(|error| invalid_settings(&error, "GOOGLE_"))
+}
+
+/// Whether the credentials file applies. It does unless requests are unsigned, or a variable gives other credentials.
+fn uses_credentials_file() -> bool {
+    !is_true("GOOGLE_SKIP_SIGNATURE") && !OTHER_CREDENTIALS.into_iter().any(is_set)
 }
 
 /// Returns the account of another identity provider, if the credentials file describes one. `object_store` reads the
