@@ -3,8 +3,8 @@
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
 //! - An [`ArchivePath`] says where an archive or directory is: on a disk, in an object store, or on standard input. It
-//!   can list a directory and name the *sidecar files* of an archive, such as its receipt or checksum file. Other crates
-//!   can therefore treat all locations alike.
+//!   can list a directory and name the *sidecar files* of an archive, such as its receipt or checksum file. Other
+//!   crates can therefore treat all locations alike.
 //! - A [`Source`] is a stream of bytes that is read once. It lends its next bytes without a copy, and hands out larger
 //!   pieces as shared [`Chunk`]s. [`open_file`] and [`Object`] create sources, and so does [`MemorySource`].
 //! - [`ReadAt`] reads in any order, which repairs need.
