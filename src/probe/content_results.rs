@@ -11,8 +11,8 @@ use crate::by_content::damage_in;
 use crate::result::{ContentFault, ProbeResult};
 use crate::sqlite::{SqliteDatabases, TaggedMember};
 
-/// The first faulty members, up to this number, are all kept. A later one is kept only if it has a new kind of fault,
-/// and it then represents all further members with that kind.
+/// The first faulty members, up to this number, are all kept. A later member is kept only if it has a new kind of
+/// fault. It then becomes the *representative* of all further members with that kind of fault, which are only counted.
 const MAX_MEMBERS: usize = 1000;
 
 /// The result of checking one member by its content.
@@ -22,8 +22,8 @@ pub struct CheckedContent {
     pub file: Option<SingleFile>,
     /// The result of the check. All of its faults are damage.
     pub result: Arc<ProbeResult>,
-    /// The reasons why an inner archive is not a complete backup on its own. They do not apply to an archive that is
-    /// only a part of the backup around it.
+    /// The reasons why an inner archive is not a complete backup on its own. They do not apply if the inner archive is
+    /// only one part of a larger backup.
     pub incomplete: Vec<ContentFault>,
 }
 

@@ -116,8 +116,8 @@ fn check(bytes: &[u8], expected_container: Option<&[u8]>, result: &mut ProbeResu
                 _ => Err("a plain value"),
             };
         } else if matches!(value, JsonValue::Object(_)) {
-            // This is the first element of an array. The array itself is reported afterwards, and keeps this result
-            // only if it has no other element.
+            // This object is the first element of an array. The callback receives the array itself later. The match
+            // above then keeps this `Ok` only if the array has no other element.
             shape = Ok(());
         }
     });

@@ -129,9 +129,9 @@ pub struct Reference {
     pub size: Option<u64>,
     /// The severity of a broken reference, if it differs from the default of the finding code.
     pub severity: Option<Severity>,
-    /// The name of the item that contains this reference, such as the manifest that lists a layer. The reference is
-    /// checked only if something refers to its parent, and it is never more severe than that reference. A reference
-    /// without a parent is always checked.
+    /// The name of the item that contains this reference, such as the manifest that lists a layer. This reference is
+    /// checked only if another reference leads to the parent. Its severity is capped at the severity of that other
+    /// reference. A reference without a parent is always checked.
     pub parent: Option<String>,
     /// The scope that needs this name. The scope also needs everything that the named item refers to.
     pub scope: Option<String>,

@@ -106,8 +106,8 @@ fn is_u32(value: &Value) -> bool {
     value.as_u64().is_some_and(|number| u32::try_from(number).is_ok())
 }
 
-/// Reports fields of the wrong type, because they make the engine reject the whole file. Returns true if there are
-/// none.
+/// Reports fields of the wrong type, because they make the engine reject the whole file. Returns true if all fields
+/// have the right type.
 fn check_types(object: &Map<String, Value>, fields: &[Field], result: &mut ProbeResult) -> bool {
     let mut is_valid = true;
     for (name, value) in object.iter().filter(|(_, value)| !value.is_null()) {

@@ -78,7 +78,7 @@ impl Probe for BboltProbe {
     }
 }
 
-/// Names of buckets and keys that the caller wants details of.
+/// The names of the *tracked* buckets and keys. The caller wants details of these, while all others are only counted.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct TrackedNames {
     /// The names of top-level buckets.
@@ -174,8 +174,8 @@ impl<S: KeySummary> Database<'_, S> {
         self.reader.has_dropped_records
     }
 
-    /// Whether tracked values were left out because there were too many old copies of them. Those in the root page are
-    /// always kept.
+    /// Whether tracked values were left out because there were too many old copies of them. The values in the root page
+    /// are always kept.
     pub(crate) fn has_dropped_values(&self) -> bool {
         self.reader.has_dropped_values
     }

@@ -20,7 +20,7 @@ pub(super) const FREELIST: u16 = 16;
 
 /// bbolt does not allow longer keys.
 const MAX_KEY_BYTES: u64 = 32_768;
-/// Larger values of tracked keys are skipped.
+/// The caller can ask for the values of certain keys, the *tracked* keys. Larger values than this are skipped.
 const MAX_VALUE_BYTES: u64 = 64;
 
 #[derive(Debug, Clone, Copy, Default)]

@@ -14,8 +14,8 @@ use super::page::{
 };
 use super::{KeySummary, TrackedNames};
 
-/// The number of references (to child pages and buckets) is limited to this multiple of the page limit. It is an
-/// average: a single branch page of 4096 bytes can have 250.
+/// The number of references (to child pages and buckets) is limited to this multiple of the page limit. Only the total
+/// is limited, so a single branch page of 4096 bytes can still have 250 references.
 const REFERENCES_PER_PAGE: u64 = 8;
 /// An upper bound for the page limit, which keeps the number of references within `u32`.
 const MAX_PAGES: u64 = 1 << 28;
@@ -287,25 +287,34 @@ impl<S: KeySummary> DatabaseReader<S> {
 
     /// Parses a branch or leaf page. If it continues in overflow pages, its parser is kept until they arrive.
     fn parse_tree_page(&mut self, index: usize, header: PageHeader, bytes: &[u8]) {
-        let number = header.number;
-        let page_size = to_u64(self.page_size);
         let span = u64::from(header.overflow).saturating_add(1);
-        if number.saturating_add(span) > self.page_count() {
+        if header.number.saturating_add(span) > self.page_count() {
             self.set_error(index, PageError::Overflow);
         } else if header.overflow == 0 {
-            let mut parser = std::mem::replace(&mut self.parser, PageParser::new(self.tracked));
-            parser.start(header, page_size);
-            parser.feed(0, bytes);
-            self.store(index, &mut parser);
-            self.parser = parser;
+            self.parse_single_page(index, header, bytes);
         } else {
-            let mut parser = PageParser::new(self.tracked);
-            parser.start(header, page_size.saturating_mul(span));
-            if parser.feed(0, bytes) {
-                self.store(index, &mut parser);
-            } else {
-                self.add_open_page(OpenPage { number, parser });
-            }
+            self.start_long_page(index, header, span, bytes);
+        }
+    }
+
+    /// Parses a page without overflow pages. It uses the shared parser, whose buffers are already allocated.
+    fn parse_single_page(&mut self, index: usize, header: PageHeader, bytes: &[u8]) {
+        let mut parser = std::mem::replace(&mut self.parser, PageParser::new(self.tracked));
+        parser.start(header, to_u64(self.page_size));
+        parser.feed(0, bytes);
+        self.store(index, &mut parser);
+        self.parser = parser;
+    }
+
+    /// Starts to parse a page that occupies `span` pages, including its overflow pages.
+    fn start_long_page(&mut self, index: usize, header: PageHeader, span: u64, bytes: &[u8]) {
+        let mut parser = PageParser::new(self.tracked);
+        parser.start(header, to_u64(self.page_size).saturating_mul(span));
+        let is_done = parser.feed(0, bytes);
+        if is_done {
+            self.store(index, &mut parser);
+        } else {
+            self.add_open_page(OpenPage { number: header.number, parser });
         }
     }
 

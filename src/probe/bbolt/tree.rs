@@ -27,7 +27,7 @@ pub(super) enum PageUse {
 #[derive(Debug, Clone, Copy)]
 struct PendingBucket {
     root: u32,
-    /// The page that refers to it; `None` for the meta page.
+    /// The page that refers to the bucket; `None` for the meta page.
     referrer: Option<u32>,
     /// The ID of a tracked bucket, or 0 if the bucket is not tracked.
     id: u8,
@@ -104,6 +104,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
                     let message = format!("page {number}: keys do not follow those of the previous page");
                     self.fault(&code::BBOLT_TREE, number, message);
                 }
+                // The page after a branch is its first child, which starts with the same key as the branch.
                 previous_key = if page.page_type == PageType::Leaf { page.last_key } else { page.first_key };
             }
 
@@ -117,7 +118,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
             }
         }
         if bucket.depth == 1 {
-            self.add_root_bucket(tracked);
+            self.add_top_level_bucket(tracked);
         }
     }
 
@@ -149,7 +150,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
                     if bucket.depth == 0 {
                         self.keep_values(number, id, id);
                         let summary = reader.inline_summaries.get(&(number, id)).copied().unwrap_or_default();
-                        self.add_root_bucket(TrackedBucket { id, keys, summary });
+                        self.add_top_level_bucket(TrackedBucket { id, keys, summary });
                     }
                 }
             }
@@ -168,7 +169,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         }
     }
 
-    fn add_root_bucket(&mut self, bucket: TrackedBucket<S>) {
+    fn add_top_level_bucket(&mut self, bucket: TrackedBucket<S>) {
         self.database.root_bucket_keys = self.database.root_bucket_keys.saturating_add(bucket.keys);
         if bucket.id > 0 {
             self.database.tracked_buckets.push(bucket);
@@ -211,6 +212,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
             return None;
         }
 
+        // If the number of overflow pages is impossible, only the page itself is marked as used.
         let overflow = if page.error == Some(PageError::Overflow) { 0 } else { page.overflow };
         if let Err(used) = self.mark(u64::from(number), u64::from(overflow).saturating_add(1), PageUse::Tree) {
             let message = format!("{from} refers to page {number}, but page {used} is already in use");

@@ -102,10 +102,10 @@ impl ManifestReader {
 
             let target =
                 if was_in_object || self.depth >= OBJECT_DEPTH { &mut self.object } else { &mut self.skeleton };
-            if target.len() < MAX_OBJECT_BYTES || !was_in_object {
-                target.push(*byte);
-            } else {
+            if was_in_object && target.len() >= MAX_OBJECT_BYTES {
                 self.is_too_large = true;
+            } else {
+                target.push(*byte);
             }
 
             if was_in_object && self.depth < OBJECT_DEPTH {

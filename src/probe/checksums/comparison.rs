@@ -17,8 +17,8 @@ use crate::result::ProbeResult;
 /// A comparison keeps at most this many faults of each code and severity. More would tell the user nothing new.
 const MAX_FAULTS: usize = 1_000;
 
-/// A complete list is compared with every file in its directory. To bound that work, each file may be examined for this
-/// many lists on average.
+/// A *complete* list must name every file in its directory, so all those files are examined. To bound that work, each
+/// file may be examined for this many lists on average.
 const MAX_LISTS_OF_A_FILE: usize = 64;
 
 /// Collects lists in any order, and compares all files of the archive with them.
@@ -152,7 +152,8 @@ impl<'a> ListComparison<'a, '_> {
     }
 
     fn compare(mut self) {
-        // People write checksum files from any working directory, while PostgreSQL's lists always have the right paths.
+        // People write checksum files from any working directory, so the paths may need a correction. These files are
+        // the lists that require digests. PostgreSQL's lists always have the right paths.
         let may_be_relocated = self.list.digests == DigestNeed::Required;
         let relocated =
             if may_be_relocated { relocated(&normalized(&self.source.path), self.list, self.disk) } else { None };
@@ -263,7 +264,8 @@ impl<'a> ListComparison<'a, '_> {
         }
     }
 
-    /// Checks the WAL that a backup manifest requires. Missing WAL is only a warning if the server has a WAL archive.
+    /// Checks the WAL that a backup manifest requires. Missing WAL is only a warning if the server has a WAL archive,
+    /// because a restore can fetch it from there.
     fn check_wal_ranges(&mut self) {
         let directory = self.list.complete_directory.as_deref().unwrap_or_default();
         for (code, message) in check_wal(&self.list.wal_ranges, self.disk.wal(directory)) {
@@ -421,7 +423,7 @@ impl Faults {
         self.push(source.fault(code, message));
     }
 
-    /// Does the same, and replaces the severity of the code if `severity` is set.
+    /// Like [`Self::add_for`], but replaces the severity of the code if `severity` is set.
     pub(crate) fn add_with_severity(
         &mut self,
         source: &MemberEvidence,

@@ -2,6 +2,9 @@
 //!
 //! A later member replaces an earlier one with the same path, whatever their types are. A hard link keeps the content
 //! that its target had when the link was extracted.
+//!
+//! A *source* is a member whose probe has produced evidence, such as a checksum list, an inner archive or a WAL
+//! segment.
 
 use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
@@ -143,8 +146,9 @@ impl<'a> Disk<'a> {
 
     /// Finds the directory in the archive that a link points to.
     ///
-    /// The target is a path on the original or the restored machine, and the archive may start at any of its parent
-    /// directories. So each suffix of the target is tried below each parent directory of the link.
+    /// `target` is a path on the original or the restored machine, and the archive may hold only the end of that path.
+    /// For example, `/srv/pg/space` may be packed as `pg/space` or `space`. That end may also be inside a directory of
+    /// the archive, such as `backup/space`. So each suffix of `target` is tried below each parent directory of `link`.
     fn packed_directory(&self, link: &[u8], target: &[u8]) -> Option<Vec<u8>> {
         for suffix in path_suffixes(target).take(MAX_LINKS) {
             for parent in ancestors(parent_path(link)).take(MAX_LINKS) {
@@ -190,8 +194,8 @@ impl<'a> Disk<'a> {
 
     /// Returns the WAL segments that a server with the data directory `directory` would replay.
     ///
-    /// These are normally the segments in its `pg_wal`. If there are none, `pg_wal` may be a link, so all segments
-    /// count that are not in another server's data directory.
+    /// These are normally the segments in its `pg_wal`. If there are none, `pg_wal` may be a link to any directory. The
+    /// result is then every segment in the archive, except those in another server's data directory.
     pub(crate) fn wal(&self, directory: &[u8]) -> Vec<&'a WalSegment> {
         let pg_wal = inside(directory, "pg_wal/");
         let has_own_wal = self.wal.iter().any(|(path, _)| path.starts_with(&pg_wal));
@@ -275,6 +279,8 @@ fn extract_sources<'a>(
 
         for evidence in &source.result.evidence {
             let Evidence::WalSegment(segment) = evidence else { continue };
+            // If the source is an inner archive, the segment is one of its members and has an offset in it. Otherwise,
+            // the source itself is the segment, and has an offset in the outer archive.
             let origin = if is_inner_archive {
                 Origin { inner_archive: Some(index), offset: segment.offset }
             } else {

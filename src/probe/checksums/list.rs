@@ -53,7 +53,7 @@ pub struct ChecksumList {
     pub algorithms: ChecksumAlgorithms,
     /// The directory in which every file must be listed, if any.
     pub complete_directory: Option<Vec<u8>>,
-    /// The files and subdirectories of that directory that need not be listed.
+    /// The files and subdirectories of `complete_directory` that need not be listed.
     pub unlisted: &'static [&'static str],
     /// A listed file may have one of these suffixes in addition to its listed name.
     pub optional_suffixes: &'static [&'static str],
@@ -82,7 +82,7 @@ pub enum DigestNeed {
 pub enum BackupPart {
     /// `base.tar`, with everything but tablespaces.
     Base {
-        /// Whether it contains the WAL. If there is a `pg_wal.tar`, the WAL is in that file.
+        /// Whether `base.tar` contains the WAL. It does not if there is a `pg_wal.tar`.
         has_wal: bool,
     },
     /// `16384.tar`, with the tablespace of this number.

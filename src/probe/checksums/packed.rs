@@ -25,7 +25,7 @@ const MAX_DATA_FILE_BYTES: usize = 1 << 20;
 pub(crate) struct PackedFiles {
     /// The directory that the inner archive is extracted to.
     directory: Vec<u8>,
-    /// The algorithms of the checksum lists before this archive. It is unset if there were none.
+    /// The algorithms of the checksum lists before this archive. The cell is empty if no list came before it.
     listed_algorithms: Arc<OnceLock<ChecksumAlgorithms>>,
     default_algorithms: ChecksumAlgorithms,
     files: FileTable,

@@ -77,8 +77,8 @@ impl DuplicityProbe {
     fn chain_evidence(file: &SetFile) -> Vec<Evidence> {
         let backup = format!("backup of {}", file.time.text);
         let signatures = format!("signatures of {}", file.time.text);
-        // An interrupted run leaves files without a manifest. They stop mattering after the next full backup, so a
-        // reference with this value in `needed_after` is only checked if there is no later full backup.
+        // An interrupted run leaves files without a manifest. Such files stop mattering after the next full backup. A
+        // reference with `needed_after: in_newest_chain` is therefore only checked if there is no later full backup.
         let in_newest_chain = Some(file.time.number.saturating_add(1));
         let needs_manifest = Reference { needed_after: in_newest_chain, ..reference("manifest", &backup) };
 
@@ -181,8 +181,8 @@ impl DuplicityProbe {
         }
     }
 
-    /// Returns references which require that each listed volume exists and has its digest, and definitions which show
-    /// that it is listed.
+    /// Returns the evidence for the volumes in a manifest. For each volume, a definition shows that it is listed. Two
+    /// references require that it exists and that it has the listed digest.
     fn volume_evidence(file: &SetFile, list: &VolumeList) -> Vec<Evidence> {
         let mut evidence = Vec::from(enable_references_below(&volume_list_name(file)));
         for (number, sha1) in (1_u64..).zip(&list.sha1_digests) {
@@ -197,8 +197,9 @@ impl DuplicityProbe {
     }
 }
 
-/// Activates the references that have `name` as their parent, by defining that name and referring to it. If the file
-/// that would do so is missing or unreadable, those references stay inactive and cause no follow-up findings.
+/// Activates the references that have `name` as their parent. A reference with a parent is only checked if something
+/// refers to that parent, so this defines `name` and refers to it. A missing or unreadable file never gets here. The
+/// references that depend on it then stay inactive, and cause no follow-up findings.
 fn enable_references_below(name: &str) -> [Evidence; 2] {
     [Evidence::Definition(definition(name)), Evidence::Reference(reference("file", name))]
 }

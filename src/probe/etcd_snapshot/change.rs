@@ -13,7 +13,8 @@ use crate::protobuf::{ProtobufFields, push_varint};
 const REVISION_BYTES: usize = 17;
 /// The revision of a deletion has this suffix, for "tombstone".
 const DELETION_MARK: &[u8] = b"t";
-/// Only the start of each record is read. After a longer key name, the version may lie beyond that part.
+/// Only the start of each record is read. The version comes after the name of the key, so it may be out of reach if the
+/// name is longer than this.
 const MAX_NAME_BYTES: usize = 450;
 
 /// Identifies a change. `main` counts the write transactions, and `sub` counts the changes within one transaction.
@@ -169,7 +170,8 @@ impl<'a> KeyValue<'a> {
                         return None;
                     }
                     let Some((content, rest)) = fields.0.split_at_checked(to_usize(number)) else {
-                        // The field extends beyond `start`. The numbers come after the key, but before the value.
+                        // The field extends beyond `start`. The revision and the version lie between the key and the
+                        // value. So they are lost if this field is the key, but were already read if it is the value.
                         if tag == KEY_TAG {
                             record.is_truncated = is_truncated;
                         }

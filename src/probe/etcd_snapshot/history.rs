@@ -1,7 +1,8 @@
 //! Finds missing changes by following the history of each key.
 //!
-//! A compaction removes old changes, so gaps in the revisions before it prove nothing. It keeps the latest version of
-//! every live key, however, so each later change must still find its predecessor.
+//! A compaction removes old changes, so gaps in the revisions before it prove nothing. However, a compaction keeps the
+//! latest version of every key that is not deleted. So for each later change, the previous version of its key must
+//! still exist.
 
 use veritar_core::{code, to_u64};
 
@@ -37,12 +38,12 @@ impl History {
 
         // The batches are chosen by the hash of the key, so that all changes of a key are in the same batch.
         let bytes: usize = database.records().map(<[u8]>::len).sum();
-        let parts = to_u64(bytes).div_ceil(BYTES_AT_ONCE).max(1);
+        let batches = to_u64(bytes).div_ceil(BYTES_AT_ONCE).max(1);
         let (mut history, mut changes) = (Self::default(), Vec::new());
-        for part in 0..parts {
-            let is_in_part = |change: &KeyChange| change.key.checked_rem(parts) == Some(part);
+        for batch in 0..batches {
+            let is_in_batch = |change: &KeyChange| change.key.checked_rem(batches) == Some(batch);
             changes.clear();
-            changes.extend(database.records().flat_map(KeyChange::read_all).filter(is_in_part));
+            changes.extend(database.records().flat_map(KeyChange::read_all).filter(is_in_batch));
             changes.sort_unstable_by_key(|change| (change.key, change.revision()));
             for changes_of_key in changes.chunk_by(|left, right| left.key == right.key) {
                 history.add(changes_of_key, compacted);
@@ -63,8 +64,10 @@ impl History {
         for change in changes {
             let revision = change.revision();
             // A key starts at version 1, and each put increments it. A deletion has version 0.
+            let is_creation = change.version == 1;
             let follows = previous > 0 && (change.version == 0 || change.version.checked_sub(1) == Some(previous));
-            if !follows && change.version != 1 && revision.main > compacted {
+            let needs_previous = !is_creation && revision.main > compacted;
+            if needs_previous && !follows {
                 let earliest = self.without_previous.unwrap_or(revision).min(revision);
                 self.without_previous = Some(earliest);
             }

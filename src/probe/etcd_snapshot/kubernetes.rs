@@ -34,9 +34,9 @@ pub(super) struct Namespaces(pub(super) u8);
 impl Namespaces {
     /// This bit is set if any namespace exists.
     const ANY: u8 = 1;
-    /// The first of three bits, one for each permanent namespace, that say that the namespace exists.
+    /// The first of three bits, one for each permanent namespace. A bit is set if its namespace exists.
     const EXISTS: u8 = 1 << 1;
-    /// The first of three bits, one for each permanent namespace, that say that the namespace has objects.
+    /// The first of three more bits. A bit is set if its namespace has objects.
     const HAS_OBJECTS: u8 = 1 << 4;
 
     /// Returns the flags for a single key.

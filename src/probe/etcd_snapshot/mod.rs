@@ -27,7 +27,8 @@ pub(crate) use trailer::TrailerProbe;
 
 /// Bytes of the SHA-256 at the end.
 const DIGEST_BYTES: u64 = 32;
-/// A database is a multiple of this size. etcd concludes that a digest is appended if 32 bytes remain.
+/// The size of a database is a multiple of this. If a file is 32 bytes longer than such a multiple, etcd concludes that
+/// a digest is appended.
 const SECTOR_BYTES: u64 = 512;
 
 /// etcd creates these buckets whenever it starts. The constants below are bucket IDs: positions in this list, counted

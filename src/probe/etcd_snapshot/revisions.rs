@@ -1,5 +1,6 @@
-//! Finds gaps in the bucket `key`. Its keys are revisions: each write transaction of etcd takes the next main
-//! revision, and numbers its changes from 0. Only a compaction leaves gaps, and only up to the revision it names.
+//! Finds gaps in the bucket `key`. Its keys are revisions: each write transaction of etcd takes the next main revision,
+//! and numbers its changes from 0. Gaps are only legitimate after a compaction, which removes old changes up to a given
+//! revision.
 
 use super::alarm::Alarms;
 use super::change::{KeyChange, Revision};

@@ -13,7 +13,8 @@ use crate::result::ContentFault;
 /// Longer lines are truncated to this length. Git stores references in files, whose paths have at most 4 KiB, so only
 /// the commit subject after a prerequisite can be longer.
 const MAX_LINE_BYTES: usize = 16 << 10;
-/// The most tips that are searched for in the pack. Each takes about 100 bytes of memory.
+/// A *tip* is an object that a reference points to. At most this many tips are searched for in the pack. Each takes
+/// about 100 bytes of memory.
 const MAX_TIPS: usize = 1 << 20;
 
 /// An object that a reference points to.

@@ -18,8 +18,8 @@ use crate::checksums::{ChecksumAlgorithms, ChecksumHasher};
 const MAX_KEPT_BYTES: usize = 32 << 20;
 /// Larger objects are not kept.
 const MAX_OBJECT_BYTES: u64 = 1 << 20;
-/// The search gives up when the decompressed objects exceed this multiple of the pack's size plus `RATIO_AFTER_BYTES`.
-/// The limit is relative because an archive can hold thousands of small bundles.
+/// The search gives up when the decompressed objects exceed `MAX_RATIO * pack size + RATIO_AFTER_BYTES`. The limit is
+/// relative because an archive can hold thousands of small bundles.
 const MAX_RATIO: u64 = 100;
 const RATIO_AFTER_BYTES: u64 = 16 << 20;
 /// The most commits whose parents are searched for. Each takes about 20 bytes of memory. Linux has 1.4 million.
@@ -363,6 +363,8 @@ impl ObjectSearch {
         }
 
         let count = self.wanted.len();
+        // A wanted object could be one of the files without a computed name. But a branch points to a commit, and the
+        // names of all commits are known.
         let is_certain = !self.has_unknown_files || self.wanted.values().any(|tip| tip.is_branch);
         let lacks_parents = self.history.is_some_and(|history| !history.missing.is_empty());
         Ok(match self.wanted.into_iter().min_by_key(|(_, tip)| tip.offset) {

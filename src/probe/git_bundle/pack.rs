@@ -25,8 +25,8 @@ pub(super) struct PackReader {
 }
 
 impl PackReader {
-    /// Creates a reader for the pack that follows `header`. It takes the header's tips, which are the objects that
-    /// the bundle's branches and tags point to, in order to search for them in the pack.
+    /// Creates a reader for the pack that follows `header`. It moves the tips out of `header`, and searches the pack
+    /// for them. The tips are the objects that the bundle's branches and tags point to.
     pub(super) fn new(header: &mut BundleHeader) -> Self {
         let (format, tips) = (header.format, std::mem::take(&mut header.tips));
         let is_complete = header.prerequisites == 0 && header.filter.is_none();

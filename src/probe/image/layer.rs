@@ -1,7 +1,8 @@
 //! The probe `image-layer` reads a layer of a container image the way an engine (Docker or containerd) unpacks it.
 //!
-//! A layer is a tar, which is usually compressed. Several layers are unpacked in parallel. Registries store other
-//! files in the same way as layers, so a fault is only reported later, if an image turns out to refer to the layer.
+//! A layer is a tar, which is usually compressed. Several layers are unpacked in parallel. A registry stores layers in
+//! the same way as other files, so a member may turn out not to be a layer. Its faults are therefore only reported at
+//! the end, and only if an image refers to it.
 //!
 //! ```text
 //! update ──► queue ──► thread: open_in_parallel ──► SHA-256 ──► walk_tar ──► LayerContent
@@ -198,8 +199,8 @@ impl LayerReader {
         if self.threads == 1 {
             self.layer.wait();
         }
-        // The layer may still be unpacking. The budget is told how to wait for it, so that the work is charged at the
-        // same point however many threads there are.
+        // The layer may still be unpacking. The budget gets a function that waits for the layer. It can then charge the
+        // work at the same point, whatever the number of threads is.
         let layer = Arc::clone(&self.layer);
         self.limits.budget().continue_in_background(move || _ = layer.wait());
         self.layer
@@ -237,8 +238,8 @@ static TAKEN_SLOTS: Mutex<usize> = Mutex::new(0);
 static SLOT_FREED: Condvar = Condvar::new();
 
 impl ThreadSlot {
-    /// Waits until fewer than `slots` are taken. This cannot deadlock, because the threads that hold slots either have
-    /// all their content already, or receive it from a thread other than the caller.
+    /// Waits until fewer than `slots` are taken. This cannot deadlock, because no holder of a slot waits for the
+    /// caller. A holder either has all its content already, or receives it from another thread.
     fn take(slots: usize) -> Self {
         let taken = TAKEN_SLOTS.lock().unwrap_or_else(PoisonError::into_inner);
         let mut taken = SLOT_FREED.wait_while(taken, |taken| *taken >= slots).unwrap_or_else(PoisonError::into_inner);
@@ -288,6 +289,7 @@ fn unpack(queue: Receiver<Bytes>, limits: &Limits, threads: usize) -> LayerConte
         Err(error) => return LayerContent::unread(error.to_string()),
     };
 
+    // `layers` are the envelope's reports on the compression of this image layer, one for each format.
     let mut findings = layers.iter().flat_map(|layer| &layer.findings);
     let first_error = findings.find(|finding| finding.severity == Severity::Error);
     let decoding_fault = first_error.map(|finding| {

@@ -86,7 +86,7 @@ enum Purpose {
     Refers(ReferenceId),
     /// The value is the size of the member that is referred to.
     RefersSize(ReferenceId),
-    /// The value makes a reference optional, unless it is empty.
+    /// A value that is not empty makes the reference optional.
     Unless(ReferenceId),
 }
 
@@ -293,8 +293,8 @@ impl UniqueValue {
             "" => ("content".to_owned(), document),
             pointer => (format!("value at {}", escaped_short(pointer.as_bytes())), self.text.as_bytes()),
         };
-        // Two definitions clash if both their name and their namespace are equal. Messages show the name, so the value,
-        // which may be a secret, is hashed and made part of the namespace instead.
+        // Two definitions clash if both their name and their namespace are equal. The value may be a secret, and
+        // messages show the name. So the value is not part of the name, and its hash is part of the namespace.
         let namespace = [directory, b"\0", blake3::hash(value).as_bytes()].concat();
         Definition { name, namespace, is_unique: true, ..Definition::default() }
     }

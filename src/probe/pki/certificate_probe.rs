@@ -329,6 +329,7 @@ impl CertificateChecker {
         report: &mut impl FnMut(&'static Code, Option<Severity>, String),
     ) {
         let mut has_mismatch = false;
+        // Whether a mismatch must be damage, rather than a signature by another key with the same name.
         let mut is_certain = false;
         let mut unsupported = None;
         let issuers = self.certificates.iter().map(|(_, other)| other).filter(|other| {
@@ -339,10 +340,10 @@ impl CertificateChecker {
                 SignatureCheck::Valid => return,
                 SignatureCheck::Invalid => {
                     has_mismatch = true;
-                    // A CA that renews its key keeps its name, and signs the new key with the old one.
-                    let may_be_renewed =
-                        !certificate.has_authority_key_id() && (index > 0 || !certificate.is_self_issued());
-                    is_certain |= certificate.authority_key_id_matches(issuer) == Some(true) || !may_be_renewed;
+                    // A CA that renews its key keeps its name, so the name alone does not prove that `issuer` made the
+                    // signature. It is enough for a self-issued first certificate, or one with an authority key ID.
+                    let is_first_and_self_issued = index == 0 && certificate.is_self_issued();
+                    is_certain |= certificate.has_authority_key_id() || is_first_and_self_issued;
                 }
                 SignatureCheck::Unsupported(reason) => unsupported = Some(reason),
             }
@@ -359,9 +360,9 @@ impl CertificateChecker {
         }
     }
 
-    /// Whether the certificate holds a CA's new key, signed with its old key. This lets clients that only know the old
-    /// key accept certificates from the new one. The new key is evidently intact if it has signed one of the earlier
-    /// certificates in the file.
+    /// Whether the certificate holds a CA's new key, signed with its old key. Clients that only know the old key can
+    /// then accept certificates that the new key has signed. The new key is evidently intact if it has signed one of
+    /// the earlier certificates in the file.
     fn is_cross_signed(&self, index: usize, certificate: &Certificate) -> bool {
         let mut earlier = self.certificates.iter().take(index).map(|(_, earlier)| earlier);
         certificate.is_self_issued()

@@ -29,7 +29,7 @@ const MAX_ITERATIONS: u32 = 10_000_000;
 pub enum DecryptionError {
     /// The structure around the encrypted key is invalid.
     Damaged,
-    /// A cipher or key derivation that the engine does not use.
+    /// The key uses a cipher or key derivation that Docker does not use.
     Unsupported,
     /// The password is wrong, or the encrypted key is damaged.
     WrongPassword,
@@ -122,7 +122,7 @@ impl<'a> Pbes2<'a> {
             .iter()
             .try_fold(0_u32, |sum, digit| sum.checked_mul(256)?.checked_add(u32::from(*digit)))
             .filter(|count| (1..=MAX_ITERATIONS).contains(count));
-        // A key length or another hash function can follow, but the engine writes neither.
+        // A key length or another hash function can follow, but Docker writes neither.
         let has_defaults = derivation.peek().is_none() && iv.len() == AES_BLOCK_BYTES;
         match iterations {
             Some(iterations) if has_defaults => Ok(Some(Self { salt, iterations, iv, ciphertext })),

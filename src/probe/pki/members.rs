@@ -106,9 +106,8 @@ pub fn check_directories(
                 if issuer_certificates.is_empty() {
                     continue;
                 }
-                if !budget
-                    .spend(chain.len().saturating_add(issuer_certificates.len()).min(MAX_SIGNATURE_CHECKS), &mut faults)
-                {
+                let comparisons = chain.len().saturating_add(issuer_certificates.len()).min(MAX_SIGNATURE_CHECKS);
+                if !budget.spend(comparisons, &mut faults) {
                     return faults;
                 }
                 let outcome = check_issuer(chain, issuer_certificates);
@@ -132,8 +131,9 @@ pub fn check_issued(
     for certificate in certificates {
         let chain = certificates_in(&certificate.result.evidence);
         let Some(first) = chain.first() else { continue };
-        let issuer = first.issuer();
-        if !named.is_empty() && !named.iter().any(|name| issuer.contains(name)) {
+        let issuer_name = first.issuer();
+        let is_selected = named.is_empty() || named.iter().any(|name| issuer_name.contains(name));
+        if !is_selected {
             continue;
         }
         let mut best_fault = None;
@@ -141,14 +141,14 @@ pub fn check_issued(
             if !budget.spend(1, &mut faults) {
                 return faults;
             }
-            let issuers = certificates_in(&issuer.result.evidence);
-            let fault = fault(certificate, check_issuer(chain, issuers), &code::CERTIFICATE_NOT_ISSUED, issuer);
+            let candidates = certificates_in(&issuer.result.evidence);
+            let fault = fault(certificate, check_issuer(chain, candidates), &code::CERTIFICATE_NOT_ISSUED, issuer);
             if fault.is_none() {
                 best_fault = None;
                 break;
             }
             // If no issuer matches, the fault about one that at least has the right name is the most useful.
-            if best_fault.is_none() || issuers.iter().any(|candidate| first.issuer_name_matches(candidate)) {
+            if best_fault.is_none() || candidates.iter().any(|candidate| first.issuer_name_matches(candidate)) {
                 best_fault = fault;
             }
         }

@@ -101,7 +101,8 @@ struct ChainSearch<'a> {
 
 impl<'a> ChainSearch<'a> {
     /// Whether a chain leads from `certificate` to one of the issuers. `used` marks the intermediates that have been
-    /// tried. `cas_below` counts the CAs in the chain so far. As in a path length, self-issued ones are not counted.
+    /// tried. `cas_below` counts the CAs in the chain so far. Self-issued CAs are not counted, because X.509's limit on
+    /// the path length ignores them.
     fn reaches_issuer(
         &mut self,
         certificate: &'a Certificate,

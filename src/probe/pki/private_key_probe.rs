@@ -223,7 +223,8 @@ fn parse_legacy_encrypted(block: &PemBlock<'_>, dek_info: Option<&str>) -> Resul
     let block_bytes: usize = if cipher.starts_with("DES") { 8 } else { 16 };
     let is_iv_valid = iv.len() == block_bytes.saturating_mul(2) && iv.bytes().all(|byte| byte.is_ascii_hexdigit());
     let is_padded = block.der.len().checked_rem(block_bytes) == Some(0);
-    if cipher.ends_with("CBC") && !(is_padded && is_iv_valid) {
+    let fits_cbc = is_padded && is_iv_valid;
+    if cipher.ends_with("CBC") && !fits_cbc {
         let message = format!("{} encrypted bytes do not match the DEK-Info header", block.der.len());
         return Err(DerError::new(0, message));
     }

@@ -16,7 +16,8 @@ const DATABASE_COLUMNS: std::ops::RangeInclusive<u16> = 12..=24;
 /// A row of `pg_database` or `pg_class`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CatalogRow {
-    /// For a database, its OID. For a table, the number of its file, or 0 if that number is in `pg_filenode.map`.
+    /// For a database, its OID, the number by which PostgreSQL identifies an object. For a table, the number of its
+    /// file, or 0 if that number is in `pg_filenode.map`.
     pub number: u32,
     /// The OID of a table.
     pub table: u32,
@@ -26,7 +27,7 @@ pub struct CatalogRow {
     pub space: u32,
     /// The size of a table in pages, as the server last measured it.
     pub pages: u32,
-    /// Whether this is an index or a sequence. These have a page from the moment they are created.
+    /// Whether this is an index or a sequence. Both have at least one page from the moment they are created.
     pub is_never_empty: bool,
 }
 

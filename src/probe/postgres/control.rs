@@ -35,8 +35,8 @@ const REDO: usize = 40;
 const TIMELINE: usize = 48;
 /// Every server writes this number to record its floating-point format.
 ///
-/// It serves as an anchor here. Its offset depends on the version (200 in PostgreSQL 11, 208 in 12 to 18, and 216 in
-/// 19), but the fields around it keep their distance from it.
+/// The number serves as an anchor for finding other fields. Its offset depends on the version (200 in PostgreSQL 11,
+/// 208 in 12 to 18, and 216 in 19), but its distance to the fields around it is always the same.
 const FLOAT_FORMAT: f64 = 1_234_567.0;
 const FLOAT_FORMAT_AT: std::ops::RangeInclusive<usize> = 192..=256;
 /// The distance back from the anchor to the WAL position that a standby must reach before its files are consistent.
@@ -51,7 +51,8 @@ const SHUT_DOWN: u32 = 1;
 /// The state `DB_SHUTDOWNED_IN_RECOVERY` of a stopped standby.
 const SHUT_DOWN_STANDBY: u32 = 2;
 
-/// The offsets at which the CRC-32C is searched. It covers all bytes before it, and is at 288 in PostgreSQL 13 to 17.
+/// The offsets at which the CRC-32C is searched, because its position depends on the version. It is at 288 in
+/// PostgreSQL 13 to 17. The checksum covers all bytes before itself.
 const CHECKSUMS: std::ops::RangeInclusive<usize> = 200..=400;
 
 fn check(path: &[u8], bytes: &[u8], result: &mut ProbeResult) {

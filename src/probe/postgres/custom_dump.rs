@@ -80,8 +80,8 @@ struct CustomDumpProbe {
     /// The start of an item that is not complete yet. An item is the header, an entry, or another unit that is parsed
     /// at once.
     pending: Vec<u8>,
-    /// Parsing is retried when `pending` has this length. It doubles on each attempt, which keeps the total work
-    /// linear.
+    /// Parsing is retried when `pending` has this length. The length doubles on each attempt, which keeps the total
+    /// work linear.
     needed: usize,
     max_item_bytes: usize,
     max_blocks: u64,

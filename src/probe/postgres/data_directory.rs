@@ -174,7 +174,7 @@ impl<'a> DataDirectories<'a> {
     /// Checks the WAL that the server replays when it starts, unless a manifest already covers it.
     fn check_start_wal(&self, disk: &Disk<'a>, path: &[u8], data: &DataDirectory<'a>, faults: &mut Faults) {
         // If there is a label, the server takes the start position from it instead of from the control file.
-        let (source, wal, has_archive) = match (data.label, data.control) {
+        let (source, wal, has_wal_archive) = match (data.label, data.control) {
             (Some(label), _) => (label.source, label.wal, data.has_wal_archive),
             (None, Some(Control { source, wal: Some(wal), .. })) => (source, wal, false),
             _ => return,
@@ -183,14 +183,14 @@ impl<'a> DataDirectories<'a> {
         if is_in_manifest {
             return;
         }
-        let is_start_valid = check_start(disk, path, source, wal, has_archive, faults);
+        let is_start_valid = check_start(disk, path, source, wal, has_wal_archive, faults);
 
         // The backup of a primary server also needs the WAL up to the record that marks the end of the backup.
         let needs_end = data.label.is_some_and(|label| !label.is_of_standby);
         if is_start_valid && needs_end && !disk.wal(path).iter().any(|segment| segment.ends_backup(wal.range.start)) {
             let message = "the WAL ends before the end of the backup, and the server refuses to start without the \
                            rest; copy pg_wal again after pg_backup_stop";
-            add_missing_wal(faults, source, message.to_owned(), has_archive);
+            add_missing_wal(faults, source, message.to_owned(), has_wal_archive);
         }
     }
 
@@ -216,37 +216,49 @@ impl<'a> DataDirectories<'a> {
         let pg_tblspc = inside(path, "pg_tblspc");
         for (number, target) in tablespace_targets(disk, &pg_tblspc, map).into_iter().take(MAX_TABLESPACES) {
             if let Some(tables) = find_tablespace(disk, path, number, target) {
-                // If there is a map, this directory may only be the place where an inner archive is extracted.
-                if data.label.is_some() && map.is_empty() && tables.starts_with(&pg_tblspc) {
-                    let message = format!(
-                        "pg_tblspc/{number} is a folder, as `tar --dereference` packs it, and the server refuses to \
-                         start from a backup with one: move it elsewhere after the restore, and make a link to it"
-                    );
-                    faults.add_for(source, &code::POSTGRES_FOLDER, message);
+                // If there is a map, `pg_tblspc/NUMBER` may only be the place where an inner archive is extracted.
+                // Without a map, it really is a directory instead of a link.
+                let is_dereferenced = map.is_empty() && tables.starts_with(&pg_tblspc);
+                if data.label.is_some() && is_dereferenced {
+                    report_dereferenced_tablespace(number, source, faults);
                 }
                 spaces.insert(number, tables);
-                continue;
+            } else if map.is_empty() {
+                check_tablespace_link(archive, number, target, source, faults);
+            } else {
+                self.check_tablespace_archive(archive, number, source, faults);
             }
-
-            let shown = escaped_short(target);
-            let problem = match archive.has_sibling(&number.to_string()) {
-                Some(true) => continue,
-                _ if map.is_empty() && target.is_empty() => continue,
-                _ if map.is_empty() => format!("pg_tblspc/{number} leads to /{shown}, which was not packed"),
-                // The map is in an inner archive, so the tablespace should be another inner archive.
-                _ if !source.path.ends_with(TABLESPACE_MAP.as_bytes()) => format!("{number}.tar was not packed"),
-                Some(false) if self.manifest_wal.is_none() => format!("{number}.tar is not beside this archive"),
-                Some(false) => continue,
-                None => {
-                    let message =
-                        format!("tablespace {number} is not here: a restore needs {number}.tar of the same backup");
-                    faults.add_for(source, &code::POSTGRES_UNDECIDED, message);
-                    continue;
-                }
-            };
-            faults.add_for(source, &code::POSTGRES_FOLDER, format!("tablespace is missing: {problem}"));
         }
         spaces
+    }
+
+    /// Reports a tablespace that was not found, in a backup with a `tablespace_map`. Such a backup should have the
+    /// tablespace in `NUMBER.tar`. `map_source` is the member that holds the map.
+    fn check_tablespace_archive(
+        &self,
+        archive: &ArchiveFiles,
+        number: u32,
+        map_source: &MemberEvidence,
+        faults: &mut Faults,
+    ) {
+        let is_map_in_inner_archive = !map_source.path.ends_with(TABLESPACE_MAP.as_bytes());
+        match archive.has_sibling(&number.to_string()) {
+            Some(true) => {}
+            // The tablespace should be another inner archive.
+            _ if is_map_in_inner_archive => {
+                report_missing_tablespace(&format!("{number}.tar was not packed"), map_source, faults);
+            }
+            // A manifest states which archives the backup needs, so they are not checked here.
+            Some(false) if self.manifest_wal.is_some() => {}
+            Some(false) => {
+                report_missing_tablespace(&format!("{number}.tar is not beside this archive"), map_source, faults);
+            }
+            None => {
+                let message =
+                    format!("tablespace {number} is not here: a restore needs {number}.tar of the same backup");
+                faults.add_for(map_source, &code::POSTGRES_UNDECIDED, message);
+            }
+        }
     }
 
     /// Reports each data directory that lacks its control file. If the archive has no control file at all, the rules
@@ -309,13 +321,42 @@ impl<'a> DataDirectory<'a> {
     }
 }
 
+/// Reports a tablespace that was not found, in a backup without a `tablespace_map`. `target` is the path that its link
+/// in `pg_tblspc` leads to. An empty `target` is unknown, and is not reported.
+fn check_tablespace_link(
+    archive: &ArchiveFiles,
+    number: u32,
+    target: &[u8],
+    source: &MemberEvidence,
+    faults: &mut Faults,
+) {
+    let has_own_archive = archive.has_sibling(&number.to_string()) == Some(true);
+    if has_own_archive || target.is_empty() {
+        return;
+    }
+    let problem = format!("pg_tblspc/{number} leads to /{}, which was not packed", escaped_short(target));
+    report_missing_tablespace(&problem, source, faults);
+}
+
+fn report_missing_tablespace(problem: &str, source: &MemberEvidence, faults: &mut Faults) {
+    faults.add_for(source, &code::POSTGRES_FOLDER, format!("tablespace is missing: {problem}"));
+}
+
+fn report_dereferenced_tablespace(number: u32, source: &MemberEvidence, faults: &mut Faults) {
+    let message = format!(
+        "pg_tblspc/{number} is a folder, as `tar --dereference` packs it, and the server refuses to \
+         start from a backup with one: move it elsewhere after the restore, and make a link to it"
+    );
+    faults.add_for(source, &code::POSTGRES_FOLDER, message);
+}
+
 /// Checks the WAL that a server reads first, and returns whether it is there and valid.
 fn check_start(
     disk: &Disk<'_>,
     directory: &[u8],
     source: &MemberEvidence,
     wal: &StartWal,
-    has_archive: bool,
+    has_wal_archive: bool,
     faults: &mut Faults,
 ) -> bool {
     let problems = check_wal(&[wal.range], disk.wal(directory));
@@ -324,7 +365,7 @@ fn check_start(
         if code == &code::POSTGRES_WAL_MISSING {
             let file = escaped_short(wal.file.as_bytes());
             let message = format!("WAL segment {file} is missing, and the server starts from it");
-            add_missing_wal(faults, source, message, has_archive);
+            add_missing_wal(faults, source, message, has_wal_archive);
         } else {
             faults.add_for(source, code, message);
         }
@@ -333,9 +374,9 @@ fn check_start(
 }
 
 /// Reports missing WAL. This is only a warning if the server has a WAL archive, from which it can fetch the WAL.
-fn add_missing_wal(faults: &mut Faults, source: &MemberEvidence, message: String, has_archive: bool) {
-    let advice = if has_archive { "; restore it from the WAL archive that the settings name" } else { "" };
-    let severity = has_archive.then_some(Severity::Warning);
+fn add_missing_wal(faults: &mut Faults, source: &MemberEvidence, message: String, has_wal_archive: bool) {
+    let advice = if has_wal_archive { "; restore it from the WAL archive that the settings name" } else { "" };
+    let severity = has_wal_archive.then_some(Severity::Warning);
     faults.add_with_severity(source, &code::POSTGRES_WAL_MISSING, severity, message + advice);
 }
 
@@ -407,8 +448,8 @@ fn tablespace_targets<'a>(disk: &Disk<'a>, pg_tblspc: &[u8], map: &'a [(u32, Str
 
 /// Searches the archive for a tablespace, and returns the path of its version directory, such as `ts/PG_16_202307071`.
 fn find_tablespace(disk: &Disk<'_>, data_directory: &[u8], number: u32, target: &[u8]) -> Option<Vec<u8>> {
-    // The archive may start at any parent directory of the target, or may have been made from a copy. So each suffix of
-    // the target is tried at the root of the archive, inside the data directory, and next to it.
+    // The archive may hold only the end of `target`, such as `space` for `/srv/space`. So each suffix of `target` is
+    // tried in three places: at the root of the archive, inside the data directory, and next to the data directory.
     let mut candidates = vec![inside(data_directory, &format!("pg_tblspc/{number}"))];
     for suffix in path_suffixes(target).take(MAX_PATH_PARTS).filter(|suffix| !suffix.is_empty()) {
         candidates.push(suffix.to_vec());

@@ -169,9 +169,9 @@ impl<'a> CatalogCheck<'_, 'a> {
         let sizes: Vec<u64> = files.filter_map(|found| found.file.size).collect();
         let bytes = sizes.iter().copied().fold(0, u64::saturating_add);
 
-        // The page count in `pg_class` is normally an estimate. It is a lower bound once VACUUM has run, which is
-        // recognised by the visibility map (`FILE_vm`) that VACUUM writes. A table that is emptied later gets new
-        // files.
+        // The page count in `pg_class` is normally an estimate. Once VACUUM has run, the count is a lower bound.
+        // Emptying the table later does not change that, because the table then gets new files. VACUUM writes a
+        // visibility map (`FILE_vm`), which shows that it has run.
         let visibility_map_bytes = self.disk.file(&[file, b"_vm"].concat()).and_then(|map| map.file.size);
         let is_vacuumed = visibility_map_bytes.is_some_and(|bytes| bytes > 0);
         let has_too_few_pages = is_vacuumed && bytes / PAGE_BYTES < u64::from(table.pages);

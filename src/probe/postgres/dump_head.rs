@@ -15,7 +15,7 @@ pub(super) struct DumpHeader<'b> {
     pub(super) version: u8,
     /// The width of file offsets in this dump.
     pub(super) offset_bytes: usize,
-    /// The algorithm: 0 is none, 1 gzip, 2 lz4, 3 Zstandard.
+    /// The algorithm: 0 is none, 1 gzip, 2 lz4, 3 Zstandard. Older dumps can also have -1, which means gzip.
     pub(super) compression: i64,
     /// The name of the database, the version of the server, and the version of `pg_dump`.
     names: [Option<&'b [u8]>; 3],
@@ -37,7 +37,8 @@ impl<'b> DumpHeader<'b> {
             return Some(Err("invalid header".to_owned()));
         }
 
-        // Before PostgreSQL 16 (format 1.15), this field was the gzip level, so any positive value means gzip.
+        // Before PostgreSQL 16 (format 1.15), this field was the gzip level. The levels 1 to 9 become 1 here. The
+        // default level, -1, is kept, and `RowsDecoder` also takes it for gzip.
         let compression = if version >= 15 { i64::from(fields.byte()?) } else { fields.number()?.min(1) };
 
         // The time of the dump has seven fields: second, minute, hour, day, month, year since 1900, and daylight saving

@@ -102,8 +102,8 @@ impl<'t> Toc<'t> {
             // Assume that there are rows. The sizes of the data files later show whether that is true.
             restored.has_rows |= entry.kind == b"TABLE DATA";
             let file = fields.text()?.filter(|name| !name.is_empty());
-            // The entry for large objects names a file that does not exist. The dump has a list of large objects
-            // instead, which in turn names their files.
+            // The entry for large objects names a file that does not exist. The dump has a `blobs….toc` instead, which
+            // lists the files of the large objects.
             if entry.kind != b"BLOBS" {
                 files.extend(file.map(Cow::Borrowed));
             } else if header.version < 16 {

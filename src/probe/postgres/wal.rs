@@ -160,11 +160,11 @@ impl WalReader {
         if is_big_endian {
             return Err("it is of a machine with another byte order, which is not supported".to_owned());
         }
-        if !is_magic(header.magic)
-            || header.flags & HAS_LONG_HEADER == 0
-            || !SEGMENT_BYTES.contains(&segment_bytes)
-            || !PAGE_BYTES.contains(&page_bytes)
-        {
+        let is_segment = is_magic(header.magic)
+            && header.flags & HAS_LONG_HEADER != 0
+            && SEGMENT_BYTES.contains(&segment_bytes)
+            && PAGE_BYTES.contains(&page_bytes);
+        if !is_segment {
             return Err("not a WAL segment".to_owned());
         }
 
@@ -184,7 +184,7 @@ impl WalReader {
     fn read_page(&mut self, page: &[u8]) {
         let position = self.position;
         self.position = position.saturating_add(to_u64(page.len()));
-        // After a switch record, the rest of the segment is unused, and its pages have no headers.
+        // A switch record ends a segment early. The rest of the segment is unused, and its pages have no headers.
         if self.chain.is_switched() {
             return;
         }

@@ -37,7 +37,7 @@ fn check_range(range: WalRange, segments: &[&WalSegment]) -> Result<(), (&'stati
         let damaged = |problem: &str| Err((code, format!("{needed}, but {}: {problem}", segment.name)));
         let end = segment.start.saturating_add(segment.bytes);
 
-        // The result is `None` if there is no open record, or if it continues beyond this segment.
+        // `tail_is_valid` is `None` if there is no open record, or if it continues beyond this segment.
         let tail_is_valid = open_record.as_mut().and_then(|record| record.continue_with(&segment.tail));
         if tail_is_valid == Some(false) {
             return damaged("the record that begins in the segment before it has a wrong CRC");

@@ -127,7 +127,8 @@ impl MaybeEncrypted {
     fn decrypt_start(&self, key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         match self {
             Self::Secretbox { nonce, ciphertext } => {
-                // Encrypting zeros yields the key stream, which decrypts the ciphertext by XOR.
+                // The library refuses to decrypt a part of a message. But encrypting zeros yields the key stream, which
+                // decrypts the ciphertext by XOR. The authentication tag comes first in both, and is dropped.
                 let cipher = <XSalsa20Poly1305 as OlderKeyInit>::new_from_slice(key).ok()?;
                 let mut start = Zeroizing::new(cipher.encrypt(nonce.into(), [0; START_BYTES].as_slice()).ok()?);
                 start.iter_mut().zip(ciphertext).for_each(|(stream, byte)| *stream ^= byte);

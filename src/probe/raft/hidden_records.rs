@@ -10,7 +10,8 @@ use super::frames::{ENTRY, RecordHeader, STATE, split_length};
 use super::protobuf::{FieldValue, ProtobufFields};
 
 const ALIGNMENT: u64 = 8;
-/// This many bytes hold a length field, the header of a record, and either a hard state or the start of an entry.
+/// This many bytes hold a length field, the header of a record, and either the start of an entry or a hard state
+/// (Raft's term, vote and commit index).
 const WINDOW_BYTES: usize = 96;
 
 /// Searches the data after the end of the log.

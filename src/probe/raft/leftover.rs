@@ -1,4 +1,5 @@
-//! Recognises the files that Docker leaves in the directory of the WAL files. They show whether it stopped normally.
+//! Recognises the files that Docker leaves in the directory of the WAL files. They show whether Docker stopped
+//! normally.
 
 use super::file_name::{self, WalName};
 use crate::evidence::Evidence;
@@ -8,9 +9,9 @@ use crate::result::ProbeResult;
 /// A file in the WAL directory that is not part of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leftover {
-    /// `0.tmp` or `1.tmp`: space for the next WAL file. The engine removes it when it stops normally.
+    /// `0.tmp` or `1.tmp`: space for the next WAL file. Docker removes this file during a normal stop.
     Preallocated,
-    /// `<name>.wal.broken`: a copy of the WAL file from which the engine removed a partly written record.
+    /// `<name>.wal.broken`: a copy of the WAL file from which Docker removed a partly written record.
     Repaired(WalName),
 }
 
@@ -24,7 +25,7 @@ impl Leftover {
     }
 }
 
-/// Reports the file without reading its content, which the engine never uses again.
+/// Reports the file without reading its content, which Docker never uses again.
 impl Probe for Leftover {
     fn update(&mut self, _bytes: &[u8]) {}
 

@@ -75,7 +75,8 @@ pub fn check_node<M: Copy>(files: &NodeFiles<'_, M>, unlock_keys: &[Secret]) -> 
 /// Returns the newest of the snapshots that the server would read.
 ///
 /// etcd writes a snapshot first and then records it in the log, and it ignores snapshots that are not recorded.
-/// SwarmKit, whose snapshots are encrypted, works in the opposite order and reads every snapshot.
+/// SwarmKit works in the opposite order, and reads every snapshot. A snapshot of SwarmKit is recognised by its
+/// encryption.
 fn newest_usable_snapshot<'a, M: Copy>(
     snapshots: &[(M, &'a RaftSnapshot)],
     logs: &[(M, &WalFile)],
@@ -125,7 +126,7 @@ struct NodeCheck<'a, M> {
 }
 
 impl<M: Copy> NodeCheck<'_, M> {
-    /// Returns the WAL files that Docker reads. It begins with the last file that starts at or before the snapshot.
+    /// Returns the WAL files that Docker reads. Docker begins with the last file that starts at or before the snapshot.
     fn select_needed<'b, 'c>(&mut self, sorted: &'b [(M, &'c WalFile)]) -> &'b [(M, &'c WalFile)] {
         let Some(&(first_member, first_file)) = sorted.first() else { return &[] };
         let start_index = |file: &WalFile| file.name.map_or(0, |name| name.index);
@@ -259,7 +260,7 @@ impl<M: Copy> NodeCheck<'_, M> {
                 self.faults.add(member, &code::RAFT_LOG_MISSING, message.to_owned());
             }
             FileEnd::Clean { has_free_space: false } => {
-                // Docker truncates a file when it repairs it, so missing free space is expected in that case.
+                // A repair by Docker truncates the file, so missing free space is expected in that case.
                 let is_repaired = match (leftovers, file.name) {
                     (Some(leftovers), Some(name)) => leftovers.contains(&Leftover::Repaired(name)),
                     _ => false,
@@ -283,7 +284,7 @@ impl<M: Copy> NodeCheck<'_, M> {
         }
     }
 
-    /// Whether the swarm certainly has no other manager. Such a manager commits each entry at once.
+    /// Whether the swarm certainly has no other manager. A manager that is alone commits each entry at once.
     fn has_one_manager(&self, files: &[(M, &WalFile)]) -> bool {
         let last_change = files.iter().map(|(_, file)| file.last_membership_change).max().unwrap_or_default();
         match self.snapshot {

@@ -8,8 +8,8 @@ use super::encryption::MaybeEncrypted;
 use super::extend;
 use super::protobuf::{FieldValue, ProtobufFields};
 
-/// The size of the kept start and end. The start must cover the fields before the ciphertext and its first bytes. The
-/// end must cover the nonce and the metadata.
+/// The size of the kept start and end. The start must cover the first bytes of the ciphertext, and the fields before
+/// them. The end must cover the nonce and the metadata.
 const EXCERPT_BYTES: usize = 16 << 10;
 
 pub(super) struct ContentCollector {
@@ -145,7 +145,7 @@ fn count_voters(members: &[u8]) -> Option<u64> {
         match (field, value) {
             (1, FieldValue::Number(_)) => count = count.saturating_add(1),
             (1, FieldValue::Bytes(packed)) => {
-                // Each packed number ends with the only one of its bytes whose top bit is clear.
+                // Only the last byte of a number has its top bit clear, so counting these bytes counts the numbers.
                 let numbers = packed.iter().filter(|byte| **byte & 0x80 == 0).count();
                 count = count.saturating_add(to_u64(numbers));
             }

@@ -120,7 +120,8 @@ impl SwarmStore {
     /// Fails if the snapshot is damaged or encrypted with another key.
     pub fn add_snapshot(&mut self, file: &[u8]) -> Result<(), String> {
         let damaged = |Malformed| "the snapshot is damaged".to_owned();
-        // The file is etcd's `snappb.Snapshot`. It wraps a `raftpb.Snapshot`, which wraps SwarmKit's encrypted one.
+        // The file is etcd's `snappb.Snapshot`. Its `content` is a `raftpb.Snapshot`. The `record` in that message is
+        // SwarmKit's encrypted snapshot.
         let content = bytes_field(file, 2).map_err(damaged)?;
         let record = bytes_field(content, 1).map_err(damaged)?;
         let metadata = bytes_field(content, 2).map_err(damaged)?;

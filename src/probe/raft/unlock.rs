@@ -43,8 +43,8 @@ impl From<DecryptionError> for UnlockError {
 /// Returns the content of `key_file` (`swarm-node.key`) without encryption, or `None` if it is not encrypted. The
 /// unlock keys are tried in turn.
 ///
-/// The header `kek-version` is reset to 0, its value without autolock. Docker refuses a different key that has the same
-/// version, so the reset allows autolock to be turned on again.
+/// The header `kek-version` is reset to 0, its value without autolock. When autolock is turned on again, Docker creates
+/// a new unlock key. It refuses that key if the file already has the same version number, and the reset prevents this.
 ///
 /// # Errors
 /// See [`UnlockError`].

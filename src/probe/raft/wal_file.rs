@@ -60,7 +60,8 @@ pub struct WalFile {
     pub(super) first: Option<u64>,
     /// The index of the last entry. If the file has none, it is the index of the last entry before the file.
     pub(super) last: u64,
-    /// The gaps that a snapshot from the leader fills, each as the indices of the entries before and after it.
+    /// A manager that has fallen behind receives a snapshot instead of the entries that it missed, which leaves a gap.
+    /// Each item holds the indices of the entries before and after one gap.
     pub(super) gaps: VecDeque<(u64, u64)>,
     /// Index and term of each snapshot that the log records.
     pub(super) snapshots: VecDeque<(u64, u64)>,

@@ -262,7 +262,8 @@ impl ReferenceGraph {
             if let Some(layer) = layer {
                 index_by_layer.insert((layer, code.id), reported.len());
             }
-            // Only an image for `docker load` depends on one particular engine.
+            // An image for `docker load` must work in Docker. For any other image, it is enough that one engine accepts
+            // it.
             let other_engine_suffices =
                 code == &code::IMAGE_LAYER_REFUSED && manifest.needed_by != NeededBy::DockerLoad;
             let is_warning = other_engine_suffices || docker_accepts || manifest.needed_by == NeededBy::Unknown;

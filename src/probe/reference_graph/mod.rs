@@ -314,8 +314,8 @@ impl ReferenceGraph {
     /// the same problem are returned as one, with the highest severity among them. At most `max_problems` of each kind
     /// are returned, and the last of them states the number of [further](BrokenReference::further) ones.
     ///
-    /// # Errors
-    /// Returns a fault if a limit was reached, because a name that was not kept or read looks like a missing one.
+    /// # Errors Returns a fault if a limit was reached, because the graph then lacks names, and they would wrongly
+    /// appear to be missing from the archive.
     pub fn finish(mut self, max_problems: usize) -> Result<Vec<BrokenReference>, ContentFault> {
         let unchecked = |message| ContentFault { code: &code::LIMIT_REACHED, severity: None, message, offset: None };
         if self.has_unread_member {

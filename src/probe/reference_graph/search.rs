@@ -1,7 +1,8 @@
 //! Follows all needed references, and finds broken ones.
 //!
-//! The search starts at the roots, which are the references without a parent. It handles one scope at a time, together
-//! with everything that the roots of that scope lead to. Its memory therefore does not grow with the number of scopes.
+//! The search starts at the roots, which are the references without a parent. It handles one scope, such as a
+//! repository, at a time, and follows everything that the roots of that scope lead to. Its memory therefore does not
+//! grow with the number of scopes.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -14,8 +15,8 @@ use super::first_problems::FirstProblems;
 use super::{Edge, EdgeKind, NO_SIZE, NONE, NameId, ReferenceGraph, link_key};
 use crate::evidence::Need;
 
-/// The steps that the search may take for each item that the limit allows. It needs several, because it follows a
-/// manifest once for each repository that has it.
+/// The steps that the search may take for each item that the limit allows. The search needs several, because it follows
+/// a manifest again for each repository that contains the manifest.
 const STEPS_PER_REFERENCE: u64 = 16;
 
 /// The severities of broken references, in ascending order. `None` stands for the default of the finding code.
@@ -180,7 +181,8 @@ impl<'g> ReferenceSearch<'g> {
     fn problem_anywhere(&self, id: EdgeId) -> Option<Problem> {
         let (edge, kind) = self.graph.edge(id)?;
         let name = self.graph.names.get(to_usize(edge.target))?;
-        if !name.is_defined || kind.must_be_manifest && !name.is_manifest {
+        let is_wrong_kind = kind.must_be_manifest && !name.is_manifest;
+        if !name.is_defined || is_wrong_kind {
             return Some(Problem::Missing);
         }
         let is_wrong_size = edge.size != NO_SIZE && name.size != NO_SIZE && edge.size != name.size;
@@ -237,7 +239,8 @@ impl<'g> ReferenceSearch<'g> {
             let is_incomplete = match kind.need {
                 Need::Required => true,
                 Need::Optional => false,
-                // A missing alternative may never have been copied, but this one is present and incomplete.
+                // An alternative that is missing altogether is tolerated below, because it may never have been copied.
+                // This alternative is present but incomplete, which is damage.
                 Need::Alternative if incomplete.contains(target) => true,
                 Need::Alternative => {
                     let intact = intact_alternatives.entry(*parent).or_insert_with(|| self.count_alternatives(*parent));

@@ -61,7 +61,8 @@ impl Probe for IdBlobProbe {
     fn finish(self: Box<Self>) -> ProbeResult {
         let Self { mut result, name, content } = *self;
         let bytes = content.bytes;
-        // The tags that refer to the image are in the backup of the metadata.
+        // The tags that refer to the image are in the backup of the metadata, so it is unknown whether the image is
+        // needed. The references and faults of a manifest are therefore discarded.
         let mut content_result = ProbeResult::default();
         let (_, part) = content.finish("", NeededBy::Unknown, &mut content_result, &mut Vec::new());
         result.unpacked_bytes = content_result.unpacked_bytes;

@@ -54,7 +54,8 @@ const CONFIG_TYPES: &[&str] =
     &["application/vnd.docker.container.image.v1+json", "application/vnd.oci.image.config.v1+json"];
 const ARTIFACT_TYPE: &str = "application/vnd.oci.artifact.manifest.v1+json";
 
-/// containerd does not look for compression in a layer of this type.
+/// The media type of an uncompressed layer. containerd trusts it, and fails on a layer that is compressed after all.
+/// Layers of this type are therefore recorded in `declared_uncompressed`.
 const PLAIN_LAYER_TYPE: &str = "application/vnd.oci.image.layer.v1.tar";
 
 /// Longer digests and media types are ignored.
@@ -127,18 +128,21 @@ pub(super) fn parse_manifest(
         }
     });
     let is_manifest = manifest.is_manifest();
-    if is_json && !is_manifest {
+    if !is_json {
+        // A syntax error is not reported, because a damaged blob already fails the comparison with its digest. But a
+        // manifest that exceeds what the parser can read may be intact, so users must learn that it was not checked.
+        if is_manifest {
+            let beyond = json_result.faults().iter().filter(|fault| std::ptr::eq(fault.code, &code::JSON_BEYOND));
+            result.extend_faults(beyond.cloned());
+        }
+        return (JsonKind::Invalid, None);
+    }
+    if !is_manifest {
         return (JsonKind::Other, None);
     }
 
-    // Invalid JSON is not reported, because a damaged blob already fails the comparison with its digest. The exception
-    // is a manifest that exceeds what the parser can read.
-    let faults = json_result.faults().iter();
-    let reported = faults.filter(|fault| is_json || (is_manifest && std::ptr::eq(fault.code, &code::JSON_BEYOND)));
-    result.extend_faults(reported.cloned());
-    if !is_json {
-        return (JsonKind::Invalid, None);
-    }
+    // The only faults of valid JSON are duplicate keys.
+    result.extend_faults(json_result.faults().iter().cloned());
     manifest.check(digest, result, references);
     (JsonKind::Manifest, manifest.container_image(needed_by))
 }
@@ -323,7 +327,8 @@ impl Descriptor {
     fn reference(&self, role: &'static str, manifest_digest: &str) -> Result<Option<Reference>, InvalidDigest> {
         let digest = self.digest.as_deref().ok_or(InvalidDigest)?;
         let Some(digits) = digest.strip_prefix("sha256:") else {
-            // The registry stores a blob with another digest under its SHA-256, which is unknown here.
+            // The digest uses another algorithm, such as SHA-512. The registry still stores the blob under its SHA-256.
+            // The manifest does not state that SHA-256, so the blob cannot be looked up.
             let is_digest = digest.split_once(':').is_some_and(|(algorithm, digits)| {
                 [algorithm, digits].iter().all(|part| !part.is_empty() && !part.contains(char::is_uppercase))
             });

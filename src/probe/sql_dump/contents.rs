@@ -52,7 +52,7 @@ pub(super) struct DumpContents {
     /// The end markers that are still missing.
     missing_markers: Vec<EndMarker>,
     /// Whether the dump has opened with a line that requires an end marker.
-    has_marker: bool,
+    expects_marker: bool,
     /// Whether the dump contains a PostgreSQL database. The output of `pg_dumpall --globals-only` does not.
     has_database: bool,
     /// Offset of the last end marker.
@@ -74,7 +74,7 @@ pub(super) struct DumpContents {
     /// The offset of the first table whose rows ended early. `mysqldump --force` then continues with the next table.
     rows_truncated_at: Option<u64>,
     /// The offset and the text of the first error message that the program wrote into the dump.
-    message: Option<(u64, String)>,
+    first_message: Option<(u64, String)>,
     /// Offset and description of the first row with a wrong number of columns.
     wrong_row: Option<(u64, String)>,
     syntax: SyntaxCheck,
@@ -94,7 +94,7 @@ impl DumpContents {
         Self {
             program,
             missing_markers: Vec::new(),
-            has_marker: false,
+            expects_marker: false,
             has_database: false,
             ended_at: None,
             has_statement: false,
@@ -105,7 +105,7 @@ impl DumpContents {
             restarted_at: None,
             locked_at: None,
             rows_truncated_at: None,
-            message: None,
+            first_message: None,
             wrong_row: None,
             syntax: SyntaxCheck::default(),
             server_version: None,
@@ -128,7 +128,7 @@ impl DumpContents {
     }
 
     fn begin(&mut self, marker: EndMarker, offset: u64) {
-        self.has_marker = true;
+        self.expects_marker = true;
         if self.missing_markers.contains(&marker) {
             self.restarted_at.get_or_insert(offset);
         } else {
@@ -166,7 +166,7 @@ impl DumpContents {
                     b"COMMIT" => self.end(EndMarker::Commit, offset),
                     b"ROLLBACK" if self.program == SqlProgram::Sqlite => {
                         self.end(EndMarker::Commit, offset);
-                        self.message.get_or_insert_with(|| (offset, quoted(b"ROLLBACK; -- due to errors")));
+                        self.first_message.get_or_insert_with(|| (offset, quoted(b"ROLLBACK; -- due to errors")));
                     }
                     start => self.has_content |= !start.starts_with(b"PRAGMA "),
                 }
@@ -319,7 +319,7 @@ impl DumpContents {
         } else if text.starts_with(b"Dumping data for table") {
             self.has_data_part = true;
         } else if text.starts_with(b"failed on view") {
-            self.message.get_or_insert_with(|| (offset, quoted(text)));
+            self.first_message.get_or_insert_with(|| (offset, quoted(text)));
         } else if let Some(version) = text.strip_prefix(b"Server version") {
             set_once(&mut self.server_version, first_word(version.strip_prefix(b":").unwrap_or(version)));
         } else if text.starts_with(b"Host: ") || text.starts_with(b"Database: ") {
@@ -330,9 +330,9 @@ impl DumpContents {
     }
 
     fn find_message(&mut self, line: &[u8], offset: u64) {
-        if self.message.is_none() && SqlProgram::from_message(line).is_some() {
+        if self.first_message.is_none() && SqlProgram::from_message(line).is_some() {
             let line = line.split(|byte| *byte == b'\n').next().unwrap_or_default();
-            self.message = Some((offset, quoted(line)));
+            self.first_message = Some((offset, quoted(line)));
         }
     }
 
@@ -370,7 +370,7 @@ impl DumpContents {
         let last_line = tail.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
         if self.is_in_routine {
             Some(Cutoff::InRoutine)
-        } else if !self.has_statement && !self.has_marker {
+        } else if !self.has_statement && !self.expects_marker {
             Some(Cutoff::BeforeFirstStatement)
         } else if tail.ends_with(b";") || last_line.starts_with(b"--") {
             None
@@ -379,21 +379,30 @@ impl DumpContents {
         }
     }
 
-    /// Reports a dump that is truncated or has no end marker. `message` is the program's error message in the last
+    /// Reports a dump that is truncated or has no end marker. `last_message` is the program's error message in the last
     /// line, if there is one.
-    pub(super) fn report_end(&self, cutoff: Option<Cutoff>, message: Option<String>, result: &mut ProbeResult) {
-        let is_unknown = self.program == SqlProgram::Unknown;
-        let has_no_marker = !self.has_marker && cutoff.is_none() && self.program != SqlProgram::Sqlite;
-        let has_ended_properly = self.has_marker && self.missing_markers.is_empty();
-        if has_no_marker || (is_unknown && !has_ended_properly) {
+    pub(super) fn report_end(&self, cutoff: Option<Cutoff>, last_message: Option<String>, result: &mut ProbeResult) {
+        if self.is_end_uncertain(cutoff) {
             let message = format!("SQL dump by {} has no end marker, so it may be truncated", self.program.as_str());
             result.add_fault(&code::SQL_NO_END, None, message);
             return;
         }
 
         let Some(problem) = self.describe_truncation(cutoff) else { return };
-        let message = message.map(|message| format!("; it ends with {message}")).unwrap_or_default();
-        result.add_fault(&code::SQL_TRUNCATED, None, format!("SQL dump is truncated: {problem}{message}"));
+        let ending = last_message.map(|text| format!("; it ends with {text}")).unwrap_or_default();
+        result.add_fault(&code::SQL_TRUNCATED, None, format!("SQL dump is truncated: {problem}{ending}"));
+    }
+
+    /// Whether it is impossible to tell if the dump is complete or truncated.
+    fn is_end_uncertain(&self, cutoff: Option<Cutoff>) -> bool {
+        match self.program {
+            // The syntax of an unknown program may differ, so a cutoff proves nothing. Only an end marker is reliable.
+            SqlProgram::Unknown => !self.expects_marker || !self.missing_markers.is_empty(),
+            // `sqlite3` always writes its end marker, so a dump without one is certainly truncated.
+            SqlProgram::Sqlite => false,
+            // The other programs can omit the marker. Such a dump may have been truncated between two statements.
+            _ => !self.expects_marker && cutoff.is_none(),
+        }
     }
 
     /// Returns the best evidence that the dump is truncated, or `None` if it is complete.
@@ -409,15 +418,21 @@ impl DumpContents {
             ))
         } else if self.restriction.is_some() {
             Some(format!("it ends{place} without the line `\\unrestrict`"))
-        } else if let Some(cutoff) = cutoff
-            && (!self.has_marker || cutoff != Cutoff::InStatement)
-        {
-            // An unfinished statement after the end marker is stray text, which the syntax check reports.
-            Some(format!("it ends {}", cutoff.as_str()))
-        } else if !self.has_marker {
-            Some("it ends before its first statement".to_owned())
         } else {
-            None
+            self.describe_cutoff(cutoff)
+        }
+    }
+
+    /// Describes where a dump breaks off although no expected line is missing. Returns `None` if it is complete.
+    fn describe_cutoff(&self, cutoff: Option<Cutoff>) -> Option<String> {
+        match cutoff {
+            // An unfinished statement after the end marker is stray text, which the syntax check reports.
+            Some(Cutoff::InStatement) if self.expects_marker => None,
+            Some(cutoff) => Some(format!("it ends {}", cutoff.as_str())),
+            None if self.expects_marker => None,
+            // This is an SQLite dump that ends before `BEGIN TRANSACTION`. For any other program, `is_end_uncertain`
+            // has already covered this case.
+            None => Some("it ends before its first statement".to_owned()),
         }
     }
 
@@ -428,7 +443,7 @@ impl DumpContents {
 
     /// Reports a syntax error, unless the start of another dump or a message explains it.
     pub(super) fn report_syntax(&self, is_end_hidden: bool, result: &mut ProbeResult) {
-        if self.message.is_none() && self.restarted_at.is_none() {
+        if self.first_message.is_none() && self.restarted_at.is_none() {
             let end_offset = if self.missing_markers.is_empty() { self.ended_at } else { None };
             self.syntax.report(end_offset, is_end_hidden, result);
         }
@@ -438,21 +453,23 @@ impl DumpContents {
     /// SQLite and by unknown programs are skipped, because too little is known about their content.
     pub(super) fn report_usefulness(&self, result: &mut ProbeResult) {
         let has_only_roles = self.program == SqlProgram::PgDumpAll && !self.has_database;
-        if !matches!(self.program, SqlProgram::Sqlite | SqlProgram::Unknown) && !has_only_roles {
-            // `mysqldump --tab` writes the rows of each table into another file.
-            let is_only_definition = self.restored.tables == 1 && !self.has_data_part;
-            let is_postgres = matches!(self.program, SqlProgram::PgDump | SqlProgram::PgDumpAll);
-            if is_postgres || !is_only_definition {
-                self.restored.report(result);
-            }
-            self.characters.report(result);
+        if matches!(self.program, SqlProgram::Sqlite | SqlProgram::Unknown) || has_only_roles {
+            return;
         }
+
+        // `mysqldump --tab` writes the rows of each table into another file, so their absence is no reason to warn.
+        let is_postgres = matches!(self.program, SqlProgram::PgDump | SqlProgram::PgDumpAll);
+        let has_rows_elsewhere = !is_postgres && self.restored.tables == 1 && !self.has_data_part;
+        if !has_rows_elsewhere {
+            self.restored.report(result);
+        }
+        self.characters.report(result);
     }
 
     /// Adds the remaining faults and the facts. An error message within the dump is not reported if `has_messages`
     /// says that messages before the dump have been reported already.
     pub(super) fn report(&self, has_messages: bool, result: &mut ProbeResult) {
-        if !has_messages && let Some((offset, message)) = &self.message {
+        if !has_messages && let Some((offset, message)) = &self.first_message {
             let message = format!("SQL dump contains a message of the program that wrote it: {message}");
             result.add_fault(&code::SQL_MESSAGE, *offset, message);
         }

@@ -21,7 +21,7 @@ pub(super) struct CopyReader {
     /// The last bytes of the statement.
     end: Vec<u8>,
     has_rows: bool,
-    /// The number of commas outside quotes. If the statement has a column list, this is one less than its length.
+    /// The number of commas outside quotes. In a statement with a column list, this is the number of columns minus one.
     commas: u64,
     has_list: bool,
     /// The start of the most recent statement.
@@ -30,7 +30,8 @@ pub(super) struct CopyReader {
     rows: Option<CopyRows>,
     rows_end: StreamFinder,
     other_dump: StreamFinder,
-    /// The number of line ends in all row data. Each table has one more than it has rows.
+    /// The number of line ends in all row data. Each table adds one for each row, and one for the line of its `COPY`
+    /// statement.
     line_ends: u64,
     tables_with_rows: u64,
 }

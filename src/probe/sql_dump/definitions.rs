@@ -1,7 +1,8 @@
 //! Detects stray text, such as an error message, inside a `CREATE TABLE` statement of a MySQL dump.
 //!
-//! MySQL writes each column definition on its own line, which ends with a comma. A line that follows one without a
-//! comma must therefore continue that definition. If it starts with a word that cannot do so, it is stray text.
+//! MySQL writes each column definition on its own line, which ends with a comma. If a line has no such comma, the next
+//! line must continue the same definition. That next line is stray text if its first word is not one of
+//! [`CONTINUATIONS`].
 
 /// The types and attributes with which a hand-written column definition may continue on the next line.
 const CONTINUATIONS: &str = " ALWAYS AND AS ASCII AUTO_INCREMENT BIGINT BINARY BIT BLOB BOOL BOOLEAN BTREE BY BYTE CASCADE CASE CHAR CHARACTER \

@@ -29,7 +29,8 @@ impl DollarQuote {
                 self.tag.push(b'$');
                 return (used.saturating_add(1), Some(true));
             }
-            if !is_in_name(*byte) || is_first && byte.is_ascii_digit() || self.tag.len() >= MAX_TAG_BYTES {
+            let is_leading_digit = is_first && byte.is_ascii_digit();
+            if !is_in_name(*byte) || is_leading_digit || self.tag.len() >= MAX_TAG_BYTES {
                 return (used, Some(false));
             }
             self.tag.push(*byte);

@@ -326,7 +326,8 @@ impl Probe for SqlDumpProbe {
     }
 }
 
-/// Whether a MySQL dump uses a multi-byte character set in which a character can end with the byte of a backslash.
+/// Whether a MySQL dump uses a multi-byte character set such as Shift JIS. The last byte of such a character can equal
+/// a backslash, which the statement reader would mistake for an escape.
 fn has_ambiguous_bytes(head: &[u8]) -> bool {
     let sets: [&[u8]; 4] = [b" NAMES big5", b" NAMES cp932", b" NAMES gb", b" NAMES sjis"];
     sets.iter().any(|set| memchr::memmem::find(head, set).is_some())

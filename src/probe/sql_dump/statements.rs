@@ -85,13 +85,14 @@ pub(super) struct StatementReader {
     copy: CopyReader,
     values: StatementValues,
     definitions: DefinitionLines,
-    /// The offset of the first quoted text after a flaw in the rows. It locates the flaw better than the offset of the
-    /// statement, which can have a gigabyte.
+    /// The offset of the first quoted text after a flaw in the rows. A statement can be a gigabyte long, so its own
+    /// offset would not locate the flaw.
     flaw_offset: Option<u64>,
     line: Vec<u8>,
     /// Whether comments end with CR LF, which shows that the line ends of the dump were converted.
     has_crlf: bool,
-    /// The offset of the first value in an `INSERT` that contains a line end, and that the conversion has thus changed.
+    /// The offset of the first value in an `INSERT` with a line end in it. The conversion to CR LF has changed that
+    /// value.
     changed_value: Option<u64>,
     /// Whether a backslash is an escape character in the current string.
     has_escapes: bool,

@@ -71,7 +71,10 @@ impl SyntaxCheck {
     pub(super) fn report(&self, end: Option<u64>, is_end_hidden: bool, result: &mut ProbeResult) {
         let Some(error) = &self.error else { return };
         let is_after_end = end.is_some_and(|end| error.offset > end);
-        if end.is_some() || is_end_hidden || !error.is_unfinished {
+        let reaches_end_marker = end.is_some() || is_end_hidden;
+        // Without an end marker, an unfinished statement only shows that the dump is truncated.
+        let is_only_truncation = error.is_unfinished && !reaches_end_marker;
+        if !is_only_truncation {
             result.push_fault(ContentFault {
                 code: &code::SQL_SYNTAX,
                 severity: is_after_end.then_some(Severity::Warning),

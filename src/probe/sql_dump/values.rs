@@ -31,8 +31,8 @@ pub(super) struct StatementValues {
     commas: u64,
     /// The last bytes outside brackets, in lower case and without white space. They reveal the keyword `values`.
     last: [u8; 7],
-    /// Whether the current bracket is a row, or the list of columns.
-    is_row: bool,
+    /// Whether the values in the current bracket are counted. That applies to rows and to the list of columns.
+    counts_values: bool,
     rows: RowsState,
     /// The first bytes after the last row.
     after_row: Vec<u8>,
@@ -135,10 +135,11 @@ impl StatementValues {
 
     fn add_after_row(&mut self, byte: u8) {
         let is_space = byte.is_ascii_whitespace();
-        if self.rows == RowsState::Reading
-            && self.after_row.len() < MAX_AFTER_ROW_BYTES
-            && !(is_space && matches!(self.after_row.last(), None | Some(b' ')))
-        {
+        // White space is dropped at the start, and a run of it becomes one space.
+        if is_space && matches!(self.after_row.last(), None | Some(b' ')) {
+            return;
+        }
+        if self.rows == RowsState::Reading && self.after_row.len() < MAX_AFTER_ROW_BYTES {
             self.after_row.push(if is_space { b' ' } else { byte.to_ascii_lowercase() });
         }
     }
@@ -160,7 +161,7 @@ impl StatementValues {
         } else if self.rows == RowsState::NotStarted && self.last.ends_with(b"values") {
             self.rows = RowsState::Reading;
         }
-        self.is_row = is_first || self.rows == RowsState::Reading;
+        self.counts_values = is_first || self.rows == RowsState::Reading;
         self.after_row.clear();
         self.commas = 0;
     }
@@ -175,7 +176,7 @@ impl StatementValues {
 
     fn end_bracket(&mut self) {
         self.last = [0; 7];
-        if !self.is_row {
+        if !self.counts_values {
             return;
         }
         let values = self.commas.saturating_add(1);

@@ -25,7 +25,8 @@ enum PageUse {
 }
 
 impl PageUse {
-    /// Returns the entry that the pointer map must have for a page with this use: a type code and the parent page.
+    /// The pointer map of a database with auto-vacuum records the use and the parent of each page. Returns the entry
+    /// that it must have for a page with this use: a type code and the parent page.
     fn map_entry(self, parent: u32) -> (u8, u32) {
         match self {
             Self::Root => (1, 0),
@@ -57,6 +58,21 @@ enum TreeStep {
     },
     /// A key of an interior page, which separates two child pages.
     Key(i64),
+}
+
+/// The state of the walk through one tree.
+struct TreeWalk<'o> {
+    root: u32,
+    /// The name of the table or index, for messages.
+    owner: &'o str,
+    /// Whether the tree must have table pages or index pages. If it is `None`, the root page decides.
+    expects_table: Option<bool>,
+    /// The depth of the first leaf. All other leaves must have the same depth.
+    leaf_depth: Option<u32>,
+    /// Checks the order of the keys across pages. It is created at the first leaf.
+    order: Option<KeyOrder>,
+    steps: Vec<TreeStep>,
+    summary: TreeSummary,
 }
 
 /// The result of walking through one tree.
@@ -249,75 +265,96 @@ impl<'a> DatabaseCheck<'a> {
 
     /// Visits the pages of a table or index in the order of their rows.
     ///
-    /// `is_table` says which type of page is expected. If it is `None`, the root page decides, because a table `WITHOUT
-    /// ROWID` is stored like an index.
-    fn check_tree(&mut self, root: u32, owner: &str, mut is_table: Option<bool>) -> TreeSummary {
-        let mut tree = TreeSummary::default();
-        let mut leaf_depth = None;
-        let mut order: Option<KeyOrder> = None;
-        let mut steps = vec![TreeStep::Page { number: root, parent: 1, depth: 0 }];
-        while let Some(step) = steps.pop() {
-            let (number, parent, depth) = match step {
-                TreeStep::Page { number, parent, depth } => (number, parent, depth),
-                TreeStep::Key(key) => {
-                    if let Some(order) = &mut order
-                        && !order.accepts_bound(key)
-                    {
-                        self.fault(&code::SQLITE_TREE, root, format!("{owner}: pages are out of order"));
-                    }
-                    continue;
-                }
-            };
-
-            let page_use = if depth == 0 { PageUse::Root } else { PageUse::Child };
-            let Some(page) = self.visit(number, owner, page_use, parent) else { continue };
-            if is_table.is_none()
-                && page.error.is_none()
-                && let PageType::Tree { is_table: found, .. } = page.page_type
-            {
-                is_table = Some(found);
-            }
-            if let Some(problem) = tree_page_problem(page, is_table, depth) {
-                self.fault(&code::SQLITE_TREE, number, format!("{owner}, page {number}: {problem}"));
-                continue;
-            }
-
-            let PageType::Tree { is_table, is_leaf } = page.page_type else { continue };
-
-            // A table has its rows only in leaves, while an index also has entries in interior pages.
-            if is_leaf || !is_table {
-                tree.rows = tree.rows.saturating_add(page.cells.into());
-            }
-            if is_leaf {
-                if *leaf_depth.get_or_insert(depth) != depth {
-                    let message = format!("{owner}, page {number}: its depth differs from that of the other leaves");
-                    self.fault(&code::SQLITE_TREE, number, message);
-                }
-                let order = order.get_or_insert_with(|| KeyOrder::new(is_table));
-                let is_ordered =
-                    page.keys.is_none_or(|(first, last)| order.accepts(first) && order.accepts_bound(last));
-                if !is_ordered {
-                    let message = format!("{owner}, page {number}: rows do not follow those of the previous page");
-                    self.fault(&code::SQLITE_TREE, number, message);
-                }
-                if root == 1 {
-                    tree.leaves.push(number);
-                }
-            }
-
-            // Push the children in reverse, so that they are popped in the order of their keys.
-            let reader = self.reader;
-            let references = reader.contents.references_of(page);
-            for reference in references.iter().rev() {
-                if reference.overflow_pages > 0 {
-                    self.check_overflow(reference.page, reference.overflow_pages, owner, number);
-                    continue;
-                }
-                steps.extend(reference.key.map(TreeStep::Key));
-                steps.push(TreeStep::Page { number: reference.page, parent: number, depth: depth.saturating_add(1) });
+    /// `expects_table` says which type of page is expected. If it is `None`, the root page decides, because a table
+    /// `WITHOUT ROWID` is stored like an index.
+    fn check_tree(&mut self, root: u32, owner: &str, expects_table: Option<bool>) -> TreeSummary {
+        let mut walk = TreeWalk {
+            root,
+            owner,
+            expects_table,
+            leaf_depth: None,
+            order: None,
+            steps: vec![TreeStep::Page { number: root, parent: 1, depth: 0 }],
+            summary: TreeSummary::default(),
+        };
+        while let Some(step) = walk.steps.pop() {
+            match step {
+                TreeStep::Page { number, parent, depth } => self.check_tree_page(&mut walk, number, parent, depth),
+                TreeStep::Key(key) => self.check_separating_key(&mut walk, key),
             }
         }
-        tree
+        walk.summary
+    }
+
+    /// Checks that a key of an interior page follows the keys of the child page before it.
+    fn check_separating_key(&mut self, walk: &mut TreeWalk<'_>, key: i64) {
+        if let Some(order) = &mut walk.order
+            && !order.accepts_bound(key)
+        {
+            self.fault(&code::SQLITE_TREE, walk.root, format!("{}: pages are out of order", walk.owner));
+        }
+    }
+
+    /// Checks one page of a tree, counts its rows, and follows its references.
+    fn check_tree_page(&mut self, walk: &mut TreeWalk<'_>, number: u32, parent: u32, depth: u32) {
+        let owner = walk.owner;
+        let page_use = if depth == 0 { PageUse::Root } else { PageUse::Child };
+        let Some(page) = self.visit(number, owner, page_use, parent) else { return };
+        if walk.expects_table.is_none()
+            && page.error.is_none()
+            && let PageType::Tree { is_table, .. } = page.page_type
+        {
+            walk.expects_table = Some(is_table);
+        }
+        if let Some(problem) = tree_page_problem(page, walk.expects_table, depth) {
+            return self.fault(&code::SQLITE_TREE, number, format!("{owner}, page {number}: {problem}"));
+        }
+        let PageType::Tree { is_table, is_leaf } = page.page_type else { return };
+
+        // A table has its rows only in leaves, while an index also has entries in interior pages.
+        if is_leaf || !is_table {
+            walk.summary.rows = walk.summary.rows.saturating_add(page.cells.into());
+        }
+        if is_leaf {
+            walk.order.get_or_insert_with(|| KeyOrder::new(is_table));
+            self.check_leaf(walk, page, number, depth);
+        }
+        self.follow_references(walk, page, number, depth);
+    }
+
+    /// Compares the depth and the keys of a leaf with those of the earlier leaves.
+    fn check_leaf(&mut self, walk: &mut TreeWalk<'_>, page: PageInfo, number: u32, depth: u32) {
+        let owner = walk.owner;
+        if *walk.leaf_depth.get_or_insert(depth) != depth {
+            let message = format!("{owner}, page {number}: its depth differs from that of the other leaves");
+            self.fault(&code::SQLITE_TREE, number, message);
+        }
+        if let (Some(order), Some((first, last))) = (&mut walk.order, page.keys) {
+            let is_ordered = order.accepts(first) && order.accepts_bound(last);
+            if !is_ordered {
+                let message = format!("{owner}, page {number}: rows do not follow those of the previous page");
+                self.fault(&code::SQLITE_TREE, number, message);
+            }
+        }
+
+        let is_schema = walk.root == 1;
+        if is_schema {
+            walk.summary.leaves.push(number);
+        }
+    }
+
+    /// Checks the overflow pages of a page, and adds its children to the steps of the walk.
+    fn follow_references(&mut self, walk: &mut TreeWalk<'_>, page: PageInfo, number: u32, depth: u32) {
+        let reader = self.reader;
+        // Push the children in reverse, so that they are popped in the order of their keys.
+        for reference in reader.contents.references_of(page).iter().rev() {
+            if reference.overflow_pages > 0 {
+                self.check_overflow(reference.page, reference.overflow_pages, walk.owner, number);
+                continue;
+            }
+            walk.steps.extend(reference.key.map(TreeStep::Key));
+            walk.steps.push(TreeStep::Page { number: reference.page, parent: number, depth: depth.saturating_add(1) });
+        }
     }
 
     /// Follows the chain of overflow pages that holds the rest of a row. It must have exactly `pages` pages.

@@ -124,7 +124,8 @@ pub(super) fn parse(bytes: &[u8]) -> Result<DatabaseHeader, HeaderError> {
         return Err(HeaderError::SchemaFormat(schema_format));
     }
 
-    // Old versions of SQLite update the change counter, but neither its copy nor the page count.
+    // The header has a change counter and a copy of it. Old versions of SQLite update only the counter, and neither the
+    // copy nor the page count. So the page count is only valid if counter and copy are equal.
     let is_page_count_valid = be_u32(bytes, CHANGE_COUNTER_AT) == be_u32(bytes, VERSION_VALID_FOR_AT);
     let page_count = be_u32(bytes, PAGE_COUNT_AT);
     Ok(DatabaseHeader {
@@ -161,7 +162,8 @@ impl DatabaseHeader {
     /// Locates the pointer map entry of page `number`, which must be at least 2. Returns the number of the map page,
     /// and how many map pages come before it.
     ///
-    /// The first map page is page 2. Each map page is followed by the pages that it describes, and has no entry itself.
+    /// The first map page is page 2. Each map page describes the pages that follow it. The map has no entries for its
+    /// own pages.
     pub(super) fn map_page(&self, number: u32) -> (u32, u32) {
         let group = self.map_entries().saturating_add(1);
         let index = number.saturating_sub(2).checked_div(group).unwrap_or_default();

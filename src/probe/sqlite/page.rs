@@ -86,6 +86,14 @@ pub(super) struct PageInfo {
     pub(super) keys: Option<(i64, i64)>,
 }
 
+impl PageInfo {
+    /// Records the next key of the page, which becomes its last key.
+    fn add_key(&mut self, key: i64) {
+        let first_key = self.keys.map_or(key, |(first, _)| first);
+        self.keys = Some((first_key, key));
+    }
+}
+
 /// A reference from a tree page to another page.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PageReference {
@@ -156,47 +164,26 @@ impl PageContents {
     ) -> Result<(), PageError> {
         let PageType::Tree { is_table, is_leaf } = info.page_type else { return Ok(()) };
         info.cells = be_u16(page, start.saturating_add(CELL_COUNT_AT));
-        let pointers_start = start.saturating_add(if is_leaf { LEAF_HEADER_BYTES } else { INTERIOR_HEADER_BYTES });
-        let pointers_end = pointers_start.saturating_add(usize::from(info.cells).saturating_mul(2));
-        let cells_start = match be_u16(page, start.saturating_add(CELLS_START_AT)) {
-            0 => 1 << 16,
-            offset => usize::from(offset),
-        };
-        let pointers = page.get(pointers_start..pointers_end).ok_or(PageError::CellCount)?;
-        if !(pointers_end..=page.len()).contains(&cells_start) {
-            return Err(PageError::CellCount);
-        }
+        let (pointers, cells_start) = locate_cells(page, start, info.cells, is_leaf)?;
 
         self.blocks.clear();
         let mut order = KeyOrder::new(is_table);
         let layout = CellLayout::new(is_table, is_leaf, page.len());
         for (index, pointer) in (0_u16..).zip(pointers.chunks_exact(2)) {
             let offset = usize::from(be_u16(pointer, 0));
-            if offset < cells_start {
-                return Err(PageError::CellOffset(index));
-            }
-            let bytes = page.get(offset..).ok_or(PageError::CellOffset(index))?;
-            let cell = layout.parse(bytes).ok_or(PageError::CellBytes(index))?;
+            let cell = layout.cell_at(page, offset, cells_start, index)?;
             self.blocks.push((offset, offset.saturating_add(cell.bytes)));
 
             let key = if is_table { Some(cell.key) } else { record::index_key(cell.local) };
-            if !is_leaf {
-                self.references.push(PageReference { page: cell.child, overflow_pages: 0, key });
-            }
-            if cell.overflow_pages > 0 {
-                let overflow_pages = cell.overflow_pages;
-                self.references.push(PageReference { page: cell.overflow, overflow_pages, key: None });
-            }
-
-            if (is_leaf || !is_table) && !record::is_consistent(cell.local, cell.payload_bytes) {
+            self.add_references(&cell, key, is_leaf);
+            if layout.has_payload() && !record::is_consistent(cell.local, cell.payload_bytes) {
                 return Err(PageError::Record(index));
             }
             if let Some(key) = key {
                 if !order.accepts(key) {
                     return Err(PageError::Order(index));
                 }
-                let first_key = info.keys.map_or(key, |(first, _)| first);
-                info.keys = Some((first_key, key));
+                info.add_key(key);
             }
             if is_table && is_leaf && self.schema_rows.len() <= MAX_SCHEMA_ROWS {
                 self.schema_rows.extend(record::schema_row(number, cell.local, header.encoding));
@@ -207,6 +194,16 @@ impl PageContents {
             self.references.push(PageReference { page, overflow_pages: 0, key: None });
         }
         self.check_space(page, start, cells_start)
+    }
+
+    /// Keeps the references of a cell to its child page and to its overflow pages.
+    fn add_references(&mut self, cell: &Cell<'_>, key: Option<i64>, is_leaf: bool) {
+        if !is_leaf {
+            self.references.push(PageReference { page: cell.child, overflow_pages: 0, key });
+        }
+        if cell.overflow_pages > 0 {
+            self.references.push(PageReference { page: cell.overflow, overflow_pages: cell.overflow_pages, key: None });
+        }
     }
 
     /// Checks that the cells and free blocks do not overlap, and that the gaps between them add up to the number of
@@ -278,6 +275,24 @@ impl PageContents {
     }
 }
 
+/// Returns the array of cell pointers, and the offset at which the area for cells begins. The page has its header at
+/// the offset `start`.
+fn locate_cells(page: &[u8], start: usize, cell_count: u16, is_leaf: bool) -> Result<(&[u8], usize), PageError> {
+    let pointers_start = start.saturating_add(if is_leaf { LEAF_HEADER_BYTES } else { INTERIOR_HEADER_BYTES });
+    let pointers_end = pointers_start.saturating_add(usize::from(cell_count).saturating_mul(2));
+    let cells_start = match be_u16(page, start.saturating_add(CELLS_START_AT)) {
+        // The offset 65,536 does not fit into the field, and is stored as 0.
+        0 => 1 << 16,
+        offset => usize::from(offset),
+    };
+
+    let pointers = page.get(pointers_start..pointers_end).ok_or(PageError::CellCount)?;
+    if !(pointers_end..=page.len()).contains(&cells_start) {
+        return Err(PageError::CellCount);
+    }
+    Ok((pointers, cells_start))
+}
+
 fn range<T>(items: &[T], page: PageInfo) -> &[T] {
     let rest = items.get(to_usize(page.first)..);
     rest.and_then(|rest| rest.get(..usize::from(page.count))).unwrap_or_default()
@@ -300,7 +315,7 @@ struct CellLayout {
     is_table: bool,
     is_leaf: bool,
     /// The number of payload bytes that fit into one overflow page.
-    overflow_bytes: u64,
+    bytes_per_overflow_page: u64,
     /// When a payload continues in overflow pages, these are the bounds for the part that stays in the cell.
     min_local: u64,
     max_local: u64,
@@ -312,14 +327,39 @@ impl CellLayout {
         let usable = to_u64(usable_bytes);
         let share = |part: u64| (usable.saturating_sub(12).saturating_mul(part) / 255).saturating_sub(23);
         let max_local = if is_table { usable.saturating_sub(35) } else { share(64) };
-        Self { is_table, is_leaf, overflow_bytes: usable.saturating_sub(4).max(1), min_local: share(32), max_local }
+        Self {
+            is_table,
+            is_leaf,
+            bytes_per_overflow_page: usable.saturating_sub(4).max(1),
+            min_local: share(32),
+            max_local,
+        }
+    }
+
+    /// Whether the cells hold a row. Only the interior pages of a table have cells without one.
+    fn has_payload(&self) -> bool {
+        self.is_leaf || !self.is_table
+    }
+
+    /// Parses the cell at `offset`, which must not be before `cells_start`. `index` identifies the cell in errors.
+    fn cell_at<'p>(
+        &self,
+        page: &'p [u8],
+        offset: usize,
+        cells_start: usize,
+        index: u16,
+    ) -> Result<Cell<'p>, PageError> {
+        if offset < cells_start {
+            return Err(PageError::CellOffset(index));
+        }
+        let bytes = page.get(offset..).ok_or(PageError::CellOffset(index))?;
+        self.parse(bytes).ok_or(PageError::CellBytes(index))
     }
 
     /// Parses the cell at the start of `bytes`. Returns `None` if it extends past the end of the page.
     fn parse<'p>(&self, bytes: &'p [u8]) -> Option<Cell<'p>> {
         let (child, rest) = if self.is_leaf { (0, bytes) } else { (be_u32(bytes, 0), bytes.get(4..)?) };
-        let has_payload = self.is_leaf || !self.is_table;
-        let (payload_bytes, rest) = if has_payload { number(rest)? } else { (0, rest) };
+        let (payload_bytes, rest) = if self.has_payload() { number(rest)? } else { (0, rest) };
         let (key, rest) = if self.is_table { number(rest)? } else { (0, rest) };
         if payload_bytes > MAX_PAYLOAD_BYTES {
             return None;
@@ -341,7 +381,7 @@ impl CellLayout {
             payload_bytes,
             local,
             overflow,
-            overflow_pages: u32::try_from(overflow_bytes.div_ceil(self.overflow_bytes)).unwrap_or(u32::MAX),
+            overflow_pages: u32::try_from(overflow_bytes.div_ceil(self.bytes_per_overflow_page)).unwrap_or(u32::MAX),
         })
     }
 
@@ -352,7 +392,8 @@ impl CellLayout {
         }
         // SQLite keeps just enough in the cell to fill the last overflow page exactly. If that is too much for the
         // cell, it keeps the minimum.
-        let rest = payload_bytes.saturating_sub(self.min_local).checked_rem(self.overflow_bytes).unwrap_or_default();
+        let rest =
+            payload_bytes.saturating_sub(self.min_local).checked_rem(self.bytes_per_overflow_page).unwrap_or_default();
         let local = self.min_local.saturating_add(rest);
         if local <= self.max_local { local } else { self.min_local }
     }

@@ -55,7 +55,7 @@ pub(super) fn index_key(local: &[u8]) -> Option<i64> {
     let value = local.get(to_usize(header_bytes)..)?;
     match serial_type {
         NULL => Some(i64::MIN),
-        // 0 and 1 are equal once the two lowest bits are dropped, as they are for all integers below.
+        // The next arm drops the two lowest bits of every integer. That turns both 0 and 1 into 0.
         ZERO | ONE => Some(0),
         1..=6 => {
             let value = value.get(..to_usize(value_bytes(serial_type)))?;
