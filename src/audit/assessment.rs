@@ -56,7 +56,7 @@ impl PartKind {
         }
     }
 
-    /// Returns the part that a rule set with this `product` checks.
+    /// Returns the part for the `product` that a rule set names, such as [`Self::Ucp`] for `mke`.
     pub fn of_product(product: &str) -> Option<Self> {
         match product {
             "swarm" => Some(Self::Swarm),
@@ -102,7 +102,7 @@ pub struct AuditOptions {
     pub max_rehearsal_age: Option<SignedDuration>,
     /// Whether warnings make a set not ready.
     pub fail_on_warning: bool,
-    /// Severities that replace those of the codes in the area `audit`.
+    /// The user's overrides of severities. They apply only to the audit's own finding codes.
     pub severities: SeverityOverrides,
     /// Identifier prefixes of the clusters to audit. An empty list selects all clusters.
     pub clusters: Vec<String>,
@@ -206,7 +206,7 @@ pub struct BackupSet {
     pub parts: Vec<Part>,
     /// The findings about the set, such as a missing part.
     pub findings: Vec<Finding>,
-    /// If these archives cannot be restored together: the newest earlier set in which every part passed.
+    /// The newest earlier set in which every part passed. It is looked for only if `parts` cannot be restored together.
     pub earlier: Option<Vec<Part>>,
     /// The best archives to restore after a disaster, whether or not the set is ready. These are `parts` if all of them
     /// passed and fit together. Otherwise they are the `earlier` set or the newest passing archive of each part.
@@ -272,7 +272,8 @@ impl BackupSet {
         })
     }
 
-    /// If the newest archive of a part did not pass and is not the `restored` one, returns a clause that says why.
+    /// Returns a clause that explains why the newest archive of a part cannot be used. Returns `None` if that archive
+    /// passed, or if it is the one that will be `restored`.
     fn describe_newest_failure(
         &self,
         kind: PartKind,
@@ -362,9 +363,9 @@ pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
     if !options.clusters.is_empty() {
         clusters.retain(|cluster| cluster.is_named_in(&options.clusters, records));
     }
-    let ignored =
+    let ignored_clusters =
         clusters.extract_if(.., |cluster| cluster.is_named_in(&options.ignored, records) || cluster.has_ended(records));
-    let ignored = ignored.filter_map(|cluster| cluster.id).collect();
+    let ignored = ignored_clusters.filter_map(|cluster| cluster.id).collect();
 
     let sets: Vec<BackupSet> = clusters.iter().map(|cluster| check_cluster(records, cluster, options)).collect();
     let mut verdict = sets.iter().map(|set| set.verdict).max().unwrap_or(Readiness::Undecided);
@@ -372,7 +373,8 @@ pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
     let mut unidentified = Vec::new();
     // If the parts are inferred, an unrecognisable archive may be the only backup of a part. Ignoring it would hide
     // that the part exists.
-    if options.parts.is_empty() && !sets.iter().all(BackupSet::has_all_parts) {
+    let may_lack_part = sets.iter().any(|set| !set.has_all_parts());
+    if options.parts.is_empty() && may_lack_part {
         let is_unidentified = |index: &mut usize| records.get(*index).is_some_and(ArchiveRecord::is_unidentified);
         unidentified.extend(unassigned.extract_if(.., is_unidentified));
     }

@@ -23,8 +23,8 @@ const MISMATCH_CODES: [&Code; 4] = [
     &code::AUDIT_IMAGES_DELETED,
 ];
 
-/// The maximum number of an archive's findings per severity that the audit repeats. The archive's own report has all of
-/// them.
+/// The audit repeats at most this many errors of an archive, and as many warnings. The archive's own report lists all
+/// findings.
 pub(crate) const MAX_REPEATED: usize = 5;
 
 /// Selects the newest backup set of a cluster, checks it, and determines what to restore.
@@ -53,9 +53,10 @@ pub(crate) fn check_cluster(records: &[ArchiveRecord], cluster: &Cluster, option
     checks.check_replica();
     checks.findings.extend(images::check(&parts, records, options));
 
-    let apply =
+    // The findings that were copied from an archive keep the severity that its verification gave them.
+    let override_severity =
         |finding: Finding| if finding.code.area() == "audit" { options.severities.apply(finding) } else { finding };
-    let findings: Vec<Finding> = checks.findings.into_iter().map(apply).collect();
+    let findings: Vec<Finding> = checks.findings.into_iter().map(override_severity).collect();
     let verdict = Readiness::of(&findings, options.fail_on_warning);
     let RestoreChoice { earlier, to_restore } = choose_restore(&parts, &findings, &candidates, &kinds, records);
 
@@ -108,7 +109,8 @@ fn choose_restore(
     RestoreChoice { earlier, to_restore }
 }
 
-/// Removes the parts that come from a different cluster than the first, because a restore must never mix clusters.
+/// Keeps only the parts of one cluster, because a restore must never mix clusters. The first archive that states its
+/// cluster decides which one is kept.
 fn keep_first_cluster(mut parts: Vec<Part>, records: &[ArchiveRecord]) -> Vec<Part> {
     let record = |part: &Part| records.get(part.archive?);
     let first = parts.iter().filter_map(record).find(|record| record.cluster().is_some());
@@ -151,11 +153,9 @@ fn expected_parts(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditO
     if archives().any(restore::is_successor) {
         return known.into_iter().collect();
     }
-    let has_dtr = archives().any(registries::belongs_to_dtr);
-    let has_plain_registry = known.contains(&PartKind::Images)
-        && !has_dtr
-        && !known.contains(&PartKind::Ucp)
-        && !known.contains(&PartKind::Dtr);
+    let has_dtr_images = archives().any(registries::belongs_to_dtr);
+    let has_ucp_or_dtr = has_dtr_images || known.contains(&PartKind::Ucp) || known.contains(&PartKind::Dtr);
+    let has_plain_registry = known.contains(&PartKind::Images) && !has_ucp_or_dtr;
     if has_plain_registry {
         return known.into_iter().collect();
     }
@@ -206,14 +206,14 @@ impl<'a> SetChecks<'a> {
     fn check_status(&mut self, part: &Part) {
         let title = part.kind.title();
         let Some(record) = self.record(part) else {
-            let last = if let Some(last) = self.history.last(part.kind)
+            let note = if let Some(last) = self.history.last(part.kind)
                 && let Some(time) = last.taken()
             {
                 format!("; the last one, {}, was taken on {}", name(last), time.strftime("%Y-%m-%d"))
             } else {
                 String::new()
             };
-            return self.add(&code::AUDIT_PART_MISSING, format!("{title}: no archive found{last}"));
+            return self.add(&code::AUDIT_PART_MISSING, format!("{title}: no archive found{note}"));
         };
         let name = name(record);
         match part.status {
@@ -363,6 +363,7 @@ impl<'a> SetChecks<'a> {
         let record = rehearsed_archive.and_then(|index| self.records.get(*index));
         let rehearsal = record.and_then(|record| record.rehearsed.as_ref());
         let (Some(record), Some(rehearsal)) = (record, rehearsal) else {
+            // The DTR metadata has no rehearsal of its own, because it is rehearsed together with the images.
             if self.options.max_rehearsal_age.is_some() && part.archive.is_some() && part.kind != PartKind::Dtr {
                 self.add(&code::AUDIT_NOT_REHEARSED, format!("{title}: no backup was restored in a rehearsal"));
             }

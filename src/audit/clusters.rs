@@ -20,7 +20,8 @@ pub(crate) struct Cluster {
     pub(crate) id: Option<String>,
     /// The record indexes of the cluster's archives.
     pub(crate) archives: Vec<usize>,
-    /// Whether this is only a standalone registry whose backups are stored among those of a cluster.
+    /// Whether this value stands for a standalone registry instead of a real cluster. Such a registry is audited
+    /// separately, although its backups are stored among those of a cluster.
     pub(crate) is_registry: bool,
 }
 
@@ -47,24 +48,24 @@ impl Cluster {
 /// Returns the clusters, and the record indexes of the archives that back up no part.
 ///
 /// Swarm and UCP archives state their cluster. DTR archives do not, and damaged archives may not. Such an archive joins
-/// the cluster in the closest directory or, if there are several, the one with the most similar file names. A damaged
-/// Swarm or UCP archive forms a cluster of its own if it seems to come from another site (see
+/// the cluster in the closest directory. If several clusters are equally close, the most similar file names decide. A
+/// damaged Swarm or UCP archive forms a cluster of its own if its path suggests another location or host (see
 /// [`KnownNames::is_other_site`]).
 ///
-/// Archives of parts that `--parts` does not list are grouped as well, because they may be the only ones that state the
-/// cluster.
+/// All archives are grouped, even if `--parts` does not list their part. With `--parts dtr`, for example, the UCP
+/// archive is still needed to identify the cluster.
 ///
 /// A directory with the Swarm of one cluster and the UCP of another is treated as one set, so that the mix-up is
 /// reported.
 pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Vec<Cluster>, Vec<usize>) {
-    let (parts, mut unassigned): (Vec<usize>, Vec<usize>) =
+    let (with_part, mut unassigned): (Vec<usize>, Vec<usize>) =
         (0..records.len()).partition(|index| records.get(*index).is_some_and(|record| record.part().is_some()));
     unassigned
         .retain(|index| records.get(*index).is_some_and(|record| !record.is_deleted && record.unverified.is_none()));
 
     let mut by_id = BTreeMap::<&str, Vec<usize>>::new();
     let mut without_id = Vec::new();
-    for (index, record) in parts.iter().filter_map(|index| Some((*index, records.get(*index)?))) {
+    for (index, record) in with_part.iter().filter_map(|index| Some((*index, records.get(*index)?))) {
         match record.cluster() {
             Some(id) => by_id.entry(id).or_default().push(index),
             None => without_id.push((index, record)),
@@ -72,11 +73,31 @@ pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Ve
     }
     join_complements(&mut by_id, records, options);
 
+    let unknown = assign_by_path(without_id, &mut by_id, records);
+
+    let known = by_id.into_iter().map(|(id, archives)| (Some(id.to_owned()), archives));
+    let clusters = known.chain(unknown.into_iter().map(|archives| (None, archives)));
+    let mut clusters: Vec<Cluster> =
+        clusters.map(|(id, archives)| Cluster { id, archives, is_registry: false }).collect();
+    let registries: Vec<Cluster> =
+        clusters.iter_mut().flat_map(|cluster| registries::split(&mut cluster.archives, records)).collect();
+    clusters.extend(registries);
+    (clusters, unassigned)
+}
+
+/// Adds each archive that states no cluster to the cluster in `by_id` that its path suggests. The archives that fit no
+/// cluster are returned, grouped into new clusters.
+fn assign_by_path<'a>(
+    without_id: Vec<(usize, &'a ArchiveRecord)>,
+    by_id: &mut BTreeMap<&'a str, Vec<usize>>,
+    records: &'a [ArchiveRecord],
+) -> Vec<Vec<usize>> {
     let separate_directories = separate_directories(&without_id);
     let names: Vec<KnownNames<'_>> =
         by_id.iter().map(|(id, archives)| KnownNames::new(id, archives, records)).collect();
-    // Clusters without an identifier are keyed by their site and, if necessary, by the words in their file names.
-    let mut unknown = BTreeMap::<(String, BTreeSet<&str>), Vec<usize>>::new();
+
+    // A new cluster is keyed by the identifying words of its directory and, if necessary, by those of its file names.
+    let mut new_clusters = BTreeMap::<(String, BTreeSet<&str>), Vec<usize>>::new();
     for (index, record) in without_id {
         let is_known_directory = names.iter().any(|cluster| cluster.directories.contains(record.directory()));
         let is_separate = !is_known_directory && separate_directories.contains(record.directory());
@@ -95,52 +116,54 @@ pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Ve
                 None => name_words.extend(words(record.file_name())),
             }
         }
-        unknown.entry((site(record.directory()), name_words)).or_default().push(index);
+        new_clusters.entry((site(record.directory()), name_words)).or_default().push(index);
     }
-
-    let known = by_id.into_iter().map(|(id, archives)| (Some(id.to_owned()), archives));
-    let clusters = known.chain(unknown.into_values().map(|archives| (None, archives)));
-    let mut clusters: Vec<Cluster> =
-        clusters.map(|(id, archives)| Cluster { id, archives, is_registry: false }).collect();
-    let registries: Vec<Cluster> =
-        clusters.iter_mut().flat_map(|cluster| registries::split(&mut cluster.archives, records)).collect();
-    clusters.extend(registries);
-    (clusters, unassigned)
+    new_clusters.into_values().collect()
 }
 
-/// Merges two clusters if they have no part in common and are alone in one directory, which holds all their archives.
-/// The merged cluster keeps the identifier of the one whose parts come first.
+/// Merges pairs of clusters that look like one mixed-up backup set, such as the Swarm of one and the UCP of the other.
+///
+/// Two clusters form such a pair if they have no part in common, all their archives are in one directory, and no third
+/// cluster uses that directory. The merged cluster keeps the identifier of the one whose parts come first.
 fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[ArchiveRecord], options: &AuditOptions) {
-    let wanted = &options.parts;
-    // An ignored cluster is never merged, because `--ignore` would then also drop the archives of the other one.
-    let is_ignored = |id: &&str| options.ignored.iter().any(|ignored| id.starts_with(ignored));
-    let mut by_directory = BTreeMap::<&str, BTreeSet<&str>>::new();
-    let mut parts = BTreeMap::<&str, (BTreeSet<PartKind>, BTreeSet<&str>)>::new();
+    let mut ids_by_directory = BTreeMap::<&str, BTreeSet<&str>>::new();
+    let mut footprints = BTreeMap::<&str, Footprint<'_>>::new();
     for (id, archives) in clusters.iter() {
         for record in archives.iter().filter_map(|index| records.get(*index)) {
-            by_directory.entry(record.directory()).or_default().insert(id);
-            let (kinds, directories) = parts.entry(id).or_default();
-            kinds.extend(record.part());
-            directories.insert(record.directory());
+            ids_by_directory.entry(record.directory()).or_default().insert(id);
+            let footprint = footprints.entry(id).or_default();
+            footprint.parts.extend(record.part());
+            footprint.directories.insert(record.directory());
         }
     }
 
-    for ids in by_directory.values().filter(|ids| ids.len() == 2 && !ids.iter().any(is_ignored)) {
-        let mut known: Vec<_> = ids.iter().filter_map(|id| Some((parts.get(id)?, *id))).collect();
-        known.sort();
-        if let [((left, left_directories), first), ((right, right_directories), second)] = &known[..]
-            && left.is_disjoint(right)
-            && (wanted.is_empty() || left.iter().chain(right).all(|kind| wanted.contains(kind)))
-            && left_directories.len() == 1
-            && right_directories.len() == 1
-            && let Some(archives) = clusters.remove(second)
+    let is_wanted = |part: &PartKind| options.parts.is_empty() || options.parts.contains(part);
+    // An ignored cluster is never merged, because `--ignore` would then also drop the archives of the other one.
+    let is_ignored = |id: &&str| options.ignored.iter().any(|ignored| id.starts_with(ignored));
+    for ids in ids_by_directory.values().filter(|ids| ids.len() == 2 && !ids.iter().any(is_ignored)) {
+        let mut pair: Vec<_> = ids.iter().filter_map(|id| Some((footprints.get(id)?, *id))).collect();
+        pair.sort();
+        if let [(first, first_id), (second, second_id)] = &pair[..]
+            && first.parts.is_disjoint(&second.parts)
+            && first.parts.iter().chain(&second.parts).all(is_wanted)
+            && first.directories.len() == 1
+            && second.directories.len() == 1
+            && let Some(archives) = clusters.remove(second_id)
         {
-            clusters.entry(first).or_default().extend(archives);
+            clusters.entry(first_id).or_default().extend(archives);
         }
     }
 }
 
-/// The directories, parts and file name words of one cluster, which archives without an identifier are compared with.
+/// The parts that a cluster has archives of, and the directories of those archives. Footprints sort by their parts.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Footprint<'a> {
+    parts: BTreeSet<PartKind>,
+    directories: BTreeSet<&'a str>,
+}
+
+/// The directories, parts and file name words of one cluster. An archive without an identifier is compared with these
+/// to find its cluster.
 struct KnownNames<'a> {
     id: &'a str,
     directories: BTreeSet<&'a str>,
@@ -162,7 +185,7 @@ impl<'a> KnownNames<'a> {
     /// Returns whether a Swarm or UCP archive without an identifier seems to come from a different cluster.
     ///
     /// That is the case if this cluster already has the same part, and the archive either has an unfamiliar word in its
-    /// name, such as another host, or lies in a separate named directory. Directories named after a date do not count.
+    /// name, such as another host, or lies in a separate directory such as `paris` (see [`is_named`]).
     fn is_other_site(&self, record: &ArchiveRecord) -> bool {
         let directory = record.directory();
         let is_inside = |inner: &str, outer: &str| Path::new(inner).starts_with(outer);
@@ -171,12 +194,15 @@ impl<'a> KnownNames<'a> {
         let has_same_part = record
             .part()
             .is_some_and(|part| matches!(part, PartKind::Swarm | PartKind::Ucp) && self.parts.contains(&part));
-        has_same_part && (is_separate_directory || !words(record.file_name()).all(|word| self.words.contains(word)))
+        let has_unfamiliar_word = words(record.file_name()).any(|word| !self.words.contains(word));
+        has_same_part && (is_separate_directory || has_unfamiliar_word)
     }
 }
 
-/// Returns the named directories that hold several parts without an identifier, including Swarm or UCP. Each probably
-/// belongs to a separate cluster whose backups are damaged or encrypted.
+/// Returns the directories that probably belong to a separate cluster whose backups are damaged or encrypted.
+///
+/// Such a directory is named after a site or host. Its archives without an identifier cover several parts, and one of
+/// them is Swarm or UCP, which would normally state the identifier.
 fn separate_directories<'a>(without_id: &[(usize, &'a ArchiveRecord)]) -> BTreeSet<&'a str> {
     let mut parts = BTreeMap::<&str, BTreeSet<PartKind>>::new();
     for (_, record) in without_id {

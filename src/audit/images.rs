@@ -31,69 +31,90 @@ pub(crate) fn check(parts: &[Part], records: &[ArchiveRecord], options: &AuditOp
 
 fn compare(metadata: &ArchiveRecord, images: &ArchiveRecord, options: &AuditOptions) -> Vec<Finding> {
     let (metadata_name, images_name) = (name(metadata), name(images));
-    let finding = |code: &'static Code, message: String| Finding::new(code, Location::whole(), message);
     let (Some(listed), Some(stored)) = (&metadata.blobs, &images.blobs) else {
         let message = format!("the images in {images_name} were not compared with the metadata in {metadata_name}");
-        return vec![finding(&code::AUDIT_IMAGES_UNCHECKED, message)];
+        return vec![Finding::new(&code::AUDIT_IMAGES_UNCHECKED, Location::whole(), message)];
     };
     let storage = Storage::new(&stored.stored);
-    let mut findings = Vec::new();
 
+    // The metadata lists three kinds of blobs. Tagged images need the first kind, so only these must be present.
     let needed =
         Comparison::new(&storage, listed.images.iter().flat_map(|image| group_by_digest(&image.blobs, Some(image))));
+    // No tagged image needs the unused blobs, so garbage collection may delete them.
     let unused = Comparison::new(&storage, group_by_digest(&listed.unused, None));
+    // The registry need not store the optional blobs, such as layers that are hosted elsewhere.
     let optional = Comparison::new(&storage, group_by_digest(&listed.optional, None));
 
     let order = BackupOrder::new(metadata, images, listed, options);
-    // If most blobs are missing, the image backup belongs to a different registry.
-    let is_right_storage = needed.missing.len() <= needed.count / 2;
-    // If the images were backed up later and most unused blobs are gone, garbage collection ran in between.
-    let was_garbage_collected = !order.is_metadata_newer && unused.missing.len() > unused.count / 2;
-    let (pushed_later, lost): (Vec<ListedBlob<'_>>, Vec<ListedBlob<'_>>) =
-        needed.missing.iter().partition(|(_, image)| is_right_storage && order.was_pushed_after_backup(*image));
-    let lost_code = if is_right_storage && was_garbage_collected {
-        &code::AUDIT_IMAGES_DELETED
-    } else {
-        &code::AUDIT_IMAGES_INCOMPLETE
-    };
-    for (missing, code) in [(lost, lost_code), (pushed_later, &code::AUDIT_IMAGES_OLDER)] {
+    let mut findings = Vec::new();
+    for (code, missing) in missing_by_cause(&needed, &unused, &order) {
         if !missing.is_empty() {
-            let blobs = describe(&missing);
-            findings.push(finding(code, format!("{}: {images_name} lacks {blobs}", code.title)));
+            let message = format!("{}: {images_name} lacks {}", code.title, describe(&missing));
+            findings.push(Finding::new(code, Location::whole(), message));
         }
     }
-
-    let changed = [needed.changed, unused.changed, optional.changed].concat();
-    if !changed.is_empty() {
-        let code = &code::AUDIT_BLOBS_CHANGED;
-        let mut finding = finding(code, format!("{}: {images_name} has {}", code.title, describe(&changed)));
-        if changed.iter().all(|(_, image)| image.is_none()) {
-            finding.severity = Severity::Warning;
-            finding.why = Some("no tagged image needs them, but the same damage may affect others".to_owned());
-        }
-        findings.push(finding);
-    }
-
-    let (count, bytes) = storage.unlisted(listed);
-    if count > 0 {
-        let code = &code::AUDIT_BLOBS_UNLISTED;
-        let message = format!("{}: {count} in {images_name}, {}", code.title, human_bytes(bytes));
-        let mut finding = finding(code, message);
-        // A few unlisted blobs are just garbage or new. If most are unlisted, the metadata is old or belongs to another
-        // registry.
-        if count > stored.stored.len() as u64 / 2 {
-            finding.severity = Severity::Warning;
-        }
-        findings.push(finding);
-    }
+    findings.extend(report_changed(&[needed.changed, unused.changed, optional.changed].concat(), &images_name));
+    findings.extend(report_unlisted(&storage, listed, &images_name));
     findings
+}
+
+/// Groups the missing blobs of tagged images by the likely cause, and pairs each group with the code for that cause.
+fn missing_by_cause<'a>(
+    needed: &Comparison<'a>,
+    unused: &Comparison<'_>,
+    order: &BackupOrder,
+) -> Vec<(&'static Code, Vec<ListedBlob<'a>>)> {
+    // If most blobs are missing, the image backup belongs to a different registry. The timing then explains nothing.
+    if needed.is_mostly_missing() {
+        return vec![(&code::AUDIT_IMAGES_INCOMPLETE, needed.missing.clone())];
+    }
+
+    let (pushed_later, lost) = needed.missing.iter().partition(|(_, image)| order.was_pushed_after_backup(*image));
+    // If the images were backed up later and most unused blobs are gone, garbage collection ran in between.
+    let was_garbage_collected = !order.is_metadata_newer && unused.is_mostly_missing();
+    let lost_code = if was_garbage_collected { &code::AUDIT_IMAGES_DELETED } else { &code::AUDIT_IMAGES_INCOMPLETE };
+    vec![(lost_code, lost), (&code::AUDIT_IMAGES_OLDER, pushed_later)]
+}
+
+/// Returns a finding if the content of any blobs differs from their digests.
+fn report_changed(changed: &[ListedBlob<'_>], images_name: &str) -> Option<Finding> {
+    if changed.is_empty() {
+        return None;
+    }
+    let code = &code::AUDIT_BLOBS_CHANGED;
+    let message = format!("{}: {images_name} has {}", code.title, describe(changed));
+    let mut finding = Finding::new(code, Location::whole(), message);
+    if changed.iter().all(|(_, image)| image.is_none()) {
+        finding.severity = Severity::Warning;
+        finding.why = Some("no tagged image needs them, but the same damage may affect others".to_owned());
+    }
+    Some(finding)
+}
+
+/// Returns a finding if the storage has blobs that the metadata does not list.
+fn report_unlisted(storage: &Storage, listed: &RegistryBlobs, images_name: &str) -> Option<Finding> {
+    let (count, bytes) = storage.unlisted(listed);
+    if count == 0 {
+        return None;
+    }
+    let code = &code::AUDIT_BLOBS_UNLISTED;
+    let message = format!("{}: {count} in {images_name}, {}", code.title, human_bytes(bytes));
+    let mut finding = Finding::new(code, Location::whole(), message);
+    // A few unlisted blobs are just garbage or new. If most are unlisted, the metadata is old or belongs to another
+    // registry.
+    if count > storage.blobs.len() as u64 / 2 {
+        finding.severity = Severity::Warning;
+    }
+    Some(finding)
 }
 
 /// A blob in the metadata, and the image that needs it.
 type ListedBlob<'a> = (&'a Blob, Option<&'a TaggedImage>);
 
-/// Groups consecutive blobs with the same digest, and pairs each group with `image`. A group lists all places where the
-/// storage may hold that content.
+/// Groups consecutive blobs with the same digest, and pairs each group with `image`.
+///
+/// A [`Blob`] names a single place. If the same content was stored under several IDs, the metadata therefore has
+/// several `Blob` values for it. An intact copy of any one of them is enough.
 fn group_by_digest<'a>(
     blobs: &'a [Blob],
     image: Option<&'a TaggedImage>,
@@ -124,6 +145,10 @@ impl<'a> Comparison<'a> {
             }
         }
         comparison
+    }
+
+    fn is_mostly_missing(&self) -> bool {
+        self.missing.len() > self.count / 2
     }
 }
 
@@ -181,9 +206,12 @@ impl BackupOrder {
         let is_metadata_newer = is_taken_later || has_later_push;
 
         // Archiving the images may take hours. An image pushed during that time may be missing even if it is older than
-        // the newest member.
-        let duration = if is_metadata_newer { options.max_distance } else { jiff::SignedDuration::ZERO };
-        let complete_until = images.newest_member.and_then(|newest| newest.checked_sub(duration).ok());
+        // the newest member. The real duration is unknown, so the time allowed for a whole set serves as its limit.
+        //
+        // This margin applies only if the metadata is newer. Older metadata lists only images that were pushed before
+        // the archiving began, and none of those may be missing.
+        let margin = if is_metadata_newer { options.max_distance } else { jiff::SignedDuration::ZERO };
+        let complete_until = images.newest_member.and_then(|newest| newest.checked_sub(margin).ok());
         Self { is_metadata_newer, complete_until }
     }
 

@@ -1,4 +1,4 @@
-//! Extracts the words from file and directory names that tell clusters, hosts and registries apart.
+//! Finds the identifying words in file and directory names. These words tell clusters, hosts and registries apart.
 //!
 //! In `swarm-node1-2026-12-21.tar.gz`, the identifying word is `node1`. Dates, versions and generic words are ignored.
 
@@ -76,41 +76,78 @@ const COMMON: &[&str] = &[
     "st",
 ];
 
-/// Returns the identifying words of a name, leaving out the names of parts such as `swarm`.
+/// Returns the identifying words of a file name. Words such as `swarm` and `ucp` are left out, because they only say
+/// which part of a cluster was backed up.
 pub(crate) fn words(name: &str) -> impl Iterator<Item = &str> {
     all_words(name).filter(|word| PartKind::of_file_name(word).is_none())
 }
 
 /// Returns a key that is equal for all backups of a series.
 ///
-/// The key is the path without its archive extension, and with `#` in place of dates, times, and versions next to a
-/// date. Other numbers are kept, because they may identify machines or customers.
+/// The key is the path without its archive extension, and with `#` in place of each date or time. If a path component
+/// has a date, its version numbers also become `#`. For example, `ucp-3.4.5-2026-12-21.tar` becomes `ucp-#-#`. Other
+/// numbers are kept, because they may identify machines or customers.
 pub(crate) fn series_of(path: &str) -> String {
-    static EXTENSION: LazyLock<Option<Regex>> = LazyLock::new(|| {
-        // A number after the extension comes from file rotation, as in `shop.sql.gz.1`.
-        let pattern = r"(?i)\.(?:tar|tgz|tzst|txz)\b[^/]*$|(\.(?:sql|dump|gz|xz|zst|bz2))\.[0-9]+$";
-        Regex::new(pattern).ok()
-    });
-    // For `\b` in the patterns, an underscore would be part of a word.
+    // Underscores become hyphens, because `\b` treats an underscore as a letter. `DATE` would miss `Mon` in `shop_Mon`.
     let path = path.replace('_', "-");
-    let path = replace(&path, &EXTENSION, "$1");
-    let path = replace(&path, &DATE, "${1}#${2}");
+    let path = without_extension(&path);
+    let path = replace(&path, &DATE, "${before}#${after}");
 
     let (directories, name) = path.rsplit_once('/').unwrap_or(("", &path));
-    // Keep the directories that say what was backed up (`web-1`, `7`), and drop those that say when (`daily`, a date).
-    let identifies_source = |name: &&str| (name.len() < 3 && is_number(name)) || directory_words(name).next().is_some();
-    directories.split('/').filter(identifies_source).chain([name]).map(without_version).collect::<Vec<_>>().join("/")
+    let kept_directories = directories.split('/').filter(|directory| identifies_source(directory));
+    kept_directories.chain([name]).map(without_version).collect::<Vec<_>>().join("/")
 }
 
-/// Matches dates and times, days of the week, and the names of rotated backups such as `daily.0`.
+/// Removes a tar extension and all that follows it, so `shop.tar.gz.1` becomes `shop`. Other files lose only the number
+/// that file rotation appends, so `shop.sql.gz.1` becomes `shop.sql.gz`.
+fn without_extension(path: &str) -> String {
+    static EXTENSION: LazyLock<Option<Regex>> = LazyLock::new(|| {
+        let pattern = r"(?ix)
+              \. (?:tar|tgz|tzst|txz) \b [^/]* $                    # `kept` is empty for a tar extension
+            | (?<kept> \. (?:sql|dump|gz|xz|zst|bz2) ) \. [0-9]+ $  # another extension, and a rotation number
+        ";
+        Regex::new(pattern).ok()
+    });
+    replace(path, &EXTENSION, "${kept}")
+}
+
+/// Returns whether a directory name says what was backed up (`web-1`, `7`), as opposed to when (`daily`, `2026`).
+fn identifies_source(directory: &str) -> bool {
+    // `directory_words` ignores a short number, which could be a day or a month. `series_of` has already replaced the
+    // dates, so here such a number identifies something, as in `customers/7`.
+    let is_short_number = is_number(directory) && directory.len() <= MAX_DAY_DIGITS;
+    is_short_number || directory_words(directory).next().is_some()
+}
+
+/// A number with at most this many digits can be a day or a month, as in the path `2026/12/21`.
+const MAX_DAY_DIGITS: usize = 2;
+
+/// Matches one or more consecutive dates, times, days of the week, or names of rotated backups.
+///
+/// A match must not be part of a longer number. The `regex` crate has no look-around, so the groups `before` and
+/// `after` capture the neighbouring characters, and a replacement has to put them back.
 static DATE: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    let pattern = r"(?ix) (^|[^0-9]) (?: (?: 1[0-9]{9} (?: Z | [+-][01][0-9][0-5][0-9] )?
-        | 20[0-9]{2} [/.-]? (?:0[1-9]|1[0-2]) [/.-]? (?:0[1-9]|[12][0-9]|3[01]) (?: [T-]? [0-2][0-9] [:-]? [0-5][0-9] (?: [:-]? [0-5][0-9] )? Z? )?
-        | 20[0-9]{2} [/.-] (?:0[1-9]|1[0-2])
-        | [0-3][0-9] [.-] (?:[0-3][0-9]|[a-z]{3}) [.-] 20[0-9]{2}
-        | \b (?:mon|tues?|wed(?:nes)?|thu(?:rs)?|fri|sat(?:ur)?|sun) (?:day)? \b
-        | \b (?:hour|dai|week|month|year) ly [.-]? [0-9]+
-        ) -? )+ ([^0-9]|$)";
+    let pattern = r"(?ix)
+        (?<before> ^ | [^0-9] )
+        (?:
+            (?:
+                # Unix time with an optional zone: 1631549510+0200
+                1[0-9]{9} (?: Z | [+-][01][0-9][0-5][0-9] )?
+                # Year, month and day with an optional time: 2026-12-21T03:15:00Z
+              | 20[0-9]{2} [/.-]? (?:0[1-9]|1[0-2]) [/.-]? (?:0[1-9]|[12][0-9]|3[01])
+                (?: [T-]? [0-2][0-9] [:-]? [0-5][0-9] (?: [:-]? [0-5][0-9] )? Z? )?
+                # Year and month: 2026-12
+              | 20[0-9]{2} [/.-] (?:0[1-9]|1[0-2])
+                # A date that ends with the year: 21.12.2026 or 21-Dec-2026
+              | [0-3][0-9] [.-] (?:[0-3][0-9]|[a-z]{3}) [.-] 20[0-9]{2}
+                # A day of the week: Mon or Monday
+              | \b (?:mon|tues?|wed(?:nes)?|thu(?:rs)?|fri|sat(?:ur)?|sun) (?:day)? \b
+                # A rotated backup: daily.0
+              | \b (?:hour|dai|week|month|year) ly [.-]? [0-9]+
+            )
+            -?
+        )+
+        (?<after> [^0-9] | $ )";
     Regex::new(pattern).ok()
 });
 
@@ -135,13 +172,15 @@ fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Returns the identifying words of a directory name. A name that is a number but not a date, such as the site number
-/// `0017`, counts as a word.
+/// Returns the identifying words of a directory name.
+///
+/// A name that is a number, such as the site number `0017`, counts as a word unless it could be part of a date. That
+/// excludes `20261221`, `202612` and `2026`, and also `21`, which could be a day.
 pub(crate) fn directory_words(name: &str) -> impl Iterator<Item = &str> {
-    let is_year = |word: &str| word.starts_with("19") || word.starts_with("20");
-    let is_year_or_month = is_year(name) && matches!(name.len(), 4 | 6);
+    let starts_with_century = name.starts_with("19") || name.starts_with("20");
+    let is_year_or_month = starts_with_century && (name.len() == "YYYY".len() || name.len() == "YYYYMM".len());
     let is_date = is_year_or_month || DATE.as_ref().is_some_and(|date| date.is_match(name));
-    let is_site_number = name.len() > 2 && is_number(name) && !is_date;
+    let is_site_number = name.len() > MAX_DAY_DIGITS && is_number(name) && !is_date;
     is_site_number.then_some(name).into_iter().chain(all_words(name))
 }
 

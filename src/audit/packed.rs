@@ -16,7 +16,7 @@ use veritar_verify::document::{ArchiveRecord, Finding, RegistryBlobs, Rule};
 use crate::assessment::Audit;
 use crate::checks::MAX_REPEATED;
 
-/// The maximum number of blobs in a compressed record. Longer lists are kept outside of it, because they do not
+/// The maximum number of blobs in a compressed record. Longer lists are stored uncompressed, because they do not
 /// compress and the summary needs them anyway.
 const MAX_PACKED_BLOBS: usize = 100;
 
@@ -24,8 +24,8 @@ const MAX_PACKED_BLOBS: usize = 100;
 #[derive(Debug, Default)]
 pub struct PackedRecords {
     bytes: Vec<u8>,
-    /// The compression dictionaries. Each is the first record seen for a rule set, whose text later records mostly
-    /// repeat.
+    /// The compression dictionaries, one for each rule set. Records of the same rule set share most of their text, so
+    /// the first such record serves as the dictionary for the others.
     dictionaries: Vec<Vec<u8>>,
     dictionary_by_rule_set: BTreeMap<String, usize>,
     /// The locations of the records, in the order of their summaries.
@@ -73,8 +73,8 @@ impl PackedRecords {
         Ok(ArchiveRecord { blobs, ..record })
     }
 
-    /// Returns the full record at `index`, with the fields that were later added to its `summary`. The lists of blobs
-    /// are left out, because the summary has them.
+    /// Returns the full record at `index`. Some fields, such as the receipt, are filled in only after packing, so they
+    /// are copied from `summary`. The lists of blobs are left out, because the summary has them.
     ///
     /// # Errors
     /// Fails if no record has this index.

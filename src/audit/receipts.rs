@@ -41,24 +41,35 @@ pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
     }
 
     let mut summaries = vec![None; archives.len()];
-    for known in by_directory.into_values() {
-        let Some(archive) = known.first().and_then(|(index, _)| archives.get(*index)) else { continue };
+    for indexed_receipts in by_directory.into_values() {
+        let (indexes, receipts): (Vec<usize>, Vec<&Receipt>) = indexed_receipts.into_iter().unzip();
+        let Some(archive) = indexes.first().and_then(|index| archives.get(*index)) else { continue };
         let decisions = read_decisions(archive);
-        let ids = decisions.ids(known.iter().map(|(_, receipt)| *receipt));
-        for ((index, receipt), id) in known.iter().zip(&ids) {
-            let mut summary = ReceiptSummary::from((*receipt).clone());
-            summary.ended = decisions.on(&id.name).ended.is_some_and(|ended| receipt.created <= ended);
-            let is_name_used_by_other_machine =
-                ids.iter().any(|other| other.name == id.name && other.machine != id.machine);
-            summary.series = match (&id.host, &id.machine) {
-                (Some(host), _) => format!("{} (host {host})", id.name),
-                (None, Some(machine)) if is_name_used_by_other_machine => format!("{} (machine {machine})", id.name),
-                (None, _) => id.name.clone(),
-            };
-            if let Some(place) = summaries.get_mut(*index) {
-                *place = Some(summary);
+        for (index, summary) in indexes.into_iter().zip(summarize_directory(&receipts, &decisions)) {
+            if let Some(slot) = summaries.get_mut(index) {
+                *slot = Some(summary);
             }
         }
+    }
+    summaries
+}
+
+/// Summarises the receipts of one directory. If several hosts or machines use the same series name, each gets a series
+/// of its own, such as `swarm (host node1)`.
+fn summarize_directory(receipts: &[&Receipt], decisions: &SeriesDecisions) -> Vec<ReceiptSummary> {
+    let ids = decisions.ids(receipts.iter().copied());
+    let mut summaries = Vec::with_capacity(receipts.len());
+    for (receipt, id) in receipts.iter().zip(&ids) {
+        let mut summary = ReceiptSummary::from((*receipt).clone());
+        summary.ended = decisions.on(&id.name).ended.is_some_and(|ended| receipt.created <= ended);
+        let is_name_used_by_other_machine =
+            ids.iter().any(|other| other.name == id.name && other.machine != id.machine);
+        summary.series = match (&id.host, &id.machine) {
+            (Some(host), _) => format!("{} (host {host})", id.name),
+            (None, Some(machine)) if is_name_used_by_other_machine => format!("{} (machine {machine})", id.name),
+            (None, _) => id.name.clone(),
+        };
+        summaries.push(summary);
     }
     summaries
 }
@@ -94,12 +105,12 @@ pub struct SeriesMember<'a> {
 pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String) -> Vec<Vec<SeriesMember<'_>>> {
     let names: Vec<String> = archives.iter().map(name).collect();
     let receipts = read_receipts(archives);
-    let known =
+    let backups =
         names.iter().zip(&receipts).map(|(name, receipt)| (&**name, receipt.as_ref().map(|receipt| &*receipt.series)));
-    let known: Vec<(&str, Option<&str>)> = known.collect();
+    let backups: Vec<(&str, Option<&str>)> = backups.collect();
 
     let mut by_series = BTreeMap::<String, Vec<(SeriesMember<'_>, SeriesPosition<'_>)>>::new();
-    for (((series, archive), name), receipt) in series(&known).into_iter().zip(archives).zip(&names).zip(&receipts) {
+    for (((series, archive), name), receipt) in series(&backups).into_iter().zip(archives).zip(&names).zip(&receipts) {
         let file_time = || archive.modified().and_then(|time| Timestamp::try_from(time).ok());
         let name_time = || time_in_name(archive.file_name()?);
         let position = match receipt {
@@ -125,8 +136,10 @@ pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String
     sorted.collect()
 }
 
-/// Adds the receipts to the records. `found` holds the paths from the search, which are reused because an object store
-/// has already listed their receipts.
+/// Adds the receipts to the records.
+///
+/// `found` holds the paths that the search for archives returned. They are reused where possible, because for an object
+/// store the search has already listed the receipts.
 pub fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
     let found: BTreeMap<String, &ArchivePath> = found.iter().map(|path| (path.name(), path)).collect();
     let path = |record: &ArchiveRecord| match found.get(&record.source) {

@@ -56,13 +56,13 @@ impl AuditedArchive for ArchiveRecord {
 
     fn is_unidentified(&self) -> bool {
         // These errors only say that the file is something else, not that it is unreadable.
-        let is_other =
+        let is_other_kind_of_file =
             |finding: &Finding| [code::RULES_NONE.id, code::SOURCE_OTHER_ARCHIVE.id].contains(&&*finding.code);
         let mut errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error);
         self.part().is_none()
             && self.rules.is_empty()
             && self.verdict != Overall::Pass
-            && (self.error.is_some() || errors.any(|finding| !is_other(finding)))
+            && (self.error.is_some() || errors.any(|finding| !is_other_kind_of_file(finding)))
     }
 
     fn stated_time(&self) -> Option<StatedTime> {

@@ -1,4 +1,7 @@
-//! Separates the backups of different registries. They state no cluster, and one directory can hold those of several.
+//! Separates the backups of different registries.
+//!
+//! A registry backup does not state its cluster. If one directory holds the backups of several registries, they are
+//! therefore all assigned to the same cluster at first.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +21,8 @@ pub(crate) fn belongs_to_dtr(record: &ArchiveRecord) -> bool {
 /// Moves the backups of additional registries out of `archives`, and returns each such registry as a cluster of its
 /// own.
 ///
-/// The cluster keeps one registry: DTR if it has DTR images, and otherwise the first series.
+/// The cluster keeps one registry. If it has DTR images, it keeps those. Otherwise it keeps the series of registry
+/// backups whose name sorts first.
 pub(crate) fn split(archives: &mut Vec<usize>, records: &[ArchiveRecord]) -> Vec<Cluster> {
     let is_plain = |record: &ArchiveRecord| {
         record.part() == Some(PartKind::Images) && !record.is_deleted && !belongs_to_dtr(record)

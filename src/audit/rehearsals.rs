@@ -44,7 +44,8 @@ pub fn history_error(option: &str, path: &Path, error: &io::Error) -> AuditError
     }
 }
 
-/// The most recent rehearsal of each archive that passed or failed, keyed by the SHA-256 of the archive.
+/// The most recent rehearsal of each archive, keyed by the SHA-256 of the archive. Rehearsals that ended with an error
+/// or were inconclusive are left out.
 pub struct Rehearsals(HashMap<String, LastRehearsal>);
 
 impl Rehearsals {

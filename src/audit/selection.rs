@@ -95,11 +95,11 @@ impl<'a> Candidates<'a> {
         // Comparing metadata with images is slow, and several sets may share the same pair, so the results are cached.
         let mut compared = BTreeMap::new();
         let mut has_all_images = |parts: &[Part]| {
-            let registry = parts
+            let pair = parts
                 .iter()
                 .filter(|part| matches!(part.kind, PartKind::Dtr | PartKind::Images))
                 .map(|part| part.archive);
-            *compared.entry(registry.collect::<Vec<_>>()).or_insert_with(|| {
+            *compared.entry(pair.collect::<Vec<_>>()).or_insert_with(|| {
                 let findings = images::check(parts, self.records, self.options);
                 findings.iter().all(|finding| finding.severity < Severity::Error)
             })
@@ -119,31 +119,31 @@ impl<'a> Candidates<'a> {
         let newest = stated.or_else(|| archives().map(|archive| archive.taken).max()).unwrap_or(time);
         let oldest = newest.saturating_sub(self.options.max_distance).unwrap_or(Timestamp::MIN);
         // An undated archive that was copied later must not count as newer than the dated ones.
-        let archives = || archives().map(move |archive| Candidate { taken: archive.taken.min(newest), ..archive });
+        let capped = || archives().map(move |archive| Candidate { taken: archive.taken.min(newest), ..archive });
 
-        // Hourly Swarm backups are common, and the one closest to the UCP backup fits best. The parts are therefore
-        // chosen in reverse order, so that UCP comes before Swarm.
-        let mut swarm_time = newest;
+        // Hourly Swarm backups are common, and the one closest to the UCP backup fits best. The UCP backup must
+        // therefore be chosen first. It comes after Swarm in `kinds`, so the loop runs in reverse.
+        let mut ucp_time = newest;
         let mut parts: Vec<Part> = Vec::with_capacity(kinds.len());
         for kind in kinds.iter().rev().copied() {
-            let of_kind = || archives().filter(move |archive| archive.kind == kind);
-            let in_time = || of_kind().filter(move |archive| archive.taken >= oldest);
-            let passed = in_time().filter(|archive| archive.status == PartStatus::Present);
+            let of_kind = || capped().filter(move |archive| archive.kind == kind);
+            let recent = || of_kind().filter(move |archive| archive.taken >= oldest);
+            let passed = recent().filter(|archive| archive.status == PartStatus::Present);
             let best = match kind {
                 PartKind::Swarm => passed
-                    .min_by_key(|archive| (archive.taken.duration_since(swarm_time).abs(), Reverse(archive.sequence))),
+                    .min_by_key(|archive| (archive.taken.duration_since(ucp_time).abs(), Reverse(archive.sequence))),
                 _ => passed.max_by_key(Candidate::order),
             };
             // If no archive passed, one that could not be opened is preferred to a damaged one, because it may be
             // intact.
             let is_undecided = |archive: &Candidate| archive.status == PartStatus::Undecided;
-            let chosen = best.or_else(|| in_time().max_by_key(|archive| (is_undecided(archive), archive.order())));
+            let chosen = best.or_else(|| recent().max_by_key(|archive| (is_undecided(archive), archive.order())));
             if kind == PartKind::Ucp {
-                swarm_time = chosen.map_or(newest, |archive| archive.taken);
+                ucp_time = chosen.map_or(newest, |archive| archive.taken);
             }
 
-            let stale = of_kind().max_by_key(Candidate::order);
-            let (status, archive) = match (chosen, stale) {
+            let newest_of_kind = of_kind().max_by_key(Candidate::order);
+            let (status, archive) = match (chosen, newest_of_kind) {
                 (Some(archive), _) => (archive.status, Some(archive.index)),
                 (None, Some(archive)) => (PartStatus::Stale, Some(archive.index)),
                 (None, None) => (PartStatus::Missing, None),

@@ -4,7 +4,8 @@
 //! images:    blobs/id/…  ──(table blobs)──►  blobs/sha256/…
 //! metadata:  tables manifests and tags  ──►  repositories/…
 //! ```
-//! DTR stores a blob under an ID, and keeps its digest, the manifests and the tags in its database.
+//! A standard registry stores each blob, such as a layer, under its digest, and keeps manifests and tags as files. DTR
+//! stores a blob under an ID instead, and keeps the digests, manifests and tags in its database.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -32,7 +33,7 @@ pub(super) fn select(path: &[u8]) -> Option<Vec<u8>> {
 /// Converts the registry `storage` to the standard layout, which names blobs by digest. `metadata` holds the tables.
 pub(super) fn join(storage: &Path, metadata: &Path) -> io::Result<()> {
     let storage = Storage(storage);
-    for_each_row(&metadata.join("blobs"), |row| storage.name_blob(row))?;
+    for_each_row(&metadata.join("blobs"), |row| storage.rename_blob(row))?;
     for_each_row(&metadata.join("manifests"), |row| storage.add_manifest(row))?;
     for_each_row(&metadata.join("tags"), |row| storage.add_tag(row))
 }
@@ -61,16 +62,16 @@ struct Storage<'a>(&'a Path);
 
 impl Storage<'_> {
     /// Moves a blob from its ID to its digest.
-    fn name_blob(&self, row: &Value) -> RowResult {
+    fn rename_blob(&self, row: &Value) -> RowResult {
         let id = row["id"].as_str()?;
-        let sha256 = digits(row["sha256sum"].as_str()?)?;
+        let sha256 = hex_digits(row["sha256sum"].as_str()?)?;
         // The ID becomes part of a path, so it must not contain slashes or dots.
         if !id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
             return None;
         }
 
         let stored = self.0.join("blobs/id").join(id.get(..2)?).join(id).join("data");
-        let target = self.blob(sha256);
+        let target = self.blob_path(sha256);
         // Several IDs can have the same content.
         if !stored.is_file() || target.exists() {
             return None;
@@ -80,16 +81,16 @@ impl Storage<'_> {
 
     /// Adds a manifest to its repository, with links to the blobs that it needs.
     fn add_manifest(&self, row: &Value) -> RowResult {
-        let (repository, sha256) = self.manifest(row["pk"].as_str()?)?;
+        let (repository, sha256) = self.split_manifest_key(row["pk"].as_str()?)?;
         let payload = row["payload"].as_str().or_else(|| row["payload"]["data"].as_str());
         let document = payload.and_then(|payload| BASE64_STANDARD.decode(payload).ok());
         let layers = row["layers"].as_array().into_iter().flatten();
         let layers = layers.map(|layer| if layer.is_string() { layer } else { &layer["digest"] });
-        let blobs = layers.chain([&row["configDigest"]]).filter_map(|digest| digits(digest.as_str()?));
+        let blobs = layers.chain([&row["configDigest"]]).filter_map(|digest| hex_digits(digest.as_str()?));
 
         // The row is valid, so from here on `?` passes on input and output errors.
         let add = || {
-            let stored = self.blob(sha256);
+            let stored = self.blob_path(sha256);
             if let Some(document) = document
                 && !stored.exists()
             {
@@ -106,7 +107,7 @@ impl Storage<'_> {
 
     /// Adds a tag, unless its manifest was deleted.
     fn add_tag(&self, row: &Value) -> RowResult {
-        let (repository, sha256) = self.manifest(row["digestPK"].as_str()?)?;
+        let (repository, sha256) = self.split_manifest_key(row["digestPK"].as_str()?)?;
         let (_, tag) = row["pk"].as_str()?.rsplit_once(':')?;
         if !is_name(tag, MAX_TAG_BYTES) || !repository.join("_manifests/revisions/sha256").join(sha256).exists() {
             return None;
@@ -114,24 +115,24 @@ impl Storage<'_> {
         Some(link(&repository.join("_manifests/tags").join(tag).join("current"), sha256))
     }
 
-    fn blob(&self, sha256: &str) -> PathBuf {
+    fn blob_path(&self, sha256: &str) -> PathBuf {
         self.0.join("blobs/sha256").join(sha256.get(..2).unwrap_or_default()).join(sha256).join("data")
     }
 
     /// Splits a primary key such as `library/web@sha256:…` into the repository's directory and the hexadecimal digest.
-    fn manifest<'k>(&self, key: &'k str) -> Option<(PathBuf, &'k str)> {
+    fn split_manifest_key<'k>(&self, key: &'k str) -> Option<(PathBuf, &'k str)> {
         let (repository, digest) = key.rsplit_once('@')?;
         let is_valid = repository.len() <= MAX_REPOSITORY_BYTES
             && repository.split('/').all(|part| is_name(part, MAX_REPOSITORY_BYTES));
         if !is_valid {
             return None;
         }
-        Some((self.0.join("repositories").join(repository), digits(digest)?))
+        Some((self.0.join("repositories").join(repository), hex_digits(digest)?))
     }
 }
 
 /// Returns the hexadecimal digits of a valid `sha256:` digest. They are safe to use as a file name.
-fn digits(digest: &str) -> Option<&str> {
+fn hex_digits(digest: &str) -> Option<&str> {
     let digits = digest.strip_prefix("sha256:")?;
     let is_valid = digits.len() == 64 && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
     is_valid.then_some(digits)

@@ -1,4 +1,5 @@
-//! Restores a snapshot of etcd, and compares its revision and its keys with those in the file.
+//! Restores a snapshot of etcd, and checks that the restored server has the same revision and number of keys as the
+//! snapshot.
 
 use std::ffi::OsString;
 use std::fs::File;

@@ -32,7 +32,7 @@ const DIRECTORY_FLAGS: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OF
 /// The reason why an archive could not be extracted.
 #[derive(Debug, thiserror::Error)]
 pub enum ExtractError {
-    /// A member that no backup of the product has, or that would change files elsewhere.
+    /// A member could change files outside the target, or is of a kind that the product never writes to its backups.
     #[error("{member} is not extracted: {reason}")]
     Unsafe {
         /// The escaped path of the member.
@@ -173,7 +173,9 @@ impl<'a, S: Select> Extractor<'a, S> {
         let refused = |reason: &str| refused(entry.path, reason);
         let selected = (self.select)(&normalized(entry.path)).map_err(|reason| refused(&reason))?;
         let Some(path) = selected.filter(|path| !path.is_empty()) else { return Ok(MemberAction::Skip) };
-        self.check_limits(entry, &path)?;
+        check_path(entry, &path)?;
+        self.check_limits(entry)?;
+        self.reserve_space(entry)?;
 
         match entry.kind {
             EntryKind::Directory => {
@@ -196,15 +198,8 @@ impl<'a, S: Select> Extractor<'a, S> {
         Ok(MemberAction::Read)
     }
 
-    fn check_limits(&mut self, entry: &Entry<'_>, path: &[u8]) -> Result<(), ExtractError> {
-        let mut components = path.split(|byte| *byte == b'/');
-        if components.any(|name| matches!(name, b"" | b"." | b"..")) {
-            return Err(refused(entry.path, "its path leads out of the directory"));
-        }
-        if path.split(|byte| *byte == b'/').count() > MAX_DEPTH {
-            return Err(refused(entry.path, &format!("it is more than {MAX_DEPTH} directories deep")));
-        }
-
+    /// Counts a member, and fails if it would exceed the limit on members or on bytes.
+    fn check_limits(&mut self, entry: &Entry<'_>) -> Result<(), ExtractError> {
         self.members += 1;
         if self.members > self.limits.extracted_members {
             let limit = self.limits.extracted_members;
@@ -212,13 +207,18 @@ impl<'a, S: Select> Extractor<'a, S> {
             return Err(ExtractError::Limit(message));
         }
 
-        // Only the stored bytes need disk space, because holes are not written.
-        let bytes = entry.stored_size;
         let limit = self.limits.extracted_bytes;
-        if limit > 0 && self.extracted.bytes.saturating_add(entry.size.max(bytes)) > limit {
+        if limit > 0 && self.extracted.bytes.saturating_add(entry.size.max(entry.stored_size)) > limit {
             let message = format!("more than {limit} bytes to extract; raise --limit extracted-bytes=N");
             return Err(ExtractError::Limit(message));
         }
+        Ok(())
+    }
+
+    /// Subtracts a member from the estimate of the free disk space, and fails if too little space would remain.
+    fn reserve_space(&mut self, entry: &Entry<'_>) -> Result<(), ExtractError> {
+        // Only the stored bytes need disk space, because holes are not written.
+        let bytes = entry.stored_size;
 
         // The file system is asked again only when the estimate runs low.
         if self.free_bytes < bytes.saturating_add(RESERVED_BYTES) {
@@ -360,6 +360,18 @@ impl OpenFile {
         }
         Ok(())
     }
+}
+
+/// Fails if `path`, to which `entry` would be extracted, leads out of the target or is too deep.
+fn check_path(entry: &Entry<'_>, path: &[u8]) -> Result<(), ExtractError> {
+    let components = || path.split(|byte| *byte == b'/');
+    if components().any(|name| matches!(name, b"" | b"." | b"..")) {
+        return Err(refused(entry.path, "its path leads out of the directory"));
+    }
+    if components().count() > MAX_DEPTH {
+        return Err(refused(entry.path, &format!("it is more than {MAX_DEPTH} directories deep")));
+    }
+    Ok(())
 }
 
 fn remove_file(parent: &OwnedFd, name: &[u8]) -> Result<(), Errno> {

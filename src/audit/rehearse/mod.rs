@@ -232,7 +232,8 @@ pub fn rehearse(
 
 const WITHOUT_IMAGES: &str = "the metadata of DTR is only restored together with the images; name their backup, too";
 
-/// Returns the rehearsal to report for the DTR metadata that was used to restore `images`.
+/// Returns the rehearsal to report for a backup of the DTR metadata. The metadata is only restored together with the
+/// images, so the result is derived from the rehearsal of the `images`.
 pub fn rehearsed_with_images(metadata: VerifiedArchive<'_>, images: &Rehearsal) -> Rehearsal {
     let mut rehearsal = Rehearsal::new(&metadata.outcome.source, metadata.product());
     rehearsal.digests = metadata.outcome.digests;
@@ -283,7 +284,8 @@ fn input_output(error: std::io::Error) -> Failure {
     Failure::InputOutput(format!("failed to use the work directory: {error}"))
 }
 
-/// Longer paths leave no room for the name of a socket.
+/// The path of a Unix socket is limited to about 100 bytes. Engines create their sockets in the work directory, so the
+/// path of its parent must be short.
 const MAX_WORK_PARENT_BYTES: usize = 60;
 /// The sandbox replaces these directories, so a work directory inside them would be invisible.
 const HIDDEN_DIRECTORIES: [&str; 4] = ["/dev", "/etc", "/proc", "/run"];
@@ -293,11 +295,10 @@ impl RehearsalOptions {
     fn work_dir(&self) -> Result<WorkDir, Failure> {
         let path = self.work_parent.canonicalize().unwrap_or_else(|_| self.work_parent.clone());
         let bytes = path.as_os_str().as_encoded_bytes();
-        let is_plain = bytes.iter().all(|byte| byte.is_ascii_graphic() && *byte != b'\\');
-        if !is_plain
-            || bytes.len() > MAX_WORK_PARENT_BYTES
-            || HIDDEN_DIRECTORIES.iter().any(|directory| path.starts_with(directory))
-        {
+        let has_special_characters = bytes.iter().any(|byte| !byte.is_ascii_graphic() || *byte == b'\\');
+        let is_too_long = bytes.len() > MAX_WORK_PARENT_BYTES;
+        let is_hidden = HIDDEN_DIRECTORIES.iter().any(|directory| path.starts_with(directory));
+        if has_special_characters || is_too_long || is_hidden {
             let message = format!(
                 "no engine can work in {}; set --work-dir to a folder with a short path without spaces, outside of {}",
                 escaped_path(&path),

@@ -2,11 +2,14 @@
 //!
 //! A read-only registry serves the extracted storage, and every tag is pulled for all platforms. Each manifest and
 //! layer is hashed and compared with its digest.
+//!
+//! A tag names a *manifest*, which lists the *blobs* of an image: its layers and its configuration. For an image with
+//! several platforms, the tag names an *index* instead, which lists one manifest for each platform.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::io::{self, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -51,16 +54,7 @@ pub(super) fn rehearse(
         return Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned()));
     }
 
-    let program = find_program("docker-registry").or_else(|| find_program("registry"));
-    let mut missing = missing_for_sandbox(&[]);
-    if program.is_none() {
-        missing.push("docker-registry is not installed (package docker-registry)".to_owned());
-    }
-    let program = match program {
-        Some(program) if missing.is_empty() => program,
-        _ => return Err(not_possible(missing.join("; "))),
-    };
-
+    let program = find_registry()?;
     let options = context.options;
     let work = options.work_dir()?;
     let mut root = None;
@@ -84,9 +78,29 @@ pub(super) fn rehearse(
     rehearsal.engine = Some("docker-registry".to_owned());
     let client = Client { server, stop: &options.stop };
     let pulled = rehearsal.check_step("pull every tag", || client.pull_all(&tags));
-    let Pulled { failed, blobs } = pulled.map_err(Failure::InputOutput)?;
+    let pulled = pulled.map_err(Failure::InputOutput)?;
     drop(sandbox);
 
+    report_pulled(&tags, pulled, rehearsal);
+    Ok(())
+}
+
+/// Returns the path of the registry program. Fails if this machine cannot run it in a sandbox.
+fn find_registry() -> Result<PathBuf, Failure> {
+    let program = find_program("docker-registry").or_else(|| find_program("registry"));
+    let mut missing = missing_for_sandbox(&[]);
+    if program.is_none() {
+        missing.push("docker-registry is not installed (package docker-registry)".to_owned());
+    }
+    match program {
+        Some(program) if missing.is_empty() => Ok(program),
+        _ => Err(not_possible(missing.join("; "))),
+    }
+}
+
+/// Adds the numbers of pulled tags and blobs to `rehearsal`, and a finding if any tags failed.
+fn report_pulled(tags: &[Tag], pulled: Pulled, rehearsal: &mut Rehearsal) {
+    let Pulled { failed, blobs } = pulled;
     let expected = tags.len() as u64;
     if !failed.is_empty() {
         let more = failed.len().saturating_sub(MAX_NAMES);
@@ -97,7 +111,6 @@ pub(super) fn rehearse(
     }
     rehearsal.restored.push(Restored { what: TAG.into(), expected, restored: expected - failed.len() as u64 });
     rehearsal.restored.push(Restored { what: "blob".into(), expected: blobs, restored: blobs });
-    Ok(())
 }
 
 /// Selects everything below `docker/registry/v2`, except unfinished uploads. `root` remembers the path before that
@@ -197,9 +210,10 @@ impl Client<'_> {
     fn pull_all(&self, tags: &[Tag]) -> Result<Pulled, String> {
         let threads =
             rayon::ThreadPoolBuilder::new().num_threads(REQUESTS).build().map_err(|error| error.to_string())?;
-        let needed: Vec<Needed> = threads.install(|| tags.par_iter().map(|tag| self.manifests(tag)).collect());
+        let needed: Vec<Needed> = threads.install(|| tags.par_iter().map(|tag| self.pull_tag(tag)).collect());
 
-        // Repositories share blobs, but each repository must grant access separately.
+        // Several repositories can share a blob, but each serves it only if it has its own link to the blob. This map
+        // lists the repositories that need each digest.
         let mut repositories: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for (tag, blobs) in tags.iter().zip(&needed) {
             for digest in blobs.iter().flatten() {
@@ -207,7 +221,7 @@ impl Client<'_> {
             }
         }
         let repositories: Vec<(&str, BTreeSet<&str>)> = repositories.into_iter().collect();
-        let find_damage = |(digest, repositories): &(&str, BTreeSet<&str>)| match self.blob(digest, repositories) {
+        let find_damage = |(digest, repositories): &(&str, BTreeSet<&str>)| match self.pull_blob(digest, repositories) {
             Ok(()) => None,
             Err(reason) => Some((digest.to_string(), reason)),
         };
@@ -229,20 +243,26 @@ impl Client<'_> {
     }
 
     /// Pulls the manifests of a tag, for all platforms.
-    fn manifests(&self, tag: &Tag) -> Needed {
+    fn pull_tag(&self, tag: &Tag) -> Needed {
         let manifest = self.fetch(&format!("/v2/{}/manifests/{}", tag.repository, tag.name))?;
         if digest_of(&manifest) != tag.digest {
             let expected = escaped_short(tag.digest.as_bytes());
             return Err(format!("the registry has {} instead of {expected}", digest_of(&manifest)));
         }
         let mut blobs = BTreeSet::new();
-        self.manifest(&tag.repository, &tag.digest, MAX_DEPTH, &mut blobs)?;
+        self.pull_manifest(&tag.repository, &tag.digest, MAX_DEPTH, &mut blobs)?;
         Ok(blobs)
     }
 
     /// Pulls a manifest and those it refers to, and adds their blobs to `blobs`. `depth` is the remaining nesting
     /// limit.
-    fn manifest(&self, repository: &str, digest: &str, depth: u32, blobs: &mut BTreeSet<String>) -> Result<(), String> {
+    fn pull_manifest(
+        &self,
+        repository: &str,
+        digest: &str,
+        depth: u32,
+        blobs: &mut BTreeSet<String>,
+    ) -> Result<(), String> {
         let depth = depth.checked_sub(1).ok_or("too many indexes inside each other")?;
         let shown = escaped_short(digest.as_bytes());
         let manifest = self.fetch(&format!("/v2/{repository}/manifests/{digest}"))?;
@@ -254,7 +274,7 @@ impl Client<'_> {
         let list = |name: &str| manifest.get(name).and_then(Value::as_array).into_iter().flatten();
         let digest_in = |object: &Value, name: &str| object.get(name).and_then(Value::as_str).map(str::to_owned);
         for platform in list("manifests").filter_map(|platform| digest_in(platform, "digest")) {
-            self.manifest(repository, &platform, depth, blobs)?;
+            self.pull_manifest(repository, &platform, depth, blobs)?;
         }
         // Layers with URLs are downloaded from those URLs, so the registry need not have them.
         let layers = list("layers").filter(|layer| layer.get("urls").is_none());
@@ -264,7 +284,7 @@ impl Client<'_> {
     }
 
     /// Downloads and hashes a blob from the first repository, and checks with `HEAD` that the others offer it.
-    fn blob(&self, digest: &str, repositories: &BTreeSet<&str>) -> Result<(), String> {
+    fn pull_blob(&self, digest: &str, repositories: &BTreeSet<&str>) -> Result<(), String> {
         let shown = escaped_short(digest.as_bytes());
         let failed = |error: io::Error| format!("layer {shown}: {error}");
         for (index, repository) in repositories.iter().enumerate() {

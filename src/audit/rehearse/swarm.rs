@@ -31,6 +31,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(120);
 /// In the sandbox, every port is free.
 const ADDRESS: &str = "127.0.0.1:2377";
+/// The file with the manager's private key and the key of its Raft log, which is the database of the Swarm. If the
+/// Swarm is autolocked, the file is encrypted with the unlock key.
 const KEY_FILE: &str = "certificates/swarm-node.key";
 /// The maximum number of objects that a message names.
 const MAX_NAMES: usize = 5;
@@ -69,9 +71,9 @@ pub(super) fn rehearse(
     let node = node_id(&directory)?;
 
     let engine = rehearsal.step("start the engine", || Engine::start(&work, &dockerd, &version, options))?;
-    let restored = rehearsal.step("restore the cluster", || engine.restore(options))?;
-    if restored != node {
-        let message = format!("the engine has node {}, and the backup {node}", escaped_short(restored.as_bytes()));
+    let restored_node = rehearsal.step("restore the cluster", || engine.restore(options))?;
+    if restored_node != node {
+        let message = format!("the engine has node {}, and the backup {node}", escaped_short(restored_node.as_bytes()));
         return Err(Failure::Finding(&code::REHEARSE_NEW_CLUSTER, message));
     }
     let objects = rehearsal.check_step("list everything", || engine.objects(options))?;
@@ -183,8 +185,8 @@ fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, St
     Ok(None)
 }
 
-/// Decrypts the key file of an autolocked manager in place. Docker's own commands cannot restore a locked manager from
-/// a cluster with several managers.
+/// Decrypts the manager's [`KEY_FILE`] in place if the Swarm is autolocked. This cannot be left to Docker, whose own
+/// commands cannot restore a locked manager from a cluster with several managers.
 fn unlock(directory: &Path, keys: &[UnlockKey]) -> Result<(), Failure> {
     let content = read(directory, KEY_FILE)?;
     match unlock_key_file(&content, keys) {
@@ -231,8 +233,10 @@ fn read_objects(directory: &Path, limits: &Limits) -> Result<SwarmObjects, Failu
     store.finish().map_err(in_log)
 }
 
-/// Returns the sorted files in the newest subdirectory of `raft` whose name starts with `kind`. For example,
-/// `wal-v3-encrypted` is newer than `wal`.
+/// Returns the sorted Raft files of one `kind`, which is `wal` or `snap`.
+///
+/// `raft` can have a subdirectory for each format version, such as `wal` and `wal-v3-encrypted`. Only the newest one is
+/// used, and its name sorts last.
 fn raft_files(directory: &Path, kind: &str) -> Result<Vec<PathBuf>, Failure> {
     let list = |directory: &Path| -> std::io::Result<Vec<PathBuf>> {
         let entries = std::fs::read_dir(directory)?.map(|entry| Ok(entry?.path()));
@@ -369,7 +373,7 @@ pub fn compare_swarm(expected: &SwarmObjects, listed: &SwarmObjects, rehearsal: 
         let mut missing = Vec::new();
         let mut different = Vec::new();
         let mut total = 0;
-        for (key, object) in expected.iter().filter(|((found, _), _)| *found == kind) {
+        for (key, object) in expected.iter().filter(|((object_kind, _), _)| *object_kind == kind) {
             let (_, id) = key;
             total += 1;
             match listed.get(key) {
@@ -381,8 +385,8 @@ pub fn compare_swarm(expected: &SwarmObjects, listed: &SwarmObjects, rehearsal: 
 
         let mut added = Vec::new();
         for (key, object) in listed {
-            let (found, id) = key;
-            if *found == kind && !expected.contains_key(key) {
+            let (object_kind, id) = key;
+            if *object_kind == kind && !expected.contains_key(key) {
                 added.push(describe(id, object));
             }
         }

@@ -17,6 +17,8 @@ const KEY: &str = "key.pem";
 const CERTIFICATE: &str = "cert.pem";
 /// The authority that issued the certificate.
 const AUTHORITY: &str = "ca.pem";
+/// The file name of the etcd snapshot in the archive.
+const SNAPSHOT_MEMBER: &[u8] = b"etcd.backup.db";
 
 pub(super) fn rehearse(
     archive: VerifiedArchive<'_>,
@@ -26,39 +28,16 @@ pub(super) fn rehearse(
     etcd::check_programs()?;
     let work = context.options.work_dir()?;
 
-    let mut snapshots = 0;
-    let mut containers = BTreeSet::new();
+    let mut contents = Contents::default();
     let select = |path: &[u8]| {
-        let parts: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
-        let is_wanted = |name: &[u8]| [KEY, CERTIFICATE, AUTHORITY].iter().any(|wanted| wanted.as_bytes() == name);
-        if let [name] = parts[..]
-            && let Some(container) = container(name)
-        {
-            containers.insert(container);
-        }
-        Ok(match parts[..] {
-            [.., CERTIFICATES, name] if is_wanted(name) => Some(name.to_vec()),
-            [.., b"etcd.backup.db"] => {
-                snapshots += 1;
-                Some(etcd::SNAPSHOT.into())
-            }
-            _ => None,
-        })
+        contents.add_member(path);
+        Ok(extracted_name(path))
     };
     rehearsal.step("extract", || context.extract(archive, &work, "data", select))?;
+    let Contents { snapshots, containers } = contents;
 
     let data = work.path().join("data");
-    if let Some(accepted) = rehearsal.check_step("serve the certificate", || serve_certificate(&data)) {
-        rehearsal.restored.push(Restored {
-            what: "certificate".into(),
-            expected: 1,
-            restored: u64::from(accepted.is_ok()),
-        });
-        if let Err(reason) = accepted {
-            let message = format!("clients reject the certificate of the controller: {}", escaped_message(&reason));
-            rehearsal.add(&code::REHEARSE_CERTIFICATE, message);
-        }
-    }
+    check_certificate(&data, rehearsal);
 
     match snapshots {
         1 => etcd::restore(&data.join(etcd::SNAPSHOT), &work, context.options, rehearsal)?,
@@ -74,6 +53,51 @@ pub(super) fn rehearse(
 
     drop(work);
     if context.options.with_ucp { ucp_restore::rehearse(archive, &containers, context, rehearsal) } else { Ok(()) }
+}
+
+/// The facts about a UCP backup that the paths of its members reveal.
+#[derive(Default)]
+struct Contents {
+    /// The number of etcd snapshots.
+    snapshots: usize,
+    /// The names of the containers that were running during the backup.
+    containers: BTreeSet<String>,
+}
+
+impl Contents {
+    fn add_member(&mut self, path: &[u8]) {
+        let components: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
+        match components[..] {
+            [.., SNAPSHOT_MEMBER] => self.snapshots += 1,
+            [name] => self.containers.extend(container(name)),
+            _ => {}
+        }
+    }
+}
+
+/// Returns the file name to extract a member to, or `None` if the rehearsal does not need the member.
+fn extracted_name(path: &[u8]) -> Option<Vec<u8>> {
+    let components: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
+    let is_wanted = |name: &[u8]| [KEY, CERTIFICATE, AUTHORITY].iter().any(|wanted| wanted.as_bytes() == name);
+    match components[..] {
+        [.., CERTIFICATES, name] if is_wanted(name) => Some(name.to_vec()),
+        [.., SNAPSHOT_MEMBER] => Some(etcd::SNAPSHOT.into()),
+        _ => None,
+    }
+}
+
+/// Tests the certificate that was extracted to `directory`, if there is one, and adds the result to `rehearsal`.
+fn check_certificate(directory: &Path, rehearsal: &mut Rehearsal) {
+    let Some(accepted) = rehearsal.check_step("serve the certificate", || serve_certificate(directory)) else { return };
+    rehearsal.restored.push(Restored {
+        what: "certificate".into(),
+        expected: 1,
+        restored: u64::from(accepted.is_ok()),
+    });
+    if let Err(reason) = accepted {
+        let message = format!("clients reject the certificate of the controller: {}", escaped_message(&reason));
+        rehearsal.add(&code::REHEARSE_CERTIFICATE, message);
+    }
 }
 
 /// Returns the container that a `docker inspect` dump such as `ucp-proxy.json` describes. Containers of Swarm services,

@@ -12,7 +12,7 @@ use serde_json::Value;
 /// The size limit of a response body. It is more than the object lists of the largest Swarm need.
 const MAX_BYTES: u64 = 1 << 30;
 const MAX_HEADER_BYTES: u64 = 64 << 10;
-/// A restored manager answers only when it is the leader.
+/// The timeout is long, because a restored Swarm manager does not answer until it has become the leader.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An HTTP server, identified by the path of its socket.

@@ -1,8 +1,8 @@
 //! Manages the work directory of a rehearsal, and removes those that killed runs left behind.
 //!
 //! A leftover directory is removed only if it certainly belongs to veritar. It must have the expected name, owner and
-//! mode. It must also contain a marker file that states the directory's own inode number, and that no process has
-//! locked.
+//! mode. It must also contain a marker file with the directory's own inode number. A running rehearsal keeps its marker
+//! locked, so a directory with a locked marker is left alone.
 
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Write as _};
@@ -12,8 +12,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const PREFIX: &str = "veritar-rehearse-";
 const MARKER: &str = "marker";
-/// The containers of a rehearsal have a cgroup named after its work directory. With cgroups v2 it is directly in this
-/// directory, and with v1 it is in each subdirectory.
+/// The mount point of the cgroup file system. The containers of a rehearsal have a cgroup below it, which is named
+/// after the work directory.
 const CGROUPS: &str = "/sys/fs/cgroup";
 /// veritar never writes a longer marker.
 const MAX_MARKER_BYTES: u64 = 256;
@@ -97,14 +97,16 @@ fn marker_text(directory: &Path) -> io::Result<String> {
 fn abandoned(path: &Path) -> Option<File> {
     let user = rustix::process::geteuid().as_raw();
     let directory = path.symlink_metadata().ok()?;
-    if !directory.is_dir() || directory.uid() != user || directory.mode() & 0o7777 != 0o700 {
+    let is_private_directory = directory.is_dir() && directory.uid() == user && directory.mode() & 0o7777 == 0o700;
+    if !is_private_directory {
         return None;
     }
 
     let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
     let mut marker = OpenOptions::new().read(true).custom_flags(flags).open(path.join(MARKER)).ok()?;
     let metadata = marker.metadata().ok()?;
-    if !metadata.is_file() || metadata.uid() != user || metadata.nlink() != 1 {
+    let is_own_file = metadata.is_file() && metadata.uid() == user && metadata.nlink() == 1;
+    if !is_own_file {
         return None;
     }
     match marker.try_lock() {

@@ -123,7 +123,8 @@ fn total_line(audit: &Audit, records: &[ArchiveRecord]) -> String {
     format!("{} {clusters}: {counts}{reason}", styled(audit.verdict))
 }
 
-/// Explains an overall verdict that is undecided although the worst cluster's verdict is not.
+/// Explains why the audit is undecided, for example because an archive has no result yet. Returns `None` if the audit
+/// is decided, or if the worst verdict of its clusters already explains it.
 fn why_undecided(audit: &Audit, records: &[ArchiveRecord]) -> Option<String> {
     let worst = audit.sets.iter().map(|set| set.verdict).max()?;
     if audit.verdict != Readiness::Undecided || worst == Readiness::Undecided {

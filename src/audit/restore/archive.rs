@@ -14,8 +14,9 @@ pub(super) fn needs_passphrase(archive: &ArchiveRecord) -> bool {
 
 /// Returns whether a layer is encrypted only to public keys, so that no passphrase opens it.
 pub(super) fn needs_secret_key(archive: &ArchiveRecord) -> bool {
-    let is_sealed = |layer: &Layer| layer.details.contains_key("recipients") && !layer.details.contains_key("s2k");
-    archive.layers.iter().any(is_sealed)
+    let is_for_public_keys_only =
+        |layer: &Layer| layer.details.contains_key("recipients") && !layer.details.contains_key("s2k");
+    archive.layers.iter().any(is_for_public_keys_only)
 }
 
 /// Returns a pipeline that passes the decoded tar in `archive` to the standard input of `consumer`.
@@ -26,7 +27,7 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     let file = shell_quoted(&download::local_path(archive));
     // If the audit knows the options that opened the archive, the restore uses the same ones.
     let veritar_cat = archive.opened_with.as_ref().map(|options| format!("veritar cat - {}", options.decrypt));
-    let readers: Vec<&str> = match &veritar_cat {
+    let decoders: Vec<&str> = match &veritar_cat {
         Some(veritar_cat) if needs_passphrase(archive) || needs_secret_key(archive) => vec![veritar_cat],
         _ if archive.layers.iter().any(is_unsupported_by_gpg) => {
             if needs_passphrase(archive) {
@@ -35,9 +36,9 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
                 vec!["veritar cat - --secret-key secret-key"]
             }
         }
-        _ => archive.layers.iter().filter_map(reader).collect(),
+        _ => archive.layers.iter().filter_map(decoder).collect(),
     };
-    match &readers[..] {
+    match &decoders[..] {
         [] => format!("{consumer} < {file}"),
         [first] => format!("{first} < {file} | {consumer}"),
         [first, others @ ..] => format!("{first} < {file} | {} | {consumer}", others.join(" | ")),
@@ -52,7 +53,7 @@ fn is_unsupported_by_gpg(layer: &Layer) -> bool {
 }
 
 /// Returns the command that decodes a layer.
-fn reader(layer: &Layer) -> Option<&'static str> {
+fn decoder(layer: &Layer) -> Option<&'static str> {
     let is_unprotected = layer.details.get("packet").is_some_and(|packet| packet == "SED");
     let command = match &*layer.format {
         // A SED packet has no integrity protection. Without `--ignore-mdc-error`, gpg decrypts it but then fails.
@@ -110,8 +111,8 @@ impl fmt::Display for RestorePath {
     }
 }
 
-/// Asks Docker for its data root, and stores it in `$root`. If the commands assumed the default and it differed, Docker
-/// would start without the restored data.
+/// Asks Docker for its data root, and stores it in `$root`. Assuming `/var/lib/docker` would be unsafe: on a machine
+/// with another data root, Docker would start without the restored data.
 pub(super) const FIND_ROOT: [&str; 2] = ["root=$(docker info --format '{{.DockerRootDir}}')", r#"test -d "$root""#];
 
 /// Returns the commands that unpack an archive into a fresh `directory`, removing what an earlier attempt left there.

@@ -19,7 +19,7 @@ pub(super) fn local_path(archive: &ArchiveRecord) -> String {
         let prefix = if archive.source.starts_with('-') { "./" } else { "" };
         return format!("{prefix}{}", archive.source);
     }
-    // Archives of two parts can have the same name.
+    // Each part of the cluster gets its own directory, because the Swarm and UCP backups may both be `backup.tar`.
     let part = archive.part().map_or("other", |part| part.as_str());
     let name = match archive.file_name() {
         "" | "." | ".." => "archive",

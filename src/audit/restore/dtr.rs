@@ -107,13 +107,13 @@ pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &Resto
 
 fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> PlannedRestoreStep {
     let (release, image) = (release(dtr.version()), image(dtr));
-    let mut volume = None;
-    let storage = match storage {
+    let mut create_volume = None;
+    let storage_options = match storage {
         // Before 2.6, DTR has neither `--dtr-storage-volume` nor `--dtr-use-default-storage`. It uses the replica's
         // volume unless it is given an NFS URL.
         Storage::Nfs if release < (2, 6) => "--nfs-storage-url nfs://NFS_SERVER/NFS_PATH".to_owned(),
         Storage::Nfs => {
-            volume = Some(
+            create_volume = Some(
                 "docker volume create --opt type=nfs --opt o=addr=NFS_SERVER,rw --opt device=:/NFS_PATH dtr-images",
             );
             "--dtr-storage-volume dtr-images".to_owned()
@@ -125,13 +125,13 @@ fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> P
         r#"docker container run --rm -i \
     --env UCP_USERNAME --env UCP_PASSWORD --env DTR_EXTERNAL_URL {image} restore \
     --ucp-url {} --ucp-insecure-tls --ucp-node "$(docker info --format '{{{{.Name}}}}')" \
-    {storage}"#,
+    {storage_options}"#,
         set.ucp_url()
     );
 
     // The commands form one block, so bash reads all of them before `read` prompts. Pasted lines are then not taken as
     // answers.
-    let mut commands: Vec<String> = volume.map(str::to_owned).into_iter().collect();
+    let mut commands: Vec<String> = create_volume.map(str::to_owned).into_iter().collect();
     commands.extend(
         [
             "read -rp 'Name of a UCP administrator: ' UCP_USERNAME",

@@ -106,7 +106,7 @@ fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
             ],
             commands: vec![
                 "if test -e /data/database; then mv /data/database /data/database.running; fi".to_owned(),
-                // The container runs as this user, and Docker would create the directory for root.
+                // The database runs as user 999. If Docker created the directory, it would belong to root.
                 "install -d -o 999 -g 999 -m 700 /data/database".to_owned(),
                 "docker compose up -d postgresql".to_owned(),
                 // While the database is initialised, a temporary server listens only on its socket.

@@ -11,7 +11,8 @@ fn directory() -> RestorePath {
     RestorePath::in_data_root("/swarm")
 }
 
-/// Whether the key file needs an unlock key.
+/// Returns whether the backed-up Swarm had autolock enabled. The manager's private key in the archive is then encrypted
+/// with the Swarm's unlock key.
 pub(super) fn is_locked(archive: &ArchiveRecord) -> bool {
     archive.captured("locked") == Some("yes")
 }
@@ -32,13 +33,20 @@ pub(super) fn steps(archive: &ArchiveRecord) -> [PlannedRestoreStep; 2] {
     [unpack(archive), start(archive)]
 }
 
-fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
+/// Returns the path of the Swarm directory inside the archive, such as `var/lib/docker/swarm`. It is the parent of the
+/// directory `certificates`, whose path the rules capture.
+fn directory_in_archive(archive: &ArchiveRecord) -> &str {
     let certificates = archive.captured("certificates").unwrap_or("var/lib/docker/swarm/certificates");
-    let member = certificates.strip_suffix("certificates").unwrap_or_default().trim_end_matches('/');
+    certificates.strip_suffix("certificates").unwrap_or_default().trim_end_matches('/')
+}
+
+/// Returns the step that unpacks the archive into `swarm.new`, and then replaces the node's Swarm directory with the
+/// unpacked one. The replaced directory is kept as `swarm.old`.
+fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
     let directory = directory();
     let old = directory.with(".old");
     let new = directory.with(".new");
-    let unpacked = new.with(&format!("/{member}"));
+    let unpacked = new.with(&format!("/{}", directory_in_archive(archive)));
 
     // Every command that can fail runs before Docker is stopped and the old directory is moved. Docker is started
     // first, because an earlier attempt may have stopped it.

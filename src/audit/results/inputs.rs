@@ -43,7 +43,8 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
         ArchivePath::StandardInput => return Err(io::ErrorKind::InvalidInput.into()),
         ArchivePath::File(path) => {
             let file = std::fs::metadata(path)?;
-            if !file.is_file() && !file.is_dir() {
+            let is_file_or_directory = file.is_file() || file.is_dir();
+            if !is_file_or_directory {
                 return Err(io::Error::other("a pipe or device has no results"));
             }
             hash_file_times(&mut hasher, path, &file)?;
@@ -70,7 +71,8 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
         }
     }
 
-    // Of a checksum list shared by several archives, only the lines about this archive count.
+    // A checksum list may cover several archives. Only its lines about this archive are hashed, so that adding another
+    // archive to the list does not invalidate the result.
     for list in records_in_shared_lists(archive, checksums) {
         hasher.update(format!(" {}", encoding::checksum_record(list.digests(), list.unreadable_reason())).as_bytes());
     }

@@ -6,6 +6,8 @@
 //! This lets an interrupted audit continue, avoids reading unchanged archives again, and lets one run merge what many
 //! machines found. An entry that never gets its report means that the verification crashed the process, for example
 //! because memory ran out.
+//!
+//! An entry without a report also serves as a *claim*: it tells the other runs that the archive is being verified.
 
 mod encoding;
 mod inputs;
@@ -34,8 +36,8 @@ pub use partition::Partition;
 /// After this time, an archive is verified again, because storage can decay and certificates expire.
 const MAX_AGE: SignedDuration = SignedDuration::from_hours(7 * 24);
 
-/// The runs that share an audit are assumed to finish within this time. During it, they reuse each other's failures
-/// instead of each reading a failed archive again.
+/// The runs that share an audit are assumed to finish within this time. An archive that failed is normally verified
+/// again, but these runs reuse a failure that is younger than this. Otherwise each of them would read the archive.
 const MAX_RUN: SignedDuration = SignedDuration::from_hours(12);
 
 /// An archive is given up after its verification has crashed this many times. The first crash may have been caused by
@@ -115,7 +117,8 @@ pub enum Start {
     Known(Box<ArchiveRecord>),
     /// Skip the archive, because another run is verifying it.
     Elsewhere,
-    /// Try again when this run is verifying nothing else, because the archive has crashed a run this many times.
+    /// Try again when this run is verifying nothing else, because the archive may have crashed earlier runs. The value
+    /// is the number of those crashes.
     Later(u32),
     /// Verify the archive now.
     Now,
@@ -161,15 +164,15 @@ impl Results {
     fn try_start(&self, archive: &ArchivePath, is_alone: bool) -> io::Result<Start> {
         // A pipe has no version, and no result.
         let Ok(version) = self.version(archive) else { return Ok(Start::Now) };
-        let stored = match self.storage.presence(&name(archive))? {
-            // Another run has just claimed the archive. That run lists the archives again before it ends, so it will
-            // notice if this one has been replaced.
+        let stored = match self.storage.presence(&entry_name(archive))? {
+            // Another run has just claimed the archive, so its entry need not be read. That run lists the archives
+            // again before it ends, so it will notice if the archive has been replaced since.
             Presence::New if self.partition().is_some() => return Ok(Start::Elsewhere),
             Presence::Missing => Stored::Nothing,
             Presence::New | Presence::Unknown => self.stored(archive, &version)?,
         };
 
-        let is_new = matches!(stored, Stored::Nothing);
+        let has_no_entry = matches!(stored, Stored::Nothing);
         let mut attempts = 0;
         if let Stored::Current(entry) = stored {
             if self.is_settled(&entry) {
@@ -200,14 +203,20 @@ impl Results {
             partition: self.partition().map(|partition| partition.index),
             archive: None,
         };
+        self.claim(archive, entry, has_no_entry)
+    }
+
+    /// Writes `entry` to claim an archive. If the archive had no entry, several runs may try this at once, and only the
+    /// run that creates the file wins.
+    fn claim(&self, archive: &ArchivePath, entry: ResultEntry, has_no_entry: bool) -> io::Result<Start> {
         let bytes = serde_json::to_vec(&entry)?;
-        if is_new {
-            let has_claimed = self.storage.create(&name(archive), &bytes)?;
+        if has_no_entry {
+            let has_claimed = self.storage.create(&entry_name(archive), &bytes)?;
             if !has_claimed && self.partition().is_some() {
                 return Ok(Start::Elsewhere);
             }
         } else {
-            self.storage.replace(&name(archive), &bytes)?;
+            self.storage.replace(&entry_name(archive), &bytes)?;
         }
         self.started().insert(archive.clone(), entry);
         Ok(Start::Now)
@@ -237,7 +246,7 @@ impl Results {
     fn write(&self, archive: &ArchivePath, entry: &ResultEntry) {
         let written = serde_json::to_vec(entry)
             .map_err(Into::into)
-            .and_then(|bytes| self.storage.replace(&name(archive), &bytes));
+            .and_then(|bytes| self.storage.replace(&entry_name(archive), &bytes));
         if let Err(error) = written {
             self.fail(error);
         }
@@ -274,7 +283,7 @@ impl Results {
     }
 
     fn report(&self, archive: &ArchivePath) -> ArchiveRecord {
-        let stored = || match self.storage.presence(&name(archive))? {
+        let stored = || match self.storage.presence(&entry_name(archive))? {
             Presence::Missing => Ok(Stored::Nothing),
             Presence::New | Presence::Unknown => self.stored(archive, &self.version(archive)?),
         };
@@ -302,7 +311,8 @@ impl Results {
         let is_of_this_audit = self.role != Role::Alone && entry.age() < MAX_RUN;
         match archive.verdict {
             // If the passphrase may have changed, an earlier pass does not show that it still opens the archive.
-            Overall::Pass => is_of_this_audit || !(is_encrypted && self.has_changing_secret),
+            Overall::Pass if is_encrypted && self.has_changing_secret => is_of_this_audit,
+            Overall::Pass => true,
             // Another machine may be able to read the archive, so only the merging run accepts a read error.
             Overall::Error => is_of_this_audit && self.role == Role::Merge,
             Overall::Fail | Overall::Inconclusive => is_of_this_audit,
@@ -324,7 +334,7 @@ impl Results {
     }
 
     fn stored(&self, archive: &ArchivePath, version: &str) -> io::Result<Stored> {
-        let Some(bytes) = self.storage.read(&name(archive))? else { return Ok(Stored::Nothing) };
+        let Some(bytes) = self.storage.read(&entry_name(archive))? else { return Ok(Stored::Nothing) };
         Ok(match serde_json::from_slice::<ResultEntry>(&bytes) {
             Err(_) => Stored::Outdated("its result is damaged"),
             Ok(entry) if entry.version != version => Stored::Outdated("it has changed since it was verified"),
@@ -336,18 +346,19 @@ impl Results {
         })
     }
 
-    /// Returns the stored reports on archives below `paths` that no longer exist.
+    /// Returns the stored reports on deleted archives. Only archives that were below one of `paths` are included.
     pub fn deleted_reports(&self, paths: &[ArchivePath], found: &FoundArchives) -> impl Iterator<Item = ArchiveRecord> {
         let audited: Vec<String> = paths.iter().map(ArchivePath::absolute_name).collect();
         let excluded: Vec<String> = found.excluded.iter().map(ArchivePath::absolute_name).collect();
         let is_in = |paths: &[String], archive: &str| paths.iter().any(|path| Path::new(archive).starts_with(path));
-        let existing: BTreeSet<String> = found.paths.iter().map(name).collect();
+        let existing: BTreeSet<String> = found.paths.iter().map(entry_name).collect();
         let names = self.storage.names().unwrap_or_default();
 
         names.into_iter().filter(move |name| !existing.contains(name)).filter_map(move |name| {
             let bytes = self.storage.read(&name).ok().flatten()?;
             let entry: ResultEntry = serde_json::from_slice(&bytes).ok()?;
-            if !is_in(&audited, &entry.path) || is_in(&excluded, &entry.path) {
+            let is_in_scope = is_in(&audited, &entry.path) && !is_in(&excluded, &entry.path);
+            if !is_in_scope {
                 return None;
             }
             // The lists of blobs are long, and only needed for a restore.
@@ -392,7 +403,7 @@ impl ResultEntry {
                  `veritar verify` says, then delete {}",
                 self.attempts,
                 self.time,
-                name(archive)
+                entry_name(archive)
             );
             return Some(unverified(archive, Unverified::Failed, reason));
         };
@@ -406,7 +417,7 @@ fn unverified(archive: &ArchivePath, state: Unverified, reason: String) -> Archi
 }
 
 /// Returns the name of the result file for an archive: the start of its file name, followed by a digest of its path.
-fn name(archive: &ArchivePath) -> String {
+fn entry_name(archive: &ArchivePath) -> String {
     let path = archive.file().and_then(|path| std::path::absolute(path).ok());
     let digest = match path {
         // The raw bytes are hashed, so that paths that are not valid UTF-8 also get distinct names.

@@ -42,8 +42,8 @@ impl Partition {
     /// Returns the order in which this run reads `archives`, each of which is given with its size.
     ///
     /// The run reads its own share first, largest archive first. It then helps with the other shares, beginning with
-    /// that of the next run, smallest archive first. Two runs therefore reach the same archive as late as possible, and
-    /// no run ends before all work is done.
+    /// the share of the next run. It reads those in the opposite order, smallest archive first, so that it meets their
+    /// owner as late as possible. Every run goes through all archives, so none ends before all work is done.
     pub fn order<P: Ord>(self, mut archives: Vec<(u64, P)>) -> Vec<P> {
         archives.sort_unstable_by(|(bytes, path), (other_bytes, other)| {
             other_bytes.cmp(bytes).then_with(|| path.cmp(other))
@@ -51,17 +51,19 @@ impl Partition {
 
         // Each archive goes to the run with the least to read so far.
         let mut loads = vec![0_u64; self.count];
-        let mut shared = Vec::with_capacity(archives.len());
+        let mut ranked = Vec::with_capacity(archives.len());
         for (position, (bytes, path)) in (0_i64..).zip(archives) {
             let Some((owner, load)) = loads.iter_mut().enumerate().min_by_key(|(_, load)| **load) else { continue };
             *load = load.saturating_add(bytes).saturating_add(BYTES_TO_OPEN);
 
+            // `runs_ahead` is 0 for this run's own share, 1 for the share of the next run, and so on. A negated
+            // position reverses the order within a share.
             let runs_ahead = (owner + self.count - self.index) % self.count;
             let rank_in_share = if runs_ahead == 0 { position } else { -position };
-            shared.push(((runs_ahead, rank_in_share), path));
+            ranked.push(((runs_ahead, rank_in_share), path));
         }
-        shared.sort_unstable();
-        shared.into_iter().map(|(_, path)| path).collect()
+        ranked.sort_unstable();
+        ranked.into_iter().map(|(_, path)| path).collect()
     }
 }
 

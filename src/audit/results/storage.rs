@@ -29,7 +29,7 @@ pub(super) struct ResultStorage {
     files: Box<dyn Files>,
     /// The cached listing, which only an object store has. On a disk, opening a file is as fast as consulting a
     /// listing, and the listing of a network disk may be stale.
-    names: Option<Mutex<Option<Listing>>>,
+    listing: Option<Mutex<Option<Listing>>>,
 }
 
 /// The names of all results in an object store. The listing saves one request for each archive without a result.
@@ -39,9 +39,9 @@ pub(super) struct Listing {
     /// The names in the most recent listing.
     latest: BTreeSet<String>,
     /// The time at which the most recent listing began.
-    listed: Instant,
+    started: Instant,
     /// The time that the most recent listing took.
-    time: Duration,
+    duration: Duration,
 }
 
 /// The state of a file according to the cached listing.
@@ -103,12 +103,12 @@ impl ResultStorage {
                 )));
             }
         };
-        Ok(Self { files: target.shared_files()?, names: target.directory().is_none().then(Mutex::default) })
+        Ok(Self { files: target.shared_files()?, listing: target.directory().is_none().then(Mutex::default) })
     }
 
     /// Fails if the current user cannot write to the directory. For an object store, only the first write reveals that.
     pub(super) fn check_writable(&self) -> Result<(), AuditError> {
-        if self.names.is_some() {
+        if self.listing.is_some() {
             return Ok(());
         }
         tempfile::tempfile_in(self.files.path()).map(drop).map_err(|error| {
@@ -123,20 +123,21 @@ impl ResultStorage {
 
     /// Looks up a file in the cached listing, which is renewed first if it is too old.
     pub(super) fn presence(&self, name: &str) -> io::Result<Presence> {
-        let Some(names) = &self.names else { return Ok(Presence::Unknown) };
-        let mut names = names.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_old = |names: &Listing| names.listed.elapsed() > MIN_LIST_AGE.max(names.time * LIST_REUSE_FACTOR);
-        if names.as_ref().is_none_or(is_old) {
-            let listed = Instant::now();
+        let Some(cache) = &self.listing else { return Ok(Presence::Unknown) };
+        let mut cache = cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_old =
+            |listing: &Listing| listing.started.elapsed() > MIN_LIST_AGE.max(listing.duration * LIST_REUSE_FACTOR);
+        if cache.as_ref().is_none_or(is_old) {
+            let started = Instant::now();
             let latest: BTreeSet<String> = self.names()?.into_iter().collect();
-            let initial = match names.take() {
+            let initial = match cache.take() {
                 Some(previous) => previous.initial,
                 None => latest.clone(),
             };
-            *names = Some(Listing { initial, latest, listed, time: listed.elapsed() });
+            *cache = Some(Listing { initial, latest, started, duration: started.elapsed() });
         }
 
-        Ok(match names.as_ref() {
+        Ok(match cache.as_ref() {
             Some(listing) if listing.initial.contains(name) => Presence::Unknown,
             Some(listing) if listing.latest.contains(name) => Presence::New,
             _ => Presence::Missing,
@@ -145,8 +146,8 @@ impl ResultStorage {
 
     /// Discards the cached listing.
     pub(super) fn refresh(&self) {
-        if let Some(names) = &self.names {
-            *names.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        if let Some(cache) = &self.listing {
+            *cache.lock().unwrap_or_else(PoisonError::into_inner) = None;
         }
     }
 

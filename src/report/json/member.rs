@@ -1,4 +1,4 @@
-//! Defines the JSON object for a member, which the documents on differences and on found members share.
+//! Defines the JSON object that describes a member. Both `veritar diff` and `veritar find` use it in their output.
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -13,6 +13,7 @@ use crate::listing::rfc3339;
 pub(crate) struct MemberObject<'a> {
     path: TextOrBytes<'a>,
     kind: &'static str,
+    // The size of some members is not known until their content has been read. The next line is text of the schema.
     /// Left out if only the end of the content shows it.
     #[serde(skip_serializing_if = "Option::is_none")]
     size: Option<u64>,

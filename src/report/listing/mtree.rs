@@ -1,7 +1,8 @@
 //! Writes a listing as an mtree(5) specification, which bsdtar, libarchive and NetBSD's mtree can read.
 //!
-//! The format cannot express the target of a hard link, or a member whose path extracting programs would refuse or
-//! change. Both are written as comments. The hard link itself is listed as a file without a size or digest.
+//! Two things cannot be expressed in the format, and are written as comments. The first is the target of a hard link.
+//! The link itself is listed as a file without a size or digest. The second is a member with an unsafe path, which a
+//! program such as tar would refuse or change during extraction.
 //!
 //! NetBSD's mtree requires a line for every parent directory. If the archive lacks one, it is added with only its type.
 
@@ -55,6 +56,20 @@ impl MtreeWriter {
         write_type_specific_keyword(out, entry)?;
         // The part after the dot is a number of nanoseconds, not a fraction.
         write!(out, " time={}.{}", entry.mtime.seconds, entry.mtime.nanoseconds)
+    }
+
+    /// Writes a line for the root directory if it has not been listed yet, because the root must come first.
+    fn write_missing_root(&mut self, out: &mut Vec<u8>, entry: &Entry<'_>) {
+        const ROOT: &[u8] = b"";
+        let was_listed = !self.add_directory(ROOT);
+        if was_listed {
+            return;
+        }
+        // If the member is the root itself, its own line comes first.
+        let is_root = extracted_path(entry).is_some_and(|path| path.is_empty());
+        if !is_root {
+            out.extend_from_slice(b". type=dir\n");
+        }
     }
 
     /// Writes a line for each parent directory of `path` that has not been listed yet.
@@ -118,11 +133,7 @@ impl ListingWriter for MtreeWriter {
 
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut head = Vec::new();
-        // The root must be the first line, so it is added unless the first member is the root itself.
-        let is_first = self.add_directory(b"");
-        if is_first && !extracted_path(entry).is_some_and(|path| path.is_empty()) {
-            head.extend_from_slice(b". type=dir\n");
-        }
+        self.write_missing_root(&mut head, entry);
         // Writing to memory cannot fail.
         let _ = self.write_entry(&mut head, entry);
         ListingLine { head, has_file_content: has_file_content(entry), ..ListingLine::default() }
