@@ -96,9 +96,20 @@ pub(crate) fn steps(parts: &[Part], records: &[ArchiveRecord]) -> Vec<PlannedRes
     if set.archives().any(is_successor) {
         steps.extend(set.archives().flat_map(successors::steps));
         steps.extend(set.not_archived());
-        return steps;
+    } else {
+        add_cluster_steps(&mut steps, set);
     }
 
+    for step in &mut steps {
+        let needs: Vec<String> =
+            step.placeholders().map(|(name, meaning)| format!("{meaning}, in place of {name}")).collect();
+        step.needs.extend(needs);
+    }
+    steps
+}
+
+/// Adds the steps that restore Swarm, UCP and the registry. `steps` already holds the download and the verification.
+fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: RestoreSet<'_>) {
     steps.extend(set.swarm.into_iter().flat_map(swarm::steps));
     steps.extend(set.ucp.into_iter().flat_map(|ucp| ucp::steps(ucp, set)));
     if set.swarm.is_some() || set.ucp.is_some() {
@@ -118,13 +129,6 @@ pub(crate) fn steps(parts: &[Part], records: &[ArchiveRecord]) -> Vec<PlannedRes
     });
     steps.extend(set.not_archived());
     steps.extend(set.swarm.map(swarm::clean_up));
-
-    for step in &mut steps {
-        let needs: Vec<String> =
-            step.placeholders().map(|(name, meaning)| format!("{meaning}, in place of {name}")).collect();
-        step.needs.extend(needs);
-    }
-    steps
 }
 
 /// Returns the step that lets the other nodes join. It comes after the restore of UCP, which must be installed first.
@@ -267,4 +271,26 @@ impl<'a> RestoreSet<'a> {
 fn release(version: Option<&str>) -> (u32, u32) {
     let mut numbers = version.unwrap_or_default().split('.').map(|number| number.parse().unwrap_or(u32::MAX));
     (numbers.next().unwrap_or(u32::MAX), numbers.next().unwrap_or(u32::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use veritar_verify::document::Rule;
+
+    use super::*;
+    use crate::assessment::PartStatus;
+
+    #[test]
+    fn placeholders_are_explained_for_mke_4() {
+        let record = ArchiveRecord {
+            source: "az://backups/mke.tar".to_owned(),
+            rules: vec![Rule { id: "mke-4".to_owned(), product: "mke".to_owned(), ..Rule::default() }],
+            ..ArchiveRecord::default()
+        };
+        let part = Part { kind: PartKind::Ucp, status: PartStatus::Present, archive: Some(0) };
+
+        let steps = steps(&[part], &[record]);
+        let download = steps.first().unwrap();
+        assert!(download.needs.iter().any(|need| need.contains("STORAGE_ACCOUNT")), "{download:?}");
+    }
 }
