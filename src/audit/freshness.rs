@@ -9,7 +9,7 @@ use veritar_io::ArchivePath;
 use veritar_verify::{Outcome, VerifyOptions};
 
 use crate::receipts;
-use crate::record::time_in_name;
+use crate::record::date_in;
 
 /// The maximum age of backups, and the archives that it does not apply to.
 #[derive(Debug)]
@@ -26,10 +26,12 @@ pub struct Freshness {
 /// Otherwise the file was copied later, and the end of the day is used.
 fn named_time(name: &str, modified: Option<i64>) -> Option<i64> {
     const DAY: i64 = 86_400;
-    let start = time_in_name(name)?.as_second();
-    // A name without a time of day is parsed as midnight.
-    let is_date_only = start.rem_euclid(DAY) == 0;
-    let end = if is_date_only { start.saturating_add(DAY - 1) } else { start };
+    let stated = date_in(name)?;
+    let (start, end) = (stated.earliest.as_second(), stated.latest.as_second());
+    let is_date_only = end - start == DAY - 1;
+    if !is_date_only {
+        return Some(start);
+    }
     Some(modified.filter(|time| (start..=end).contains(time)).unwrap_or(end))
 }
 
@@ -70,6 +72,7 @@ impl Freshness {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::record::time_in_name;
 
     #[test]
     fn a_date_stands_for_the_whole_day() {
@@ -77,5 +80,13 @@ mod tests {
         assert_eq!(named_time("a-2026-12-21.tar", Some(midnight + 7)), Some(midnight + 7));
         assert_eq!(named_time("a-2026-12-21.tar", Some(midnight + 90_000)), Some(midnight + 86_399));
         assert_eq!(named_time("a-2026-12-21_0100.tar", Some(midnight + 7)), Some(midnight + 3_600));
+    }
+
+    #[test]
+    fn a_stated_midnight_is_not_the_whole_day() {
+        let midnight = time_in_name("a-2026-12-21.tar").unwrap().as_second();
+        for name in ["a-20261221_000000.tar", "a-2026-12-21T0000.tar", &format!("a-{midnight}.tar")] {
+            assert_eq!(named_time(name, Some(midnight + 90_000)), Some(midnight), "{name}");
+        }
     }
 }

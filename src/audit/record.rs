@@ -91,7 +91,7 @@ pub fn time_in_name(name: &str) -> Option<Timestamp> {
 
 /// Parses the time in a file name. It is either seconds since 1970, or a date such as `2026-12-21` or `20261221` with
 /// an optional time such as `T0315` or `_03-15-00`. A date is interpreted as UTC.
-fn date_in(name: &str) -> Option<StatedTime> {
+pub(crate) fn date_in(name: &str) -> Option<StatedTime> {
     static EPOCH: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"(?:^|[^0-9])(1[0-9]{9})(?:[^0-9]|$)").ok());
     static DATE: LazyLock<Option<Regex>> = LazyLock::new(|| {
         let pattern = r"(?x) (?:^|[^0-9]) (20[0-9]{2}) (?: [_-](0[1-9]|1[0-2])[_-]([0-3][0-9]) | (0[1-9]|1[0-2])([0-3][0-9]) )
