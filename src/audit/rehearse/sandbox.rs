@@ -142,10 +142,7 @@ impl<'a> Sandbox<'a> {
 
         // The first line names the sandbox's network namespace, and the others list its interfaces.
         let mut lines = isolation.lines();
-        let own_namespace = std::fs::read_link("/proc/self/ns/net").map(|name| name.to_string_lossy().into_owned());
-        if own_namespace.ok().as_deref() == lines.next() {
-            return Err("the sandbox has the network of this machine".to_owned());
-        }
+        check_separate_network(std::fs::read_link("/proc/self/ns/net"), lines.next())?;
 
         // Some kernels create tunnel devices in every namespace. They are harmless, because they are down and have no
         // route.
@@ -211,6 +208,20 @@ impl Drop for Sandbox<'_> {
     }
 }
 
+/// Checks that veritar and the sandbox are in different network namespaces. Each is given by its name, such as
+/// `net:[4026531840]`. If either name is unknown, the isolation is not proven, so the check fails.
+fn check_separate_network(own_namespace: io::Result<PathBuf>, sandbox_namespace: Option<&str>) -> Result<(), String> {
+    let own_namespace =
+        own_namespace.map_err(|error| format!("failed to read the network namespace of this process: {error}"))?;
+    let Some(sandbox_namespace) = sandbox_namespace else {
+        return Err("the sandbox did not report its network namespace".to_owned());
+    };
+    if own_namespace.as_os_str() == sandbox_namespace {
+        return Err("the sandbox has the network of this machine".to_owned());
+    }
+    Ok(())
+}
+
 /// Returns the last lines of a log that satisfy `is_wanted`, joined for a message. An unreadable log gives an empty
 /// string.
 fn last_lines(path: &Path, is_wanted: impl Fn(&str) -> bool) -> String {
@@ -228,4 +239,18 @@ fn last_lines(path: &Path, is_wanted: impl Fn(&str) -> bool) -> String {
     let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty() && is_wanted(line)).collect();
     let last = lines.get(lines.len().saturating_sub(LOG_LINES)..).unwrap_or_default();
     escaped_short(last.join(" | ").as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn isolation_needs_two_known_and_different_namespaces() {
+        let own = || Ok(PathBuf::from("net:[1]"));
+        assert_eq!(check_separate_network(own(), Some("net:[2]")), Ok(()));
+        assert!(check_separate_network(own(), Some("net:[1]")).is_err());
+        assert!(check_separate_network(own(), None).is_err());
+        assert!(check_separate_network(Err(io::ErrorKind::NotFound.into()), Some("net:[2]")).is_err());
+    }
 }
